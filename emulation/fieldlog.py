@@ -21,6 +21,7 @@ from pathlib import Path
 from statistics import median, median_low
 from typing import NamedTuple
 
+from emulation.fieldorder import disorder
 from emulation.fieldrecord import Record as Record
 from emulation.fieldrecord import contradicts_itself
 from node import schema
@@ -31,15 +32,14 @@ from node.schema.bounds import EPOCH, FORMS, ID, LIFE, LINK, OF_THE_WORLD, TOLD,
 from node.schema.copies import FAULTY, Copies
 from node.schema.copies import OF_THE_SHELL as OF_THE_SHELL
 from node.schema.once import once
-from node.shell.logs import ENDS, STANDING, distinct_pieces
+from node.shell.logs import ENDS, STANDING, distinct_pieces, pieces
 from node.shell.thinning import PRECIOUS
 
 LONGEST_LINE = 1 << 20  # bytes
-PAUSE = 3600.0  # s between two records of a life at most: it looks at its clock each minute
 HOLE = 3.0  # intervals of its reports on traffic without any record: some are missing
 CLOCK = 60.0  # s between two records of its clock, if it writes any
 ON_TIME = 0.05  # of such an interval: a report that is late by less keeps the rhythm
-FEW = 10  # records that such a pause cuts off from all others at an end of their life, and that are not believed
+FEW = 10  # intervals between reports on traffic that show a rhythm
 MOST_MISSING = 1000  # pieces in a row that are counted: a copy may be named by its date, as 0.jsonl.20240501
 MIXED = (3, 0.02)  # lines out of order, at least so many and this share: the records of two lives
 TORN, ODD, FOREIGN, DISORDER, LIFELESS, BEHIND, OTHERS = (
@@ -72,6 +72,7 @@ TIMED = ("repair_ended", "let_in", "exchange_ended")  # their `seconds` are the 
 ROUNDING = 0.001  # ... but for so many s
 AFTER_LOSS = ("repair_started", "unsubscriptions_deferred")  # their `rid` is a link that has ended
 _IN_PLACE = ("records_thinned", "records_lost")  # may stand for the last records of a piece
+_LASTING = ("node_started", "subscribed", "published", "node_stopped")  # a joined piece has all of these of its parts
 
 LifeId = tuple[int, int]
 EventId = tuple[int, int, int]  # source, epoch, number
@@ -279,6 +280,7 @@ class Life:
     numbered: int = 0  # the highest counter of these that is on record
     unreported: int = 0  # the most by which a counter was ahead of the reports
     thinned: bool = False  # its records say that some of them are gone
+    thinned_until: float = -math.inf  # s; the end of its last thinned piece
     checked: int = 0  # how many of its `times` lie before its last checksum
     passed_over: int | None = None  # likewise before the first piece that began behind unchecked ones
     altered: list[tuple[float, float]] = field(default_factory=list)  # s; from when to when checksums do not fit
@@ -357,10 +359,10 @@ class Life:
         elif not attached and (record["away"] is None or abs(record["t"] - before["t"] - record["away"]) > ROUNDING):
             self.mistimed[kind] += 1
 
-    def may_be_silent(self, begin: float, end: float) -> bool:
+    def may_be_silent(self, begin: float, end: float, slack: float) -> bool:
         """Whether it may have had nothing to record between these times (s). A host that neither sends beacons nor is
-        attached to a broker has no traffic while it is out of range."""
-        if any(self.beacons) or bisect_right(self.stays, begin) % 2:
+        attached to a broker has no traffic while it is out of range, and thinning leaves little but the clock."""
+        if end > self.thinned_until + slack and (any(self.beacons) or bisect_right(self.stays, begin) % 2):
             return False
         return "clock" not in self.made or end - begin <= CLOCK + 1.0
 
@@ -402,6 +404,7 @@ class Survey:
     missing: list[int] = field(default_factory=list)  # pieces between others, or before the file itself
     begun_late: bool = False
     misplaced: list[str] = field(default_factory=list)  # names of pieces whose first line does not fit their number
+    covered: list[str] = field(default_factory=list)  # names of unread pieces that a joined one only claims to hold
     doubtful: Counter[str] = field(default_factory=Counter)  # kinds of lines that may be copies, and are kept
 
     def note(self, number: int, line: Line) -> None:
@@ -439,6 +442,8 @@ class Survey:
         if kind in OF_THE_SHELL:
             life.movable.add(number)
             life.thinned |= kind in _IN_PLACE
+            if kind == "records_thinned":
+                life.thinned_until = max(life.thinned_until, record["t"])
             self.lost += record.get("records", 0) if kind == "records_lost" else 0
             return
         life.lines.append(number)
@@ -469,7 +474,7 @@ class Survey:
         """All lines are in: which stand out of their life's order, and which lives are mixed."""
         known = [life.name for life in self.lives]
         for k, life in enumerate(self.lives):
-            odd = _disorder(life.times, life.late)
+            odd = disorder(life.times, life.late)
             self.wrong |= {life.lines[i]: DISORDER for i in odd}
             doubtful = len(odd) + life.foreign  # also of a life whose start is on no line
             if doubtful >= MIXED[0] and doubtful >= MIXED[1] * len(life.times):
@@ -489,8 +494,8 @@ class Survey:
         every = rhythm([life])
         if every == math.inf and times and any(life.beacons):  # without beacons it may have nothing to report
             every = max(usual, median_low(b - a for a, b in pairwise([times[0], *life.reports])))
-        gaps = ((a, b) for a, b in pairwise(times) if b - a > HOLE * every + 1.0)
-        return [(a, b) for a, b in gaps if not life.may_be_silent(a, b)]
+        most = HOLE * every + 1.0
+        return [(a, b) for a, b in pairwise(times) if b - a > most and not life.may_be_silent(a, b, most)]
 
     def skipped(self, life: Life, usual: float) -> list[tuple[float, float]]:
         """From when to when of a life's clock it lacks reports on traffic, outside its `pauses`. A stall delays a
@@ -540,7 +545,22 @@ def survey(path: Path, node: NodeId) -> Survey:
     found.misplaced = [piece.name for piece, own in distinct.items() if _stated_number(piece) not in (None, own.start)]
     if numbers and (own := _stated_number(path)) is not None and own < last.start and path.stat().st_size:
         found.misplaced.append(path.name)
+    found.covered = list(_covered(path, distinct))
     return found
+
+
+def _covered(path: Path, distinct: dict[Path, range]) -> Iterator[str]:
+    """The names of pieces that are left out for their number, but have records that the joined piece lacks."""
+
+    def lasting(piece: Path) -> set[int]:
+        lines = map(_checked, _raw(piece))
+        return {hash(line.text) for line in lines if line.record is not None and line.record["kind"] in _LASTING}
+
+    unread = [piece for piece in pieces(path) if piece not in distinct]
+    for joined, held in distinct.items():
+        if parts := [piece for piece in unread if int(piece.suffix[1:]) in held]:
+            has = lasting(joined)
+            yield from (part.name for part in parts if not lasting(part) <= has)
 
 
 def _stated_number(piece: Path) -> int | None:
@@ -548,42 +568,6 @@ def _stated_number(piece: Path) -> int | None:
     records = (line.record for line in map(_checked, _raw(piece)) if line.record is not None)
     first = next((record for record in records if record["kind"] not in ("joined", checksum.KIND)), {"kind": ""})
     return int(first["piece"]) if first["kind"] == "continued" else None if first["kind"] == "node_started" else 0
-
-
-def _disorder(times: array[float], late: bool) -> set[int]:
-    """Which of these times, in the order of their lines, stand out of order: all but a longest run that never falls,
-    and the few at an end of it that a long pause cuts off."""
-    kept = list(range(len(times)))
-    if any(times[i] < times[i - 1] for i in range(1, len(times))):
-        kept = _longest_rise(times)
-    begin, end = 0, len(kept)
-    if len(kept) >= 2 * FEW:
-        for k in range(1, FEW):
-            if not late and times[kept[k]] - times[kept[k - 1]] > PAUSE:
-                begin = k
-            if times[kept[-k]] - times[kept[-k - 1]] > PAUSE:
-                end = len(kept) - k
-    return set(range(len(times))) - set(kept[begin:end])
-
-
-def _longest_rise(times: array[float]) -> list[int]:
-    """Places of a longest subsequence that never falls (patience sorting, Fredman 1975)."""
-    tails: list[float] = []  # the least last time of a rise of each length
-    ends: list[int] = []
-    before = array("q", bytes(8 * len(times)))
-    for i, t in enumerate(times):
-        length = bisect_right(tails, t)
-        before[i] = ends[length - 1] if length else -1
-        if length == len(tails):
-            tails.append(t)
-            ends.append(i)
-        else:
-            tails[length], ends[length] = t, i
-    rise, i = [], ends[-1] if ends else -1
-    while i >= 0:
-        rise.append(i)
-        i = before[i]
-    return rise[::-1]
 
 
 def first_node(path: Path) -> NodeId | None:

@@ -30,6 +30,11 @@ def file_notes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock]) -> Iter
             f"node {node}: the first line of {several(found.misplaced)} does not fit its place among the pieces: "
             f"records before it are missing, or the pieces are of different times; {UNKNOWN}"
         )
+    if found.covered:
+        yield (
+            f"node {node}: {several(found.covered)} not read: a joined piece has the same number, but other records; "
+            "if they are of another walk, collect them apart"
+        )
     yield from _damage_notes(node, found, [life for life in found.lives if life.name in clocks])
     if found.doubtful:
         yield (

@@ -179,3 +179,15 @@ def test_an_event_takes_no_more_hops_than_there_are_lives(tmp_path, hops, recove
     more = [record(2.5, 0, "neighbor_up", neighbor=7 + k, epoch=1) for k in range(heard)]
     more.append(NO_HOP | {"hops": hops, "recovered": recovered})
     assert (f"1 delivery after up to {hops} hops" in collected(tmp_path, {"": with_records(LIFE, *more)})[0]) == told
+
+
+JOINED = {"2": [record(5, 0, "joined", first=1, last=2), *EARLY, *MIDDLE], "": SOUND[""]}
+
+
+def test_a_piece_that_a_joined_one_holds_is_left_out_without_a_note(tmp_path):
+    assert collected(tmp_path, JOINED | {"1": EARLY}) == ("", LIFE)
+
+
+def test_a_piece_that_only_shares_its_number_with_a_joined_one_is_named(tmp_path):
+    said, kept = collected(tmp_path, JOINED | {"1": a_life(0, None, epoch=90, until=20)})
+    assert kept == LIFE and "0.jsonl.1 not read: a joined piece has the same number, but other records" in said

@@ -198,3 +198,10 @@ def test_a_roaming_device_or_its_broker_without_a_file_is_named(tmp_path, kind, 
     assert "heard by node 0, but its records were not given" in note and cure in note
     if 7 in fields.values():
         assert not notes(tmp_path / "b", **both, n7=reports(a_life(7, None)))
+
+
+@pytest.mark.parametrize(("gone", "told"), [((20.0, 29.9), False), ((20.0, 50.0), True), ((40.0, 50.0), True)])
+def test_thinning_explains_a_time_without_records_only_as_far_as_it_went(tmp_path, gone, told):
+    life = [r for r in reports(a_life(0, 1)) if not gone[0] < r["t"] < gone[1]]
+    life = sorted([*life, record(29.8, 0, "records_thinned", records=20)], key=lambda r: r["t"])
+    assert any("no records from" in note for note in notes(tmp_path, n0=life, n1=reports(a_life(1, 0)))) == told
