@@ -160,7 +160,8 @@ def read(folder: Path) -> Table:
     path = folder / NAME
     try:
         with path.open("rb") as file:
-            found = pq.read_table(file)
+            # a thread of Arrow's that still holds a Python file aborts the process when it exits
+            found = pq.ParquetFile(file, pre_buffer=False).read(use_threads=False)
         keys = [
             Column(
                 field.name, *((field.metadata or {}).get(name, b"").decode() for name in (b"unit", b"better", b"says"))

@@ -67,10 +67,14 @@ def test_what_a_host_without_records_is(tmp_path, own, linked, attached, kind):
     assert {name: hosts for name, hosts in found._asdict().items() if hosts} == {kind: {1}}
 
 
-def test_the_broker_of_a_client_without_records_may_have_wanted_an_event(spark, tmp_path):
+@pytest.mark.parametrize("empty", [False, True])
+def test_the_broker_of_a_client_without_records_may_have_wanted_an_event(spark, tmp_path, empty):
     log = chain(4)
     log.lines[2] = [line for line in log.lines[2] if line[1]["kind"] != "delivered"]
     log.add(2, 1.0, "session_opened", device=3, epoch=1, turn=1, resumed=False, holders=[])
-    summary = analyse(without(3, log, tmp_path / "run", node=False))
+    run = without(3, log, tmp_path / "run", node=False)
+    if empty:
+        (run / "nodes" / "3.jsonl").touch()
+    summary = analyse(run)
     assert summary["misrouted_share"] == 0 and summary["tree_share"] == 1
     assert any("towards nodes without records (h3)" in note for note in summary.notes)

@@ -5,6 +5,9 @@ from __future__ import annotations
 
 import csv
 import math
+import subprocess
+import sys
+from pathlib import Path
 
 import pyarrow.parquet as pq
 import pytest
@@ -44,6 +47,13 @@ LIST = {
     name: {"node.strategy": name}
     for name in ("subscription", "flood", "a setting with a label that goes on over several lines")
 }
+
+
+def test_a_process_may_exit_right_after_it_has_read_a_table(tmp_path):
+    table.write(tmp_path, made(GRID))
+    code = "import pathlib, sys, analysis.table as t; sys.setswitchinterval(9); t.read(pathlib.Path(sys.argv[1]))"
+    for _ in range(8):  # a race with Arrow's threads
+        subprocess.run([sys.executable, "-c", code, tmp_path], cwd=Path(table.__file__).parents[1], check=True)
 
 
 def test_a_table_comes_back_and_documents_its_columns(tmp_path):
