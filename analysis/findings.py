@@ -184,26 +184,34 @@ def _findings(context: Context, run: Run, folder: Path) -> Findings:
         outsiders=outside,
         notes=[],
     )
+    _keep_results(whole, folder)
+    whole.notes = _all_notes(whole, cut, [*unread, *frames])
+    return whole
+
+
+def _keep_results(whole: Findings, folder: Path) -> None:
     _keep(whole.outages, folder, "outages")
-    if moves is not None:
-        _keep(moves, folder, "moves")
-    if ordered is not None:
-        _keep(ordered.violations, folder, "misordered")
-    whole.notes = [
+    if whole.moves is not None:
+        _keep(whole.moves, folder, "moves")
+    if whole.order is not None:
+        _keep(whole.order.violations, folder, "misordered")
+
+
+def _all_notes(whole: Findings, cut: pd.DataFrame, of_captures: list[str]) -> list[str]:
+    run, found = whole.run, whole.ingest
+    return [
         *run.notes,
-        *outside.notes(run),
-        *(ordered.notes() if ordered else ()),
+        *whole.outsiders.notes(run),
+        *(whole.order.notes() if whole.order else ()),
         *lives.notes(run, cut),
-        *lives.unheard(run, found, spans.lives, cut),
+        *lives.unheard(run, found, whole.lives, cut),
         *unrecorded.notes(whole.unrecorded, run.hosts),
         *_notes(whole),
-        *healing.notes(run.scenario, tables["corrupted"], episodes),
-        *unread,
-        *frames,
-        *overhead.notes(sent, run.treeless),
-        *incidents.incidents(found.sums | {"event_rejected": tables["event_rejected"]}, run.hosts),
+        *healing.notes(run.scenario, found.tables["corrupted"], whole.episodes),
+        *of_captures,
+        *overhead.notes(whole.sent, run.treeless),
+        *incidents.incidents(found.sums | {"event_rejected": found.tables["event_rejected"]}, run.hosts),
     ]
-    return whole
 
 
 def _came(came: Mapping[int, tuple[float, int]]) -> pd.DataFrame:
