@@ -30,6 +30,7 @@ from emulation.world import WorldError
 from emulation.worlds.mininet import loop, network, station, wmediumd
 from emulation.worlds.mininet.drops import Drops
 from emulation.worlds.mininet.world import WORLD
+from mobility import Movement, Trajectory
 from tests.emulation.spaces import elsewhere
 from tests.system import runs
 from topologies.scenario import UnitDiskRadio
@@ -84,6 +85,15 @@ def test_places_are_those_of_the_trace_at_any_time_however_late(name, times):
         at = probe.places(movement, t)
         assert np.abs(told[:, : at.shape[1]] - at).max() <= wmediumd.MOVED
     assert told_by.moved(times[-1]) == []
+
+
+def test_no_two_stations_are_put_in_the_same_place():
+    meet = [Trajectory(np.array([0.0, 1.0]), np.array([[x, 0.0], [0.0, 0.0]])) for x in (0.0, 0.04, *range(1, 26))]
+    moves, told = wmediumd.Moves(Movement([str(k) for k in range(27)], meet, 2.0)), {}
+    for t in (0.0, 0.5, 1.0):
+        told |= {host: place for host, *place in moves.moved(t)}
+        assert len({"{:.1f} {:.1f} {:.1f}".format(*place) for place in told.values()}) == 27
+    assert np.abs(list(told.values())).max() < 0.31
 
 
 _movements: dict = {}

@@ -34,7 +34,8 @@ def path_loss(scenario: Scenario) -> PathLoss | None:
     if scenario.mininet or not isinstance(scenario.radio, UnitDiskRadio):
         return None
     exponent, noise = wmediumd.path_loss(scenario.radio.range)
-    return PathLoss(wmediumd.TX_POWER + 2 * wmediumd.GAIN - wmediumd.FIRST - noise + FLOOR, 1.0, exponent)
+    nearest = wmediumd.loss(exponent, wmediumd.GRID)  # its signal goes on rising below 1 m
+    return PathLoss(wmediumd.TX_POWER + 2 * wmediumd.GAIN - nearest - noise + FLOOR, wmediumd.GRID, exponent)
 
 
 def add(interface: str) -> None:

@@ -7,6 +7,7 @@ adds up, so that a run that falls behind is late and does not drift.
 from __future__ import annotations
 
 import math
+from itertools import count, product
 
 import numpy as np
 
@@ -15,6 +16,7 @@ from mobility import Movement
 from node.schema.air import DSSS, OFDM
 
 MOVED = 0.01  # m from what was told last; a smaller step is not told
+GRID = 0.1  # m to which Mininet-WiFi rounds the first places
 # wmediumd's log-distance loss in dB at d meters: FIRST + 10 exponent log10(d), whole dB; its file has one decimal of
 # the exponent
 FIRST = 20.0 * math.log10(4.0 * math.pi * 2.412e9 / 299_792_458.0)
@@ -30,6 +32,7 @@ class Moves:
     def __init__(self, movement: Movement) -> None:
         self._movement = movement
         self.told = np.full((len(movement), 3), np.inf)
+        self._cells: dict[int, tuple[int, ...]] = {}  # host -> where it was put, in GRID
 
     def moved(self, t: float) -> list[tuple[int, float, float, float]]:
         """(host, x, y, z) in m at `t` s, of each host that is not where it was told to be."""
@@ -38,7 +41,18 @@ class Moves:
         now[:, : at.shape[1]] = at
         far = np.abs(now - self.told).max(axis=1) > MOVED
         self.told[far] = now[far]
-        return [(host, *now[host].tolist()) for host in np.flatnonzero(far).tolist()]
+        return [(host, *self._apart(host, now[host]).tolist()) for host in np.flatnonzero(far).tolist()]
+
+    def _apart(self, host: int, place: np.ndarray) -> np.ndarray:
+        """The place, or a free one beside it: wmediumd takes the logarithm of a distance of 0, and finds no link."""
+        self._cells.pop(host, None)
+        taken = set(self._cells.values())
+        steps = (step for most in count(1) for step in product(range(most), repeat=3))
+        for beside in (place + GRID * np.array(step) for step in steps):
+            if (cell := tuple(round(round(axis, 1) / GRID) for axis in beside.tolist())) not in taken:
+                self._cells[host] = cell
+                return np.asarray(beside)
+        raise AssertionError("the steps have no end")
 
 
 def path_loss(reach: float) -> tuple[float, int]:
