@@ -169,6 +169,8 @@ def _outside(scenario: Scenario, motion: Outside) -> Iterator[Finding]:
             )
         else:
             scenario.movement()
+            theirs = motion.moved(len(scenario.names), scenario.run.duration, scenario.run.seed).names
+            yield from _swapped(scenario, theirs, "model", "give the names in the model's order")
     except (outside.OutsideError, mobility.TraceError) as error:
         found, _, cure = str(error).rpartition("; ")
         yield "mobility.name", found or str(error), cure
@@ -189,13 +191,18 @@ def _trace(scenario: Scenario, trace: mobility.Movement) -> Iterator[Finding]:
     for trouble in trace.trouble:
         if not (trouble.option == "time_zero" and 0 < trouble.at <= motion.start):  # then `start` says where to begin
             yield "mobility.trace", trouble.found, trouble.cure
-    if scenario.hosts.names is not None and trace.names != [str(k) for k in range(len(trace))]:
-        for name, own in zip(names, trace.names):
-            if name != own and name in trace.names:
-                found = f'"{name}" for the trace\'s host "{own}", but the trace has another host "{name}"'
-                yield "hosts.names", found, "leave hosts.names out to use the trace's names, or give others"
-                break
+    yield from _swapped(scenario, trace.names, "trace", "leave hosts.names out to use the trace's names")
     yield from _span(scenario, trace, motion.start)
+
+
+def _swapped(scenario: Scenario, theirs: list[str], what: str, cure: str) -> Iterator[Finding]:
+    """A name in hosts.names that the trace or model (`what`) has for another host."""
+    if scenario.hosts.names is not None and theirs != [str(k) for k in range(len(theirs))]:
+        for name, own in zip(scenario.names, theirs):
+            if name != own and name in theirs:
+                found = f'"{name}" for the {what}\'s host "{own}", but the {what} has another host "{name}"'
+                yield "hosts.names", found, f"{cure}, or give others"
+                break
 
 
 def _contacts(scenario: Scenario, movement: mobility.Movement) -> Iterator[Finding]:
@@ -463,6 +470,12 @@ def _mininet(scenario: Scenario) -> Iterator[Finding]:
                 f'{"some" if key == "links" else f"{found:g}"} in world "mininet", whose wmediumd has none',
                 f"use {other}",
             )
+    if radio.base_rate >= mininet.SHORTER_RANGE and not (scenario.mininet and scenario.mininet.script):
+        yield (
+            "radio.base_rate",
+            f'{radio.base_rate:g} in world "mininet", whose wmediumd does not carry such fast frames up to radio.range',
+            f"use at most 6e6, or {other}",
+        )
     for k, fault in enumerate(scenario.faults):
         if isinstance(fault, LinkFault):
             yield f"faults[{k}].action", f'"{fault.action}" of a link in world "mininet"', f"use {other}"
@@ -513,6 +526,6 @@ _CHECKS = (  # each with the tables that it looks at
     (_workload, {"workload", "hosts", "run", "node"}),
     (_faults, {"faults", "hosts", "run"}),
     (corruption.problems, {"faults", "hosts", "node", "workload"}),
-    (_mininet, {"faults", "radio", "run"}),
+    (_mininet, {"faults", "mininet", "radio", "run"}),
     (_own_network, {"mininet", "hosts", "netns", "run"}),
 )

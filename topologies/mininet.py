@@ -9,6 +9,7 @@ from topologies.section import Section
 TOPOLOGY = "topology.py"  # its copy in a run directory
 MOST_BYTES = 1 << 20  # of a topology script
 MOST_STATIONS = 250  # whose description has to fit in one message
+SHORTER_RANGE = 9e6  # bit/s; from this rate on, wmediumd needs more signal than there is at the edge of the range
 
 
 class Mininet(Section):

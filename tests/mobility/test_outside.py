@@ -71,10 +71,10 @@ def test_a_model_from_a_file_moves_the_hosts_and_the_run_says_where_it_came_from
 
 STRAIGHT = """import numpy as np
 from mobility import Movement, Trajectory
-def straight(hosts, duration, seed, unit=1.0, apart=20.0, lasts=1.0, notes=()):
+def straight(hosts, duration, seed, unit=1.0, apart=20.0, lasts=1.0, notes=(), names="012345"):
     ends = [np.array([[0.0, host * apart], [1.4 * duration, host * apart]]) * unit for host in range(hosts)]
     ways = [Trajectory(np.array([0.0, duration * lasts]), way) for way in ends]
-    return Movement([str(host) for host in range(hosts)], ways, duration * lasts, list(notes))
+    return Movement(list(names), ways, duration * lasts, list(notes))
 MODELS = {"straight": straight}
 """
 
@@ -90,6 +90,8 @@ MODELS = {"straight": straight}
         ({"lasts": 0.1}, "no host moves after 3 s"),
         ({"apart": 1000.0}, "hosts 0, 1, 2, 3, 4, 5 are out of range of everybody throughout the run"),
         ({"notes": ["said by the model"]}, "said by the model"),
+        ({"names": "abcdef"}, 'the model\'s names are not used, only its order, so "0" moves as "a" does'),
+        ({"names": "123456"}, 'the model\'s names are not used, only its order, so "1" moves as "2" does'),
         ({"apart": 0.0}, "5 of 6 hosts move exactly like another host"),
     ],
 )
@@ -309,3 +311,13 @@ def test_a_fault_at_a_host_that_a_model_has_absent_is_noted(tmp_path, monkeypatc
     fault = '[[faults]]\nat = 5\nhost = 2\naction = "crash"\n'
     found = runner.notes(playing(tmp_path, monkeypatch, tmp_path / "a.ns2mobility.tcl", fault))
     assert any(note.startswith("faults[0]: affects host 2 at 5 s, when it is absent") for note in found)
+
+
+def test_names_in_another_order_than_the_models_are_refused(parts, monkeypatch):
+    (parts / "straight.py").write_text(STRAIGHT)
+    monkeypatch.setenv("ROAMCAST_MOBILITY", str(parts / "straight.py"))
+    model = '[mobility]\nmodel = "outside"\nname = "straight"\nparameters = {names = "ab"}\n'
+    (parts / "x.toml").write_text(f'[run]\nduration = 30\n[hosts]\nnames = ["a", "b"]\n{model}')
+    topologies.load(parts / "x.toml")
+    with pytest.raises(topologies.ScenarioError, match='"b" for the model\'s host "a", but the model has another'):
+        topologies.load(parts / "x.toml", {"hosts.names": ["b", "a"]})

@@ -177,6 +177,10 @@ ONE_PROBLEM = [
         '"unit_disk", or',
     ),
     (
+        {"run": 'duration = 60\nworld = "mininet"', "radio": "base_rate = 9e6"},
+        'radio.base_rate: found 9e+06 in world "mininet", whose wmediumd does not carry such fast frames up to',
+    ),
+    (
         {"run": 'duration = 60\nworld = "mininet"', "radio": "loss = 0.25"},
         'radio.loss: found 0.25 in world "mininet", whose wmediumd has none; use run.world = "hwsim", which uses '
         "our medium",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -94,6 +94,11 @@ def _modelled(scenario: Scenario) -> Iterator[str]:
     except TraceError:  # it was there when the scenario was checked; who starts the run will be told
         return
     yield from whole.notes
+    for name, own in _renamed(scenario.names, whole.names, set(whole.names))[:1]:
+        yield (
+            f'the model\'s names are not used, only its order, so "{name}" moves as {one_line(show(own))} does; give '
+            "its names as hosts.names"
+        )
     if whole.duration < scenario.run.duration:
         yield (
             f"its movement lasts {whole.duration:.15g} s of the {scenario.run.duration:g} s of the run: hosts stay "
@@ -111,6 +116,11 @@ def _twins(whole: Movement, moved: Movement) -> Iterator[str]:
         yield from twins(moved)
 
 
+def _renamed(names: Sequence[str], theirs: Sequence[str], taken: set[str]) -> list[tuple[str, str]]:
+    """The scenario's and the movement's name of each host, where the difference may mislead."""
+    return [(name, own) for name, own in zip(names, theirs) if name != own and (name in taken or not own.isdecimal())]
+
+
 def _hosts(scenario: Scenario, whole: Movement) -> Iterator[str]:
     count, names = len(scenario.names), scenario.names
     if count < len(whole):
@@ -121,8 +131,7 @@ def _hosts(scenario: Scenario, whole: Movement) -> Iterator[str]:
     assert isinstance(scenario.mobility, Trace)
     # a run directory's copy numbers the hosts, whatever their names are
     taken = set() if _is_copy(scenario.mobility) else set(whole.names)
-    pairs = zip(names, whole.names)
-    renamed = [(name, own) for name, own in pairs if name != own and (name in taken or not own.isdecimal())]
+    renamed = _renamed(names, whole.names, taken)
     if renamed and scenario.hosts.names is not None:
         name, own = renamed[0]
         yield (
