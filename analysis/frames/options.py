@@ -8,9 +8,10 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 RESOLUTION, CHECK_BYTES, OFFSET = 9, 13, 14  # if_tsresol, if_fcslen, if_tsoffset
+NAMES = 2, 6  # if_name, if_MACaddr
 FILTER = 11  # if_filter: a byte for its kind, then the filter
 FLAGS, DROPPED = 2, 4  # epb_flags, epb_dropcount
-COUNTS = 8, 6, 4  # isb_usrdeliv, isb_filteraccept, isb_ifrecv: the first is the nearest to the file
+COUNTS = 8, 6, 4  # isb_usrdeliv, isb_filteraccept, isb_ifrecv: from the file to the interface
 DROPS = 5, 7  # isb_ifdrop, isb_osdrop
 # those that are read: code -> bytes
 OF_INTERFACE = {RESOLUTION: 1, CHECK_BYTES: 1, OFFSET: 8}

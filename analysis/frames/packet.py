@@ -14,6 +14,7 @@ class Interface(NamedTuple):
     units: int  # of its stamps, in a second
     offset: int  # s to add to them
     checked: bool = False  # its frames end in their check sequence
+    number: int = 0  # in the file; see `Part.known`
 
 
 class Part(NamedTuple):
@@ -27,6 +28,7 @@ class Part(NamedTuple):
     interfaces: tuple[Interface, ...] = ()
     packed: bool = False
     held: tuple[tuple[int, int], ...] = ()  # (interface, its packets) in the section of pcapng, before `start`
+    known: tuple[tuple[int, bytes], ...] = ()  # the file's interfaces so far: number in their section, and names
 
 
 class Packet(NamedTuple):
@@ -39,7 +41,7 @@ class Packet(NamedTuple):
     fault: str | None = None  # what is wrong with it
     checked: bool = False  # it ends in its check sequence
     dropped: int = 0  # packets that the capturing host missed just before it
-    interface: int = 0  # its number in its section of pcapng
+    interface: int = 0  # its number in the file
 
 
 def nanoseconds(stamp: int, face: Interface) -> int | None:

@@ -21,6 +21,7 @@ FILTERED = "filtered: an interface kept only the frames that passed a capture fi
 VERSIONS = ((1, 0), (1, 2))  # some writers said 1.2 for the same
 PACKETS = (PACKET, OLD_PACKET, SIMPLE)
 USUAL = (*PACKETS, SECTION, INTERFACE, 4, STATISTICS)
+MOST_KNOWN, LONGEST_NAME = 256, 256  # interfaces that are recognized in later sections, by so many bytes
 UNCOUNTED = 2**64 - 1  # what a writer that lacks a count may state
 
 
@@ -86,10 +87,13 @@ def described(part: Part, data: bytes | mmap.mmap, at: int, kind: int, size: int
     if kind != INTERFACE or size < 20:
         return part
     link, snap = struct.unpack_from(part.order + "HxxI", data, at + 8)
-    told = options.read(data, at + 16, at + size - 4, part.order, options.OF_INTERFACE).numbers
+    told, _, others = options.read(data, at + 16, at + size - 4, part.order, options.OF_INTERFACE)
     power, offset, checked = told.get(options.RESOLUTION, 6), told.get(options.OFFSET, 0), told.get(options.CHECK_BYTES)
     units = 2 ** (power & 127) if power & 128 else 10**power
-    return part._replace(interfaces=(*part.interfaces, Interface(link, snap, units, offset, bool(checked))))
+    which = len(part.interfaces), b"/".join(others.get(code, b"")[:LONGEST_NAME] for code in options.NAMES)
+    known = part.known if which in part.known or len(part.known) == MOST_KNOWN else (*part.known, which)
+    face = Interface(link, snap, units, offset, bool(checked), known.index(which) if which in known else which[0])
+    return part._replace(interfaces=(*part.interfaces, face), known=known)
 
 
 def missed(offset: int, size: int, count: int, when: str) -> Packet:
@@ -144,7 +148,7 @@ def packet(part: Part, data: bytes, at: int, kind: int, size: int, offset: int) 
         fault,
         face.checked or bool(flags >> 5 & 15),
         dropped,
-        number,
+        face.number,
     )
 
 
@@ -161,7 +165,8 @@ def statistics(part: Part, data: bytes, at: int, size: int, offset: int, held: C
     told, damaged, _ = options.read(data, at + 20, at + size - 4, part.order, options.OF_STATISTICS)
     told = {code: number for code, number in told.items() if number != UNCOUNTED}
     (number,) = struct.unpack_from(part.order + "I", data, at + 8)
-    counted = next((told[code] for code in options.COUNTS if code in told), held[number])
+    counts = [told[code] for code in options.COUNTS if code in told]
+    counted = next((count for count in counts if count != held[number]), held[number])
     if damaged:
         why = "block: statistics have damaged options"
     elif size < 24 or number >= len(part.interfaces):

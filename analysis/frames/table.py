@@ -59,7 +59,9 @@ COLUMNS = (
     Column("time", pa.int64(), "ns", "time since 1970 by the capture's clock; null if not recorded"),
     Column("length", pa.int64(), "B", "frame length according to the capture"),
     Column("captured", pa.int64(), "B", "how much of the frame was captured"),
-    Column("interface", pa.int64(), "", "number of the capturing interface in a pcapng file; 0 in pcap"),
+    Column(
+        "interface", pa.int64(), "", "number of the capturing interface in a pcapng file, over all sections; 0 in pcap"
+    ),
     Column("link", pa.string(), "", "`ethernet`, `radiotap`, `802.11`, or the number of another type"),
     Column(
         "kind",

@@ -175,11 +175,7 @@ def doubts(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
                 f"{name} has frames on {len(channels)} channels: if the sniffer hopped between them, what it missed "
                 "meanwhile counts as lost"
             )
-        if len(interfaces := {row["interface"] for row in rows if row["ours"]}) > 1:
-            yield (
-                f"{name} has datagrams from {len(interfaces)} interfaces: they count as one receiver; if they are not, "
-                "give each a file of its own (`tshark -Y 'frame.interface_id == 0' -w`)"
-            )
+        yield from _interfaces(name, rows)
         if count := sum(row["frames"] for row in signals[capture] if is_placeholder(row["signal"])):
             yield f"{name} has {count:,} frames {PLACEHOLDER}"
         if unseen := sorted({row["what"] for row in bad[capture]} & UNSEEN):
@@ -195,6 +191,18 @@ def doubts(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
     yield from _gaps(told, asked)
     yield from _steps(told, asked)
     yield from _pieces(signals, asked)
+
+
+def _interfaces(name: str, kinds: list[dict[str, Any]]) -> Iterator[str]:
+    """Notes on a capture of several interfaces."""
+    split = "give each a file of its own (`tshark -Y 'frame.interface_id == 0' -w`)"
+    if len(ours := {row["interface"] for row in kinds if row["ours"]}) > 1:
+        yield f"{name} has datagrams from {len(ours)} interfaces: they count as one receiver; if they are not, {split}"
+    if ours and (count := sum(row["frames"] for row in kinds if row["interface"] not in ours)):
+        yield (
+            f"{name} has {count:,} frames from interfaces without a datagram of Roamcast: they count as airtime of the "
+            f"same channel; if they are not, {split}"
+        )
 
 
 def _radios(told: Mapping[str, pa.Table]) -> Iterator[str]:

@@ -96,6 +96,26 @@ def test_a_capture_of_several_interfaces_is_named(tmp_path, interfaces):
     assert ("a has datagrams from 2 interfaces" in told(tmp_path, data)[1]) == (0 in interfaces)
 
 
+def captured(frame: bytes, interface: int = 0) -> bytes:
+    return made.block(6, struct.pack("<IIIII", interface, 1, 0, len(frame), len(frame)) + frame)
+
+
+@pytest.mark.parametrize("interface", [0, 1])
+def test_an_interface_with_only_foreign_frames_is_named(tmp_path, interface):
+    data = made.pcapng([], 1) + captured(made.ethernet(1, made.hello(1, 1)), 1) + captured(b"\x02" * 60, interface)
+    data += made.block(99, b"")  # a row that is no frame, and of no interface
+    assert ("a has 1 frames from interfaces without a datagram" in told(tmp_path, data)[1]) == (interface == 0)
+
+
+@pytest.mark.parametrize("names", [(b"mon0", b"mon0"), (b"mon0", b"mon1")])
+def test_sections_of_different_interfaces_are_named(tmp_path, names):
+    data = b""
+    for sender, name in enumerate(names):
+        data += made.block(0x0A0D0D0A, struct.pack("<IHHq", 0x1A2B3C4D, 1, 0, -1))
+        data += made.block(1, struct.pack("<HHIHH", 127, 0, 0, 2, 4) + name) + captured(hello(sender, 1))
+    assert ("a has datagrams from 2 interfaces" in told(tmp_path, data)[1]) == (b"mon1" in names)
+
+
 @pytest.mark.parametrize("again", [hello(1, 2), hello(1, 2, [7])], ids=["the same", "another"])
 def test_two_datagrams_under_one_number_are_named(tmp_path, again):
     notes = told(tmp_path, made.pcap([*(hello(1, k) for k in (1, 2, 3)), again], 127))[1]

@@ -375,7 +375,9 @@ def counting(counts, interface=1):
     [
         (counting([(4, 3), (5, 0)]), None),
         (counting([(4, 0)], interface=0), None),
-        (counting([(4, 9), (6, 5), (8, 3)]), None),
+        (counting([(4, 3), (6, 3), (8, 3)]), None),
+        (counting([(4, 9), (6, 5), (8, 3)]), "dropped: the statistics of an interface count 5"),
+        (counting([(4, 9), (6, 3)]), "dropped: the statistics of an interface count 9"),
         (counting([(4, 2**64 - 1), (5, 2**64 - 1)]), None),
         (counting([(4, 5)]), "dropped: the statistics of an interface count 5 packets so far, and the file holds 3"),
         (counting([(4, 9), (6, 5)]), "dropped: the statistics of an interface count 5"),
