@@ -17,7 +17,9 @@ if TYPE_CHECKING:
 
 LONGEST_SHOWN = 60  # characters of what was typed
 MOST_DOUBTS = 100  # names in the lines of standard input that get a note
-_ALMOST_TYPED = re.compile(r"True|False|TRUE|FALSE|[-+]?[0-9]+,[0-9]+|[-+]?\.[0-9]+|\+[0-9]+(\.[0-9]+)?|:-?[0-9.]+")
+_ALMOST_TYPED = re.compile(
+    r"True|False|TRUE|FALSE|[-+]?([0-9]+,[0-9]+|\.[0-9]+|[0-9]+\.)|\+[0-9]+(\.[0-9]+)?|:-?[0-9.]+"
+)
 _BYTES = re.compile(r"0[xX]([0-9a-fA-F]{2})+")
 _SEVERAL = re.compile(r"[,;\s][A-Za-z_][\w.-]*:?=")
 _STRAY = re.compile(r"""^[#{(\[,;"']""")  # of a comment, a list or JSON
@@ -156,6 +158,8 @@ def _words(line: str) -> list[str]:
 
     from cli.errors import UserError
 
+    if "\r" in _QUOTED.sub("", line).strip():  # shlex would take it for a space, and join two events
+        raise UserError("found a carriage return without a line feed; end each line with a line feed")
     try:
         return shlex.split(line)
     except ValueError as error:

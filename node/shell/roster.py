@@ -121,6 +121,8 @@ def _entries(path: Path, text: str) -> Roster:
     roster: dict[NodeId, tuple[bytes, ...]] = {}
     owners: dict[bytes, NodeId] = {}
     for number, line in enumerate(_LINE_END.split(text), 1):
+        if "\0" in line:  # they may stand for whole lines, even in a comment
+            raise KeyFileError(f"{path}:{number}: found zero bytes, as a power cut leaves them; copy the roster again")
         if _JOINED.match(line):
             raise KeyFileError(
                 f"{path}:{number}: found another id and key in this key's comment; begin a new line there"

@@ -79,6 +79,12 @@ def test_words_that_are_no_attribute_are_refused_in_a_short_sentence(words, told
     assert told in str(caught.value) and len(str(caught.value)) < 300
 
 
+def test_a_carriage_return_alone_joins_no_lines():
+    assert list(events({}, io.StringIO("v=a\r\nw='b\rc'\r\n"))) == [{"v": "a"}, {"w": "b\rc"}]
+    with pytest.raises(UserError, match="line 1: found a carriage return without a line feed"):
+        list(events({}, io.StringIO("v=a\rw=b\r")))
+
+
 def test_lines_get_the_same_notes_once_for_each_name(capsys):
     lines = ["value=31", "value=32", '{"code": "7"}', r"path='C:\a' note=a\ b", r"path=C:\temp", r"path=C:\x"]
     assert len(list(events({}, io.StringIO("\n".join(lines) + "\n")))) == len(lines)
@@ -98,6 +104,7 @@ def test_lines_get_the_same_notes_once_for_each_name(capsys):
         ('"a b":=3 "c d"=e f=""\n', None),
         ("kind=te\0\0\0or\n", r'line 1: kind is the text "te\u0000\u0000\u0000or"; remove'),
         ("v:=31", None),
+        ("v=1.", "line 1: v=1. is text"),
         ('v:=31\n{"v": 3}', None),
         ("""a="O'Brien" 'b=c d' e='it'"'"'s' f='it'\\''s'\n""", None),
     ],

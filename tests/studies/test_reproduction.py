@@ -511,6 +511,7 @@ def test_what_the_command_line_offers_is_what_the_simulator_knows():
             ("epidemic", "--memory", "none"),
             "--memory none: in epidemic dispatchers remember the subscriptions they sent, as nodes do; leave it out.",
         ),
+        (("epidemic", "--figure", "loss", "--replacement", "any_two"), "figure loss, where it changes nothing"),
         (("mobile", "--memory", "told"), "--memory told: in mobile dispatchers remember"),
         (("mobile", "--replacement", "end_any"), "--replacement end_any: in mobile radios decide"),
         (("dynamic-topology", "--memory", "some"), "--memory: found 'some'; give one of 'none', 'told'"),

@@ -13,7 +13,10 @@ TUNED = ("gossip_interval", "gossip_adaptive", "cache_bytes", "cache_eviction", 
 
 
 def plain(given: Given) -> Given:
-    """Without recovery there is nothing to tune, so one run serves a sweep over it."""
+    """Without recovery there is nothing to tune, so one run serves a sweep over it. Without reconfigurations no link
+    is replaced."""
+    if given.get("rate") == 0 and "replacement" in given:
+        given = given | {"replacement": "seeker"}
     if given.get("recovery") != "none":
         return given
     return {name: value for name, value in given.items() if name not in TUNED}
