@@ -379,7 +379,10 @@ class Join:
         rid = _link(message.rid)
         node = self._next_hop(route, at)
         if node is None:
+            former = None if tree.parent is None else tree.links[tree.parent]
             tree.orphaned(rid, tree.root_path, max(tree.depth, 1))
+            if former is not None and len(tree.links) > self._config.max_links:  # the extra place is for a parent only
+                tree.lose(former, "superseded", tell=True)
             return
         new = LinkId.between(route[-2], route[-1], message.nonce)
         opens = at + 2 == len(route)

@@ -104,3 +104,37 @@ def test_what_strangers_provoke_at_a_roaming_client_has_a_rate(tmp_path):
     elsewhere(provoke)
     text = records.read_text()
     assert text.count('"kind":"identity_conflict"') == STRANGERS[0] and '"kind":"records_limited"' in text
+
+
+def test_a_parent_cannot_keep_its_extra_place_as_a_child():
+    world, parent = RadioWorld(3, 1, max_links=PLACES), 300
+    world.link(1, 2)
+    world.run(6)
+    intruder, crowd, tree = Intruder(world, 1), list(OTHERS[1:]), world.brokers[1].tree
+
+    def stay() -> None:
+        world.at(world.time + 0.25, stay)
+        for name in crowd:
+            intruder.beacon(name)
+            if name in tree.links:
+                intruder.acknowledge(tree.links[name])
+
+    for name in crowd:
+        intruder.meet(name)
+        intruder.join(name)
+    stay()
+    for number in range(1, 5):  # it has the lowest leader
+        intruder.say(parent, wire.Hello(number, 2000, (tuple(intruder.broker.me),), 1, 0, 0, False, ()))
+    while not tree.join.pending:
+        world.run(0.01)
+    intruder._beacons[parent] = 4
+    crowd.append(parent)
+    intruder.relay(parent, wire.Grant(tree.join._pending.request, (1, parent), (parent,), 77))
+    for number in list(intruder.broker.relay._flights):
+        intruder.say(parent, wire.RelayAck(number))
+    assert tree.parent == parent and len(tree.links) == PLACES + 1
+    intruder.relay(parent, wire.Activate(None, (), (parent, 1, 998, 999), 5, 77))  # there is no 998
+    world.run(5)
+    world.link(0, 1)
+    world.run(10)
+    assert tree.parent == 0
