@@ -65,8 +65,9 @@ def enroll(node: NodeId, key: Path, roster: Path) -> tuple[bool, int]:
     if os.path.realpath(key) == os.path.realpath(roster):
         raise KeyFileError(f"{roster}: this is also the file of the signing key; give two different files")
     new, text = not os.path.lexists(key), _text(roster, 0o022) if os.path.lexists(roster) else _ROSTER_HEAD
-    private = os.urandom(KEY_BYTES) if new else _private(key)
-    public, before = signing.public(private), _entries(roster, text).get(node, ())
+    before = _entries(roster, text).get(node, ())
+    private = _drawn(before) if new else _private(key)
+    public = signing.public(private)
     if public in before:
         return False, len(before)
     text = f"{text.rstrip()}\n{node} {public.hex()}\n"
@@ -75,6 +76,14 @@ def enroll(node: NodeId, key: Path, roster: Path) -> tuple[bool, int]:
         _write(key, f"{_KEY_HEAD}private {private.hex()}\n", 0o600)
     _write(roster, text, 0o644)
     return new, len(before) + 1
+
+
+def _drawn(others: tuple[bytes, ...]) -> bytes:
+    """A new private key whose public one begins otherwise than these."""
+    while True:
+        private = os.urandom(KEY_BYTES)
+        if all(signing.public(private)[0] != other[0] for other in others):
+            return private
 
 
 def _write(path: Path, text: str, mode: int) -> None:
@@ -138,6 +147,8 @@ def _entries(path: Path, text: str) -> Roster:
         roster[node] = tuple(dict.fromkeys((*roster.get(node, ()), key)))
         if len(roster[node]) > KEYS_OF_A_NODE:
             raise KeyFileError(f"{path}:{number}: a third key for node {node}; delete the line of an old one")
+        if len({one[0] for one in roster[node]}) < len(roster[node]):  # an old roster would blame honest forwarders
+            raise KeyFileError(f"{path}:{number}: both keys of node {node} begin with {key[0]:02x}; make a new one")
         if len(owners) > MOST_KEYS:
             raise KeyFileError(f"{path}:{number}: more than {MOST_KEYS} keys; delete those of nodes that are gone")
     return roster

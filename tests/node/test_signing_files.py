@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import json
+import os
 import signal
 import subprocess
 import sys
+from types import SimpleNamespace
 
 import pytest
 
@@ -99,6 +101,20 @@ def test_a_node_does_not_start_with_signatures_that_cannot_work(tmp_path, config
     done = here("node", "--config", "node.toml", cwd=tmp_path)
     assert done.returncode == 2 and says in done.stderr and done.stderr.count("\n") == 1, done.stderr
     assert A not in done.stderr
+
+
+def test_two_keys_of_a_node_never_begin_alike(tmp_path, monkeypatch):
+    first = signing.stand_in(1)
+    alike = next(one for one in map(signing.stand_in, range(2, 9999)) if signing.public(one)[0] == bytes.fromhex(B)[0])
+    (tmp_path / "roster").write_text(f"1 {B}\n")
+    draws = iter([alike, first, signing.stand_in(0)])
+    with monkeypatch.context() as patch:
+        patch.setattr(roster, "os", SimpleNamespace(**vars(os) | {"urandom": lambda _: next(draws)}))
+        roster.enroll(1, tmp_path / "1.key", tmp_path / "roster")
+    assert (tmp_path / "roster").read_text() == f"1 {B}\n1 {A}\n"
+    (tmp_path / "roster").write_text(f"1 {B}\n1 {signing.public(alike).hex()}\n")
+    with pytest.raises(keyfile.KeyFileError, match="roster:2: both keys of node 1 begin with"):
+        roster.read(1, tmp_path / "1.key", tmp_path / "roster")
 
 
 def test_every_public_key_passes_for_one():
