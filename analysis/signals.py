@@ -222,9 +222,11 @@ def heard(receiver: int, path: Path, began: float) -> Read:
     stations: dict[str, int] = {}
     sent_as: set[int] = set()  # the ids in what the capturing radio sent
     seen: Counter[bytes] = Counter()  # headers of datagrams that it received, without the radio's retries
-    damaged = timeless = furthest = 0  # `furthest`: how many of NEEDS the best frame met
+    interfaces: set[int] = set()  # of its rows
+    damaged = filtered = timeless = furthest = 0  # `furthest`: how many of NEEDS the best frame met
     for packet in capture.packets(capture.parts(path, sys.maxsize)[0]):
         damaged += packet.fault not in (None, pcapng.FILTERED)
+        filtered += packet.fault == pcapng.FILTERED
         if packet.link != layers.RADIOTAP:
             continue
         found = layers.read(packet.link, packet.length or 0, packet.data)
@@ -248,8 +250,20 @@ def heard(receiver: int, path: Path, began: float) -> Read:
             rows.append(
                 (receiver, stations[found.station], packet.time / 1e9 - began, found.signal, found.rate, found.air or 0)
             )
-    left = [f"the capture of host {receiver} has {timeless:,} frames without a time: their signals are left out"]
-    return Read(rows, damaged, NEEDS[furthest], (*_doubts(receiver, sent_as, seen), *left * bool(timeless and rows)))
+            interfaces.add(packet.interface)
+    partial = _partial(receiver, timeless, bool(filtered), len(interfaces)) if rows else ()
+    return Read(rows, damaged, NEEDS[furthest], (*_doubts(receiver, sent_as, seen), *partial))
+
+
+def _partial(receiver: int, timeless: int, filtered: bool, interfaces: int) -> Iterator[str]:
+    """Notes on signals that are not simply all that one radio received."""
+    its = f"the capture of host {receiver}"
+    if timeless:
+        yield f"{its} has {timeless:,} frames without a time: their signals are left out"
+    if filtered:
+        yield f"{its} was made with a capture filter: the signals lack what it left out"
+    if interfaces > 1:
+        yield f"{its} has signals from {interfaces} interfaces: all count as that host's"
 
 
 def _doubts(receiver: int, sent_as: set[int], seen: Counter[bytes]) -> Iterator[str]:

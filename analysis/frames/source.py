@@ -7,7 +7,7 @@
     frames = spark.read.format("pcap").load("captures")  # a file, or all captures in a folder
 
 What is wrong with a file is in the column `malformed` of its rows; only a path where nothing is, or a folder
-with a capture that would count twice or not at all, raises an error.
+with a capture that would count twice or not at all, raises an error. So does any option.
 """
 
 from __future__ import annotations
@@ -56,6 +56,8 @@ class Pcap(DataSource):
         path = self.options.get("path")
         if not path:
             raise ValueError("pcap: no path; give load() a capture, or a folder of captures")
+        if others := sorted(set(self.options) - {"path"}):
+            raise ValueError(f"pcap: found the option {others[0]}, but it has none; give load() the file or folder")
         return Reader(path)
 
 

@@ -253,6 +253,8 @@ def test_spark_reads_a_folder_of_captures(spark, tmp_path):
     ]
     with pytest.raises(Exception, match="no such file or folder"):
         found.read.format("pcap").load(str(tmp_path / "nothing")).count()
+    with pytest.raises(Exception, match="found the option pathglobfilter"):
+        found.read.format("pcap").option("pathGlobFilter", "0.pcap").load(str(tmp_path)).count()
 
 
 def test_what_is_no_plain_file_is_a_row(tmp_path):

@@ -352,6 +352,16 @@ def test_signals_say_which_frames_they_could_not_use(tmp_path):
     assert len(found.rows) == found.damaged == 1 and "1 frames without a time" in found.doubts[0]
 
 
+@pytest.mark.parametrize(
+    ("option", "said"),
+    [(b"", None), (struct.pack("<HH", 11, 4) + b"\0udp", "capture filter"), (b"\2\0\4\0mon1", "from 2 interfaces")],
+)
+def test_signals_say_what_a_capture_says_of_its_interfaces(tmp_path, option, said):
+    first, second = ([radiotap(1, hello(1, k))] for k in (1, 2))
+    (tmp_path / "0.pcap").write_bytes(pcapng(first, 127) + pcapng(second, 127, options=option))
+    assert [said in note for note in signals.heard(0, tmp_path / "0.pcap", SECOND).doubts] == [True] * bool(said)
+
+
 def test_signals_count_a_frame_as_damaged_that_the_radio_took_for_sound(tmp_path):
     frame = radiotap(1, hello(1, 1))
     (tmp_path / "0.pcap").write_bytes(pcap([frame, patched(frame, 15 + 32 + 26, b"\1\2")], 127))  # UDP's checksum
