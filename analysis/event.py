@@ -67,6 +67,8 @@ class Event:
         """Its attribute `kind` as text, where it has one, for the tables by kind."""
         value: dict[str, Any] = next((one["value"] for one in self.attributes if one["name"] == "kind"), {})
         found = next((value[name] for name in "snbx" if value.get(name) is not None), None)
+        if isinstance(found, float):  # all numbers are stored as such
+            return str(found).removesuffix(".0")
         return str(found).lower() if isinstance(found, bool) else None if found is None else str(found)
 
 

@@ -110,7 +110,7 @@ def _told(result: Mapping[str, Any], costs: list[tuple[str, float, float]], norm
     if changes:
         lines.append(f"dispatchers involved: {100 * involved:.1f} %")
     if sum(result["due"]):
-        lines.append(f"delivered: {sum(result['made']):,} of {sum(result['due']):,}")
+        lines.append(f"delivered, in the whole run: {sum(result['made']):,} of {sum(result['due']):,}")
     if result["recovery"]:
         lines += _recovery(result)
     lines.append("tables at the end: right" if not result["wrong"] else f"wrong entries: {result['wrong']}")
