@@ -25,7 +25,7 @@ from node.routing.colored import ColoredRouting
 from node.routing.leased import Leased
 from node.routing.table import parts
 from node.routing.wrapped import Wrapped
-from node.trees import colored
+from node.trees import waitlist
 from tests.bench.members_inputs import Stopwatch
 from tests.node.heavy import SHAPES
 from tests.node.intruder import Intruder
@@ -48,7 +48,7 @@ SETTINGS = {
 def attack(config: dict[str, str], many: int = LINKS) -> dict[str, float]:
     """The longest input of each step, s."""
     timers = {"unsubscription_timer": SETTLE / 2, "subscription_timer": SETTLE / 2}
-    with patch.object(colored, "GRANTS", (many, 4.0)):
+    with patch.object(waitlist, "GRANTS", (many, 4.0)):
         world = RadioWorld(1, max_children=many, **timers, **config)
     intruder, watch = Intruder(world, 0), Stopwatch()
     for name in range(1, many + 1):

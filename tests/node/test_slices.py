@@ -17,7 +17,7 @@ from node.roaming.session import Session
 from node.roaming.sessions import SWEPT
 from node.routing import backlog
 from node.routing.table import MAX_FILTERS_PER_LINK, SubscriptionTable, parts
-from tests.bench import members_inputs
+from tests.bench import members_crowd, members_inputs
 from tests.bench.members_inputs import Stopwatch, Victim
 from tests.node import optimize_world
 from tests.node.exchange_histories import History, sweep
@@ -274,3 +274,8 @@ def test_requests_for_costs_have_a_rate_for_each_neighbor():
             world.members[1].receive(LinkId.between(sender, 1, 0), request)
     assert world.sent["COST_REQUEST"] == 2 * BROKERS + 1 and world.dropped == {"many_cost_requests": BROKERS}
     assert [record["kind"] for record in world.records] == ["refused"]
+
+
+@pytest.mark.parametrize("setting", members_crowd.SETTINGS)
+def test_the_benchmark_of_a_crowd_of_links_still_runs(setting):
+    assert "lost link" in members_crowd.attack(members_crowd.SETTINGS[setting], 4)
