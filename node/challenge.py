@@ -50,7 +50,7 @@ NONCE_BYTES = 8
 NONCE_ASKED, NONCE_LASTS = 3.0, 5.0  # s for which one nonce is sent; for which it may come back
 PAUSE_FIRST, PAUSE_LAST = 0.25, 2.0  # s between two challenges to one id at one source; it doubles
 REPLY_PAUSE = 0.1  # s between two replies to one life; on average, once it is proven
-SPARED = 3.0  # s between two replies to one partner beyond the rate
+SPARED = 3.0  # s between two challenges, or two replies, to one partner beyond the rate
 CALL_PAUSE = 1.0  # s between two calls that stand in for refused challenges
 # Challenges at once and per second, to all proven lives and to all others; replies likewise. A unicast to a recorded
 # sender is never acknowledged, so the radio repeats it, and many of them would block our own queue.
@@ -88,7 +88,7 @@ class _Life:
     wary_until: float = -math.inf  # a member has forged its counter
     called: tuple[wire.Reply, float] | None = None  # the reply to its latest call of its own, and when that came
     answered_at: float = -math.inf  # when such a call last had its reply at once
-    spared_at: float = -math.inf  # when it last had a reply beyond the rate
+    spared_at: dict[str, float] = field(default_factory=dict)  # of _RATED -> when it last had one beyond the rate
 
     def leaps(self, counter: int, source: bytes) -> bool:
         """Whether the window cannot hold both this datagram and the newest."""
@@ -339,7 +339,7 @@ class Challenges:
             return []
         if not self._may_answer(sender, counter, proven):
             return []
-        if not self._within_rate("replies", proven) and not (proven and self._is_spared(sender.node)):
+        if not self._within_rate("replies", proven) and not (proven and self._is_spared("replies", sender.node)):
             disputed = not proven and (life := self._heard_lately(sender)) is not None and self._is_proven(life)
             if not disputed or sender not in self._owed:  # a recording must not replace a true one
                 self._owe(sender, reply)
@@ -350,13 +350,13 @@ class Challenges:
             return [reply]
         return [reply, self._beacon]
 
-    def _is_spared(self, node: NodeId) -> bool:
-        """Whether a partner gets a reply beyond the rate. A member's many ids can use that up, and the partner's proof
-        of us would end."""
+    def _is_spared(self, what: str, node: NodeId) -> bool:
+        """Whether a partner gets a challenge or a reply beyond the rate. A member's many ids can use that up, and the
+        proofs between us and the partner would end."""
         life, now = self._lives[node], self._env.now()
-        if now - life.spared_at < SPARED or not self._relies_on(node):
+        if now - life.spared_at.get(what, -math.inf) < SPARED or not self._relies_on(node):
             return False
-        life.spared_at = now
+        life.spared_at[what] = now
         return True
 
     def _calls_again(self, sender: Peer) -> bool:
@@ -454,7 +454,7 @@ class Challenges:
         waited = now - question.asked_at
         if waited < question.pause:
             return None
-        if not self._within_rate("challenges", proven):
+        if not self._within_rate("challenges", proven) and not (proven and self._is_spared("challenges", node)):
             if now - self._call.made_at >= CALL_PAUSE:
                 self._station.broadcast(self._new_call())
             return None

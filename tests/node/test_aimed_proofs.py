@@ -1,4 +1,4 @@
-"""A member with many proven ids uses up a node's rate of replies. Its true neighbors must still renew their proofs."""
+"""A member with many proven ids uses up the rates of challenges and replies. True neighbors must still renew proofs."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from itertools import count, pairwise
 import pytest
 
 from node import wire
+from node.challenge import Challenges
 from node.ids import Peer
 from node.keyring import Keyring
 from tests.node.radio_world import RadioWorld
@@ -59,3 +60,14 @@ def test_a_crowd_that_uses_up_the_replies_ends_no_proof(seed):
         world.run(0.2)
     assert any(record.get("what") == "replies a second" for record in world.records)
     assert len(times) == 300 and max(b - a for a, b in pairwise(times)) < 1
+
+
+def test_partners_keep_their_proofs_if_a_crowd_wins_every_token_and_lot(monkeypatch):
+    world = RadioWorld(2, 1, secret="emulated")
+    world.link(0, 1)
+    world.run(10)
+    monkeypatch.setattr(Challenges, "_within_rate", lambda *_: False)
+    monkeypatch.setattr(Challenges, "_calls_again", lambda *_: True)
+    monkeypatch.setattr(Challenges, "_owe", lambda *_: None)
+    world.run(120)
+    assert world.of_kind("link_gained") and not world.of_kind("link_lost") and not world.of_kind("neighbor_down")
