@@ -15,6 +15,7 @@ _DETAILS = {0: 5, 2: 7, 3: 8}  # by page type: the field whose own first field c
 _DICTIONARY = 2
 _GROUPS, _CHUNKS, _ABOUT = 4, 1, 3  # the fields that lead from the footer to what it says of a chunk
 _ENCODINGS, _VALUES, _FIRST_DATA, _FIRST_DICTIONARY = 2, 5, 9, 11  # fields of that
+_INDEXES = (4, 5), (6, 7)  # fields of a chunk: offset and length of each index of its pages
 _DELTA_TEXT = {6, 7}  # DELTA_LENGTH_BYTE_ARRAY and DELTA_BYTE_ARRAY
 _TRUTH, _I16, _BYTES, _LIST, _STRUCT = (1, 2), 4, 8, 9, 12  # Thrift's types
 _BITS = {_I16: 16, 5: 32, 6: 64}  # of its integers
@@ -34,11 +35,19 @@ def footer_size(data: bytes) -> int:
     return int.from_bytes(data[-8:-4], "little")
 
 
+def _body_size(data: bytes) -> int:
+    """Bytes before the footer."""
+    return len(data) - 8 - footer_size(data)
+
+
 def chunks(data: bytes) -> list[Chunk]:
     """All that the footer lists. Raises ValueError, LookupError or TypeError."""
     footer = _value(io.BytesIO(data[-8 - footer_size(data) : -8]), _STRUCT, 1)
     found = []
-    for about in (chunk[_ABOUT] for group in footer[_GROUPS] for chunk in group[_CHUNKS]):
+    for chunk in (chunk for group in footer[_GROUPS] for chunk in group[_CHUNKS]):
+        if any(chunk.get(offset, 0) + chunk.get(length, 0) > _body_size(data) for offset, length in _INDEXES):
+            raise ValueError("an index reaches into the footer")  # so bytes before it are lost
+        about = chunk[_ABOUT]
         start = about[_FIRST_DATA]
         if 0 < about.get(_FIRST_DICTIONARY, 0) < start:
             start = about[_FIRST_DICTIONARY]
@@ -58,6 +67,8 @@ def sizes(data: bytes, listed: Iterable[Chunk]) -> Iterator[int]:
                 raise ValueError("a negative size")
             yield stream.tell() - start + max(page[_UNPACKED], values)
             start = stream.tell() + page[_PACKED]
+            if start > _body_size(data):
+                raise ValueError("a page reaches into the footer")
             left -= 0 if page[_TYPE] == _DICTIONARY else values
 
 

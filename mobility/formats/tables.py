@@ -363,7 +363,7 @@ def _write_parquet(movement: Movement, target: Target) -> Files:
 
     headings, rows = _table(movement)
     data = io.BytesIO()
-    pq.write_table(pa.table(dict(zip(headings, zip(*rows)))), data)
+    pq.write_table(pa.table(dict(zip(headings, zip(*rows)))), data, write_page_checksum=True)
     return {target.path: data.getvalue()}
 
 
