@@ -23,7 +23,7 @@ from pyspark.sql.pandas.types import from_arrow_schema
 from pyspark.sql.types import StructType
 
 from analysis.frames import table
-from analysis.frames.capture import Captured, cut, files
+from analysis.frames.capture import Captured, cut, files, name_of
 
 
 class _Partition(InputPartition):
@@ -37,7 +37,11 @@ class Reader(DataSourceReader):
         self._path = path
 
     def partitions(self) -> list[InputPartition]:
-        return [_Partition(captured) for captured in cut(files(Path(self._path)))]
+        found, named = files(Path(self._path)), dict[str, Path]()
+        for file in found:
+            if (twin := named.setdefault(name_of(file), file)) != file:
+                raise ValueError(f"{file}: would be one capture with {twin.name}; let them differ before the first dot")
+        return [_Partition(captured) for captured in cut(found)]
 
     def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:
         if isinstance(partition, _Partition):

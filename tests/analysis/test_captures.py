@@ -255,6 +255,9 @@ def test_spark_reads_a_folder_of_captures(spark, tmp_path):
         found.read.format("pcap").load(str(tmp_path / "nothing")).count()
     with pytest.raises(Exception, match="found the option pathglobfilter"):
         found.read.format("pcap").option("pathGlobFilter", "0.pcap").load(str(tmp_path)).count()
+    written(tmp_path, made.pcap(frames()), "sniffer.south.pcap")
+    with pytest.raises(Exception, match="would be one capture with sniffer.pcapng.gz"):
+        found.read.format("pcap").load(str(tmp_path)).count()
 
 
 def test_what_is_no_plain_file_is_a_row(tmp_path):
