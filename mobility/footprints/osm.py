@@ -38,6 +38,7 @@ MOST_ELEMENTS = 3 * MOST_CORNERS  # a corner takes a node and a reference to it
 MOST_BOUNDS = 1000  # JOSM writes one for each download
 LONGEST = 255  # characters of a key or value, as in OSM itself
 _MISSING, _OPEN = "with nodes or ways missing from the file", "with an outline that is not closed"
+_RETRACED = "a wall that a way runs along twice"
 _OUTSIDE = -1  # as the number of a face
 _OBJECT = "id action visible version changeset timestamp user uid"
 _KNOWN = {  # (parent, element) -> its attributes; None where neither they nor its text matter
@@ -138,7 +139,7 @@ def read(path: Path, unread: Unread, export: Export) -> Iterator[Feature]:
         if number not in areas:
             yield Feature(f"relation {number}", item.tags, [], "that are relations but not multipolygons")
     for number, item in alone.items():
-        yield _way(f"way {number}", item.tags, lines.get(number))
+        yield _way(f"way {number}", item.tags, lines.get(number), unread)
     for number, item in items["node"].items():
         yield Feature(f"node {number}", item.tags, [], NO_SHAPE)
 
@@ -166,6 +167,8 @@ def _unused_members(
     lost = [edge for way in set(relation.members) for edge in _edges(lines[way]) if edge not in edges]
     if lost and shapely.contains_xy(shapely.MultiPolygon(shapes), np.mean(lost, axis=1)).any():
         yield "a wall that two outer rings share"
+    if any(_retraces(lines[way], shapes) for way in set(relation.members)):
+        yield _RETRACED
     for way, role in relation.roled():
         if edges.isdisjoint(_edges(lines[way])):
             yield "a way that adds nothing to an outline"
@@ -200,16 +203,28 @@ def _refuse_own_losses(path: Path, number: int, relation: _Item, outline: dict[i
                 raise TraceError(path, None, f"{found}; move it to the relation")
 
 
-def _way(name: str, tags: dict[str, str], line: list[Point] | None) -> Feature:
+def _way(name: str, tags: dict[str, str], line: list[Point] | None, unread: Unread) -> Feature:
     if line is None:
         return Feature(name, tags, [], _MISSING)
     if len(line) > 3 and line[0] == line[-1] and not is_line(tags):
         if is_area(tags) and len(set(line)) < len(line) - 1:  # it touches itself
-            return Feature(name, tags, *_polygons([line]))
+            shapes, flaw = _polygons([line])
+            if shapes and _retraces(line, shapes):
+                unread.add(_RETRACED, name)
+            return Feature(name, tags, shapes, flaw)
         return Feature(name, tags, [shapely.Polygon(line)], closed_way=True)
     if is_area(tags) and not is_hollow(tags):  # cut off by the export
         return Feature(name, tags, [], _OPEN)
     return Feature(name, tags, [shapely.LineString(line)])
+
+
+def _retraces(line: list[Point], shapes: list[shapely.Polygon]) -> bool:
+    """Whether it runs along a wall twice, so that the shapes lack it. A cut to a courtyard and back is no wall."""
+    steps = Counter((a, b) for a, b in pairwise(line) if a != b)
+    if max(steps.values(), default=0) > 1:
+        return True
+    twice = [(a, b) for a, b in steps if (b, a) in steps]
+    return bool(twice) and not shapely.contains_xy(shapely.MultiPolygon(shapes), np.mean(twice, axis=1)).all()
 
 
 def _edges(line: list[Point]) -> Iterator[tuple[Point, Point]]:

@@ -199,6 +199,13 @@ def test_the_way_of_a_building_may_touch_itself(tmp_path, corners, area):
     assert sum(one.shape.area for one in found.footprints) == pytest.approx(area * UNIT**2, rel=0.01)
 
 
+@pytest.mark.parametrize("alone", [True, False])
+@pytest.mark.parametrize("corners", ["00 20 22 00 20 22 02", "00 20 60 20 22 02", "00 40 44 22 04 44 22 04"])
+def test_a_wall_that_a_way_runs_along_twice_is_noted(tmp_path, corners, alone):
+    text = re.sub("</way>.*</relation>", f"{HOUSE}</way>", rings(corners), flags=re.DOTALL) if alone else rings(corners)
+    assert any("a wall that a way runs along twice" in note for note in read(tmp_path, text).notes)
+
+
 @pytest.mark.parametrize("corners", [["00 20 22 02", "11 31 33 13"], ["00 22 20 02"], ["00 10 20"]])
 def test_rings_that_cross_are_not_called_open(tmp_path, corners):
     with pytest.raises(TraceError, match="crosses itself or has no extent: relation 1"):
