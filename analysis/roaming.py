@@ -160,9 +160,9 @@ def by_speed(found: pd.DataFrame) -> list[dict[str, object]]:
             {
                 "speed": name,
                 "moves": len(part),
-                "away": float(part["away"].median()),
-                "let_in": float(part["let_in"].median()),
-                "first": float(part["first"].median()),
+                "away": float(part["away"].dropna().median()),
+                "let_in": float(part["let_in"].dropna().median()),
+                "first": float(part["first"].dropna().median()),
                 "first_p95": float(part["first"].quantile(0.95)),
                 "fetched": float(part["fetched"].mean()),
                 "duplicates": float(part["duplicates"].mean()),
