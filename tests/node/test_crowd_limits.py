@@ -138,11 +138,12 @@ def test_children_do_not_keep_a_parent_out():
 
 def test_a_parent_cannot_add_links_by_turning_the_pointer_again_and_again():
     world = grown((0, 1), max_links=4)
-    tree, intruder = world.brokers[1].tree, met(world, 1)
+    tree, intruder, links = world.brokers[1].tree, met(world, 1), []
     for name in NAMES:
         if (parent := tree.parent) is not None:
             intruder.relay(parent, wire.Activate(None, (), (parent, 1, name), name, tree.links[parent].nonce))
-    assert len(tree.links) == 5
+            links.append(len(tree.links))
+    assert links == [2, 3, 4, 5, 4] and tree.parent is None  # the extra link goes with the parent
 
 
 def test_an_orphan_is_not_offered_a_full_broker():
