@@ -33,6 +33,7 @@ class Moves:
         self._movement = movement
         self.told = np.full((len(movement), 3), np.inf)
         self._cells: dict[int, tuple[int, ...]] = {}  # host -> where it was put, in GRID
+        self._taken: set[tuple[int, ...]] = set()  # these cells
 
     def moved(self, t: float) -> list[tuple[int, float, float, float]]:
         """(host, x, y, z) in m at `t` s, of each host that is not where it was told to be."""
@@ -45,12 +46,12 @@ class Moves:
 
     def _apart(self, host: int, place: np.ndarray) -> np.ndarray:
         """The place, or a free one beside it: wmediumd takes the logarithm of a distance of 0, and finds no link."""
-        self._cells.pop(host, None)
-        taken = set(self._cells.values())
+        self._taken.discard(self._cells.get(host, ()))
         steps = (step for most in count(1) for step in product(range(most), repeat=3))
         for beside in (place + GRID * np.array(step) for step in steps):
-            if (cell := tuple(round(round(axis, 1) / GRID) for axis in beside.tolist())) not in taken:
+            if (cell := tuple(round(round(axis, 1) / GRID) for axis in beside.tolist())) not in self._taken:
                 self._cells[host] = cell
+                self._taken.add(cell)
                 return np.asarray(beside)
         raise AssertionError("the steps have no end")
 
