@@ -314,8 +314,7 @@ class Leased(Replaying):
             self._channels.send([link], message)
         if self._paced:
             told.pace.count(len(messages), range(before, self._channels.sent_position(link)), self._env.now())
-            if told.sheltered:
-                told.pace.report(link, self._env)
+            told.pace.report(link, self._env, told.sheltered)
 
     # ---- events -----------------------------------------------------------------------------------
     def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:

@@ -19,12 +19,12 @@ from node.allowance import FILTERS, FILTERS_A_SECOND, PAUSE
 from node.bucket import Bucket
 from node.environment import Runtime
 from node.ids import LinkId
+from node.schema.bounds import PACE_SHARE
 
 UNACKNOWLEDGED = 64  # messages about filters
 BACKLOG = 256  # the same with short ones; a far end with a crowd of links needs about a second for these
 LONG = 256  # bytes of filters; a message with more may be far longer than the one that caused it
-SHARE = 0.75  # of the allowance
-DEBT = 48  # messages beyond that share; further ones are not counted
+DEBT = 48  # messages beyond a link's share of the allowance; further ones are not counted
 
 
 class Pace:
@@ -34,7 +34,7 @@ class Pace:
         self._bucket: Bucket | None = None
         self._latest: deque[int] = deque(maxlen=BACKLOG)  # positions in the channel
         self._long: deque[int] = deque(maxlen=UNACKNOWLEDGED)
-        self._recorded = -math.inf  # s
+        self._recorded = [-math.inf, -math.inf]  # s; without the umbrella, and with it
         self.acknowledged = 0  # the channel's position below which everything has arrived, as last looked up
         self.bytes = 0  # of the filters that are being sent
 
@@ -47,7 +47,7 @@ class Pace:
     def count(self, messages: int, positions: range, now: float) -> None:
         """So many messages about filters were sent, at these positions."""
         self._latest.extend(positions)
-        self._bucket = self._bucket or Bucket(int(SHARE * FILTERS), SHARE * FILTERS_A_SECOND, now)
+        self._bucket = self._bucket or Bucket(int(PACE_SHARE * FILTERS), PACE_SHARE * FILTERS_A_SECOND, now)
         if self._bucket.holds(-DEBT, now):  # requests for replay never wait here, and must not pile up a debt
             self._bucket.charge(messages, now)
 
@@ -55,12 +55,14 @@ class Pace:
         """Whether the link has had its share of the allowance."""
         return self._bucket is not None and not self._bucket.holds(0, now)
 
-    def report(self, link: LinkId, env: Runtime) -> None:
-        """Record that changes wait, but not each time. The umbrella's events would else seem to be the protocol's."""
-        if self.is_used_up(now := env.now()) and now - self._recorded >= PAUSE:
-            self._recorded = now
-            what = f"changes of filters a second over link {link}, which is asked for all events meanwhile"
-            env.record("refused", what=what, limit=int(SHARE * FILTERS_A_SECOND))
+    def report(self, link: LinkId, env: Runtime, sheltered: bool = True) -> None:
+        """Record that changes or renewals wait, but not each time. The umbrella's events, or the smaller number of
+        renewals, would else seem to be the protocol's."""
+        if self.is_used_up(now := env.now()) and now - self._recorded[sheltered] >= PAUSE:
+            self._recorded[sheltered] = now
+            effect = "which is asked for all events meanwhile" if sheltered else "so renewals wait and leave in batches"
+            what = f"changes of filters a second over link {link}, {effect}"
+            env.record("refused", what=what, limit=int(PACE_SHARE * FILTERS_A_SECOND))
 
     def must_wait(self, now: float) -> bool:
         return self.is_used_up(now) or self._all_wait(self._long) or self._all_wait(self._latest)

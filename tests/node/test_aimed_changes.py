@@ -61,7 +61,7 @@ def test_events_do_not_wait_behind_the_changes_of_others(message, members, confi
             assert len(got) == 2 * (turn // 20 + 1)
         world.run(1 / 60)
     changes = world.brokers[1].links.sent_position(link) - before - len(got) // 2
-    assert changes <= pace.SHARE * (64 + 3 * allowance.FILTERS_A_SECOND) + 4  # one batch may overdraw
+    assert changes <= pace.PACE_SHARE * (64 + 3 * allowance.FILTERS_A_SECOND) + 4  # a batch may overdraw
     world.run(2)
     assert not world.of_kind("link_lost") and not world.of_kind("refused", 0)
     assert [one["limit"] for one in world.of_kind("refused", 1) if str(link) in one["what"]] == [48]
