@@ -195,6 +195,7 @@ class Channel:
         self.unicast_at: list[float] = []  # when the unicasts that the latest ACK told first went out
         self.next_sequence = 0
         self.queued_bytes = 0  # waiting and in flight
+        self.queued_footprint = 0  # bytes of memory, likewise
         self.queued_seconds = 0.0  # of the far end's allowance, likewise
         self._clear_at = 0.0  # when the queue was last seen short enough
         self._drained = 0.0  # s of allowance acknowledged since then
@@ -251,6 +252,7 @@ class Channel:
         self.queue.extend(parcels)
         for parcel in parcels:
             self._of_all.add(parcel)
+            self.queued_footprint += parcel.footprint
         self.queued_bytes += size
         self.queued_seconds += parcels[-1].seconds
 
@@ -267,6 +269,7 @@ class Channel:
         self.queue[-1] = both
         self._of_all.remove(last)
         self._of_all.add(both)
+        self.queued_footprint += both.footprint - last.footprint
         self.queued_bytes += parcel.size
         return True
 
@@ -342,6 +345,7 @@ class Channel:
         for sequence in told:
             flight = flights.pop(sequence)
             self.queued_bytes -= flight.parcel.size
+            self.queued_footprint -= flight.parcel.footprint
             self._of_all.remove(flight.parcel)
             self.queued_seconds -= flight.parcel.seconds
             self._drained += flight.parcel.seconds

@@ -223,14 +223,15 @@ class Links:
             self._wake(channel)
 
     def _make_room(self) -> None:
-        """If all queues together take too much memory, the link with the longest fails; one at a time."""
+        """If all queues together take too much memory, the link that takes the most fails; one at a time. Going by
+        bytes on the air would let a member's short, heavy messages end an honest link."""
         most = max(ALL_QUEUED, 192 * self._config.channel_queue)
         if self._footprints.queued <= most:
             return
-        longest = max(self._links.values(), key=lambda one: one.queued_bytes)
-        if not longest.closed:
-            self._env.record("refused", what=f"bytes of memory for all queues, so link {longest.link} ends", limit=most)
-            self._failing[longest] = "overflow"
+        largest = max(self._links.values(), key=lambda one: one.queued_footprint)
+        if not largest.closed:
+            self._env.record("refused", what=f"bytes of memory for all queues, so link {largest.link} ends", limit=most)
+            self._failing[largest] = "overflow"
 
     def _wake(self, channel: Channel) -> None:
         self._ready[channel] = None

@@ -55,7 +55,8 @@ def test_what_waits_behind_gaps_is_bounded_and_the_rest_comes_again(monkeypatch)
     assert sum(footprint_of(one) for one in channels[member.links[0]].delivered) <= 4 * channel.LIGHT
 
 
-def test_the_longest_queue_ends_when_all_take_too_much_memory(monkeypatch):
+@pytest.mark.parametrize("honest", [0, 20])
+def test_the_largest_queue_ends_when_all_take_too_much_memory(monkeypatch, honest):
     monkeypatch.setattr("node.links.ALL_QUEUED", 0)
     member = Member(3, channel_queue=4096)
     links, stalled = member.broker.links, member.links[0]
@@ -67,8 +68,12 @@ def test_the_longest_queue_ends_when_all_take_too_much_memory(monkeypatch):
     assert not failed, "what several queues share counts once"
     for number in range(6):
         links.send([stalled], wire.Sub((WIDE(number),), None))
+    for number in range(honest):  # more bytes on the air, but little memory
+        links.send([member.links[1]], wire.Unsub((bytes([number]) * 16,) * 50))
+    assert not honest or links._links[member.links[1]].queued_bytes > links._links[stalled].queued_bytes
     member.run(0.05)
     assert failed == [stalled] and links._footprints.queued == 0
+    assert not any(one.queued_footprint for one in links._links.values())
 
 
 def test_the_zones_of_all_links_are_bounded(monkeypatch):
