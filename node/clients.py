@@ -14,7 +14,7 @@ from typing import cast
 from node import wire
 from node.advertising import MAX_ADVERTISEMENTS, Advertising
 from node.event import id_of, named
-from node.filters import Attributes, Filter, attributes_as_record, check_attributes, never, parse
+from node.filters import Attributes, Filter, Index, attributes_as_record, check_attributes, never, parse
 from node.ids import PREFIX, EventId
 from node.seams import Advertiser, Host, Router, Signer
 
@@ -53,6 +53,7 @@ class Clients:
         self._filters: dict[str, dict[bytes, Filter]] = {}
         self._bytes: dict[str, int] = {}  # of each client's filters
         self._since: dict[tuple[str, bytes], float] = {}  # (client, filter's hash) -> when it subscribed
+        self._times: dict[str, Index] = {}  # the same times, by what an event matches
         self._footprint = self._scan = 0
         self._sequence = 0
 
@@ -75,6 +76,7 @@ class Clients:
         self._deliver[client] = deliver, recovered or deliver
         self._filters[client] = {}
         self._bytes[client] = 0
+        self._times[client] = Index()
 
     def detach(self, client: str) -> None:
         """Remove the client with its subscriptions and advertisements."""
@@ -84,7 +86,7 @@ class Clients:
             self._routing.unsubscribe_all(client, keys)
         for offered in list(self.advertising.of(client)):
             self.unadvertise(client, offered)
-        del self._filters[client], self._deliver[client], self._bytes[client]
+        del self._filters[client], self._deliver[client], self._bytes[client], self._times[client]
 
     def subscribe(self, client: str, wanted: Filter | str) -> Filter:
         """Subscribe; doing so again for the same filter changes nothing. Raises FilterError for a bad filter, and
@@ -100,7 +102,8 @@ class Clients:
         self._hold(wanted)
         own[wanted.hash] = wanted
         self._bytes[client] += len(wanted.key)
-        self._since[client, wanted.hash] = self._env.now()
+        self._since[client, wanted.hash] = now = self._env.now()
+        self._times[client].add(wanted, now)
         self._env.record(
             "subscribed", client=client, filter=str(wanted), hash=wanted.hash.hex(), constraints=wanted.as_record()
         )
@@ -112,6 +115,7 @@ class Clients:
         if isinstance(wanted, str):
             wanted = parse(wanted)
         if wanted.hash in self._own(client):
+            self._times[client].remove(wanted, self._since[client, wanted.hash])
             self._forget(client, wanted.hash)
             self._routing.unsubscribe(client, wanted.hash)
 
@@ -185,9 +189,8 @@ class Clients:
     def wanted_at(self, client: str, attributes: Attributes, born: float) -> bool:
         """Whether the client subscribed to such an event before it was published, at `born` (s by this node's
         clock)."""
-        return any(
-            wanted.matches(attributes) and self._since[client, key] <= born for key, wanted in self._own(client).items()
-        )
+        self._own(client)
+        return any(cast(float, since) <= born for since in self._times[client].match(attributes))
 
     def deliver(self, client: str, event: wire.Event, recovered: bool = False) -> None:
         """Deliver an event that the client wants and has not had, from the routing or late from a recovery."""
