@@ -8,10 +8,12 @@ import re
 from collections.abc import Iterator, Sequence
 from itertools import chain
 
+from mobility.formats.marks import NO_DATA
 from topologies.problems import show
 
 _TRUTHS = frozenset(("true", "false"))
 _MISSING = frozenset(("na", "n/a", "#n/a", "nan", "null", "none", "nil", "\\n", "-", "--", "?"))
+_FAILED_FORMULA = re.compile(r"#[A-Z][A-Z/0]+[!?]|#NV|Err:\d{3}|#{3,}")  # of spreadsheets
 _LIKE_A_NUMBER = re.compile(r"[-+\u2212]?\d[\d.,' \u00a0\u202f]*\s?[%\u00b0]?|0x[0-9a-f]+", re.IGNORECASE)
 _QUOTED = re.compile("'.*'|\u201c.*\u201d|\u2018.*\u2019")
 _DAMAGE = re.compile("[\0-\x08\x0e-\x1f\x7f\u200b\ufeff\ufffd]")  # of a crash, a join or a wrong encoding
@@ -33,10 +35,10 @@ def of_column(name: str, kind: str, cells: Cells, stated: bool) -> str | None:
                 f"{_cell(name, zero)} is read as a number, {zero[1].lstrip('+0') or '0'}; call it {name}:text to "
                 "keep its zeros"
             )
-        return _spelled_twice(name, cells)
+        return _no_data(name, cells) or _spelled_twice(name, cells)
     if kind != "text":
         return None
-    missing = [one for one in cells if one[1].strip().casefold() in _MISSING]
+    missing = [one for one in cells if one[1].strip().casefold() in _MISSING or _FAILED_FORMULA.fullmatch(one[1])]
     blank = [one for one in cells if one[1] != one[1].strip()]
     for odd, what in (
         (missing, "not as a missing value; leave such a cell empty"),
@@ -58,6 +60,18 @@ def of_column(name: str, kind: str, cells: Cells, stated: bool) -> str | None:
     # no address, no version
     if given and all(_LIKE_A_NUMBER.fullmatch(cell) and cell.count(".") < 2 for _, cell in given):
         return f"{_cell(name, given[0])} is read as a text; write numbers such as 1234.5, or call it {name}:text"
+    return None
+
+
+def _no_data(name: str, cells: Cells) -> str | None:
+    """A logger's mark for a missing value, if no other value comes near it."""
+    negative = [(float(one[1]), one) for one in cells if one[1].lstrip().startswith("-")]
+    lowest = min((value for value, _ in negative if value not in NO_DATA), default=0.0)
+    if marks := [one for value, one in negative if value < 2 * lowest]:
+        return (
+            f"{_cell(name, marks[0])} ({len(marks):,} in all) is read as a number, not as a missing value; leave such "
+            f"a cell empty, or call the column {name}:number"
+        )
     return None
 
 

@@ -59,6 +59,14 @@ def test_nothing_is_told_of_a_plain_log(tmp_path, log):
         ("v", '"21,5" "1,234"', '"21,5" in line 2 of the column "v" is read as a text; write numbers such as 1234.5'),
         ("open", "true unknown", '"unknown" in line 3 of the column "open" makes all its cells texts, also true'),
         ("kind", "'temp' 'door'", '"\'temp\'" in line 2 of the column "kind" is read as a text with its quotes'),
+        *(
+            ("v", f"-21.5 {mark}", f'"{mark}" in line 3 of the column "v" (1 in all) is read as a number, not as a')
+            for mark in ("-999", "-9999.0", "-32768")
+        ),
+        *(
+            ("room", f"hall {mark}", f'"{mark}" in line 3 of the column "room" (1 in all) is read as a text, not as')
+            for mark in ("#REF!", "#DIV/0!", "#NAME?", "Err:502")
+        ),
         ("v", "5% 7%", '"5%" in line 2 of the column "v" is read as a text'),
         ("v", "\u22125 3,", None),
     ],
