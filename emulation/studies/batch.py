@@ -36,6 +36,7 @@ def batch(
     Prints `ended KEY` for each run and returns the number that failed. A failed run writes {"failed": why}. `say`
     receives each note once, with the key of the first run that has it, and at the end again with the keys of all, if
     there are several. All lines are read first, so an invalid one raises OverlayError before any run starts.
+    `say` also receives the reasons of the first NAMED failures.
     `folder`: where the lines are from. `say_units` receives each sentence on the units of a trace once.
     """
     todo = [{"key": key, "parameters": values} for key, values in _read(lines, folder).items()]
@@ -46,7 +47,8 @@ def batch(
 
     def keep(given: dict[str, Any], result: dict[str, Any]) -> None:
         nonlocal failed
-        failed += "failed" in result
+        if "failed" in result and (failed := failed + 1) <= NAMED:
+            say(f"{given['key']} failed: {result['failed']}")
         if (units := result.get("units")) and units not in told:
             told.add(units)
             say_units(units)
@@ -63,6 +65,8 @@ def batch(
         if len(keys) > 1:
             more = f" and {len(keys) - NAMED:,} more" if len(keys) > NAMED else ""
             say(f"{note} (in {len(keys):,} runs: {', '.join(sorted(keys)[:NAMED])}{more})")
+    if failed > NAMED:
+        say(f"{failed:,} runs failed in all; their files in {out} say why")
     return failed
 
 

@@ -108,8 +108,10 @@ def test_each_run_of_a_batch_says_what_was_wrong_with_it(tmp_path):
         "".join(f'{{"key": "{at}", "parameters": {{{given}}}}}\n' for at, (given, _) in enumerate(bad))
     )
     done = here("run", "--batch", "batch", "--out", "out", cwd=tmp_path)
-    assert done.returncode == 1 and not done.stderr
+    lines = sorted(done.stderr.splitlines())
+    assert done.returncode == 1 and len(lines) == len(bad)
     for at, (_, said) in enumerate(bad):
+        assert lines[at].startswith(f"roamcast: note: {at} failed: ") and said in lines[at]
         assert said in results.read(tmp_path / "out" / f"{at}.json")["failed"]
 
 
