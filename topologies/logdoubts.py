@@ -8,7 +8,10 @@ import re
 from collections.abc import Iterator, Sequence
 from itertools import chain
 
-from mobility.formats.marks import NO_DATA
+import numpy as np
+
+from mobility.formats.marks import NO_DATA, clock_times
+from mobility.formats.names import is_rounded
 from topologies.problems import show
 
 _TRUTHS = frozenset(("true", "false"))
@@ -18,6 +21,7 @@ _LIKE_A_NUMBER = re.compile(r"[-+\u2212]?\d[\d.,' \u00a0\u202f]*\s?[%\u00b0]?|0x
 _QUOTED = re.compile("'.*'|\u201c.*\u201d|\u2018.*\u2019")
 _DAMAGE = re.compile("[\0-\x08\x0e-\x1f\x7f\u200b\ufeff\ufffd]")  # of a crash, a join or a wrong encoding
 _LINE_END = re.compile("\r\n?|\n")
+_LIKE_AN_ID = re.compile(r"\+\d{8,}|\d+E\d\d+")  # a telephone number; hexadecimal digits
 _LEADING_ZERO = re.compile(r"[+-]?0\d.*")
 
 Cells = Sequence[tuple[int, str]]  # line and text
@@ -34,6 +38,11 @@ def of_column(name: str, kind: str, cells: Cells, stated: bool) -> str | None:
             return (
                 f"{_cell(name, zero)} is read as a number, {zero[1].lstrip('+0') or '0'}; call it {name}:text to "
                 "keep its zeros"
+            )
+        if odd_one := next((one for one in cells if is_rounded(one[1]) or _LIKE_AN_ID.fullmatch(one[1])), None):
+            return (
+                f"{_cell(name, odd_one)} is read as a number; if it is an id, write all its digits and call the column "
+                f"{name}:text, and else {name}:number"
             )
         return _no_data(name, cells) or _spelled_twice(name, cells)
     if kind != "text":
@@ -125,7 +134,9 @@ def _cell(name: str, cell: tuple[int, str]) -> str:
 
 
 def of_rows(table: Sequence[tuple[int, list[str]]], times: Sequence[float], hosts: Sequence[int]) -> Iterator[str]:
-    """Rows that stand twice, and rows of a host that step back in time; `times` and `hosts` are those of the rows."""
+    """Times of a clock, rows that stand twice, and rows of a host that step back in time; `times` and `hosts` are those
+    of the rows."""
+    yield from clock_times(np.unique(times)) if times else ()
     first: dict[tuple[str, ...], int] = {}
     twice = [(line, before) for line, row in table if (before := first.setdefault(tuple(row), line)) != line]
     if twice:

@@ -11,7 +11,7 @@ from __future__ import annotations
 import difflib
 import json
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from functools import cached_property
 
 MOST_SHOWN = 8  # names in one line
@@ -59,37 +59,29 @@ class Naming:
     @property
     def muddled(self) -> bool:
         """Whether an id could be mistaken for another host's name, or for a number in it."""
-        return self.twofold or any(
-            self.taken_for(host) is not None for host in self._by_number if 0 <= host < self.count
-        )
+        return self.twofold or bool(self._mistaken)
 
     def taken_for(self, host: int) -> int | None:
         """The host whose name contains this id (pi1 for 1), if the host with the id has another number (pi2)."""
-        if self.names is None or not 0 <= host < self.count or self._numbered[host] == host:
-            return None
-        return self._by_number.get(host)
+        return self._mistaken.get(host)
 
     def confusion(self) -> str:
         """An example of a name that is or contains a number other than its host's id."""
         number = next((name for name, host in self._ids.items() if _is_number(name) and name != str(host)), None)
         if number is None:
-            number = (self.names or [])[
-                next(self._by_number[host] for host in self._by_number if self.taken_for(host) is not None)
-            ]
+            number = (self.names or [])[next(iter(self._mistaken.values()))]
         return f'host "{number}" has the id {self._ids[number]}'
 
     @cached_property
-    def _numbered(self) -> list[int | None]:
-        """The number by which each host's name tells it from others: the last one that is not the same in all names."""
-        found = [[int(number) for number in _NUMBER.findall(name)] for name in self.names or ()]
-        while sum(map(bool, found)) > 1 and len({numbers[-1] for numbers in found if numbers}) == 1:
-            found = [numbers[:-1] for numbers in found]  # pi1.lan24, pi2.lan24
-        return [numbers[-1] if numbers else None for numbers in found]
-
-    @cached_property
-    def _by_number(self) -> dict[int, int]:
-        """The first host of each of those numbers."""
-        return {number: host for host, number in reversed(list(enumerate(self._numbered))) if number is not None}
+    def _mistaken(self) -> dict[int, int]:
+        """`taken_for` of each id that has one."""
+        found: dict[int, int] = {}
+        for numbers in _numberings(self.names or ()):
+            if numbers == list(range(self.count)):  # the names hold the ids, so their other numbers mislead nobody
+                return {}
+            backwards = reversed(list(enumerate(numbers)))
+            found = {n: host for host, n in backwards if n is not None and n < self.count and numbers[n] != n} | found
+        return found
 
     def _undoubted(self, host: int, cure: str = "") -> int:
         """The id, unless it could be meant as the number in another host's name. Raises NoHost."""
@@ -120,6 +112,19 @@ class Naming:
         if self.names is not None and 0 <= value < self.count:
             ways.append(f'"{self.names[value]}" for the one with that id')
         return "use " + " or ".join([*ways, 'hosts.numbers = "names" or "ids" for all numbers'])
+
+
+def _numberings(names: Sequence[str]) -> Iterator[list[int | None]]:
+    """The ways to tell hosts apart by a number in their names: by the last one that is not the same in all, or by any
+    that no two share (pi1-a4f3, pi2-77b9)."""
+    found = [[int(number) for number in _NUMBER.findall(name)] for name in names]
+    while sum(map(bool, found)) > 1 and len({numbers[-1] for numbers in found if numbers}) == 1:
+        found = [numbers[:-1] for numbers in found]  # pi1.lan24, pi2.lan24
+    yield [numbers[-1] if numbers else None for numbers in found]
+    numbered = [numbers for numbers in found if numbers]
+    for place, column in enumerate(zip(*numbered)):
+        if len(set(column)) == len(numbered):
+            yield [numbers[place] if numbers else None for numbers in found]
 
 
 def _is_number(text: str) -> bool:

@@ -206,6 +206,18 @@ def clock(trajectories: Sequence[Trajectory]) -> Iterator[str]:
     """Times such as 120059, 120100: hours, minutes and seconds in one number, as NMEA writes them. A date may
     come before them: 2405011259, 2405011300."""
     times = np.unique(np.concatenate([t.times[:_MOST_TIMES] for t in trajectories[: _MOST_TIMES // 100]]))
+    return clock_times(times)
+
+
+def clock_times(times: np.ndarray) -> Iterator[str]:
+    """The same for distinct times in rising order, and for those with a point in place of a colon: 10.45, 11.00."""
+    scaled = (np.clip(times, -_DATED, _DATED) * 100).round(6)
+    pointed = len(times) >= _READINGS and (times % 1).any() and not (scaled % 1).any() and (scaled % 100 < 60).all()
+    if pointed and _ticks(scaled):
+        yield (
+            f"its times could be minutes and seconds, or hours and minutes, with a point between them ({times[0]:.2f} "
+            f"to {times[-1]:.2f}): they are read as decimal numbers"
+        )
     minutes, seconds = np.floor(times / 100), times % 100
     dated = times[0] >= _DATED
     short = 100 <= times[0] and times[-1] < 2400 and not (times % 1).any()  # 0905, which takes more evidence

@@ -34,7 +34,7 @@ def notes(path: Path, movement: Movement) -> list[str]:
             nobodies.append(quoted(name))
         if name.startswith(_COMMENTS):
             found.setdefault("comment", f"{quoted(name)} is a host; if its lines are meant as comments, remove them")
-        if (match := _ROUNDED.fullmatch(name)) and len(match[1] or "") < int(match[2]):
+        if is_rounded(name):
             cure = "if a spreadsheet or a script rounded several ids to it, export them as text"
             found.setdefault("several", f"{quoted(name)} is one host; {cure}")
     if nobodies:
@@ -43,6 +43,11 @@ def notes(path: Path, movement: Movement) -> list[str]:
         cure = "if it stands for nobody or for unknown devices, remove its records"
         found["none"] = f"{first} is one host, and relays like any other; {cure}{more}"
     return list(found.values())
+
+
+def is_rounded(text: str) -> bool:
+    """Whether this is how a spreadsheet writes a long id without its last digits: 3.52099E+14."""
+    return (match := _ROUNDED.fullmatch(text)) is not None and len(match[1] or "") < int(match[2])
 
 
 def _plain(name: str) -> str:

@@ -144,7 +144,7 @@ class _Layout:
 
 def _read(rows_of: Callable[[Path, Samples, Options], Rows], source: Source) -> Movement:
     samples, degrees = Samples(source), set[bool]()
-    seen, shared = set[str](), set[str]()
+    seen, shared, empty = set[str](), set[str](), list[str]()
     for path in source.files:
         rows = rows_of(path, samples, source.options)
         first = next(rows, None)
@@ -162,6 +162,10 @@ def _read(rows_of: Callable[[Path, Samples, Options], Rows], source: Source) -> 
         hosts = _take(path, rows if layout.header or first[0] == 0 else chain([first], rows), layout, host, samples)
         shared |= hosts & seen
         seen |= hosts
+        if not hosts and "node" in layout.at:
+            empty.append(path.name)
+    if empty:
+        samples.notes.append(f"files without rows add no host ({len(empty)}, the first: {quoted(empty[0])})")
     if shared:
         samples.notes.append(f"a name in several files is one host ({len(shared)}, such as {quoted(min(shared))})")
     samples.notes = list(dict.fromkeys(samples.notes))

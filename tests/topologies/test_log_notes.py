@@ -67,6 +67,10 @@ def test_nothing_is_told_of_a_plain_log(tmp_path, log):
             ("room", f"hall {mark}", f'"{mark}" in line 3 of the column "room" (1 in all) is read as a text, not as')
             for mark in ("#REF!", "#DIV/0!", "#NAME?", "Err:502")
         ),
+        *(
+            ("v", f"7 {name}", f'"{name}" in line 3 of the column "v" is read as a number; if it is an id')
+            for name in ("3.52099E+14", "+4917612345", "2E05")
+        ),
         ("v", "5% 7%", '"5%" in line 2 of the column "v" is read as a text'),
         ("v", "\u22125 3,", None),
     ],
@@ -205,3 +209,11 @@ def test_traces_of_damage_in_a_text_are_told(tmp_path, log, told):
 def test_blanks_around_the_colon_of_a_heading_are_no_part_of_its_name(tmp_path, header):
     assert notes(tmp_path, f"{header}\n12,bob,7\n") == []
     assert [row.event for row in publications.of(topologies.load(tmp_path / "x.toml"))] == [{"w": "7"}]
+
+
+@pytest.mark.parametrize(
+    ("form", "noted"), [("00{m:02}{s:02}", True), ("{m}.{s:02}", True), ("{t}", False), ("{t}.5", False)]
+)
+def test_times_that_are_digits_of_a_clock_get_a_note(tmp_path, form, noted):
+    rows = "".join(form.format(m=t // 60, s=t % 60, t=t) + ",bob,1\n" for t in range(7, 540, 10))
+    assert any("its times could be" in note for note in notes(tmp_path, f"time,host,v\n{rows}")) == noted

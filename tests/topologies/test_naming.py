@@ -9,6 +9,7 @@ import pytest
 import topologies
 from cli import hosts
 from cli.errors import UserError
+from emulation import runner
 from topologies.naming import Naming, NoHost
 
 NODES = (1, 2, 5)  # whose ids are 0, 1 and 2
@@ -170,6 +171,8 @@ def test_a_scenario_as_written_out_means_the_same_hosts(tmp_path, names, numbers
     (["1-north", "2-south"], 1, '"1-north" or "2-south"'),
     (["pi1.lan24", "pi2.lan24"], 1, '"pi1.lan24" or "pi2.lan24"'), (["1st", "2nd"], 1, '"1st" or "2nd"'),
     (["node1_a", "node2_b", "gate"], 1, '"node1_a" or "node2_b"'),
+    (["pi1-a4f3", "pi2-77b9"], 1, '"pi1-a4f3" or "pi2-77b9"'),
+    (["24_pi1_1003", "24_pi2_1004"], 1, '"24_pi1_1003" or "24_pi2_1004"'),
     (["10.0.0.1", "10.0.0.2"], 1, '"10.0.0.1" or "10.0.0.2"'),
 ])  # fmt: skip
 def test_an_id_that_is_the_number_of_another_host(names, value, ways):
@@ -190,6 +193,7 @@ def test_an_id_that_is_the_number_of_another_host(names, value, ways):
         ["0-north", "1-south"],
         ["a-5ghz", "b-5ghz", "c", "d", "e", "f"],
         ["pi0.lan1", "pi1.lan1"],
+        ["pi0-a4f1", "pi1-77b9"],
     ],
 )
 def test_ids_that_nobody_takes_for_another_host_need_no_word(names):
@@ -228,3 +232,9 @@ def test_names_that_replace_those_of_a_trace_are_told(tmp_path, names, told):
     (tmp_path / "x.csv").write_text("node,time,x,y\nann,0,5,5\nbob,0,50,5\n")
     (tmp_path / "x.toml").write_text(f'[run]\nduration = 60\n[hosts]\nnames = {names}\n[mobility]\ntrace = "x.csv"\n')
     assert ('"Bob" moves as "ann" does' in "".join(topologies.notes(topologies.load(tmp_path / "x.toml")))) == told
+
+
+@pytest.mark.parametrize(("nodes", "noted"), [((0, 1, 2), False), ((1, 2, 3), True), ((0, 1, 5), True)])
+def test_names_that_hide_other_numbers_of_the_trace_get_a_note(tmp_path, nodes, noted):
+    found = scenario(tmp_path, PLACES["faults[0].host"].format(1), 'names = ["ann", "ben", "cy"]', nodes)
+    assert any("a number means an id from 0 on" in note for note in runner.notes(found)) == noted

@@ -17,6 +17,7 @@ from mobility.statistics import twins
 from mobility.wholefile import fingerprint
 from topologies import publications
 from topologies.motion import CONTACTS, MOVEMENTS, Outside, Trace
+from topologies.naming import Naming
 from topologies.problems import one_line, show
 from topologies.run import NAME
 from topologies.scenario import Scenario
@@ -118,7 +119,8 @@ def _twins(whole: Movement, moved: Movement) -> Iterator[str]:
 
 def _renamed(names: Sequence[str], theirs: Sequence[str], taken: set[str]) -> list[tuple[str, str]]:
     """The scenario's and the movement's name of each host, where the difference may mislead."""
-    return [(name, own) for name, own in zip(names, theirs) if name != own and (name in taken or not own.isdecimal())]
+    pairs = enumerate(zip(names, theirs))
+    return [(name, own) for host, (name, own) in pairs if name != own and (name in taken or own != str(host))]
 
 
 def _hosts(scenario: Scenario, whole: Movement) -> Iterator[str]:
@@ -134,9 +136,10 @@ def _hosts(scenario: Scenario, whole: Movement) -> Iterator[str]:
     renamed = _renamed(names, whole.names, taken)
     if renamed and scenario.hosts.names is not None:
         name, own = renamed[0]
+        ids = ", and a number means an id from 0 on, not the trace's node" if Naming(whole.names).muddled else ""
         yield (
             f'hosts.names: they replace the trace\'s names in its order, so "{name}" moves as {one_line(show(own))} '
-            "does; leave them out to use the trace's"
+            f"does{ids}; leave them out to use the trace's"
         )
     strange = [name for name in whole.names[:count] if not re.match(NAME, name)]
     if strange and names == [str(k) for k in range(count)]:

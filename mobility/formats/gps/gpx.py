@@ -64,7 +64,7 @@ def _parse(reading: Reading) -> None:
                 track.name = tidy(element.text)
             case False, "trkpt" | "rtept", "src" | "type" if track:
                 reading.label(element.line, track, f"<{element.tag}>", element.text)
-            case False, "trkpt" | "rtept", "time" | "ele" | "fix" if element.text:
+            case False, "trkpt" | "rtept", "time" | "ele" | "fix" | "sat" if element.text:
                 if details.setdefault(element.tag, element).text != element.text:
                     raise TraceError(reading.path, element.line, f"found a second <{element.tag}> in a point; keep one")
             case False, _, "trkpt" | "rtept":
@@ -79,6 +79,8 @@ def _point(reading: Reading, track: Track | None, point: Element, details: dict[
         raise TraceError(reading.path, point.line, "found a point outside a track; put it in <gpx><trk><trkseg>")
     if "fix" in details and not reading.accepts_fix(point.line, details["fix"].text):
         return
+    if "fix" not in details and "sat" in details and details["sat"].text in ("0", "00"):
+        reading.count(point.line, "points with <sat>0</sat> are used, although their receiver may have had no fix")
     time = reading.time(details["time"].line, details["time"].text) if "time" in details else math.nan
     height = details["ele"].number() if "ele" in details else math.nan
     if "ele" in details and "fix" in details and not reading.accepts_height(point.line, details["fix"].text):

@@ -98,6 +98,11 @@ def _read_glomosim(source: Source) -> Movement:
             f"the .glomo_nodes file lacks hosts that move ({len(lacking)}, such as host {min(lacking)}), so they start "
             "at their first waypoints; it may be truncated"
         )
+    if hosts[-1] and (still := hosts[0] - hosts[-1]):
+        samples.notes.append(
+            f"hosts without a waypoint stand still ({len(still)}, such as host {min(still)}); if they should move, "
+            "the .glomo_mobility file is truncated"
+        )
     if base_name(source.path).endswith(".glomo_nodes"):
         samples.notes.append("this file has only starting positions; for the movement, read the .glomo_mobility file")
     elif not _placement(source.path):
