@@ -102,7 +102,9 @@ class Links:
 
     # ---- what others ask --------------------------------------------------------------
     def open(self, link: LinkId, feeder: Feeder | None = None) -> None:
-        """Begin a channel at sequence number 0; harmless when it is open."""
+        """Begin a channel at sequence number 0; harmless when it is open. A feeder never shares one, and gives way."""
+        if (held := self._links.get(link)) is not None and held.feeder not in (None, feeder):
+            self._fail(held, "superseded")  # the far end chooses the nonce, and may reuse that of a session
         if link in self._links:
             return
         far = link.far_end(self._me)
@@ -172,6 +174,9 @@ class Links:
 
     def is_open(self, link: LinkId) -> bool:
         return link in self._links
+
+    def serves_tree(self, link: LinkId) -> bool:
+        return link in self._links and self._links[link].feeder is None
 
     def sent_position(self, link: LinkId) -> int:
         """How many sequence numbers all that was queued so far takes; 0 if the link is not open."""

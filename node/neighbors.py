@@ -145,7 +145,7 @@ class Neighbors:
             if len(self._table) >= PEERS and not self._make_room(now):
                 return False
         elif self._binding.succeeds(fresh, entry):
-            self._down(entry, "restarted" if self._station.keyed or sender.epoch > entry.peer.epoch else "silent")
+            self._down(entry, "restarted" if self._station.keyed or sender.epoch != entry.peer.epoch else "silent")
         else:
             return False
         self._table[sender.node] = fresh

@@ -143,7 +143,8 @@ class AcknowledgedChannels(Channels, Protocol):
 
 
 class TreeChannels(Channels, Protocol):
-    def is_open(self, link: LinkId) -> bool: ...
+    def serves_tree(self, link: LinkId) -> bool:
+        """Whether the link's channel is open, and not a device's."""
 
 
 class OpeningChannels(Channels, Protocol):
@@ -174,6 +175,7 @@ class DeviceChannels(AcknowledgedChannels, Protocol):
 
     def open(self, link: LinkId, feeder: Feeder | None = None) -> None: ...
     def close(self, link: LinkId) -> None: ...
+    def is_open(self, link: LinkId) -> bool: ...
     def has_room(self, link: LinkId) -> bool: ...
 
 
@@ -323,8 +325,8 @@ class LinkNotices(Protocol):
 
     def link_failed(self, link: LinkId, reason: str) -> None:
         """A link failed. `reason` is channel (no acknowledgement for `channel_give_up`), reset (the far end does not
-        know the link), overflow (the queue was full for a message other than an event) or malformed (the received data
-        cannot be reassembled)."""
+        know the link), overflow (the queue was full for a message other than an event), malformed (the received data
+        cannot be reassembled) or superseded (a tree link takes the id of a device's link)."""
 
     def link_unanswered(self, link: LinkId, since: float) -> None:
         """Data sent at `since` (s) is being retransmitted because no acknowledgement has arrived."""

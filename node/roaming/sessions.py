@@ -158,6 +158,9 @@ class Sessions:
         device, now = sender.node, self._env.now()
         if device in self._neighbors.two_way or now < self._barred.get(device, -math.inf):
             return "identity"
+        link = LinkId.between(self._me, device, message.nonce)
+        if link not in self.links and self._channels.is_open(link):  # for the tree or an exchange
+            return "identity"
         known = self.handoffs.key_of(device) if session is None else session.key
         if known is not None and not self._holds(key, known):
             return "identity"
@@ -357,6 +360,8 @@ class Sessions:
                 swept += session.buffer.expire(now) // EVENTS
             if session.link is not None and now - session.heard_at > silent:
                 self._away(session, "silent")
+            elif session.link is not None and not self._channels.is_open(session.link):
+                self._away(session, "superseded")  # a former owner of the link's id has closed it late
             elif session.link is None and now - session.away_since >= config.client_age and swept < SWEPT:
                 swept += max(len(session.filters), LEAST)
                 self.end(session, "expired")

@@ -258,8 +258,8 @@ class Maodv:
     def _tick(self) -> None:
         interval = self._config.leader_interval
         self._env.call_later(self._rhythm.next(interval * self._env.random.uniform(0.9, 1.1)), self._tick)
-        # A liar can give a link the id of a session's or an exchange's channel, which its owner then closes.
-        for link in [link for link in self.links.values() if not self._channels.is_open(link)]:
+        # A liar can give a link the id of an exchange's channel, which is then closed, and free for a session.
+        for link in [link for link in self.links.values() if not self._channels.serves_tree(link)]:
             self.lose(link, "no_channel", tell=True)
         if self.parent is None:
             self._beacon()

@@ -105,7 +105,7 @@ class Core:
             assert link in self.open, "sent over a link that is not open"
             self.world.channel(self, link, message)
 
-    def is_open(self, link):
+    def serves_tree(self, link):
         return link in self.open
 
     # notices

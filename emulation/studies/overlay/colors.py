@@ -83,7 +83,7 @@ class Broker:
         else:
             self.dropped("dead_link")
 
-    def is_open(self, link: LinkId) -> bool:
+    def serves_tree(self, link: LinkId) -> bool:
         return link in self.routing.links
 
     def sent_position(self, link: LinkId) -> int:
