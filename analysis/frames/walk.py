@@ -34,6 +34,7 @@ HIDING = {"FRAGMENT": "large events", "PART": "large events", "HANDED": "the han
 FEW = 10  # datagrams with a late stamp that say nothing of a clock: somebody may have replayed them
 PAUSE = 30 * 10**9  # ns without any frame, in which a sniffer may not have listened; more than flat.SLOT
 FASTEST = 50_000  # datagrams a second: a frame takes over 20 us
+TOGETHER = 5.0  # s from one node's last frame to another's first, within which they may still have collided
 PAIR = ["receiver", "sender"]
 
 
@@ -183,6 +184,13 @@ def doubts(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
                 f"{name} lacks frames or parts of them ({', '.join(unseen)}, under Malformed): these have no airtime, "
                 "and may count as lost although they were received"
             )
+    for capture in sorted(set(told["rates"]["capture"].to_pylist())):
+        if asked.hosts[capture] is None:
+            yield (
+                f"{asked.captures[capture]} has frames that its own radio sent, but is read as a sniffer's: they count "
+                "as heard, and unicasts between others may count in `datagrams_missed`"
+            )
+    yield from _elsewhere(kinds, asked)
     yield from _radios(told)
     yield from _left_out(told, asked)
     yield from _misfits(told, asked)
@@ -203,6 +211,22 @@ def _interfaces(name: str, kinds: list[dict[str, Any]]) -> Iterator[str]:
             f"{name} has {count:,} frames from interfaces without a datagram of Roamcast: they count as airtime of the "
             f"same channel; if they are not, {split}"
         )
+
+
+def _elsewhere(kinds: Mapping[int, list[dict[str, Any]]], asked: Asked) -> Iterator[str]:
+    """Notes on captures that may be of another channel, interface or day than the others."""
+    ours = {capture for capture, rows in kinds.items() if any(row["ours"] for row in rows)}
+    channels: dict[frozenset[int], str] = {}
+    for capture, name in enumerate(asked.captures):
+        rows = kinds.get(capture, [])
+        if own := frozenset(row["frequency"] for row in rows) - {None}:
+            channels.setdefault(own, f"{name} ({', '.join(map(str, sorted(own)))} MHz)")
+        if ours and capture not in ours and asked.hosts[capture] is None:
+            count = sum(row["frames"] for row in rows)
+            effect = f": its {count:,} frames may count as airtime; leave it out if it is of another channel or time"
+            yield f"{name} has no datagram of Roamcast{effect if count else ', nor any other frame'}"
+    if len(channels) > 1:
+        yield f"the captures are of different channels, {some(list(channels.values()))}: the airtime mixes them"
 
 
 def _radios(told: Mapping[str, pa.Table]) -> Iterator[str]:
@@ -432,6 +456,7 @@ def _hidden(hearing: pa.Table, told: Mapping[str, pa.Table], asked: Asked) -> pa
             # roaming clients send only to their brokers, so two of them hear nothing of each other at any distance
             if {a, b} & beaconing and (str(a), b) not in links and (str(b), a) not in links:
                 shared[a, b].append(receiver)
+    shared = _at_once(shared, hearing)
     pairs = sorted(shared)
     for what in ("cell", "authenticated"):  # nodes that differ in these drop each other's frames at any distance
         of = _sets(told, "sender", what)
@@ -446,3 +471,19 @@ def _hidden(hearing: pa.Table, told: Mapping[str, pa.Table], asked: Asked) -> pa
         ],
         names=["a", "b", "receivers"],
     )
+
+
+def _at_once(shared: Mapping[tuple[int, int], list[str]], hearing: pa.Table) -> dict[tuple[int, int], list[str]]:
+    """Without the receivers that heard one of a pair only after the other. Those that are known only from their
+    beacons have no times, so the captures decide for them."""
+    spans = {
+        (row["receiver"], row["sender"]): (row["first"], row["last"])
+        for row in hearing.select([*PAIR, "first", "last"]).drop_null().to_pylist()
+    }
+    found = {}
+    for (a, b), receivers in shared.items():
+        timed = {one: (spans[one, a], spans[one, b]) for one in receivers if (one, a) in spans and (one, b) in spans}
+        apart = {one for one, (x, y) in timed.items() if max(x[0], y[0]) - min(x[1], y[1]) > TOGETHER}
+        if not timed or len(apart) < len(timed):
+            found[a, b] = [one for one in receivers if one not in apart]
+    return found

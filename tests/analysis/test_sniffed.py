@@ -232,3 +232,33 @@ def test_nodes_with_and_without_a_key_are_no_hidden_terminals(tmp_path, keyed, h
     assert len(walk.walk(found, ASKED).hidden) == hidden
     notes = "".join(walk.doubts(found, ASKED))
     assert ("some nodes sent with a group key (2) and some without (0, 1)" in notes) == bool(notes) == (hidden == 1)
+
+
+@pytest.mark.parametrize(("senders", "hidden"), [((0, 2, 0, 2), 1), ((0, 2, 2, 0), 1), ((0, 0, 2, 2), 0)])
+def test_nodes_that_were_heard_at_different_times_are_no_hidden_terminals(tmp_path, senders, hidden):
+    frames = [made.radiotap(node, made.hello(node, k + 1, (1,))) for k, node in enumerate(senders)]
+    frames.append(made.radiotap(1, made.hello(1, 1, (0, 2))))
+    assert len(walk.walk(told(tmp_path, made.pcap(frames, 127, step=10.0)), ASKED).hidden) == hidden
+
+
+def test_a_capture_with_its_own_radios_frames_is_no_plain_sniffer(tmp_path):
+    sent = struct.pack("<BBHIBxHB", 0, 0, 13, 1 << 2 | 1 << 15 | 1 << 17, 12, 0, 0) + made.ieee802_11(1, HELLO)
+    assert "its own radio sent" in "".join(walk.doubts(told(tmp_path, made.pcap([sent], 127)), ASKED))
+
+
+@pytest.mark.parametrize(
+    ("second", "note"),
+    [
+        ([AIR], ""),
+        ([], "b has no datagram of Roamcast, nor any other frame"),
+        ([AIR[:15] + b"\x80" + bytes(35)], "b has no datagram of Roamcast: its 1 frames may count as airtime"),
+        ([AIR[:10] + struct.pack("<H", 5200) + AIR[12:]], "different channels, a (5180 MHz), b (5200 MHz)"),
+    ],
+)
+def test_a_sniffer_that_listened_elsewhere_is_named(tmp_path, second, note):
+    asked, pieces = ASKED._replace(captures=("a", "b"), hosts=(None, None)), []
+    for number, frames in enumerate(([AIR], second)):
+        (path := tmp_path / f"{number}.pcap").write_bytes(made.pcap(frames, 127))
+        pieces += [job.Piece("capture", part, number, 1) for part in capture.cut([path])]
+    notes = list(walk.doubts(job._added(job._gathered(job._alone(enumerate(pieces), asked, None), job.SMALL)), asked))
+    assert note in "".join(notes) and len(notes) == bool(note)
