@@ -223,6 +223,14 @@ def _names(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterato
     old, new = _table(below, "hosts"), _table(merged, "hosts")
     if "names" in old and "names" not in new:
         yield "hosts.count: the hosts do not inherit their names; give hosts.names instead to keep them"
+    was, now = old.get("names"), new.get("names")
+    if isinstance(was, list) and isinstance(now, list) and _is_written_out(below):
+        former = set(map(str, was))
+        if moved := next(((a, b) for a, b in zip(now, was) if a != b and str(a) in former), None):
+            yield (
+                f"hosts.names: {_text(moved[0])} inherits the movement, workload and faults of {_text(moved[1])}, "
+                "because a scenario with all defaults written out names hosts by their ids; keep the order"
+            )
     is_assumed = new.get("numbers") == "ids" and "numbers" not in _table(own, "hosts") and _is_written_out(below)
     if is_assumed and (bare := fill.numbered(own)):
         yield (

@@ -254,7 +254,9 @@ def numbered(line: int, cells: Sequence[str]) -> Iterator[str]:
         yield f"line {line} counts 0, 1, 2, .., as names of columns do: it is read as data; delete it if it is a header"
 
 
-def mercator(trajectories: Sequence[Trajectory], confirmable: bool) -> Iterator[str]:
+def mercator(
+    trajectories: Sequence[Trajectory], confirmable: bool, cure: str = "give degrees instead"
+) -> Iterator[str]:
     """Lengths that may be a web map's coordinates. From 1 to 8 degrees east, the same numbers are places in UTM too, so
     the note says where on Earth they would be. confirmable: the format takes `coordinates`."""
     points = np.concatenate([way.points[:, :2] for way in trajectories])
@@ -269,7 +271,7 @@ def mercator(trajectories: Sequence[Trajectory], confirmable: bool) -> Iterator[
         found = "which is right for UTM" if utm else "but look like map coordinates other than UTM"
         yield (
             f"x and y are read as lengths, {found}; if they are Web Mercator, distances are {math.cosh(y):.2f} times "
-            f"too long (at {place}), so give degrees instead" + '; otherwise set coordinates = "meters"' * confirmable
+            f"too long (at {place}), so {cure}" + '; otherwise set coordinates = "meters"' * confirmable
         )
 
 

@@ -238,3 +238,12 @@ def test_names_that_replace_those_of_a_trace_are_told(tmp_path, names, told):
 def test_names_that_hide_other_numbers_of_the_trace_get_a_note(tmp_path, nodes, noted):
     found = scenario(tmp_path, PLACES["faults[0].host"].format(1), 'names = ["ann", "ben", "cy"]', nodes)
     assert any("a number means an id from 0 on" in note for note in runner.notes(found)) == noted
+
+
+@pytest.mark.parametrize(("names", "noted"), [('["ben", "cy", "ann"]', True), ('["ann", "bo", "cy"]', False)])
+def test_names_in_another_order_on_top_of_a_runs_scenario_get_a_note(tmp_path, names, noted):
+    (tmp_path / "run.toml").write_text(scenario(tmp_path, "", 'names = ["ann", "ben", "cy"]', (0, 1, 2)).to_toml())
+    (tmp_path / "top.toml").write_text(f'base = "run.toml"\n[hosts]\nnames = {names}\n')
+    assert (
+        any("inherits the movement" in note for note in runner.notes(topologies.load(tmp_path / "top.toml"))) == noted
+    )

@@ -12,6 +12,7 @@ from scipy.spatial import cKDTree
 
 from mobility import Movement, TooDense, TraceError, Trajectory
 from mobility.contacts import effort
+from mobility.formats.marks import mercator
 from mobility.models import Model
 from topologies import placing
 from topologies.faults import Corruption, LinkFault, hosts_of
@@ -60,6 +61,8 @@ def _places(scenario: Scenario) -> Iterator[str]:
     if len(motion.positions) < 2:
         return
     points = np.array(motion.positions)
+    ways = [Trajectory(np.arange(len(points), dtype=float), points)]
+    yield from (f"mobility.positions: {note}" for note in mercator(ways, False, trace.DIVIDE))
     yield from (f"mobility.positions: {note}" for note in trace.within(points.min(axis=0), points.max(axis=0)))
 
 

@@ -11,6 +11,7 @@ from typing import NamedTuple
 import numpy as np
 
 from mobility import Movement, TraceError, Trajectory, tail
+from mobility.formats.marks import mercator
 from mobility.formats.sampling import present_at
 from mobility.geo import Origin, axes_doubt
 from mobility.statistics import twins
@@ -30,6 +31,7 @@ SPIKE_TIMES, SPIKE_FIXES = 10.0, 5  # ... which is so many times as fast as the 
 SPIKE_SHARE = 0.1  # of a host's moves that may be so fast; with more it is a vehicle
 SPIKE_LEAP = 10.0  # s that such a move without a way back takes at most; a longer one may be a short ride
 SPIKE_EVEN = 4  # of so many legs on either side, so many in all last as long as that move, if a logger wrote them
+DIVIDE = "divide them by that"  # the cure for Web Mercator where degrees cannot be given
 AT_ORIGIN = 0.1  # m along x and y that a device may have drifted before its first record
 BRIEF, CONTACTS_ENOUGH = 1.0, 20  # s that the median of at least so many contacts should last
 FAR_APART, FAR_TIMES = 10_000.0, 10.0  # m between two groups of hosts, and times as far as either reaches
@@ -95,6 +97,8 @@ def _modelled(scenario: Scenario) -> Iterator[str]:
     except TraceError:  # it was there when the scenario was checked; who starts the run will be told
         return
     yield from whole.notes
+    if not whole.projected and not any("Web Mercator" in note for note in whole.notes):
+        yield from mercator(whole.trajectories, False, DIVIDE)
     for name, own in _renamed(scenario.names, whole.names, set(whole.names))[:1]:
         yield (
             f'the model\'s names are not used, only its order, so "{name}" moves as {one_line(show(own))} does; give '
@@ -360,9 +364,12 @@ def _misfits(legs: _Legs, speeds: np.ndarray, stretch: np.ndarray, fast: np.ndar
 
 def _own_origins(whole: Movement) -> Iterator[str]:
     """Devices that measure from where they were switched on, as robots do. Their heights may count from the floor."""
-    if all(np.abs(way.points[0, :2]).max() <= AT_ORIGIN for way in whole.trajectories):
-        if sum(np.abs(way.points[:, :2]).max() > AT_ORIGIN for way in whole.trajectories) > 1:
-            yield "all hosts begin at 0, 0; if each measures from its own start, add that place to its positions"
+    near = [way for way in whole.trajectories if np.abs(way.points[0, :2]).max() <= AT_ORIGIN]
+    others = [way for way in whole.trajectories if np.abs(way.points[0, :2]).max() > AT_ORIGIN]
+    if all(_moving(way) is None for way in others):  # such as a base station
+        if sum(np.abs(way.points[:, :2]).max() > AT_ORIGIN for way in near) > 1:
+            who = "all hosts that move" if others else "all hosts"
+            yield f"{who} begin at 0, 0; if each measures from its own start, add that place to its positions"
 
 
 def _two_sites(whole: Movement) -> Iterator[str]:
