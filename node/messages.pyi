@@ -723,6 +723,7 @@ class Attached(_Attached, Message):
 
 class _Alive(NamedTuple):
     nonce: int  # nonce of the channel
+    digest: bytes = ...  # of the device's filters, and of whether it is served; empty while changes are on their way
 
 class Alive(_Alive, Message):
     """A device's keepalive. Its broker replies with SERVED, or with RESET if it does not know the channel."""

@@ -137,7 +137,7 @@ class Device:
         self.clients = Clients(self.station, self.uplink, signer=self.signatures)
         self.on_denied: Callable[[str, Filter], object] = lambda client, wanted: None  # the shell tells the program
         self._beacons = Beacons(self.station)
-        self._question = Question(config, env, self._beacons, self._say, self._unanswered)
+        self._question = Question(config, env, self._beacons, self._say, self._unanswered, self.uplink.digest)
         self._at: Attachment | None = None
         self._turn = 0
         self._holders: list[Holding] = []  # earliest first

@@ -39,7 +39,8 @@ CHANGES: Changes[Phase] = {
 
 
 class Question:
-    """Of one device. `say(broker, message, again)` sends; `unanswered()` is called once, on giving the broker up."""
+    """Of one device. `say(broker, message, again)` sends; `unanswered()` is called once, on giving the broker up.
+    `digest()` is that of ALIVE."""
 
     def __init__(
         self,
@@ -48,12 +49,14 @@ class Question:
         beacons: Beacons,
         say: Callable[[NodeId, wire.Message, bool], object],
         unanswered: Callable[[], object],
+        digest: Callable[[], bytes],
     ) -> None:
         self._config = config
         self._env = env
         self._beacons = beacons
         self._say = say
         self._unanswered = unanswered
+        self._digest = digest
         self._phase = Phase.IDLE
         self._of: tuple[Peer, int] | None = None  # the broker, the nonce of the channel, while it is not idle
         self._timer: Timer | None = None
@@ -114,7 +117,7 @@ class Question:
         wait = WAITS[min(self._tries, len(WAITS) - 1)] * self._env.random.uniform(0.85, 1.15)
         self._tries += 1
         self._timer = self._env.call_later(wait, self._try)
-        self._say(broker.node, wire.Alive(nonce), self._tries > 1)
+        self._say(broker.node, wire.Alive(nonce, self._digest()), self._tries > 1)
 
     def _is_hopeless(self, node: NodeId) -> bool:
         """A broker that is heard is asked for as long as a channel to it would try: it may be busy."""

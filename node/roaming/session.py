@@ -16,6 +16,7 @@ from node.event import Held, Version, version_of
 from node.filters import Filter
 from node.ids import PREFIX, Epoch, LinkId, NodeId
 from node.memory import Once
+from node.roaming.audit import Audit
 from node.roaming.buffer import Buffer, Entry, Plan, Pool
 from node.roaming.drops import Drops
 from node.routes import Route
@@ -76,6 +77,7 @@ class Session:
         self.resumed = False  # this attachment continues what was held here
         self.filters: dict[bytes, Filter] = {}
         self.phase = Phase.TELLING
+        self.audit = Audit()
         self.told: set[bytes] = set()  # filters told since ATTACH
         dropped = partial((drops or Drops(self._env)).add, device)
         self.buffer = Buffer(config.client_buffer, config.client_age, dropped, pool)

@@ -14,7 +14,7 @@ from node.filters import Filter
 from node.ids import LinkId, NodeId, Peer
 from node.intake import Intake
 from node.memory import Memory
-from node.roaming import proofs
+from node.roaming import audit, proofs
 from node.roaming.buffer import Entry, Pool, most_footprint
 from node.roaming.door import Door
 from node.roaming.drops import Drops
@@ -199,6 +199,7 @@ class Sessions:
         session.heard_at = session.attached_at = self._env.now()
         session.enter(Phase.TELLING)
         session.told = set()
+        session.audit = audit.Audit()
         session.link = LinkId.between(me, session.device, message.nonce)
         self.links[session.link] = session
         self._channels.open(session.link, session)
@@ -238,6 +239,7 @@ class Sessions:
             session.enter(Phase.EARLY if session.is_telling else Phase.SERVED)
             if session.link is not None:
                 self._channels.send([session.link], wire.Ready(waited))
+                session.audit.position = self._channels.sent_position(session.link)
             session.pump()
 
     # ---- filters and publications -------------------------------------------------------------------
@@ -274,6 +276,7 @@ class Sessions:
         if denied:
             self._station.dropped("too_many_filters")
             self._channels.send([link], wire.Denied(tuple(denied)))
+            session.audit.position = self._channels.sent_position(link)
 
     def _unwant(self, link: LinkId, message: wire.Unwant) -> None:
         session = self.links[link]
@@ -316,9 +319,20 @@ class Sessions:
         session = self.of.get(sender.node)
         if session is None or session.link is None or session.nonce != message.nonce or session.epoch != sender.epoch:
             self._station.answer(sender.node, wire.Reset(message.nonce))
+        elif message.digest and self._disagrees(session, session.link, message.digest):
+            self._station.acknowledge(sender.node, wire.Reset(message.nonce))
+            self._away(session, "digest")
         else:
             session.heard_at = self._env.now()
             self._station.acknowledge(sender.node, wire.Served(message.nonce, self._path()))
+
+    def _disagrees(self, session: Session, link: LinkId, digest: bytes) -> bool:
+        """Whether the device must attach again. Repetitions of one ALIVE neither count nor cost a digest."""
+        now, state = self._env.now(), session.audit
+        soon = now - state.compared_at < 0.75 * ALIVE_BEACONS * self._config.hello_interval
+        if soon or self._channels.acknowledged_position(link) < state.position:
+            return False
+        return state.fails(not session.is_telling and digest == audit.digest(session.filters, session.is_served), now)
 
     def _move_out(self, sender: Peer, message: wire.MoveOut) -> None:
         session = self.of.get(sender.node)

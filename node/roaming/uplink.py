@@ -13,17 +13,21 @@ from collections.abc import Iterable, Sequence
 from typing import Protocol
 
 from node import wire
+from node.bucket import Bucket
 from node.clients import MAX_FILTERS_PER_CLIENT
 from node.event import Held, id_of
 from node.filters import Attributes, Filter
 from node.ids import LinkId
 from node.links import CONTROL_RESERVE
+from node.roaming import audit
 from node.roaming.buffer import Buffer, Entry
+from node.roaming.session import CHANGES_A_SECOND, CHANGES_AT_ONCE
 from node.routing.duplicates import SeenEvents
 from node.routing.table import SubscriptionTable, parts
 from node.seams import DeviceChannels, Host
 
 FRAMING = 8  # bytes at most that a WANT adds to each of its filters
+SPARE = 256  # of the changes that a broker allows at once, for those that reach it in a bunch
 
 
 class Delivery(Protocol):
@@ -48,6 +52,8 @@ class Uplink:
         self._asked: dict[bytes, int] = {}  # of it, and neither denied nor withdrawn -> bytes in the channel
         self._room = config.channel_queue + CONTROL_RESERVE - FRAMING  # for these; MOVE_IN follows them
         self._unasked: list[bytes] = []  # to be denied at the end of this instant
+        self._told = 0  # the channel's position behind the last message about filters
+        self._changes = Bucket(CHANGES_AT_ONCE, CHANGES_A_SECOND, self._env.now())  # as the broker counts them
 
     @property
     def unsent(self) -> int:
@@ -61,10 +67,18 @@ class Uplink:
         self._denied.clear()
         self._asked.clear()
         self._unasked.clear()
+        self._changes = Bucket(CHANGES_AT_ONCE, CHANGES_A_SECOND, self._env.now())
         filters = self._fitting(wanted for _, wanted in self._table)
         for part in parts(filters):
             self._channels.send([link], wire.Want(part))
         self._channels.send([link], wire.MoveIn(min(len(filters), 0xFFFF)))
+        self._told = self._channels.sent_position(link)
+
+    def digest(self) -> bytes:
+        """For ALIVE; empty while the broker may still lack a change."""
+        if self._link is None or self._channels.acknowledged_position(self._link) < self._told:
+            return b""
+        return audit.digest(self._asked, self._serving)
 
     def serve(self) -> None:
         """The broker takes what is published."""
@@ -109,15 +123,17 @@ class Uplink:
         self._table.add(client, wanted)
         if fresh and self._link is not None and self._fitting([wanted]):
             self._channels.send([self._link], wire.Want((wanted,)))
+            self._told = self._channels.sent_position(self._link)
 
     def unsubscribe(self, client: str, key: bytes) -> None:
         self._table.remove(client, key)
         if self._table.hops_of(key):
             return
         self._denied.discard(key)
-        self._asked.pop(key, None)
-        if self._link is not None:
+        if self._asked.pop(key, None) and self._link is not None:
             self._channels.send([self._link], wire.Unwant((key,)))
+            self._told = self._channels.sent_position(self._link)
+            self._changes.charge(1, self._env.now())
 
     def unsubscribe_all(self, client: str, keys: Sequence[bytes]) -> None:
         for key in keys:
@@ -145,7 +161,9 @@ class Uplink:
         fitting, room = [], self._room - sum(self._asked.values())
         for wanted in filters:
             size = len(wanted.key) + FRAMING
-            if len(self._asked) < MAX_FILTERS_PER_CLIENT and size <= room:
+            unhurried = self._changes.holds(max(len(self._asked) + 2, SPARE), self._env.now())  # all may be withdrawn
+            if len(self._asked) < MAX_FILTERS_PER_CLIENT and size <= room and unhurried:
+                self._changes.charge(1, self._env.now())
                 self._asked[wanted.hash] = size
                 room -= size
                 fitting.append(wanted)

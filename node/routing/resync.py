@@ -28,7 +28,7 @@ MAX_DIGESTS = 16  # in a HELLO
 FIRST_PAUSE = 5.0  # s between two requests over a link, doubling ...
 LAST_PAUSE = 20.0  # s ... up to this; a forger can stretch the pause, and healing then takes two of them
 ANSWER_PAUSE = 2.0  # s between two snapshots sent over a link
-OVERTAKEN = 5.0  # s for which beacons may lag behind a change; after that, their sender has not made it
+OVERTAKEN = 5.0  # s for which beacons may lag behind a change, or be ahead of a silent channel; then one is forged
 GATHERED = 2000  # steps; once the filters that wait for the last part weigh more, they enter the table
 ALL_GATHERED = 4 << 20  # likewise, the footprint of those of all links
 
@@ -45,11 +45,12 @@ class _Snapshot:
 
 
 class _Link:
-    __slots__ = ("position", "ahead", "ask_after", "pause", "answer_after", "snapshot")
+    __slots__ = ("position", "ahead", "behind", "ask_after", "pause", "answer_after", "snapshot")
 
     def __init__(self) -> None:
         self.position = 0  # of the channel, behind the last message about filters received
         self.ahead = 0, 0.0  # the latest position that a beacon lagged behind, and since when (s)
+        self.behind = -1, 0.0  # the latest position received that a beacon was ahead of, likewise
         self.ask_after = 0.0
         self.pause = FIRST_PAUSE
         self.answer_after = 0.0
@@ -117,7 +118,7 @@ class Resync:
         state = self._state(link)
         if self._routing.is_fenced(link):
             return  # this end is ahead of what the other knows
-        if position > self._channels.received_position(link) or self._is_overtaken(state, position):
+        if self._is_awaited(link, state, position) or self._is_overtaken(state, position):
             return  # not all was received that the beacon speaks of, or more
         if digest == self._table.digest(link):
             state.pause = FIRST_PAUSE
@@ -128,6 +129,16 @@ class Resync:
         state.ask_after = now + state.pause
         state.pause = min(2 * state.pause, LAST_PAUSE)
         self._channels.send([link], wire.Resync(position))
+
+    def _is_awaited(self, link: LinkId, state: _Link, position: int) -> bool:
+        """Whether a beacon's change is still on its way. After a forged acknowledgement it never comes. The snapshot
+        then leaves a gap in the channel, which exposes the forgery."""
+        received = self._channels.received_position(link)
+        if position <= received:
+            return False
+        if state.behind[0] != received:
+            state.behind = received, self._env.now()
+        return self._env.now() - state.behind[1] < OVERTAKEN
 
     def _is_overtaken(self, state: _Link, position: int) -> bool:
         """Whether a beacon is older than the last change. None ever catches up with a forged change."""

@@ -431,7 +431,7 @@ MUTANTS = [
     _in(
         "resync",
         "any position compared",
-        "if position > self._channels.received_position(link) or self._is_overtaken(state, position):",
+        "if self._is_awaited(link, state, position) or self._is_overtaken(state, position):",
         "if False:",
         "a digest is compared with a table of another moment",
     ),
