@@ -295,6 +295,7 @@ class Device:
         """Twice a beacon interval: is our broker still there, is another one better, is there any?"""
         self.env.call_later(self.config.hello_interval / 2, self._look)
         self.uplink.expire()
+        self.uplink.retry()
         at = self._at
         if at is not None and at.is_open:
             life = self._beacons.life_of(at.broker.node)

@@ -27,6 +27,7 @@ from node.routing.table import SubscriptionTable, parts
 from node.seams import DeviceChannels, Host
 
 FRAMING = 8  # bytes at most that a WANT adds to each of its filters
+RETRY = 10  # beacon intervals between two messages that ask for denied filters again
 SPARE = 256  # of the changes that a broker allows at once, for those that reach it in a bunch
 
 
@@ -48,7 +49,8 @@ class Uplink:
         self._outbox = Buffer(config.client_buffer, config.client_age, self._unpublished)
         self._link: LinkId | None = None  # the channel, while the device is attached
         self._serving = False
-        self._denied: set[bytes] = set()  # by the current broker
+        self._denied: dict[bytes, None] = {}  # once by the current broker; in the order of their next tries
+        self._retry_pause, self._retry_at = RETRY * config.hello_interval, 0.0  # s
         self._asked: dict[bytes, int] = {}  # of it, and neither denied nor withdrawn -> bytes in the channel
         self._room = config.channel_queue + CONTROL_RESERVE - FRAMING  # for these; MOVE_IN follows them
         self._unasked: list[bytes] = []  # to be denied at the end of this instant
@@ -102,11 +104,26 @@ class Uplink:
 
     def denied(self, keys: Iterable[bytes]) -> list[tuple[str, Filter]]:
         """The broker has no room for these filters; returns each (client, filter) that does not know yet."""
-        news = [key for key in dict.fromkeys(keys) if key not in self._denied and self._table.hops_of(key)]
-        self._denied.update(news)
-        for key in news:
+        wanted = [key for key in dict.fromkeys(keys) if self._table.hops_of(key)]
+        news = [key for key in wanted if key not in self._denied]
+        if not self._denied:
+            self._retry_at = self._env.now() + self._retry_pause
+        self._denied.update(dict.fromkeys(news))
+        for key in wanted:
             self._asked.pop(key, None)
         return [(str(client), self._table.filter(key)) for key in news for client in self._table.hops_of(key)]
+
+    def retry(self) -> None:
+        """Now and then, ask for denied filters again, by turns. Room comes back, and a denial may be forged."""
+        if self._link is None or not self._denied or self._env.now() < self._retry_at:
+            return
+        self._retry_at = self._env.now() + self._retry_pause
+        turn = next(parts(self._table.filter(key) for key in self._denied if key not in self._asked), ())
+        for wanted in turn:
+            self._denied[wanted.hash] = self._denied.pop(wanted.hash)
+        if filters := self._fitting(turn):
+            self._channels.send([self._link], wire.Want(tuple(filters)))
+            self._told = self._channels.sent_position(self._link)
 
     def expire(self) -> None:
         """Drop what has waited for a broker for too long."""
@@ -119,7 +136,7 @@ class Uplink:
     # ---- what clients do ------------------------------------------------------------------------
     def subscribe(self, client: str, wanted: Filter) -> None:
         fresh = not self._table.hops_of(wanted.hash) or wanted.hash in self._denied
-        self._denied.discard(wanted.hash)
+        self._denied.pop(wanted.hash, None)
         self._table.add(client, wanted)
         if fresh and self._link is not None and self._fitting([wanted]):
             self._channels.send([self._link], wire.Want((wanted,)))
@@ -129,7 +146,7 @@ class Uplink:
         self._table.remove(client, key)
         if self._table.hops_of(key):
             return
-        self._denied.discard(key)
+        self._denied.pop(key, None)
         if self._asked.pop(key, None) and self._link is not None:
             self._channels.send([self._link], wire.Unwant((key,)))
             self._told = self._channels.sent_position(self._link)

@@ -65,12 +65,29 @@ def test_an_attachment_that_lacks_a_step_begins_again(prey, decoy):
     assert world.swallowed and world.is_whole()
 
 
-@pytest.mark.parametrize(("at", "forged"), [(1, wire.Unwant), (DEVICE, wire.Denied)])
-def test_a_forgery_that_the_channel_misses_ends_the_attachment(at, forged):
+@pytest.mark.parametrize("ends", [(1,), (DEVICE,), (1, DEVICE)])
+def test_a_filter_returns_that_forgeries_took_from_either_end_or_both(ends):
     world = Overheard(1, DEVICE)
-    world.brokers[at].link_message(*world.brokers[1].sessions.links, forged((parse("x exists").hash,)))
+    for at in ends:
+        forged = wire.Denied if at == DEVICE else wire.Unwant
+        world.brokers[at].link_message(*world.brokers[1].sessions.links, forged((parse("x exists").hash,)))
     world.run(8)
-    assert [one["reason"] for one in world.of_kind("session_away")] == ["digest"] and world.is_whole()
+    assert world.is_whole()
+    assert ends != (1,) or [one["reason"] for one in world.of_kind("session_away")] == ["digest"]
+
+
+def test_filters_that_found_the_share_full_of_former_ones_are_asked_for_again():
+    world = Overheard(1, DEVICE)
+    device = world.brokers[DEVICE]
+    former = [device.subscribe("c", f"y = {number}") for number in range(600)]
+    world.run(5)
+    device.move_out()
+    for number, one in enumerate(former):
+        device.unsubscribe("c", one)
+        device.subscribe("c", f"z = {number}")
+    device.move_in()
+    world.run(25)
+    assert world.of_kind("refused") and len(world.brokers[1].sessions.of[DEVICE].filters) == 601
 
 
 @pytest.mark.parametrize(("rate", "loss", "denied"), [(3, 0.2, False), (15, 0.0, False), (300, 0.0, True)])
