@@ -5,7 +5,8 @@ each message to the `Course` of the exchange that holds the lock. A core offers 
 (`received`), and tells it of lost and failed links.
 
 A fallback makes the ends of the old link repeat all its filters, and two short messages can cause one. So a broker
-whose fallbacks have cost too much refuses to be an old end for a while.
+whose fallbacks have cost too much refuses to be an old end for a while. A fallback can also keep events off the old
+link for seconds, so a link whose exchanges keep falling back rests for ever longer.
 """
 
 from __future__ import annotations
@@ -28,6 +29,7 @@ from node.trees import Plan
 LONGEST = 128  # brokers in a cycle (schema/messages.toml)
 REMEMBERED = 64  # channels that run out, and exchanges that fell back
 WASTED, WASTED_A_SECOND = 65536, 8192  # bytes of filters that fallbacks may repeat
+FORGIVEN, REST, LONGEST_REST = 2, 60.0, 3600.0  # fallbacks of one link; s after the next, doubling, and at most
 
 STEPS: dict[type[wire.Message], Callable[[Course, LinkId, Any], bool]] = {
     wire.Lock: Course.lock_returned,
@@ -56,6 +58,7 @@ class Exchange:
         self._fallen: Memory[tuple[LinkId, int], Plan] = Memory(REMEMBERED)  # by inward link and nonce
         self._wasted = Bucket(WASTED, WASTED_A_SECOND, self._env.now())
         self._at_stake = 0  # bytes that a fallback of `course` would charge to it
+        self._rests: dict[LinkId, tuple[int, float]] = {}  # old links -> their fallbacks, and the end of the rest (s)
 
     # ---- what others ask ---------------------------------------------------------------------------
     @property
@@ -164,6 +167,8 @@ class Exchange:
             return "no_path"
         if plan.is_new_end and (plan.new in self._running_out or not self._tree.may_link(plan.outward)):
             return "refused"
+        if plan.is_old_end and inward in self._rests and self._env.now() < self._rests[inward][1]:
+            return "refused"
         if plan.is_old_end and self._wasted.wait(self._env.now()) or not self._tree.hold(plan):
             return "refused"
         self._at_stake = self._repeated(inward) if plan.is_old_end else 0
@@ -183,6 +188,14 @@ class Exchange:
             what = "bytes of filters repeated after exchanges that fell back, a second"
             self._env.record("refused", what=what, limit=WASTED_A_SECOND)
 
+    def _rest(self, old: LinkId) -> None:
+        self._rests = {link: rest for link, rest in self._rests.items() if link in self._routing.links}
+        before, _ = self._rests.get(old, (0, 0.0))
+        seconds = 0.0 if before < FORGIVEN else min(REST * 2 ** min(before - FORGIVEN, 16), LONGEST_REST)
+        self._rests[old] = before + 1, self._env.now() + seconds
+        if seconds:
+            self._env.record("refused", what=f"exchanges of link {old} that fell back, so it rests", limit=FORGIVEN)
+
     def _link_to(self, node: NodeId) -> LinkId | None:
         link = self._tree.link_to(node)
         return link if link in self._routing.links else None
@@ -196,6 +209,7 @@ class Exchange:
             self._run_out(links.new)
         if links.is_old_end and not course.committed and outcome in FALLBACKS:
             self._fell_back()
+            self._rest(links.inward)
         self._tree.release(plan)
         if course.committed:
             if outcome != "done" and links.new in self._routing.links:

@@ -243,7 +243,8 @@ def test_associativity_in_tiny_slices_survives_lost_links_and_brings_the_like_mi
 
 
 # ---- rates -------------------------------------------------------------------------------------------------
-def test_locks_that_are_aborted_repeat_filters_only_at_a_rate():
+def test_locks_that_are_aborted_repeat_filters_only_at_a_rate(monkeypatch):
+    monkeypatch.setattr(coordinated, "FORGIVEN", 1000)  # as with ever new links; the rest would hide the rate
     world = ExchangeWorld(3, [(0, 1), (1, 2)], paces=(0.001,))
     world.cores[0].routing.refresh(("program", one) for one in MANY[:2000])
     world.settle()
