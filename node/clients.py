@@ -15,6 +15,7 @@ from node import wire
 from node.advertising import MAX_ADVERTISEMENTS, Advertising
 from node.event import id_of, named
 from node.filters import Attributes, Filter, Index, attributes_as_record, check_attributes, never, parse
+from node.filters.meter import Meter
 from node.ids import PREFIX, EventId
 from node.seams import Advertiser, Host, Router, Signer
 
@@ -27,6 +28,7 @@ MAX_FILTER_BYTES = 1 << 20
 # Of all subscriptions and advertisements, once for each client that holds one. Bytes on the wire say little of either.
 MAX_FOOTPRINT = 48 << 20  # bytes of memory, as for one link (routing/room.py)
 MAX_SCAN = 1 << 17  # steps of searching the longest values of an event; programs are matched without a meter
+LOOKUP = 64  # steps in a client's index for one late event
 MAX_NAME = 64  # characters
 LONGEST_SHOWN = 120  # characters of advertisements in an error
 MAX_PAYLOAD = 32768  # bytes, schema/messages.toml
@@ -189,8 +191,11 @@ class Clients:
     def wanted_at(self, client: str, attributes: Attributes, born: float) -> bool:
         """Whether the client subscribed to such an event before it was published, at `born` (s by this node's
         clock)."""
-        self._own(client)
-        return any(cast(float, since) <= born for since in self._times[client].match(attributes))
+        own, meter = self._own(client), Meter(LOOKUP)
+        times = self._times[client].match(attributes, meter)
+        if meter.is_exhausted:  # mostly because many match, so the first is soon found
+            return any(self._since[client, key] <= born and one.matches(attributes) for key, one in own.items())
+        return any(cast(float, since) <= born for since in times)
 
     def deliver(self, client: str, event: wire.Event, recovered: bool = False) -> None:
         """Deliver an event that the client wants and has not had, from the routing or late from a recovery."""

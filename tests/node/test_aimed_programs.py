@@ -218,7 +218,7 @@ def test_the_filters_of_all_programs_take_limited_memory_and_searching(how, cost
     take("0", costly)
 
 
-@pytest.mark.parametrize("shape", ["x = {0}", "x >= {0} and x < {0}.5"])
+@pytest.mark.parametrize("shape", ["x = {0}", "x >= {0} and x < {0}.5", "x >= {0}"])
 def test_a_late_event_is_not_held_against_each_filter_of_a_program(shape):
     """A neighbor can bring 64 of them in one input."""
     world = RadioWorld(1)
@@ -227,8 +227,8 @@ def test_a_late_event_is_not_held_against_each_filter_of_a_program(shape):
     for number in range(1024):
         broker.subscribe("c", shape.format(number))
     world.run(2)
-    broker.unsubscribe("c", shape.format(7))
-    broker.subscribe("c", shape.format(7))
+    broker.unsubscribe("c", shape.format(0))
+    broker.subscribe("c", shape.format(0))
     assert calls.runcall(broker.clients.wanted_at, "c", {"x": 1023}, 1.0)
     assert sum(one.callcount for one in calls.getstats()) < 400
-    assert [broker.clients.wanted_at("c", {"x": 7}, born) for born in (1.0, 3.0)] == [False, True]
+    assert [broker.clients.wanted_at("c", {"x": 0}, born) for born in (1.0, 3.0)] == [False, True]
