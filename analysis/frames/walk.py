@@ -11,7 +11,7 @@ from __future__ import annotations
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
-from itertools import combinations, groupby, pairwise
+from itertools import combinations, groupby, pairwise, product
 from os.path import commonprefix
 from typing import Any, NamedTuple
 
@@ -65,8 +65,7 @@ def notes() -> list[str]:
 def walk(told: Mapping[str, pa.Table], asked: Asked) -> Walk:
     """The tables, of what the job told."""
     names = pa.array(asked.captures, pa.string())
-    of_captures = {name: _named(told[name], names) for name in ("signals", "missed", "lost")}
-    hearing = _hearing({**told, **of_captures}, asked)
+    hearing = _heard(told, asked)
     rates, malformed = (_named(told[name], names, "capture") for name in ("rates", "malformed"))
     return Walk(
         hearing,
@@ -77,6 +76,11 @@ def walk(told: Mapping[str, pa.Table], asked: Asked) -> Walk:
         job.first(told["events"]),
         malformed,
     )
+
+
+def _heard(told: Mapping[str, pa.Table], asked: Asked) -> pa.Table:
+    names = pa.array(asked.captures, pa.string())
+    return _hearing({**told, **{name: _named(told[name], names) for name in ("signals", "missed", "lost")}}, asked)
 
 
 def _named(table: pa.Table, names: pa.Array, column: str = "receiver") -> pa.Table:
@@ -193,6 +197,7 @@ def doubts(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
     yield from _elsewhere(kinds, asked)
     yield from _radios(told)
     yield from _left_out(told, asked)
+    yield from _in_turn(told, asked)
     yield from _misfits(told, asked)
     yield from _pauses(told, asked)
     yield from _strays(told, asked)
@@ -456,7 +461,6 @@ def _hidden(hearing: pa.Table, told: Mapping[str, pa.Table], asked: Asked) -> pa
             # roaming clients send only to their brokers, so two of them hear nothing of each other at any distance
             if {a, b} & beaconing and (str(a), b) not in links and (str(b), a) not in links:
                 shared[a, b].append(receiver)
-    shared = _at_once(shared, hearing)
     pairs = sorted(shared)
     for what in ("cell", "authenticated"):  # nodes that differ in these drop each other's frames at any distance
         of = _sets(told, "sender", what)
@@ -473,17 +477,17 @@ def _hidden(hearing: pa.Table, told: Mapping[str, pa.Table], asked: Asked) -> pa
     )
 
 
-def _at_once(shared: Mapping[tuple[int, int], list[str]], hearing: pa.Table) -> dict[tuple[int, int], list[str]]:
-    """Without the receivers that heard one of a pair only after the other. Those that are known only from their
-    beacons have no times, so the captures decide for them."""
-    spans = {
-        (row["receiver"], row["sender"]): (row["first"], row["last"])
-        for row in hearing.select([*PAIR, "first", "last"]).drop_null().to_pylist()
-    }
-    found = {}
-    for (a, b), receivers in shared.items():
-        timed = {one: (spans[one, a], spans[one, b]) for one in receivers if (one, a) in spans and (one, b) in spans}
-        apart = {one for one, (x, y) in timed.items() if max(x[0], y[0]) - min(x[1], y[1]) > TOGETHER}
-        if not timed or len(apart) < len(timed):
-            found[a, b] = [one for one in receivers if one not in apart]
-    return found
+def _in_turn(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
+    """A note on hidden terminals that no capture heard at one time. They stay listed, because a sniffer may move."""
+    hearing = _heard(told, asked)
+    spans = defaultdict[int, dict[str, tuple[float, float]]](dict)  # by sender and capture
+    for row in hearing.select([*PAIR, "first", "last"]).drop_null().to_pylist():
+        spans[row["sender"]][row["receiver"]] = row["first"], row["last"]
+    apart = []
+    for row in _hidden(hearing, told, asked).to_pylist():
+        a, b = spans[row["a"]], spans[row["b"]]
+        both = [(a[one], b[one]) for one in a if one in b] or list(product(a.values(), b.values()))
+        if both and all(max(x[0], y[0]) - min(x[1], y[1]) > TOGETHER for x, y in both):
+            apart.append(f"{row['a']} and {row['b']}")
+    if apart:
+        yield f"some hidden terminals were captured only one after the other ({some(apart)}): they may never collide"

@@ -234,11 +234,13 @@ def test_nodes_with_and_without_a_key_are_no_hidden_terminals(tmp_path, keyed, h
     assert ("some nodes sent with a group key (2) and some without (0, 1)" in notes) == bool(notes) == (hidden == 1)
 
 
-@pytest.mark.parametrize(("senders", "hidden"), [((0, 2, 0, 2), 1), ((0, 2, 2, 0), 1), ((0, 0, 2, 2), 0)])
-def test_nodes_that_were_heard_at_different_times_are_no_hidden_terminals(tmp_path, senders, hidden):
+@pytest.mark.parametrize(("senders", "noted"), [((0, 2, 0, 2), False), ((0, 2, 2, 0), False), ((0, 0, 2, 2), True)])
+def test_hidden_terminals_that_were_heard_at_different_times_get_a_note(tmp_path, senders, noted):
     frames = [made.radiotap(node, made.hello(node, k + 1, (1,))) for k, node in enumerate(senders)]
     frames.append(made.radiotap(1, made.hello(1, 1, (0, 2))))
-    assert len(walk.walk(told(tmp_path, made.pcap(frames, 127, step=10.0)), ASKED).hidden) == hidden
+    found = told(tmp_path, made.pcap(frames, 127, step=10.0))
+    assert len(walk.walk(found, ASKED).hidden) == 1
+    assert ("one after the other (0 and 2)" in "".join(walk.doubts(found, ASKED))) == noted
 
 
 def test_a_capture_with_its_own_radios_frames_is_no_plain_sniffer(tmp_path):
