@@ -98,6 +98,7 @@ TESTS = {  # of each room, quick ones first: they run until one fails
         "replay",
         "once",
         "strategies",
+        "aimed_hidden",
         "nouns",
         "reconcile_path",
         "figures",
@@ -117,7 +118,7 @@ TESTS = {  # of each room, quick ones first: they run until one fails
     "optimize": ("optimize_rules", "optimize_bloom"),
     "exchange": ("exchange", "exchange_histories"),
     "colored": ("colored", "colored_histories"),
-    "trees": ("tree_rules", "maodv", "maodv_histories"),
+    "trees": ("tree_rules", "maodv", "aimed_merges", "maodv_histories"),
     "roaming": (
         "roaming_sealing",
         "roaming_rules",
