@@ -124,8 +124,9 @@ def remarks(movement: Movement) -> list[str]:
     """A line for each note and each trouble."""
     from mobility import tail
     from mobility.statistics import period
+    from topologies.notes.trace import misplaced
 
-    notes = (*movement.notes, *tail.notes(movement, *period(movement)))
+    notes = (*movement.notes, *tail.notes(movement, *period(movement)), *misplaced(movement))
     lines = (*(f"note: {note}" for note in notes), *(f"trouble: {one}" for one in movement.trouble))
     return [with_flags(line) for line in lines]
 

@@ -224,12 +224,12 @@ def _names(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterato
     if "names" in old and "names" not in new:
         yield "hosts.count: the hosts do not inherit their names; give hosts.names instead to keep them"
     was, now = old.get("names"), new.get("names")
-    if isinstance(was, list) and isinstance(now, list) and _is_written_out(below):
+    if isinstance(was, list) and isinstance(now, list):
         former = set(map(str, was))
         if moved := next(((a, b) for a, b in zip(now, was) if a != b and str(a) in former), None):
             yield (
-                f"hosts.names: {_text(moved[0])} inherits the movement, workload and faults of {_text(moved[1])}, "
-                "because a scenario with all defaults written out names hosts by their ids; keep the order"
+                f"hosts.names: {_text(moved[0])} takes the id of {_text(moved[1])}, with its inherited movement and "
+                "whatever names that host by number; keep the order, and add new names at the end"
             )
     is_assumed = new.get("numbers") == "ids" and "numbers" not in _table(own, "hosts") and _is_written_out(below)
     if is_assumed and (bare := fill.numbered(own)):

@@ -10,12 +10,12 @@ from itertools import chain
 
 import numpy as np
 
-from mobility.formats.marks import NO_DATA, clock_times
+from mobility.formats.marks import MARKS, clock_times
 from mobility.formats.names import is_rounded
 from topologies.problems import show
 
 _TRUTHS = frozenset(("true", "false"))
-_MISSING = frozenset(("na", "n/a", "#n/a", "nan", "null", "none", "nil", "\\n", "-", "--", "?"))
+_MISSING = frozenset(("na", "n/a", "#n/a", "<na>", "nan", "null", "none", "nil", "\\n", "-", "--", "?"))
 _FAILED_FORMULA = re.compile(r"#[A-Z][A-Z/0]+[!?]|#NV|Err:\d{3}|#{3,}")  # of spreadsheets
 _LIKE_A_NUMBER = re.compile(r"[-+\u2212]?\d[\d.,' \u00a0\u202f]*\s?[%\u00b0]?|0x[0-9a-f]+", re.IGNORECASE)
 _QUOTED = re.compile("'.*'|\u201c.*\u201d|\u2018.*\u2019")
@@ -39,7 +39,7 @@ def of_column(name: str, kind: str, cells: Cells, stated: bool) -> str | None:
                 f"{_cell(name, zero)} is read as a number, {zero[1].lstrip('+0') or '0'}; call it {name}:text to "
                 "keep its zeros"
             )
-        if odd_one := next((one for one in cells if is_rounded(one[1]) or _LIKE_AN_ID.fullmatch(one[1])), None):
+        if odd_one := next((one for one in cells if _may_be_id(one[1])), None):
             return (
                 f"{_cell(name, odd_one)} is read as a number; if it is an id, write all its digits and call the column "
                 f"{name}:text, and else {name}:number"
@@ -72,11 +72,17 @@ def of_column(name: str, kind: str, cells: Cells, stated: bool) -> str | None:
     return None
 
 
+def _may_be_id(cell: str) -> bool:
+    """Spreadsheets round numbers of twelve digits or more."""
+    return is_rounded(cell) and float(cell) >= 1e11 or _LIKE_AN_ID.fullmatch(cell) is not None
+
+
 def _no_data(name: str, cells: Cells) -> str | None:
     """A logger's mark for a missing value, if no other value comes near it."""
-    negative = [(float(one[1]), one) for one in cells if one[1].lstrip().startswith("-")]
-    lowest = min((value for value, _ in negative if value not in NO_DATA), default=0.0)
-    if marks := [one for value, one in negative if value < 2 * lowest]:
+    values = [(float(one[1]), one) for one in cells if one[1]]
+    others = [0.0, *(value for value, _ in values if value not in MARKS)]
+    low, high = 2 * min(others), 2 * max(others)
+    if marks := [one for value, one in values if not low <= value <= high]:
         return (
             f"{_cell(name, marks[0])} ({len(marks):,} in all) is read as a number, not as a missing value; leave such "
             f"a cell empty, or call the column {name}:number"

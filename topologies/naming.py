@@ -77,8 +77,6 @@ class Naming:
         """`taken_for` of each id that has one."""
         found: dict[int, int] = {}
         for numbers in _numberings(self.names or ()):
-            if numbers == list(range(self.count)):  # the names hold the ids, so their other numbers mislead nobody
-                return {}
             backwards = reversed(list(enumerate(numbers)))
             found = {n: host for host, n in backwards if n is not None and n < self.count and numbers[n] != n} | found
         return found

@@ -31,8 +31,8 @@ _MADE_UP = 0.05  # degrees from the equator, or radians across a region
 DEEPEST = -9999.0  # m: loggers write this or less for an unknown height
 # what loggers, elevation models and tables write for no data: nines, and the ends of 16-bit integers
 NO_DATA = (-999, -999.25, -999.9, -999.99, -9999, -9999.9, -99999, -32767, -32768)
-_MARKS = (*NO_DATA, 9999, 9999.9, 9999.99, 99999, 99999.9, 999999, 32767, 65535)
-_ENDLESS = (*(mark for mark in _MARKS if mark > 0), *(10**n - 1 for n in range(7, 13)), 2**31 - 1, 2**32 - 1)
+MARKS = (*NO_DATA, 9999, 9999.9, 9999.99, 99999, 99999.9, 999999, 32767, 65535)
+_ENDLESS = (*(mark for mark in MARKS if mark > 0), *(10**n - 1 for n in range(7, 13)), 2**31 - 1, 2**32 - 1)
 _NO_FIX = ((0.0, 0.0), (-1.0, -1.0))  # marks that are also likely places
 _LEAP = 2.0  # times as long and as fast as all other legs of its host
 _ALONE = 200.0  # m from all other values; a diver or a pilot passes through such a value
@@ -109,7 +109,7 @@ def _beyond(place: tuple[float, ...], others: np.ndarray) -> str | None:
 
 
 def _is_no_data(place: Sequence[float] | np.ndarray) -> bool:
-    return bool(place[0] == place[1] and place[0] in _MARKS)
+    return bool(place[0] == place[1] and place[0] in MARKS)
 
 
 def _comes_and_goes(at: Sequence[tuple[Trajectory, np.ndarray]], place: tuple[float, ...]) -> bool:
@@ -171,7 +171,7 @@ def unknown_heights(trajectories: Sequence[Trajectory], elevations: bool) -> Ite
     if count := counts[levels <= DEEPEST].sum():
         yield f"heights of {DEEPEST:g} m or less ({count}) {then}"
         return
-    marked = np.isin(levels.round(3), np.outer((1, METERS["ft"]), _MARKS).round(3)) | (elevations & (levels == 0))
+    marked = np.isin(levels.round(3), np.outer((1, METERS["ft"]), MARKS).round(3)) | (elevations & (levels == 0))
     for level, count in zip(levels[marked], counts[marked]):
         if not (np.abs(levels[~marked] - level) < _ALONE).any():
             yield f"heights of {level:g} m ({count}) {then}"

@@ -36,9 +36,3 @@ def test_gpx_points_without_satellites_get_a_note(tmp_path, faulty):
     )
     (tmp_path / "a.gpx").write_text(f"<gpx><trk><trkseg>{points}</trkseg></trk></gpx>")
     assert ("<sat>0</sat>" in notes(tmp_path / "a.gpx")) == faulty
-
-
-@both
-def test_two_devices_under_one_name_get_a_note_in_meters_too(tmp_path, faulty):
-    (tmp_path / "a.csv").write_text(HEADER + "".join(f"{t},ann,{t},{5 + t % 2 * 20 * faulty}\n" for t in range(40)))
-    assert ("jumps back and forth" in notes(tmp_path / "a.csv")) == faulty

@@ -31,6 +31,7 @@ PLAIN = "time,host,kind,value\n12,bob,temp,21.5\n14,cid,temp,-3\n"
     "log",
     [
         PLAIN,
+        "time,host,v\n12,bob,1.5e+03\n",
         "time,host,open\n12,bob,true\n14,cid,false\n",
         "time,host,room:text,off:text\n12,bob,007,TRUE\n",
         "time,host,address,version\n12,bob,10.0.0.1,1.2.3\n",
@@ -61,11 +62,11 @@ def test_nothing_is_told_of_a_plain_log(tmp_path, log):
         ("kind", "'temp' 'door'", '"\'temp\'" in line 2 of the column "kind" is read as a text with its quotes'),
         *(
             ("v", f"-21.5 {mark}", f'"{mark}" in line 3 of the column "v" (1 in all) is read as a number, not as a')
-            for mark in ("-999", "-9999.0", "-32768")
+            for mark in ("-999", "-9999.0", "-32768", "65535")
         ),
         *(
             ("room", f"hall {mark}", f'"{mark}" in line 3 of the column "room" (1 in all) is read as a text, not as')
-            for mark in ("#REF!", "#DIV/0!", "#NAME?", "Err:502")
+            for mark in ("#REF!", "#DIV/0!", "#NAME?", "Err:502", "<NA>")
         ),
         *(
             ("v", f"7 {name}", f'"{name}" in line 3 of the column "v" is read as a number; if it is an id')

@@ -171,6 +171,7 @@ def test_a_scenario_as_written_out_means_the_same_hosts(tmp_path, names, numbers
     (["1-north", "2-south"], 1, '"1-north" or "2-south"'),
     (["pi1.lan24", "pi2.lan24"], 1, '"pi1.lan24" or "pi2.lan24"'), (["1st", "2nd"], 1, '"1st" or "2nd"'),
     (["node1_a", "node2_b", "gate"], 1, '"node1_a" or "node2_b"'),
+    (["f0-pi1", "f1-pi2"], 1, '"f0-pi1" or "f1-pi2"'), (["pi1-f0", "pi2-f1"], 1, '"pi1-f0" or "pi2-f1"'),
     (["pi1-a4f3", "pi2-77b9"], 1, '"pi1-a4f3" or "pi2-77b9"'),
     (["24_pi1_1003", "24_pi2_1004"], 1, '"24_pi1_1003" or "24_pi2_1004"'),
     (["10.0.0.1", "10.0.0.2"], 1, '"10.0.0.1" or "10.0.0.2"'),
@@ -193,7 +194,6 @@ def test_an_id_that_is_the_number_of_another_host(names, value, ways):
         ["0-north", "1-south"],
         ["a-5ghz", "b-5ghz", "c", "d", "e", "f"],
         ["pi0.lan1", "pi1.lan1"],
-        ["pi0-a4f1", "pi1-77b9"],
     ],
 )
 def test_ids_that_nobody_takes_for_another_host_need_no_word(names):
@@ -241,9 +241,8 @@ def test_names_that_hide_other_numbers_of_the_trace_get_a_note(tmp_path, nodes, 
 
 
 @pytest.mark.parametrize(("names", "noted"), [('["ben", "cy", "ann"]', True), ('["ann", "bo", "cy"]', False)])
-def test_names_in_another_order_on_top_of_a_runs_scenario_get_a_note(tmp_path, names, noted):
+@pytest.mark.parametrize("base", ["run.toml", "cars.toml"])
+def test_names_in_another_order_than_their_base_has_get_a_note(tmp_path, names, noted, base):
     (tmp_path / "run.toml").write_text(scenario(tmp_path, "", 'names = ["ann", "ben", "cy"]', (0, 1, 2)).to_toml())
-    (tmp_path / "top.toml").write_text(f'base = "run.toml"\n[hosts]\nnames = {names}\n')
-    assert (
-        any("inherits the movement" in note for note in runner.notes(topologies.load(tmp_path / "top.toml"))) == noted
-    )
+    (tmp_path / "top.toml").write_text(f'base = "{base}"\n[hosts]\nnames = {names}\n')
+    assert any("takes the id" in note for note in runner.notes(topologies.load(tmp_path / "top.toml"))) == noted

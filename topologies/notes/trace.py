@@ -413,6 +413,16 @@ def _typical(speeds: np.ndarray, way: np.ndarray) -> float:
     return float(speeds[order][np.searchsorted(covered, covered[-1] / 2)])
 
 
+def misplaced(whole: Movement) -> Iterator[str]:
+    """Doubts about a trace's degrees and origins, for commands without a scenario."""
+    if whole.links is not None or whole.projected or not len(whole):
+        return
+    points = np.concatenate([way.points[:, :2] for way in whole.trajectories])
+    if not any("degrees" in note for note in whole.notes):
+        yield from (note for note in within(points.min(axis=0), points.max(axis=0)) if "degrees" in note)
+    yield from (*_own_origins(whole), *_two_sites(whole))
+
+
 def within(low: np.ndarray, high: np.ndarray) -> Iterator[str]:
     """What the bounds of all places say about their unit."""
     size = float((high - low)[:2].max())
