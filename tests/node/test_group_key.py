@@ -588,3 +588,8 @@ def test_a_journal_replays_exactly_with_the_keys_and_does_not_hold_them(tmp_path
 def test_keys_that_cannot_be_are_refused(make):
     with pytest.raises(ValueError, match="key"):
         make()
+
+
+def test_nothing_from_before_a_first_proof_is_new():
+    life = challenge._Life(1, None, b"here", counter=100, proved_at=0.0, heard_at=0.0)
+    assert [counter for counter in range(103) if life.is_new(counter, b"here", 0.0)] == [101, 102]

@@ -23,8 +23,8 @@ from node.routing.comparing import dominates
 from node.routing.forwarding import SubscriptionForwarding
 from node.routing.leases import Leases
 from node.routing.summary import Summary
-from node.routing.table import MAX_FILTERS_PER_LINK, SubscriptionTable, digest_of, parts
-from node.routing.told import UMBRELLA
+from node.routing.table import MAX_FILTERS_PER_LINK, MAX_TOLD_BYTES, SubscriptionTable, digest_of, parts
+from node.routing.told import UMBRELLA, Told
 from tests.bench import members_leased
 from tests.node import healing, roaming_world, test_leases
 from tests.node.filter_strategies import filters
@@ -490,3 +490,11 @@ def test_no_input_or_timer_takes_a_pass_over_the_leases(strategy, forwarding, co
     monkeypatch.setattr(members_leased.Hub, "transmit", transmit)
     most = members_leased.attack(strategy, forwarding, [parse(f"x = {n}") for n in range(1500)], compared.__len__)
     assert "slice" in most and max(most.values()) < 1000, most
+
+
+def test_long_filters_fill_a_link_by_their_bytes():
+    told = Told()
+    for number in range(300):
+        if told.has_room(wanted := parse(f'x = "{number:01000}"')):
+            told.tell(wanted.hash, wanted, 0.0, None)
+    assert MAX_TOLD_BYTES - 2000 < told.bytes <= MAX_TOLD_BYTES

@@ -9,6 +9,7 @@ import pytest
 from node import wire
 from node.broker import RECONCILERS
 from node.filters import mergers, parse
+from node.routing.table import digest_of
 from tests.node import histories
 from tests.node.radio_world import RadioWorld
 from tests.node.test_transient import exchange
@@ -122,3 +123,14 @@ def test_owners_that_do_not_fit_their_message_are_a_counted_drop(inner):
     core = TreeWorld(2, "simple", edges=[(0, 1)]).cores[0]
     core.receive(*core.routing.links, wire.Owned((b"somebody",), inner))
     assert core.drops == ["misplaced"] and not len(core.routing.table)
+
+
+def test_the_digest_follows_mergers_that_leave_after_a_beacon():
+    world = RadioWorld(2, forwarding="merging")
+    world.link(0, 1)
+    world.run(5)
+    [told], wanted = world.brokers[0].routing.links.values(), parse("x = 1")
+    told.tell(wanted.hash, wanted, 5.0, None)
+    assert told.digest == digest_of([])
+    told.take_subscriptions()
+    assert told.digest == digest_of([wanted.hash])
