@@ -228,7 +228,7 @@ def _names(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterato
         former = set(map(str, was))
         if moved := next(((a, b) for a, b in zip(now, was) if a != b and str(a) in former), None):
             yield (
-                f"hosts.names: {_text(moved[0])} takes the id of {_text(moved[1])}, with its inherited movement and "
+                f"hosts.names: {_text(moved[0])} takes the id of {_text(moved[1])}, with any inherited movement and "
                 "whatever names that host by number; keep the order, and add new names at the end"
             )
     is_assumed = new.get("numbers") == "ids" and "numbers" not in _table(own, "hosts") and _is_written_out(below)
