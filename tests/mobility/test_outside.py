@@ -91,7 +91,8 @@ MODELS = {"straight": straight}
         ({"apart": 1000.0}, "hosts 0, 1, 2, 3, 4, 5 are out of range of everybody throughout the run"),
         ({"notes": ["said by the model"]}, "said by the model"),
         ({"names": "abcdef"}, 'the model\'s names are not used, only its order, so "0" moves as "a" does'),
-        ({"names": "123456"}, 'the model\'s names are not used, only its order, so "1" moves as "2" does'),
+        ({"names": "123456"}, 'the model\'s names are not used, only its order, so "0" moves as "1" does'),
+        ({"names": "012435"}, 'the model\'s names are not used, only its order, so "3" moves as "4" does'),
         ({"apart": 0.0}, "5 of 6 hosts move exactly like another host"),
     ],
 )
