@@ -67,6 +67,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from node import wire
+from node.config import NodeConfig
 from node.environment import Timer
 from node.ids import LinkId, NodeId, Peer
 from node.memory import Memory, Once
@@ -75,6 +76,7 @@ from node.routes import Route, place
 from node.seams import HopMessages
 from node.trees import Surroundings
 from node.trees.degree import Degree, Vacancies
+from node.trees.detour import Detours
 from node.trees.position import Position, Standing
 
 ROUTE = 64  # nodes of a route, from the root that asks to the far new end
@@ -140,6 +142,7 @@ class Join:
         self.degree = Degree(self._env, self._config.max_links)
         vacant = self._config.leader_interval * (self._config.leader_losses + VACANT)
         self.vacancies = Vacancies(self._env, self._neighbors, vacant)
+        self.detours = Detours(self._env, _search_and_merge(self._config))
         self._request = self._env.random.getrandbits(31)  # a past life's answers shall not fit
         self._pending: _Pending | None = None
         self._timer: Timer | None = None
@@ -229,7 +232,7 @@ class Join:
         """The node after position `at` if a message may go there: to a child, or over the crossing."""
         node = route[at + 1]
         if at + 2 == len(route):
-            crosses = node in self._neighbors.two_way and node != self._tree.parent
+            crosses = node in self._neighbors.two_way and node != self._tree.parent and not self.detours.avoids(node)
             return node if crosses and self.has_room(node, parent=True) else None
         return node if self._tree.is_child(node) else None
 
@@ -473,6 +476,12 @@ class Join:
         at = message.path.index(self._me) if self._me in message.path else len(message.path)
         if at + 1 < len(message.path):
             self._relay.send(message.path[at + 1], message)
+
+
+def _search_and_merge(config: NodeConfig) -> float:
+    """Seconds for a search that finds nobody, two beacons that offer a merge, and its join."""
+    search = config.request_wait * 1.2 * (2.0**config.request_attempts - 1)
+    return search + 2 * config.hello_interval + config.merge_wait + config.join_wait
 
 
 def _link(rid: tuple[int, int, int] | None) -> LinkId | None:

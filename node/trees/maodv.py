@@ -179,6 +179,8 @@ class Maodv:
         self.join.vacancies.fill(node)
         if parent:
             self.set_parent(node)
+        if parent and self._station.keyed:  # without a key, a forged LEAVE would start detours, and they stop no forger
+            self.join.detours.opened(link)
         self._notices.gained(link)
         if not parent and self.standing is not Standing.TURNED:
             self._tell([link])
@@ -190,6 +192,7 @@ class Maodv:
         if self.links.get(far) != link:
             return
         del self.links[far]
+        self.join.detours.lost(link, far)
         vacancies = self.join.vacancies
         if far != self.parent or len(self.links) + len(vacancies) < self._config.max_links:
             vacancies.keep(far)  # but not a parent's extra place, which it could trade for a child's

@@ -366,4 +366,8 @@ MUTANTS = [
     _in("line", "no turns for newcomers", "(newcomers or ready)[0]", "ready[0]", "a newcomer waits for a whole crowd"),
     _in("line", "only newcomers", "self._for_newcomers and not", "not", "ever new ids take every turn"),
     _in("line", "a turn keeps the place", "del self._waiting[node]", "pass", "the oldest neighbor takes most turns"),
+    _in("join", "no detours", " and not self.detours.avoids(node)", "", "each repair takes a false neighbor again"),
+    _in("detour", "no pause", " and now - self._began >= PAUSE * self._seconds", "", "the only way is mostly avoided"),
+    _in("detour", "one detour only", "failures > FAILURES and", "False and", "one missed chance is the last"),
+    _in("detour", "old links fail", "now - self._opened_at >= YOUNG", "False", "each lost link counts as a failure"),
 ]
