@@ -28,9 +28,11 @@ class Detours:
         self._failures: Memory[NodeId, int] = Memory(NEIGHBORS)
         self._latest: LinkId | None = None
         self._opened_at = self._began = -math.inf  # s: the latest link, the latest detour
+        self._in_vain = False  # the latest detour found no link
 
     def opened(self, link: LinkId) -> None:
         self._latest, self._opened_at = link, self._env.now()
+        self._in_vain &= self._opened_at - self._began >= self._seconds
 
     def lost(self, link: LinkId, far: NodeId) -> None:
         now = self._env.now()
@@ -42,8 +44,14 @@ class Detours:
         failures = self._failures.get(far, 0) + 1
         self._failures.remember(far, failures)
         if failures == FAILURES or failures > FAILURES and now - self._began >= PAUSE * self._seconds:
-            self._began = now
-            self._env.record("refused", what=f"links to neighbor {far} that fail in a row", limit=FAILURES)
+            self._begin(far)
+
+    def _begin(self, far: NodeId) -> None:
+        others = [node for node, failures in self._failures.items() if failures >= FAILURES and node != far]
+        if self._in_vain and others:  # if there is a true way, it is among the avoided; this one has waited longest
+            del self._failures[others[0]]
+        self._began, self._in_vain = self._env.now(), True
+        self._env.record("refused", what=f"links to neighbor {far} that fail in a row", limit=FAILURES)
 
     def avoids(self, node: NodeId) -> bool:
         """Whether no link to this neighbor may open now."""

@@ -369,5 +369,6 @@ MUTANTS = [
     _in("join", "no detours", " and not self.detours.avoids(node)", "", "each repair takes a false neighbor again"),
     _in("detour", "no pause", " and now - self._began >= PAUSE * self._seconds", "", "the only way is mostly avoided"),
     _in("detour", "one detour only", "failures > FAILURES and", "False and", "one missed chance is the last"),
+    _in("detour", "nobody is spared", "if self._in_vain and others:", "if False:", "a true way stays avoided"),
     _in("detour", "old links fail", "now - self._opened_at >= YOUNG", "False", "each lost link counts as a failure"),
 ]

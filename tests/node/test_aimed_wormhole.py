@@ -118,3 +118,21 @@ def test_only_young_links_count_and_only_with_a_key(secret, lasts, detours):
         world.run(6.0)
     assert len(world.of_kind("link_lost", 1)) == detour.FAILURES
     assert len(world.of_kind("refused")) == detours
+
+
+def test_a_true_neighbor_that_once_failed_gets_another_chance():
+    world = Tunneled(3, 2)
+    world.link(0, 1)
+    world.subscribe()
+    world.run(5.0)
+    for _ in range(detour.FAILURES):
+        world.link(1, 2)
+        world.run(4.0)
+        world.unlink(1, 2)
+        world.run(6.0)
+    world.tunnel(0, DROPS["activation"])
+    world.run(3.0)
+    world.link(1, 2)
+    world.run(30.0)
+    assert "neighbor 1 " in world.detours()[0]["what"]
+    assert world.delivered_of(20) == 20
