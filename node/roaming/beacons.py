@@ -4,6 +4,9 @@ cugola-murphy-picco-mobile-environment, section 4 leaves the choice to the clien
 behind a UDP socket tell no signal strength; what a device can measure is which of the beacons come, and that is
 what counts in the end. The choice has hysteresis, so that a device does not flap between two brokers: another one
 must be heard better by `roam_margin` for `roam_dwell` s on end; only a broker that is gone is left at once.
+
+A stranger can relay a distant broker's beacons, tags and all, and drop its data. So with a group key, brokers at which
+attachments keep ending early come after all others, however well they are heard (docs/security.md).
 """
 
 from __future__ import annotations
@@ -21,12 +24,15 @@ WINDOW = 16  # beacons that count
 FIRM = 8  # beacon slots below which nobody counts as heard well enough to leave another for
 LATEST = 4
 BARRED_FIRST, BARRED_LAST = 2.0, 32.0  # s that a broker is not asked after it did not answer, or refused
+EARLY = 10.0  # s; an attachment that ends sooner has failed
+FAILURES = 3  # in a row, that move a broker back by one rank
+FORGIVEN = 120.0  # s after its latest failure, from which a broker has its full rank until the next
 
 
 class Heard:
     """One life of one broker, as far as its beacons go."""
 
-    __slots__ = ("barred_until", "beacon_at", "entry", "given_up_at", "pause", "slots")
+    __slots__ = ("barred_until", "beacon_at", "entry", "failed_at", "failures", "given_up_at", "pause", "slots")
 
     def __init__(self, entry: Neighbor, now: float) -> None:
         self.entry = entry
@@ -35,6 +41,7 @@ class Heard:
         self.barred_until = -math.inf
         self.pause = BARRED_FIRST
         self.given_up_at = -math.inf  # when it had last been heard, when it was given up
+        self.failures, self.failed_at = 0, -math.inf
 
     @property
     def peer(self) -> Peer:
@@ -52,6 +59,10 @@ class Heard:
         overdue = min(max(int((now - self.beacon_at) / self.entry.interval - 0.25), 0), WINDOW)
         slots = min(max(self.slots + overdue, 1), LATEST)
         return ((self.entry.beacons << overdue) & (1 << LATEST) - 1).bit_count() / slots
+
+    def rank(self, now: float) -> int:
+        """0, or less after failures. It goes on falling, so a true broker that once failed gets its turn."""
+        return -(self.failures // FAILURES) if now - self.failed_at < FORGIVEN else 0
 
     def is_gone(self, now: float) -> bool:
         return now - self.entry.heard_at > self.entry.patience or self.entry.heard_at == self.given_up_at
@@ -117,18 +128,17 @@ class Beacons:
         """Whom to ask when attached to nobody: who is heard best of late, of equals who came into range last."""
         now = self._env.now()
         fit = [one for one in self._of.values() if one.peer.node != but and self._is_fit(one, now)]
-        best = max(fit, key=lambda one: (one.freshness(now), one.entry.since, -one.peer.node), default=None)
+        best = max(
+            fit, key=lambda one: (one.rank(now), one.freshness(now), one.entry.since, -one.peer.node), default=None
+        )
         return None if best is None else best.peer
 
     def better(self, than: NodeId) -> Peer | None:
         """Whom to move to while attached; None to stay."""
         now, current = self._env.now(), self._of.get(than)
         least = (current.quality(now) if current is not None else 0.0) + self._config.roam_margin
-        fit = [
-            one
-            for one in self._of.values()
-            if one.peer.node != than and self._is_fit(one, now) and one.quality(now) >= least
-        ]
+        others = (one for one in self._of.values() if one.peer.node != than and one.rank(now) == 0)
+        fit = [one for one in others if self._is_fit(one, now) and one.quality(now) >= least]
         best = max(fit, key=lambda one: (one.quality(now), -one.peer.node), default=None)
         if best is None:
             self._better_since = None
@@ -175,6 +185,13 @@ class Beacons:
         known = self._of.get(node)
         if known is not None:
             known.pause = BARRED_FIRST
+
+    def left(self, node: NodeId, seconds: float) -> None:
+        """An attachment has ended after so long, and not by a program's will. Without a key, anyone could end it."""
+        known = self._of.get(node)
+        if known is not None and self._station.keyed:
+            known.failures = known.failures + 1 if seconds < EARLY else 0
+            known.failed_at = self._env.now()
 
     def _is_fit(self, one: Heard, now: float) -> bool:
         """Heard often enough of late to be asked."""

@@ -4,14 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
+from itertools import count
+from typing import Any
 
 import pytest
 
 from node import wire
+from node.broker import Broker
+from node.roaming import beacons
+from node.roaming.device import Device
 from node.trees import detour
 from tests.node.radio_world import RadioWorld
 
-# Whether he drops a datagram with these kinds of messages, so many seconds after the latest GRANT.
+# Whether he drops a datagram with these kinds of messages, so many seconds after the latest GRANT or ATTACHED.
 Drops = Callable[[set[type], float], bool]
 DROPS: dict[str, Drops] = {
     "activation": lambda kinds, _: bool(kinds & {wire.Activate, wire.Data}),
@@ -23,8 +28,11 @@ DROPS: dict[str, Drops] = {
 class Tunneled(RadioWorld):
     """Host 0 publishes, and `victim` subscribes."""
 
-    def __init__(self, nodes: int, victim: int) -> None:
-        super().__init__(nodes, secret="emulated")
+    def __init__(self, nodes: int, victim: int, device: bool = False) -> None:
+        def make(node: int, *rest: Any) -> Broker | Device:
+            return Device(node, *rest, bytes(16)) if device and node == victim else Broker(node, *rest)
+
+        super().__init__(nodes, make=make, secret="emulated")
         self.victim, self.got, self.granted_at = victim, set(), 0.0
 
     def tunnel(self, far: int, drops: Drops) -> None:
@@ -46,9 +54,10 @@ class Tunneled(RadioWorld):
 
     def _heard(self, sender: int, to: int, drops: Drops, datagram: bytes) -> None:
         kinds = {type(m.message if type(m) is wire.Relay else m) for m in wire.decode(datagram, True).messages}
-        if wire.Grant in kinds:
+        if kinds & {wire.Grant, wire.Attached}:
             self.granted_at = self.time
-        if not drops(kinds, self.time - self.granted_at):
+        from_device = type(self.brokers[sender]) is Device  # whose own channel would fail, and bar the broker
+        if from_device or not drops(kinds, self.time - self.granted_at):
             delay = 0.2 if wire.Grant in kinds else 0.001  # so the repairs stay within their rate
             self.at(self.time + delay, lambda: self.brokers[to].datagram_received(datagram, None, self.source(sender)))
 
@@ -136,3 +145,52 @@ def test_a_true_neighbor_that_once_failed_gets_another_chance():
     world.run(30.0)
     assert "neighbor 1 " in world.detours()[0]["what"]
     assert world.delivered_of(20) == 20
+
+
+@pytest.mark.parametrize("false", [[0], [0, 1]])
+@pytest.mark.parametrize("drops", ["data", "data after a while"])
+def test_a_device_returns_to_the_true_broker(drops, false):
+    world = Tunneled(4, 3, device=True)
+    world.link(0, 1, 2, 3)
+    world.subscribe()
+    world.run(8.0)
+    for far in false:
+        world.tunnel(far, DROPS[drops])
+    world.run(3.0)
+    world.brokers[3].move_out()
+    world.run(1.0)
+    world.brokers[3].move_in()
+    assert world.delivered_of(300 * len(false)) == 300 * len(false)  # the brokers have kept what came meanwhile
+    assert len(world.of_kind("moved_in")) == 2 + beacons.FAILURES * len(false)
+    assert world.brokers[3].broker == 2
+
+
+def test_a_false_broker_that_is_heard_better_lures_a_device_seldom():
+    world = Tunneled(3, 2, device=True)
+    world.link(0, 1, 2)
+    world.subscribe()
+    world.run(8.0)
+    send, beacon = world.envs[1].broadcast, count()
+    world.envs[1].broadcast = lambda datagram: next(beacon) % 5 in (1, 3) or send(datagram)
+    world.tunnel(0, DROPS["data"])
+    world.run(60.0 + beacons.FORGIVEN)
+    assert [record["broker"] for record in world.of_kind("moved_in")].count(0) == beacons.FAILURES + 1
+
+
+@pytest.mark.parametrize(("lasts", "asked", "rank"), [(4.0, False, -1), (4.0, True, 0), (beacons.EARLY + 3, False, 0)])
+def test_a_broker_is_not_blamed_for_long_attachments_or_for_programs_and_serves_if_alone(lasts, asked, rank):
+    world = Tunneled(2, 1, device=True)
+    device = world.brokers[1]
+    for _ in range(beacons.FAILURES):
+        world.link(0, 1)
+        device.move_in()
+        world.run(lasts)
+        if asked:
+            device.move_out()
+        world.unlink(0, 1)
+        world.run(6.0)
+    assert device._beacons._of[0].rank(world.time) == rank
+    world.link(0, 1)
+    device.move_in()
+    world.run(3.0)
+    assert device.broker == 0
