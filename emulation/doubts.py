@@ -11,7 +11,7 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import islice
 
-from emulation import timing
+from emulation import chance, timing
 from node.filters import Filter, like_interval, parse
 from node.filters.language import ORDERINGS, Value, value_text
 from topologies import Scenario, publications
@@ -22,8 +22,8 @@ from topologies.notes.workload import MANY_AT_ONCE, down, why_down
 from topologies.publications import Publication
 from topologies.workload import Subscribe
 
-MOST_LOGGED = 1000  # rows of a log that are held against filters
-MOST_PAIRS = 1_000_000  # of these
+MOST_LOGGED = 1000  # rows of a log that are searched for a match of each filter
+MOST_PAIRS = 1_000_000  # of rows and filters that are held against each other
 ROWS_ENOUGH, EARLY = 20, 0.05  # so many rows within this share of the run are more likely in min
 MOST_DRAWN = 200_000  # events whose times are drawn, to see which of them are due at hosts that are down
 
@@ -64,9 +64,12 @@ def of_log(scenario: Scenario, drawn: Collection[str]) -> Iterator[str]:
 
 def _unwanted(scenario: Scenario, rows: Sequence[Publication], drawn: Collection[str]) -> Iterator[str]:
     wanted = [text for row in scenario.workload.subscribe for text in row.all_filters]
-    looked = rows[:MOST_LOGGED]
-    if not (wanted or drawn) or len(wanted) * len(looked) > MOST_PAIRS:  # which is told by itself
+    most = MOST_PAIRS // max(len(wanted), 1)
+    if not (wanted or drawn) or most < min(len(rows), MOST_LOGGED):  # which is told by itself
         return
+    looked = rows
+    if len(rows) > most:  # by chance, because a fixed step could meet the same host's rows each time
+        looked = [rows[k] for k in sorted(chance.stream(0, "workload.log").sample(range(len(rows)), most))]
     filters = list(map(parse, wanted))
     unmet = [
         row
@@ -75,7 +78,7 @@ def _unwanted(scenario: Scenario, rows: Sequence[Publication], drawn: Collection
     ]
     if unmet:
         yield (
-            f"workload.log: {len(unmet):,} of {'its' if len(looked) == len(rows) else 'the first'} {len(looked):,} "
+            f"workload.log: {len(unmet):,} of {'its' if len(looked) == len(rows) else 'a sample of'} {len(looked):,} "
             f"rows {'matches' if len(unmet) == 1 else 'match'} no subscription (the first at {unmet[0].time:g} s), "
             f"so {'it is' if len(unmet) == 1 else 'they are'} delivered to nobody{scenario.hosts.commands_aside}"
         )
@@ -99,7 +102,8 @@ def _at_once(rows: Sequence[Publication]) -> Iterator[str]:
 def only_of_log(scenario: Scenario, row: Subscribe, found: Filter) -> str:
     """Why nothing of a log counts for a subscription that only its rows match; empty where some may."""
     run = scenario.run
-    if len(publications.of(scenario)) > MOST_LOGGED:  # later rows may count
+    filters = sum(len(one.all_filters) for one in scenario.workload.subscribe)
+    if filters * len(publications.of(scenario)) > MOST_PAIRS:
         return ""
     rows = [one for one in publications.of(scenario) if found.matches(one.event)]
     begin, end = row.at + run.grace, (run.duration if row.until is None else row.until) - run.deadline

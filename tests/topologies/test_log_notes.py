@@ -218,3 +218,20 @@ def test_blanks_around_the_colon_of_a_heading_are_no_part_of_its_name(tmp_path, 
 def test_times_that_are_digits_of_a_clock_get_a_note(tmp_path, form, noted):
     rows = "".join(form.format(m=t // 60, s=t % 60, t=t) + ",bob,1\n" for t in range(7, 540, 10))
     assert any("its times could be" in note for note in notes(tmp_path, f"time,host,v\n{rows}")) == noted
+
+
+LONG = "time,host,kind\n" + "".join(f"{10 + n / 100},bob,{'a' if n < 1500 else 'b'}\n" for n in range(2000))
+
+
+@pytest.mark.parametrize(
+    ("pairs", "subscriber", "told"),
+    [
+        (2000, "ann", "workload.log: 500 of its 2,000 rows match no subscription (the first at 25 s)"),
+        (1200, "ann", "of a sample of 1,200 rows match no subscription"),
+        (2000, "bob", "only its own host publishes events that match"),
+    ],
+)
+def test_notes_see_the_end_of_a_long_log(tmp_path, monkeypatch, pairs, subscriber, told):
+    monkeypatch.setattr("emulation.doubts.MOST_PAIRS", pairs)
+    tail = f"[[workload.subscribe]]\nhosts = ['{subscriber}']\nfilter = 'kind = \"a\"'\n"
+    assert told in "\n".join(notes(tmp_path, LONG, tail))
