@@ -3,6 +3,9 @@
 costa-epidemic-reliability, section 4 (Cache) and section 5 (which events to discard). The policy: every event that
 passes is kept; when room is needed those go first for which this node is neither source nor subscriber, and among
 equals the oldest ("fifo") or any ("random", so that an event does not leave all caches at about the same time).
+
+An event is given out for `lifetime` from its publication, not from its arrival. Otherwise caches could renew it from
+each other for ever, if a forger keeps the nodes from remembering it.
 """
 
 from __future__ import annotations
@@ -79,8 +82,11 @@ class Cache:
 
     def get(self, name: EventId) -> AnyEvent | None:
         self._expire()
-        entry = self._entries.get(key_of(*name))
-        return entry.event if entry is not None else None
+        return self._given(key_of(*name))
+
+    def _given(self, name: Key) -> AnyEvent | None:
+        entry = self._entries.get(name)
+        return None if entry is None or entry.born < self._now() - self._lifetime else entry.event
 
     def born(self, name: EventId) -> float | None:
         """When an event that is kept was published (s), about."""
@@ -91,7 +97,7 @@ class Cache:
         """The event that carries this number."""
         self._expire()
         name = self._numbered.get(key_of_number(number))
-        return self._entries[name].event if name is not None else None
+        return self._given(name) if name is not None else None
 
     def matching(self, wanted: Filter, meter: Meter = UNLIMITED) -> list[EventId]:
         """Of all events that match, the oldest first. Each event is held against each filter once only. If the meter
@@ -116,7 +122,8 @@ class Cache:
         excess = sum([len(one) for _, one in self._scans.values()]) - max(FOUND, len(found))
         while excess > 0:
             excess -= len(self._scans.popitem(last=False)[1][1])
-        return list(found.values())
+        oldest = self._now() - self._lifetime
+        return [one for name, one in found.items() if self._entries[name].born >= oldest]
 
     def _expire(self) -> None:
         """Entries stand in the order in which they came."""

@@ -170,7 +170,8 @@ class Gossip:
     # ---- answers ---------------------------------------------------------------------------------------
     def has_received(self, name: EventId) -> bool:
         """isReceived of figure 2."""
-        return self._seen.contains(*name) or self._recovered.contains(*name)
+        cached = self.cache.born(name) is not None  # forged numbers can push each other out of the other two
+        return cached or self._seen.contains(*name) or self._recovered.contains(*name)
 
     def answer(self, route: Route, event: AnyEvent) -> None:
         """Send a cached event along a route, this node's id first."""

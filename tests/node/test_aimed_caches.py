@@ -1,0 +1,57 @@
+"""A member leaves forged events in honest caches, with numbers that no duplicate filter can remember together."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+import pytest
+
+from node import wire
+from node.filters import parse
+from tests.node.radio_world import RadioWorld
+
+EVENTS, APART, LIFETIME = 30, 10_000, 20.0
+MEMBER, MADE_UP = 4, 99
+KEY = parse("t = 1").hash
+
+
+def planted(recovery: str, **config: object) -> tuple[RadioWorld, Counter]:
+    """A chain whose last host has offered the events and gone; and how often each was delivered at each host."""
+    world = RadioWorld(5, secret="emulated", recovery=recovery, cache_lifetime=LIFETIME, **config)
+    world.link(*range(5))
+    got: Counter = Counter()
+    for node, broker in world.brokers.items():
+        broker.attach("program", lambda event, node=node: got.update([(node, event.sequence)]))
+        broker.subscribe("program", "t = 1")
+    world.run(8.0)
+    member = world.brokers[MEMBER]
+    member.recovery.cache._most = 1 << 20
+    for k in range(EVENTS):
+        event = wire.Event(MADE_UP, 1, 1 + k * APART, 1.0, 0, {"t": 1}, b"")
+        if recovery != "push":  # a low number is a new baseline, and a high one makes all lost again
+            counters = (KEY, 1001 + k), (KEY, 5), (KEY, 1000), (KEY, 1001 + EVENTS)
+            event = wire.TaggedEvent(*event[:7], counters, ())
+        member.recovery.cache.add(event, True)
+    for number in (1000, 1000 + EVENTS) if recovery != "push" else ():
+        member.links.send(list(member.routing.links), wire.Counters(((KEY, ((MADE_UP, 1, number),)),)))
+        world.run(2.0)
+    world.run(6.0)
+    world.crash(MEMBER)
+    assert got
+    return world, got
+
+
+@pytest.mark.parametrize("recovery", ["push", "subscriber_pull"])
+def test_what_a_cache_holds_is_not_delivered_again(recovery):
+    world, got = planted(recovery)
+    world.run(2 * LIFETIME)
+    assert max(got.values()) == 1
+
+
+@pytest.mark.parametrize("recovery", ["push", "subscriber_pull"])
+def test_more_than_a_cache_holds_dies_out_within_a_lifetime(recovery):
+    world, _ = planted(recovery, cache_bytes=3000)
+    world.run(LIFETIME - 5.0)
+    world.records.clear()
+    world.run(LIFETIME)
+    assert not world.of_kind("event_recovered")
