@@ -118,6 +118,7 @@ SUMS = {
             ("interface", _WHOLE),
             ("kind", _TEXT),
             ("frequency", _WHOLE),
+            ("link", _TEXT),
             ("ours", _FLAG),
             ("frames", _WHOLE),
         ]
@@ -237,6 +238,7 @@ def _kinds(frames: pa.RecordBatch, capture: int) -> pa.Table:
         interface=frames["interface"],
         kind=frames["kind"],
         frequency=frames["frequency"],
+        link=frames["link"],
         ours=pc.is_valid(frames["sender"]),
         frames=np.full(len(frames), 1),
     )
@@ -293,7 +295,7 @@ def added(name: str, rows: pa.Table) -> pa.Table:
     how = {
         "counts": ([], "sum"),
         "malformed": (["capture", "what"], "sum"),
-        "kinds": (["capture", "interface", "kind", "frequency", "ours"], "sum"),
+        "kinds": (["capture", "interface", "kind", "frequency", "link", "ours"], "sum"),
         "stations": (["sender", "station", "cell", "authenticated"], "sum"),
         "others": (["capture", "type"], "sum"),
         "others_sent": (["capture", "type"], "sum"),

@@ -180,6 +180,11 @@ def doubts(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
                 f"{name} has frames on {len(channels)} channels: if the sniffer hopped between them, what it missed "
                 "meanwhile counts as lost"
             )
+        if any(row["ours"] and row["link"] == "ethernet" for row in rows) and asked.hosts[capture] is None:
+            yield (
+                f"{name} has Ethernet frames, but is read as a sniffer's: if a host captured it, its own datagrams "
+                "count as heard, and unicasts between others are lacking"
+            )
         yield from _interfaces(name, rows)
         if count := sum(row["frames"] for row in signals[capture] if is_placeholder(row["signal"])):
             yield f"{name} has {count:,} frames {PLACEHOLDER}"

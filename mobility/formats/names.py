@@ -5,6 +5,7 @@ from __future__ import annotations
 import ipaddress
 import re
 import unicodedata
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -19,6 +20,11 @@ _ROUNDED = re.compile(r"\d(?:[.,](\d+)[Ee]|E)\+(\d\d\d?)")  # decimals and expon
 _COMMENTS = ("#", "//", "%", ";", "--", "!")  # how other formats begin one
 _SEPARATORS = re.compile(r"""[\s:._'"-]+""")
 _ADDRESS = re.compile(r"[0-9a-f]{12,}")  # MAC, IPv6, UUID
+_MAC = re.compile(r"[0-9a-f]{1,2}([:-][0-9a-f]{1,2}){5}")
+_GROUP = re.compile(
+    r"(ip(v[46])?m|broad|multi|b)cast([_-].*)?|(01.00.5e|01.80.c2|33.33.\w\w)([:-]\w\w){3}"
+)  # and tshark's
+_SUFFIX = re.compile(r"(.+?)(\.[a-z][a-z0-9.-]*|:\d{4,5})")  # a domain or a port
 
 
 def notes(path: Path, movement: Movement) -> list[str]:
@@ -30,19 +36,53 @@ def notes(path: Path, movement: Movement) -> list[str]:
         if (other := spellings.setdefault(plain := _plain(name), name)) != name:
             both = f"{quoted(other)} and {quoted(name)}"
             found.setdefault("two", f"{both} are two hosts; if they are one, spell them alike")
-        if _NOBODY.fullmatch(plain):
-            nobodies.append(quoted(name))
+        if _NOBODY.fullmatch(plain) or _is_group(name):
+            nobodies.append(name)
         if name.startswith(_COMMENTS):
             found.setdefault("comment", f"{quoted(name)} is a host; if its lines are meant as comments, remove them")
         if is_rounded(name):
             cure = "if a spreadsheet or a script rounded several ids to it, export them as text"
             found.setdefault("several", f"{quoted(name)} is one host; {cure}")
+    nobody = set(nobodies)
+    if twins := next(_twins([name for name in movement.names if name not in nobody]), None):
+        found.setdefault("two", twins)
     if nobodies:
-        first, *others = nobodies
+        first, *others = map(quoted, nobodies)
         more = f" (likewise {', '.join(others[:3])}{', ...' * (len(others) > 3)})" if others else ""
-        cure = "if it stands for nobody or for unknown devices, remove its records"
+        cure = "if it stands for nobody, for a group or for unknown devices, remove its records"
         found["none"] = f"{first} is one host, and relays like any other; {cure}{more}"
     return list(found.values())
+
+
+def _twins(names: Sequence[str]) -> Iterator[str]:
+    """Notes on devices that may have two names, as when a log has its own hostname and the addresses of peers."""
+    folded = {name.casefold(): name for name in names}
+    for key, name in folded.items():
+        if (longer := _SUFFIX.fullmatch(key)) and longer[1] in folded:
+            yield f"{quoted(folded[longer[1]])} and {quoted(name)} are two hosts; if they are one, spell them alike"
+    forms = {_form(name): name for name in reversed(names)}
+    if len(forms) > 1:
+        examples = " and ".join(quoted(forms[form]) for form in sorted(forms))
+        yield f"hosts have names of different kinds, such as {examples}: a device with two of them counts as two hosts"
+
+
+def _form(name: str) -> str:
+    if _MAC.fullmatch(name.casefold()):
+        return "MAC"
+    return "" if (address := _ip(name)) is None else f"IPv{address.version}"
+
+
+def _ip(name: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
+    with suppress(ValueError):
+        return ipaddress.ip_address(name) if name.count(".") == 3 or name.count(":") > 1 else None
+    return None
+
+
+def _is_group(name: str) -> bool:
+    """Whether it is a broadcast or multicast address, as contacts that were made from captured frames have."""
+    if (address := _ip(name)) is None:
+        return _GROUP.fullmatch(name.casefold()) is not None
+    return address.is_multicast or address.is_unspecified or address.version == 4 and address.packed[-1] == 255
 
 
 def is_rounded(text: str) -> bool:

@@ -264,3 +264,9 @@ def test_a_sniffer_that_listened_elsewhere_is_named(tmp_path, second, note):
         pieces += [job.Piece("capture", part, number, 1) for part in capture.cut([path])]
     notes = list(walk.doubts(job._added(job._gathered(job._alone(enumerate(pieces), asked, None), job.SMALL)), asked))
     assert note in "".join(notes) and len(notes) == bool(note)
+
+
+@pytest.mark.parametrize(("link", "host", "noted"), [(1, None, True), (1, 0, False), (127, None, False)])
+def test_an_ethernet_capture_is_hardly_a_sniffers(tmp_path, link, host, noted):
+    found = told(tmp_path, made.pcap([made.ethernet(1, HELLO) if link == 1 else AIR], link))
+    assert ("has Ethernet frames" in "".join(walk.doubts(found, ASKED._replace(hosts=(host,))))) == noted

@@ -61,6 +61,11 @@ def test_a_model_from_a_file_moves_the_hosts_and_the_run_says_where_it_came_from
     ]
     monkeypatch.delenv("ROAMCAST_MOBILITY")
     again = topologies.load(path / "scenario.toml")  # which needs no model
+    reseeded = topologies.load(path / "scenario.toml", {"run.seed": 2})
+    assert ["does not change how hosts move" in "".join(runner.notes(one)) for one in (again, reseeded)] == [
+        False,
+        True,
+    ]
     assert abs(again.movement().positions(7.0) - mobility.read(path / "trace.movements.gz").positions(7.0)).max() == 0.0
     with pytest.raises(
         topologies.ScenarioError,

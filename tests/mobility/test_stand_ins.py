@@ -21,6 +21,7 @@ from mobility.geo import Origin
 WALK = [(20 * k, host, 100 + 30 * host + 5.3 * k, 200 + 7 * host + 2.1 * k) for k in range(20) for host in range(3)]
 DICE = random.Random(1)
 MEETINGS = sorted((20 * DICE.randrange(1, 30), *sorted(DICE.sample(range(1, 9), 2))) for _ in range(80))
+GROUPS = "33:33:00:00:00:01", "01:00:5E:00:00:FB", "01-80-c2-00-00-00"
 CSV, ONE = "time_s,id,x_m,y_m\n", "0 380 0 500 0 500\n"
 
 
@@ -150,6 +151,21 @@ DOUBTS = {
     "an empty scan": ("sociopatterns", {}, "20 1 -1\n", "20 1 2\n", '"-1" is one host, and relays'),
     "a missing peer": ("contacts", {}, "1 NA 0 5\n", "1 NAT 0 5\n", '"NA" is one host, and relays'),
     "addresses in two cases": ("contacts", {}, "aa:1 b 0 5\nAA:1 c 0 5\n", "aa:1 AA:2 0 5\n", "spell them alike"),
+    **{
+        f"a peer as {name}": ("contacts", {}, f"{own} {name} 0 5\n", f"{own} {other} 0 5\n", told)
+        for own, name, other, told in [
+            ("pi1", "pi1.local", "pi2.local", "spell them alike"),
+            ("10.0.0.1", "10.0.0.1:7654", "10.0.0.2", "spell them alike"),
+            ("pi1", "b8:27:eb:00:00:02", "pi2", "names of different kinds"),
+            ("pi1", "10.0.0.2", "pi2", "names of different kinds"),
+            ("10.0.0.1", "fe80::2", "10.0.0.2", "names of different kinds"),
+            ("pi1", "Broadcast", "Broadway", "for a group"),
+            ("pi1", "IPv6mcast_01", "pi2", "for a group"),
+            *(("b8:27:eb:00:00:01", one, "b8:27:eb:00:00:02", "for a group") for one in GROUPS),
+            *(("10.0.0.1", one, "10.0.0.254", "for a group") for one in ("10.0.0.255", "224.0.0.251", "0.0.0.0")),
+            ("fe80::1", "ff02::1", "fe80::2", "for a group"),
+        ]
+    },
     "a rounded id": ("csv", {}, CSV + "0,3.56938E+14,5,5\n", CSV + "0,356938035643809,5,5\n", "a spreadsheet"),
     "an id that awk rounded": ("csv", {}, CSV + "0,3.56938e+14,5,5\n", CSV + f"0,{12:.18e},5,5\n", "a spreadsheet"),
     "an accent in two forms": ("csv", {}, *(CSV + f"0,\u00e9,5,5\n0,{one},6,6\n" for one in ("e\u0301", "e")), "alike"),

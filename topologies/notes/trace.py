@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import tomllib
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
@@ -62,6 +63,11 @@ def remarks(scenario: Scenario) -> Iterator[str]:
             "mobility.origin: has no effect on a trace in meters without [radio.obstacles], except that it labels the "
             "report's map; it neither shifts hosts nor makes x and y degrees"
         )
+    if _is_copy(scenario.mobility) and _is_modelled_for_another_seed(scenario.mobility, scenario.run.seed):
+        yield (
+            "mobility.trace: is the saved movement of a model for another seed, so this seed does not change how "
+            "hosts move; for that, use the scenario that names the model"
+        )
     yield from _hosts(scenario, whole)
     start = scenario.mobility.start
     if not scenario.run.is_short:
@@ -85,6 +91,17 @@ def _is_copy(motion: Trace) -> bool:
     except (OSError, ValueError, AttributeError, RecursionError):
         return False
     return "roamcast" in manifest and written in (None, fingerprint(path))
+
+
+def _is_modelled_for_another_seed(copy: Trace, seed: int) -> bool:
+    """Of a run directory's copy, by the manifest and the scenario beside it."""
+    folder = Path(copy.trace).parent
+    try:
+        parts = json.loads((folder / "manifest.json").read_bytes()).get("parts", [])
+        used = tomllib.loads((folder / "scenario.toml").read_text(encoding="utf-8"))["run"]["seed"]
+        return used != seed and any(part["key"] == "mobility.name" for part in parts)
+    except (OSError, ValueError, KeyError, TypeError, RecursionError):
+        return False
 
 
 def _modelled(scenario: Scenario) -> Iterator[str]:
