@@ -30,6 +30,7 @@ SEQUENCES = 2**32  # a channel that has used them up fails; at a thousand a seco
 GRANULARITY = 0.001  # s, G of RFC 6298
 BAD_LUCK = 2e-4  # a link that is alive may be given up this often when a message needs several tries
 FEWEST_TRIES, MOST_TRIES = 3, 10
+STALLED = 5  # times `channel_give_up` that one message may be in flight, if that is longer than its tries take
 PAST = 4  # consecutive numbers beyond SPAN that are no stray ones
 JOINED, JOINED_BYTES = 64, 900  # of filters in a message that was joined from several
 HELD, ALL_HELD = 32 << 10, 16 << 20  # bytes of memory for what waits: of any channel, and beyond that of all
@@ -156,7 +157,18 @@ class Footprints:
 class Flight:
     """A parcel sent and not acknowledged."""
 
-    __slots__ = ("broadcast", "first_at", "first_order", "floor", "order", "parcel", "sent_at", "sequence", "tries")
+    __slots__ = (
+        "broadcast",
+        "first_at",
+        "first_order",
+        "floor",
+        "grace",
+        "order",
+        "parcel",
+        "sent_at",
+        "sequence",
+        "tries",
+    )
 
     def __init__(self, parcel: Parcel, sequence: int, floor: int) -> None:
         self.parcel = parcel
@@ -168,6 +180,7 @@ class Flight:
         self.tries = 0
         self.broadcast = False  # how it went out first
         self.first_at = 0.0  # and when
+        self.grace = 0.0  # s for which the far end may pause because of the changes around it
 
 
 class Channel:
@@ -182,6 +195,7 @@ class Channel:
         self.feeder: Feeder | None = None
         self._window = min(config.channel_window, SPAN)
         self._give_up = config.channel_give_up
+        self._longest = max(STALLED * config.channel_give_up, MOST_TRIES * config.rto_max)  # s in flight
         self._all_events = max(ALL_EVENTS, config.channel_queue // 16)
         # sending
         self.round_trip = RoundTrip(config)
@@ -288,6 +302,12 @@ class Channel:
         self._clear_at, self._drained = now, 0.0
         return False
 
+    def is_stalled(self, now: float) -> bool:
+        """Whether the oldest message has been in flight for too long, though others were acknowledged meanwhile. A
+        stranger who relays between distant nodes can pass just enough to keep their channel from giving up."""
+        oldest = next(iter(self.flights.values()))
+        return oldest.tries > 0 and now - oldest.first_at > self._longest + oldest.grace
+
     def due(self) -> int:
         """How many parcels `take_lost` and `take` would give."""
         room = self._window - (self.next_sequence - self.acknowledged_position())
@@ -312,7 +332,7 @@ class Channel:
         if flight.tries == 0:
             flight.first_order = self._orders
             flight.broadcast = broadcast
-            flight.first_at = now
+            flight.first_at, flight.grace = now, 2 * self.queued_seconds
         flight.tries += 1
         flight.sent_at = now
 

@@ -369,7 +369,9 @@ class Links:
         if deadline is None or channel.closed:
             return
         now = self._env.now()
-        if now < deadline - 1e-9:
+        if self._station.keyed and channel.is_stalled(now):
+            self._fail(channel, "channel")
+        elif now < deadline - 1e-9:
             self._set_timer(channel)
         elif channel.timed_out(now, BODY - ENVELOPE - ADDRESSEE):
             self._notices.link_unanswered(channel.link, next(iter(channel.flights.values())).sent_at)

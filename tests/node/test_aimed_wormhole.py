@@ -194,3 +194,42 @@ def test_a_broker_is_not_blamed_for_long_attachments_or_for_programs_and_serves_
     device.move_in()
     world.run(3.0)
     assert device.broker == 0
+
+
+def test_a_link_that_only_trickles_ends():
+    """He holds the victim's data and passes it on one datagram at a time, before its channel would give up."""
+    world = Tunneled(3, 2)
+    world.link(0, 1)
+    world.run(6.0)
+    world.tunnel(0, lambda kinds, age: False)
+    world.run(3.0)
+    world.link(1, 2)
+    got = []
+    world.brokers[0].attach("program", got.append)
+    world.brokers[0].subscribe("program", "*")
+    world.brokers[2].attach("program", lambda event: None)
+    world.run(3.0)
+    assert world.brokers[2].tree.parent == 0
+    received, held = world.brokers[0].datagram_received, {}
+
+    def hold(datagram: bytes, *rest: Any) -> bool:
+        opened = wire.decode(datagram, True)
+        data = [one for one in opened.messages if type(one) is wire.Data]
+        if not data or rest[1] != world.source(2):
+            return received(datagram, *rest)
+        held[data[0].addressees[0]] = partial(received, datagram, *rest)
+        return False
+
+    def drip(number: int) -> None:
+        if due := next((passes for (_, _, sequence), passes in held.items() if sequence == number), None):
+            due()
+        world.at(world.time + 0.9, partial(drip, number + bool(due)))
+
+    world.brokers[0].datagram_received = hold
+    for n in range(200):
+        world.brokers[2].publish("program", {"n": n}, bytes(900))
+        world.run(0.1)
+        if n == 0:
+            drip(min(sequence for _, _, sequence in held))
+    assert world.brokers[2].tree.parent == 1
+    assert got[-1].attributes["n"] == 199
