@@ -124,9 +124,11 @@ def remarks(movement: Movement) -> list[str]:
     """A line for each note and each trouble."""
     from mobility import tail
     from mobility.statistics import period
-    from topologies.notes.trace import misplaced
+    from topologies.notes.trace import misplaced, spikes
 
     notes = (*movement.notes, *tail.notes(movement, *period(movement)), *misplaced(movement))
+    if movement.links is None and len(movement):
+        notes += tuple(spikes(movement, *period(movement), "--max-speed and --teleports"))
     lines = (*(f"note: {note}" for note in notes), *(f"trouble: {one}" for one in movement.trouble))
     return [with_flags(line) for line in lines]
 

@@ -300,10 +300,12 @@ def radians(degrees: np.ndarray) -> Iterator[str]:
         yield "its latitudes and longitudes lie in the Gulf of Guinea; if they are radians, convert them to degrees"
 
 
-def two_receivers(ways: Mapping[str, Trajectory]) -> Iterator[str]:
-    """The first host whose fixes alternate between two paths."""
+def two_receivers(ways: Mapping[str, Trajectory], degrees: bool) -> Iterator[str]:
+    """The first host whose fixes alternate between two paths. In meters, a shuttle between few places is meant."""
     for name, way in ways.items():
         if len(way.times) > _RETURNS and (found := _alternation(way)):
+            if not degrees and 2 * len(np.unique(way.points, axis=0)) < len(way.points):
+                continue
             yield (
                 f"host {quoted(name)} jumps back and forth between places about {found[1]:.0f} m apart, from "
                 f"{found[0]:.15g} s on; if its records come from two receivers, give each its own file or name"

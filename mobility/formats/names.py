@@ -13,8 +13,8 @@ from mobility.formats.values import quoted
 from mobility.movement import Movement
 from mobility.textfile import TraceError
 
-_NOBODY = re.compile(  # the last: only punctuation
-    r"-\d+|[<(\[]?(n/?a|nan|null|nil|none|unknown|undefined|missing|empty|blank|nobody)[>)\]]?|\\n|f{12}|[?*/]*"
+_NOBODY = re.compile(  # 02:00:00:00:00:00 is what Android tells of every phone; the last: only punctuation
+    r"-\d+|[<(\[]?(n/?a|nan|null|nil|none|unknown|undefined|missing|empty|blank|nobody)[>)\]]?|\\n|f{12}|20{10}|[?*/]*"
 )
 _ROUNDED = re.compile(r"\d(?:[.,](\d+)[Ee]|E)\+(\d\d\d?)")  # decimals and exponent; R writes 100000 as 1e+05
 _COMMENTS = ("#", "//", "%", ";", "--", "!")  # how other formats begin one

@@ -136,7 +136,7 @@ class Samples:
             if own[:, _KIND].any():
                 ways[known[int(own[0, _HOST])]] = Trajectory(*_path(own, high, hold), _lives(own, first, last, stay))
         self.notes += _marks(list(ways.values()), degrees, unnamed and high)
-        self.notes += mixed or (marks.two_receivers(ways) if degrees else ())
+        self.notes += mixed or marks.two_receivers(ways, degrees)
         names = in_order(list(ways))
         unplaced = [name for name in known if name not in ways]
         lasts = "from the file" if span else "from its last record"

@@ -273,3 +273,12 @@ def test_hosts_that_move_in_steps_do_not_pass_for_standing(trace, tmp_path):
     steps = trace("inspect", "a.dat", "--step", "1").stdout
     assert "note: jumps cover 20 m, which speeds and pauses leave out; with them, the mean speed is 2 m/s" in steps
     assert "jumps" not in trace("inspect", "late.csv", *ANSWERS).stdout
+
+
+@pytest.mark.parametrize("command", [("contacts",), ("convert", "x.contacts"), ("inspect",)])
+@pytest.mark.parametrize("off", [0, 900])
+def test_every_command_names_position_errors(trace, tmp_path, command, off):
+    rows = "".join(f"{t},ann,{t},0\n{t},bob,{t},{50 + off * (t == 100)}\n" for t in range(0, 300, 5))
+    (tmp_path / "x.csv").write_text("time,id,x,y\n" + rows)
+    done = trace(command[0], "x.csv", *command[1:], "--range", "100")
+    assert ("like position errors (2, the first: host bob at 95 s" in done.stdout + done.stderr) == bool(off)

@@ -39,6 +39,13 @@ def test_two_receivers_in_one_log_get_a_note(tmp_path, name, turns, speed, apart
     assert f"about {apart} m apart" in note or speed
 
 
+@pytest.mark.parametrize(("speed", "noted"), [(1.5, True), (0, False)])
+def test_so_do_two_in_meters_unless_the_places_repeat(tmp_path, speed, noted):
+    rows = "".join(f"{t},tag,{200 + speed * t},{200 + 140 * (t % 2)}\n" for t in range(60))
+    (tmp_path / "x.csv").write_text("time,id,x,y\n" + rows)
+    assert bool(_noted(tmp_path / "x.csv", "back and forth")) == noted
+
+
 def test_a_second_receiver_that_joins_late_gets_a_note(tmp_path):
     path = _log(tmp_path / "x.nmea", 15 * EAST + np.outer((TIMES > 100) * (TIMES % 2), (0, 70)))
     assert "from 100 s on" in _noted(path, "back and forth")[0]

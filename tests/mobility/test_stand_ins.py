@@ -21,7 +21,7 @@ from mobility.geo import Origin
 WALK = [(20 * k, host, 100 + 30 * host + 5.3 * k, 200 + 7 * host + 2.1 * k) for k in range(20) for host in range(3)]
 DICE = random.Random(1)
 MEETINGS = sorted((20 * DICE.randrange(1, 30), *sorted(DICE.sample(range(1, 9), 2))) for _ in range(80))
-GROUPS = "33:33:00:00:00:01", "01:00:5E:00:00:FB", "01-80-c2-00-00-00"
+GROUPS = "33:33:00:00:00:01", "01:00:5E:00:00:FB", "01-80-c2-00-00-00", "02:00:00:00:00:00"
 CSV, ONE = "time_s,id,x_m,y_m\n", "0 380 0 500 0 500\n"
 
 

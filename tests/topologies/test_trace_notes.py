@@ -342,3 +342,9 @@ def test_groups_with_different_origins_are_told(tmp_path, x, y, told):
 def test_several_far_groups_are_told(tmp_path, km, told):
     text = "".join(f"0 {1000 * x + 5} {9 * k} 120 {1000 * x + 100} {9 * k}\n" for k, x in enumerate(km))
     assert ("stay at least 30 km apart" in str(_told(tmp_path, "x.movements", text))) == told
+
+
+def test_position_errors_are_named_beside_the_doubt_about_units_that_they_cause(tmp_path):
+    way = " ".join(f"{t} {t} {900 * (t == 100)}" for t in range(0, 300, 5))
+    found = str(_told(tmp_path, "x.movements", f"{way}\n0 9 9 295 300 9\n", duration=295))
+    assert "not min" in found and "position errors" in found

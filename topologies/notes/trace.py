@@ -318,14 +318,13 @@ def _ways(moved: Movement, whole: Movement, start: float) -> Iterator[str]:
             f"({3.6 * typical:.3g} km/h); expected times in s, not {'min' if typical > FAST else 'ms'}, and places "
             f"in m, not {'cm' if typical > FAST else 'km'}"
         )
-    else:
-        yield from _spikes(whole.first(len(moved), moved.names), start, start + moved.duration)
+    yield from spikes(whole.first(len(moved), moved.names), start, start + moved.duration)
     low = np.min([t.points.min(axis=0)[:2] for t in moved.trajectories], axis=0)
     high = np.max([t.points.max(axis=0)[:2] for t in moved.trajectories], axis=0)
     yield from within(low, high)
 
 
-def _spikes(whole: Movement, start: float, end: float) -> Iterator[str]:
+def spikes(whole: Movement, start: float, end: float, options: str = "max_speed and teleports") -> Iterator[str]:
     """Moves from `start` to `end` (s) that look like position errors. They are judged in the whole trace, because the
     run's part of it has merged the fixes of a rest, and cut the legs at its ends."""
     legs = _legs(whole)
@@ -340,13 +339,13 @@ def _spikes(whole: Movement, start: float, end: float) -> Iterator[str]:
         own, quick = (np.bincount(legs.host[some], minlength=len(whole)) for some in (among, among & fast))
         return np.asarray((quick <= SPIKE_SHARE * own)[legs.host])
 
-    spikes = _misfits(legs, speeds, stretch, np.flatnonzero(fast & (seldom(in_run) | seldom(np.ones_like(fast)))))
-    if len(spikes := spikes[in_run[spikes]]):
-        first = spikes[legs.begin[spikes].argmin()]
+    wrong = _misfits(legs, speeds, stretch, np.flatnonzero(fast & (seldom(in_run) | seldom(np.ones_like(fast)))))
+    if len(wrong := wrong[in_run[wrong]]):
+        first = wrong[legs.begin[wrong].argmin()]
         yield (
-            f"sudden moves look like position errors ({len(spikes):,}, the first: host {whole.names[legs.host[first]]} "
+            f"sudden moves look like position errors ({len(wrong):,}, the first: host {whole.names[legs.host[first]]} "
             f"at {max(legs.begin[first] - start, 0):.6g} s, {legs.way[first]:,.0f} m in {legs.took[first]:.3g} s), but "
-            "hosts follow them; remove the wrong records, or set max_speed and teleports"
+            f"hosts follow them; remove the wrong records, or set {options}"
         )
 
 
