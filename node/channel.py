@@ -31,6 +31,7 @@ GRANULARITY = 0.001  # s, G of RFC 6298
 BAD_LUCK = 2e-4  # a link that is alive may be given up this often when a message needs several tries
 FEWEST_TRIES, MOST_TRIES = 3, 10
 STALLED = 5  # times `channel_give_up` that one message may be in flight, if that is longer than its tries take
+TRICKLE = 1500  # bytes a second; a link that carries as much is only slow, and a new one would be no faster
 PAST = 4  # consecutive numbers beyond SPAN that are no stray ones
 JOINED, JOINED_BYTES = 64, 900  # of filters in a message that was joined from several
 HELD, ALL_HELD = 32 << 10, 16 << 20  # bytes of memory for what waits: of any channel, and beyond that of all
@@ -159,10 +160,11 @@ class Flight:
 
     __slots__ = (
         "broadcast",
+        "carried",
         "first_at",
         "first_order",
         "floor",
-        "grace",
+        "free_at",
         "order",
         "parcel",
         "sent_at",
@@ -180,7 +182,8 @@ class Flight:
         self.tries = 0
         self.broadcast = False  # how it went out first
         self.first_at = 0.0  # and when
-        self.grace = 0.0  # s for which the far end may pause because of the changes around it
+        self.free_at = 0.0  # from when the far end had no reason to let it wait
+        self.carried = 0  # bytes that the channel had got acknowledged by then
 
 
 class Channel:
@@ -212,10 +215,11 @@ class Channel:
         self.queued_footprint = 0  # bytes of memory, likewise
         self.queued_seconds = 0.0  # of the far end's allowance, likewise
         self._clear_at = 0.0  # when the queue was last seen short enough
+        self._paused_until = 0.0  # the far end may let all wait so long, because of the changes that it was sent
         self._drained = 0.0  # s of allowance acknowledged since then
         self.missing = 0.0  # share of broadcasts that did not reach the far end
         self._answered = 0.6  # share of unicasts answered at the first try; a new link gets some credit
-        self._orders = 0
+        self._orders = self._carried = 0  # transmissions, and acknowledged bytes
         self._told_order = 0  # the latest transmission known to have come
         self._since = 0.0  # the retransmission timer runs from here
         self._progress_at = 0.0
@@ -269,6 +273,8 @@ class Channel:
             self.queued_footprint += parcel.footprint
         self.queued_bytes += size
         self.queued_seconds += parcels[-1].seconds
+        if parcels[-1].seconds:
+            self._paused_until = min(max(self._paused_until, now) + parcels[-1].seconds, now + CLOGGED)
 
     def join(self, parcel: Parcel, joined: dict[Parcel, Parcel | None]) -> bool:
         """Add the parcel to the last message, if that waits beyond the window and can take it; returns whether it did.
@@ -303,10 +309,11 @@ class Channel:
         return False
 
     def is_stalled(self, now: float) -> bool:
-        """Whether the oldest message has been in flight for too long, though others were acknowledged meanwhile. A
+        """Whether the oldest message has been in flight for too long, and little else has arrived meanwhile. A
         stranger who relays between distant nodes can pass just enough to keep their channel from giving up."""
         oldest = next(iter(self.flights.values()))
-        return oldest.tries > 0 and now - oldest.first_at > self._longest + oldest.grace
+        waited, carried = now - oldest.free_at, self._carried - oldest.carried
+        return oldest.tries > 0 and waited > self._longest and carried < TRICKLE * waited
 
     def due(self) -> int:
         """How many parcels `take_lost` and `take` would give."""
@@ -332,7 +339,7 @@ class Channel:
         if flight.tries == 0:
             flight.first_order = self._orders
             flight.broadcast = broadcast
-            flight.first_at, flight.grace = now, 2 * self.queued_seconds
+            flight.first_at, flight.free_at, flight.carried = now, max(now, self._paused_until), self._carried
         flight.tries += 1
         flight.sent_at = now
 
@@ -365,6 +372,7 @@ class Channel:
         for sequence in told:
             flight = flights.pop(sequence)
             self.queued_bytes -= flight.parcel.size
+            self._carried += flight.parcel.size
             self.queued_footprint -= flight.parcel.footprint
             self._of_all.remove(flight.parcel)
             self.queued_seconds -= flight.parcel.seconds

@@ -25,6 +25,7 @@ FIRM = 8  # beacon slots below which nobody counts as heard well enough to leave
 LATEST = 4
 BARRED_FIRST, BARRED_LAST = 2.0, 32.0  # s that a broker is not asked after it did not answer, or refused
 EARLY = 10.0  # s; an attachment that ends sooner has failed
+BROKEN_EARLY = 30.0  # s, likewise if movement did not end it; a stranger can make a dead one last beyond EARLY
 FAILURES = 3  # in a row, that move a broker back by one rank
 FORGIVEN = 120.0  # s after its latest failure, from which a broker has its full rank until the next
 
@@ -186,11 +187,12 @@ class Beacons:
         if known is not None:
             known.pause = BARRED_FIRST
 
-    def left(self, node: NodeId, seconds: float) -> None:
+    def left(self, node: NodeId, seconds: float, reason: str) -> None:
         """An attachment has ended after so long, and not by a program's will. Without a key, anyone could end it."""
         known = self._of.get(node)
         if known is not None and self._station.keyed:
-            known.failures = known.failures + 1 if seconds < EARLY else 0
+            early = EARLY if reason in ("silent", "unanswered", "better") else BROKEN_EARLY
+            known.failures = known.failures + 1 if seconds < early else 0
             known.failed_at = self._env.now()
 
     def _is_fit(self, one: Heard, now: float) -> bool:

@@ -429,7 +429,7 @@ class Device:
         self.uplink.close()
         self._left_at = self.env.now()
         if not self._resting:
-            self._beacons.left(at.broker.node, self._left_at - at.since)
+            self._beacons.left(at.broker.node, self._left_at - at.since, reason)
         self.env.record("moved_out", broker=at.broker.node, turn=at.turn, reason=reason, announced=announced)
 
     def _end(self, at: Attachment) -> None:

@@ -13,7 +13,7 @@ from node.environment import Runtime
 from node.ids import LinkId, NodeId
 from node.memory import Memory
 
-YOUNG = 10.0  # s; a link that is lost sooner has failed
+YOUNG = 10.0  # s; a link that stops working sooner has failed
 FAILURES = 3  # in a row, after which a neighbor is avoided
 PAUSE = 6  # detours' lengths from the start of one to the next, unless a further neighbor fails
 NEIGHBORS = 64  # whose failures are remembered
@@ -34,11 +34,12 @@ class Detours:
         self._latest, self._opened_at = link, self._env.now()
         self._in_vain &= self._opened_at - self._began >= self._seconds
 
-    def lost(self, link: LinkId, far: NodeId) -> None:
+    def lost(self, link: LinkId, far: NodeId, worked_at: float) -> None:
+        """`worked_at`: when news of the leader last came (s). A deep node notices a dead link only much later."""
         now = self._env.now()
         if link != self._latest:
             return
-        if now - self._opened_at >= YOUNG:
+        if worked_at - self._opened_at >= YOUNG:
             self._failures.pop(far, None)
             return
         failures = self._failures.get(far, 0) + 1

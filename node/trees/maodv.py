@@ -192,7 +192,7 @@ class Maodv:
         if self.links.get(far) != link:
             return
         del self.links[far]
-        self.join.detours.lost(link, far)
+        self.join.detours.lost(link, far, self._news_at)
         vacancies = self.join.vacancies
         if far != self.parent or len(self.links) + len(vacancies) < self._config.max_links:
             vacancies.keep(far)  # but not a parent's extra place, which it could trade for a child's

@@ -370,5 +370,11 @@ MUTANTS = [
     _in("detour", "no pause", " and now - self._began >= PAUSE * self._seconds", "", "the only way is mostly avoided"),
     _in("detour", "one detour only", "failures > FAILURES and", "False and", "one missed chance is the last"),
     _in("detour", "nobody is spared", "if self._in_vain and others:", "if False:", "a true way stays avoided"),
-    _in("detour", "old links fail", "now - self._opened_at >= YOUNG", "False", "each lost link counts as a failure"),
+    _in(
+        "detour",
+        "old links fail",
+        "worked_at - self._opened_at >= YOUNG",
+        "False",
+        "each lost link counts as a failure",
+    ),
 ]

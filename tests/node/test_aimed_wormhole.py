@@ -196,8 +196,9 @@ def test_a_broker_is_not_blamed_for_long_attachments_or_for_programs_and_serves_
     assert device.broker == 0
 
 
-def test_a_link_that_only_trickles_ends():
-    """He holds the victim's data and passes it on one datagram at a time, before its channel would give up."""
+@pytest.mark.parametrize(("sender", "to"), [(2, 0), (0, 2)])
+def test_a_link_that_only_trickles_ends(sender, to):
+    """He holds one end's data and passes it on one datagram at a time, before its channel would give up."""
     world = Tunneled(3, 2)
     world.link(0, 1)
     world.run(6.0)
@@ -205,17 +206,17 @@ def test_a_link_that_only_trickles_ends():
     world.run(3.0)
     world.link(1, 2)
     got = []
-    world.brokers[0].attach("program", got.append)
-    world.brokers[0].subscribe("program", "*")
-    world.brokers[2].attach("program", lambda event: None)
+    world.brokers[to].attach("program", got.append)
+    world.brokers[to].subscribe("program", "*")
+    world.brokers[sender].attach("program", lambda event: None)
     world.run(3.0)
     assert world.brokers[2].tree.parent == 0
-    received, held = world.brokers[0].datagram_received, {}
+    received, held = world.brokers[to].datagram_received, {}
 
     def hold(datagram: bytes, *rest: Any) -> bool:
         opened = wire.decode(datagram, True)
         data = [one for one in opened.messages if type(one) is wire.Data]
-        if not data or rest[1] != world.source(2):
+        if not data or rest[1] != world.source(sender):
             return received(datagram, *rest)
         held[data[0].addressees[0]] = partial(received, datagram, *rest)
         return False
@@ -225,11 +226,78 @@ def test_a_link_that_only_trickles_ends():
             due()
         world.at(world.time + 0.9, partial(drip, number + bool(due)))
 
-    world.brokers[0].datagram_received = hold
+    world.brokers[to].datagram_received = hold
     for n in range(200):
-        world.brokers[2].publish("program", {"n": n}, bytes(900))
+        world.brokers[sender].publish("program", {"n": n}, bytes(900))
         world.run(0.1)
         if n == 0:
             drip(min(sequence for _, _, sequence in held))
+    assert world.of_kind("link_lost", sender)[0]["reason"] == "channel"
     assert world.brokers[2].tree.parent == 1
     assert got[-1].attributes["n"] == 199
+
+
+def test_a_dead_link_counts_although_a_deep_node_notices_it_late():
+    """He also drops the parent's word that the link is over, so only the leader's silence ends it."""
+    world = Tunneled(8, 7)
+    world.link(*range(8))
+    world.subscribe()
+    world.run(10.0)
+    world.tunnel(5, lambda kinds, age: bool(kinds & {wire.Leave, wire.Reset}) or wire.Data in kinds and age > 0.5)
+    world.run(3.0)
+    world.unlink(6, 7)
+    world.run(3.0)
+    world.link(6, 7)
+    world.run(50.0)
+    assert [record["reason"] for record in world.of_kind("link_lost", 7)[1:]] == ["no_leader"] * detour.FAILURES
+    assert world.delivered_of(20) == 20
+
+
+@pytest.mark.parametrize(("reason", "rank"), [("reset", -1), ("silent", 0)])
+def test_an_attachment_that_breaks_counts_for_longer_than_one_that_fades(reason, rank):
+    world = Tunneled(2, 1, device=True)
+    world.link(0, 1)
+    world.run(3.0)
+    heard = world.brokers[1]._beacons
+    for _ in range(beacons.FAILURES):
+        heard.left(0, beacons.EARLY + 1, reason)
+    assert heard._of[0].rank(world.time) == rank
+
+
+def test_an_honest_link_that_is_only_slow_goes_on():
+    """At 50 kbit/s, an event of 30 kB takes as long as a message may be in flight."""
+    world, free, got = RadioWorld(2, secret="emulated"), [0.0, 0.0], []
+    world.link(0, 1)
+    world.brokers[0].attach("program", got.append)
+    world.brokers[0].subscribe("program", "*")
+    world.brokers[1].attach("program", lambda event: None)
+    world.run(8.0)
+
+    def transmit(sender: int, receiver: int, datagram: bytes) -> bool:
+        if free[sender] - world.time < 3.0:  # the radio's queue has room
+            free[sender] = max(free[sender], world.time) + (len(datagram) + 60) * 8 / 50e3
+            world.at(free[sender], lambda: world.arrive(sender, receiver, datagram))
+        return True
+
+    world.transmit = transmit
+    for n in range(4):
+        world.brokers[1].publish("program", {"n": n}, bytes(30_000))
+        world.run(15.0)
+    assert len(got) == 4 and not world.of_kind("link_lost")
+
+
+def test_a_members_flushes_do_not_make_an_honest_link_seem_stalled():
+    world, got = RadioWorld(4, secret="emulated", reconcile="notified"), []
+    world.link(0, 1, 2)
+    world.link(1, 3)
+    world.brokers[0].attach("program", got.append)
+    world.brokers[0].subscribe("program", "*")
+    world.brokers[1].attach("program", lambda event: None)
+    world.run(10.0)
+    for number in range(144):
+        member = world.brokers[2 + number % 2]
+        member.links.send(list(member.routing.links), wire.Flush((50, 51, number + 1), ()))
+    world.run(0.5)
+    world.brokers[1].publish("program", {}, bytes(32_000))
+    world.run(25.0)
+    assert len(got) == 1 and not world.of_kind("link_lost")
