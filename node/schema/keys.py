@@ -55,7 +55,7 @@ class Keys:
     gossip_subscribers: float = 0.5  # combined: share of the rounds that try subscribers first; the other pull steps in if there is nobody to ask
     lost_patience: float = 30.0  # s: how long to keep requesting a lost event; with push, only how long to wait for each answer
     cache_bytes: int = 262144  # bytes: size of the event cache that serves other hosts
-    cache_lifetime: float = 120.0  # s: how long an event may stay in the cache
+    cache_lifetime: float = 120.0  # s: how long after its publication an event can be had from a cache
     cache_eviction: str = "fifo"  # which event a full cache evicts: the oldest or a random one
     digest: bool = True  # use digests in beacons to compare and repair subscription tables
     lease: float = 30.0  # s: leasing period; an entry that is not renewed expires after one to two of these

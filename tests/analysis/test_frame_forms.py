@@ -409,7 +409,8 @@ def test_a_wrong_stamp_on_the_first_or_last_frame_gets_a_note(tmp_path, first, l
     beacons = [ethernet(1, hello(1, counter)) for counter in range(2, 22)]
     rest = pcap(beacons, start=1)[capture.HEAD :] + pcap(ends[1:], start=21 + last)[capture.HEAD :]
     (tmp_path / "x.pcap").write_bytes(pcap(ends[:1], start=first) + rest)
-    _, counts, notes = told(tmp_path / "x.pcap")
+    _, counts, (sniffer, *notes) = told(tmp_path / "x.pcap")
+    assert "read as a sniffer's" in sniffer
     assert not counts["malformed"] and ["for 257 s after" in note for note in notes] == [True] * bool(first or last)
 
 
