@@ -16,7 +16,7 @@ from emulation.studies.overlay import OverlayError, Parameters
 from emulation.studies.simulators import done
 from node.schema.once import Twice, once
 from topologies import ScenarioError, inexact
-from topologies.file import PATHS, flat
+from topologies.file import PATHS, flat, has_secret
 
 NAMED = 10  # runs that a note names
 _KEY = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,99}")  # the stem of a file in the folder, and nowhere else
@@ -76,15 +76,32 @@ def _repeated(todo: Iterable[dict[str, Any]]) -> Iterator[str]:
     pairs = [
         (one["key"], before)
         for one in todo
-        if (before := first.setdefault(json.dumps(one["parameters"], sort_keys=True), one["key"])) != one["key"]
+        if (before := first.setdefault(_deciding(one["parameters"]), one["key"])) != one["key"]
     ]
     for key, before in pairs[:1]:
         more = f" (and {len(pairs) - 1:,} more such runs)" if len(pairs) > 1 else ""
         yield f"{key}: has the same parameters as {before}, so it gives the same numbers{more}; give each its own seed"
 
 
+def _deciding(values: dict[str, Any]) -> str:
+    """The parameters that can change a run's numbers, as text."""
+    with suppress(ScenarioError):
+        values = {"run.seed": 1} | {key: value for key, value in flat(values) if key not in ("run.name", "run.capture")}
+    return json.dumps(values, sort_keys=True)
+
+
 def _done(simulator: str, given: dict[str, Any]) -> dict[str, Any]:
     return done(given["parameters"], simulator)
+
+
+def _refuse_secret(number: int, values: dict[str, Any]) -> None:
+    """A result repeats its parameters. Raises OverlayError."""
+    with suppress(ScenarioError):  # a key that is none fails its own run
+        if has_secret(values):
+            raise OverlayError(
+                f'line {number}: node.secret: found a secret, which the result would show; use "emulated", with which '
+                "runs behave the same"
+            )
 
 
 def _refuse_namesakes(number: int, values: dict[str, Any], folder: Path) -> None:
@@ -128,6 +145,7 @@ def _read(lines: Iterable[str], folder: Path = Path()) -> dict[str, dict[str, An
                 raise OverlayError(
                     f"line {number}: key: found {key!r} again; give each run its own, which names the result"
                 )
+            _refuse_secret(number, values)
             _refuse_namesakes(number, values, folder)
             found[key] = values
     except UnicodeDecodeError:

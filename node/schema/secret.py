@@ -8,7 +8,7 @@ STAND_IN = "emulated"  # a public passphrase: experiments cost and behave the sa
 SHORTEST = 16  # characters, below which there is a warning
 # a path, a shell's variable or its command; random base64 has no dot and is rarely all lower case
 _REFERENCE = re.compile(
-    r"(~|\.\.?)?(/[a-z0-9_.-]+)+|[\w./-]+\.(key|txt|toml)|\$([A-Z_][A-Z0-9_]*|[a-z_]+|\{\w+\}|\(.+\))"
+    r"(~|\.\.?)?(/[a-z0-9_.-]+)+|[\w./-]+\.(keys?|txt|toml)|\$([A-Z_][A-Z0-9_]*|[a-z_]+|\{\w+\}|\(.+\))"
 )
 
 

@@ -19,7 +19,7 @@ from emulation.studies import batch, engine
 from emulation.studies.overlay import Parameters
 from node import daemon, event
 from node.config import NodeConfig
-from node.schema import doubts
+from node.schema import doubts, secret
 from node.shell import epoch
 from topologies import ScenarioError, study
 
@@ -187,3 +187,23 @@ def test_a_regular_expression_in_a_filter_is_noted(text, noted):
 def test_an_invisible_character_in_a_name_is_noted(name):
     [note] = pub.doubts({name: 3, "größe": 3})
     assert "invisible" in note
+
+
+@pytest.mark.parametrize("other", [{"run.name": "b"}, {"run": {"capture": False}}, {"run.seed": 1}])
+def test_a_name_or_a_default_makes_no_repetition(tmp_path, monkeypatch, other):
+    monkeypatch.setattr(engine, "work", lambda *_: None)
+    lines = [json.dumps({"key": f"r{k}", "parameters": values}) for k, values in enumerate(({}, other))]
+    batch.batch(lines, tmp_path, "measure", (said := []).append)
+    assert len(said) == 1 and "same numbers" in said[0]
+
+
+@pytest.mark.parametrize("values", [{"node.secret": "hush hush"}, {"node": {"secret": "hush hush"}}])
+def test_a_batch_refuses_a_secret_that_its_results_would_show(tmp_path, values):
+    with pytest.raises(batch.OverlayError, match="found a secret") as raised:
+        batch.batch([json.dumps({"key": "r", "parameters": values})], tmp_path, "measure", print)
+    assert "hush" not in str(raised.value)
+
+
+@pytest.mark.parametrize("text", ["roamcast-walk.keys", "/home/pi/Documents/walk.keys", "keys/park-walk.keys"])
+def test_the_name_of_a_key_file_is_hardly_a_passphrase(text):
+    assert "looks like a path" in secret.doubt(text)
