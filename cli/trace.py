@@ -129,7 +129,7 @@ def _inspect(args: Arguments) -> None:
     paragraphs = (
         tracetext.facts(movement, format, legs, network, args.range),
         tracetext.distributions(len(movement), legs, network),
-        tracetext.uncounted(movement, legs) + tracetext.outliers(legs, network) + tracetext.remarks(movement),
+        tracetext.uncounted(movement, legs) + tracetext.outliers(legs, network) + tracetext.remarks(movement, True),
         tracetext.scenario(movement, {"trace": str(args.source.absolute()), **_options(args)}, args.range),
     )
     print("\n\n".join("\n".join(lines) for lines in paragraphs if lines))

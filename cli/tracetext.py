@@ -120,17 +120,20 @@ def _number(value: float) -> str:
     return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
 
 
-def remarks(movement: Movement) -> list[str]:
-    """A line for each note and each trouble."""
+def remarks(movement: Movement, speeds_told: bool = False) -> list[str]:
+    """A line for each note and each trouble. `speeds_told`: the caller prints `outliers` itself."""
     from mobility import tail
-    from mobility.statistics import period
+    from mobility.statistics import legs, period
     from topologies.notes.trace import misplaced, spikes
 
     notes = (*movement.notes, *tail.notes(movement, *period(movement)), *misplaced(movement))
+    speeds = []
     if movement.links is None and len(movement):
-        notes += tuple(spikes(movement, *period(movement), "--max-speed and --teleports"))
+        notes += (sudden := tuple(spikes(movement, 0.0, period(movement)[1], "--max-speed and --teleports")))
+        if not sudden and not speeds_told and len((moves := legs(movement, *period(movement))).host):
+            speeds = outliers(moves, None)  # `spikes` needs evenly spaced fixes
     lines = (*(f"note: {note}" for note in notes), *(f"trouble: {one}" for one in movement.trouble))
-    return [with_flags(line) for line in lines]
+    return [*speeds, *map(with_flags, lines)]
 
 
 def uncounted(movement: Movement, legs: Legs | None = None) -> list[str]:

@@ -127,7 +127,7 @@ def read(path: Path, unread: Unread, export: Export) -> Iterator[Feature]:
         bare = {way: ways[way] for way in item.members if not _meaning(ways[way])}  # also those of holes
         _refuse_own_losses(path, number, item, own | bare)
         parts.update(own)
-        if any(way not in parts and ways[way].tags.items() <= item.tags.items() for way in item.members):
+        if any(way not in parts and _repeats(ways[way], item) for way in item.members):
             unread.add("a hole whose way repeats the tags of its relation, and so fills it", name)
         hidden = [tag for way in own.values() for tag in way.tags.items() if tag not in item.tags.items()]
         yield Feature(name, item.tags, shapes, "", hidden)
@@ -192,6 +192,11 @@ def _alike(way: _Item, relation: _Item) -> bool:
 def _meaning(way: _Item) -> set[tuple[str, str]]:
     """The tags that say what it is."""
     return {(key, value) for key, value in way.tags.items() if key not in _BARE and key not in LOSSES}
+
+
+def _repeats(way: _Item, relation: _Item) -> bool:
+    """Whether a member says nothing but what its relation says, whoever mapped it and from what."""
+    return way.tags.items() <= relation.tags.items() or bool(_meaning(way)) and _meaning(way) <= _meaning(relation)
 
 
 def _refuse_own_losses(path: Path, number: int, relation: _Item, outline: dict[int, _Item]) -> None:

@@ -20,7 +20,13 @@ _ROUNDED = re.compile(r"\d(?:[.,](\d+)[Ee]|E)\+(\d\d\d?)")  # decimals and expon
 _COMMENTS = ("#", "//", "%", ";", "--", "!")  # how other formats begin one
 _SEPARATORS = re.compile(r"""[\s:._'"-]+""")
 _ADDRESS = re.compile(r"[0-9a-f]{12,}")  # MAC, IPv6, UUID
-_MAC = re.compile(r"[0-9a-f]{1,2}([:-][0-9a-f]{1,2}){5}")
+_FORMS = {  # tshark writes a MAC address with its vendor's name
+    "MAC": re.compile(r"[0-9a-f]{1,2}([:-][0-9a-f]{1,2}){5}|[\w-]+_[0-9a-f]{2}(:[0-9a-f]{2}){2}|(?!\d+$)[0-9a-f]{12}"),
+    "UUID": re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}"),
+}
+_WITH_PORT = re.compile(r"(\d+(?:\.\d+){3})[.:]\d+|\[(.+)\]:\d+")
+_LOCAL = re.compile(r"\.(local|lan|home|localdomain)\.?$")
+_MOTES = ("65535", "0xffff", "4294967295", "0xffffffff")  # the broadcast addresses of 802.15.4 and others
 _GROUP = re.compile(
     r"(ip(v[46])?m|broad|multi|b)cast([_-].*)?|(01.00.5e|01.80.c2|33.33.\w\w)([:-]\w\w){3}"
 )  # and tshark's
@@ -30,13 +36,14 @@ _SUFFIX = re.compile(r"(.+?)(\.[a-z][a-z0-9.-]*|:\d{4,5})")  # a domain or a por
 def notes(path: Path, movement: Movement) -> list[str]:
     """Notes if two hosts may be one, or one may be several or none. Raises TraceError for an unprintable name."""
     spellings, found, nobodies = dict[str, str](), dict[str, str](), list[str]()
+    known = set(movement.names)
     for name in (*movement.names, *movement.unplaced):
         if not name.isprintable():
             raise TraceError(path, None, f"found host {quoted(name)}; expected printable characters")
         if (other := spellings.setdefault(plain := _plain(name), name)) != name:
             both = f"{quoted(other)} and {quoted(name)}"
             found.setdefault("two", f"{both} are two hosts; if they are one, spell them alike")
-        if _NOBODY.fullmatch(plain) or _is_group(name):
+        if _NOBODY.fullmatch(plain) or _is_group(name, known):
             nobodies.append(name)
         if name.startswith(_COMMENTS):
             found.setdefault("comment", f"{quoted(name)} is a host; if its lines are meant as comments, remove them")
@@ -57,9 +64,10 @@ def notes(path: Path, movement: Movement) -> list[str]:
 def _twins(names: Sequence[str]) -> Iterator[str]:
     """Notes on devices that may have two names, as when a log has its own hostname and the addresses of peers."""
     folded = {name.casefold(): name for name in names}
+    bare = {_LOCAL.sub("", key): name for key, name in folded.items()} | folded
     for key, name in folded.items():
-        if (longer := _SUFFIX.fullmatch(key)) and longer[1] in folded:
-            yield f"{quoted(folded[longer[1]])} and {quoted(name)} are two hosts; if they are one, spell them alike"
+        if (longer := _SUFFIX.fullmatch(key)) and bare.get(longer[1], name) != name:
+            yield f"{quoted(bare[longer[1]])} and {quoted(name)} are two hosts; if they are one, spell them alike"
     forms = {_form(name): name for name in reversed(names)}
     if len(forms) > 1:
         examples = " and ".join(quoted(forms[form]) for form in sorted(forms))
@@ -67,22 +75,29 @@ def _twins(names: Sequence[str]) -> Iterator[str]:
 
 
 def _form(name: str) -> str:
-    if _MAC.fullmatch(name.casefold()):
-        return "MAC"
+    for form, pattern in _FORMS.items():
+        if pattern.fullmatch(name.casefold()):
+            return form
     return "" if (address := _ip(name)) is None else f"IPv{address.version}"
 
 
 def _ip(name: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
+    if ported := _WITH_PORT.fullmatch(name):
+        name = ported[1] or ported[2]
     with suppress(ValueError):
         return ipaddress.ip_address(name) if name.count(".") == 3 or name.count(":") > 1 else None
     return None
 
 
-def _is_group(name: str) -> bool:
+def _is_group(name: str, hosts: set[str]) -> bool:
     """Whether it is a broadcast or multicast address, as contacts that were made from captured frames have."""
     if (address := _ip(name)) is None:
-        return _GROUP.fullmatch(name.casefold()) is not None
-    return address.is_multicast or address.is_unspecified or address.version == 4 and address.packed[-1] == 255
+        counted = name.isdecimal() and name in _MOTES and str(int(name) - 1) in hosts
+        return name.casefold() in _MOTES and not counted or _GROUP.fullmatch(name.casefold()) is not None
+    if address.is_multicast or address.is_unspecified or address.is_reserved and address.version == 4:
+        return True
+    # in a wider subnet, the addresses go on
+    return address.version == 4 and address.packed[-1] == 255 and str(address + 1) not in hosts
 
 
 def is_rounded(text: str) -> bool:

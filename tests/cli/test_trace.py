@@ -282,3 +282,12 @@ def test_every_command_names_position_errors(trace, tmp_path, command, off):
     (tmp_path / "x.csv").write_text("time,id,x,y\n" + rows)
     done = trace(command[0], "x.csv", *command[1:], "--range", "100")
     assert ("like position errors (2, the first: host bob at 95 s" in done.stdout + done.stderr) == bool(off)
+
+
+@pytest.mark.parametrize("command", [("contacts",), ("convert", "x.contacts"), ("inspect",)])
+def test_so_they_do_between_uneven_fixes(trace, tmp_path, command):
+    times = np.cumsum(np.resize([3, 10, 5, 8], 60))
+    rows = "".join(f"{t},ann,{t},0\n{t},bob,{t},{50 + 900 * (t == 104)}\n" for t in (0, *times))
+    (tmp_path / "x.csv").write_text("time,id,x,y\n" + rows)
+    done = trace(command[0], "x.csv", *command[1:], "--range", "100")
+    assert (done.stdout + done.stderr).count("position errors") == 1

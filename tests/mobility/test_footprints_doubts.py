@@ -123,7 +123,9 @@ def test_a_closed_line_with_area_no_stays_a_line(tmp_path):
 LARGE = [30, 31, 32, 33, 30]
 
 
-@pytest.mark.parametrize(("tags", "noted"), [(HOUSE, True), (xml("building=garage"), False), ("", False)])
+@pytest.mark.parametrize(
+    ("tags", "noted"), [(HOUSE, True), (HOUSE + xml("source=bing"), True), (xml("building=garage"), False), ("", False)]
+)
 def test_a_hole_that_its_own_way_fills_is_noted(tmp_path, tags, noted):
     hole = way(2, RING, tags)
     old = way(1, LARGE, HOUSE + xml("name=Inn")) + relation(1, 1, 2).replace(HOUSE, "")

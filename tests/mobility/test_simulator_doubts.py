@@ -82,6 +82,7 @@ FLAWS = [
     ("x.if", "Time X Y", "Time X Y Z", 'comment "Node Time X Y Z"'),
     ("x.if", "#X 500", "#X 0", "the header says 0 to 0"),
     ("x.fcd", '<end value="6"/>', '<end value="60"/>', "until 60 s, but the timesteps end at 5 s"),
+    ("x.fcd", '<end value="6"/>', '<end value="01:00:30"/>', "until 3630 s"),
     ("x.fcd", "<end", '<device.fcd.probability value="0.5"/><end', "device.fcd.probability"),
     ("x.fcd", "<end", '<fcd-output.filter-edges.input-file value="e"/><end', "filter-edges"),
     ("x.fcd", "\n-->", "\nx and y are in feet -->", "not read"),

@@ -22,6 +22,7 @@ WALK = [(20 * k, host, 100 + 30 * host + 5.3 * k, 200 + 7 * host + 2.1 * k) for 
 DICE = random.Random(1)
 MEETINGS = sorted((20 * DICE.randrange(1, 30), *sorted(DICE.sample(range(1, 9), 2))) for _ in range(80))
 GROUPS = "33:33:00:00:00:01", "01:00:5E:00:00:FB", "01-80-c2-00-00-00", "02:00:00:00:00:00"
+PEERS = "10.0.0.2:4710", "Raspberr_00:00:02", "b827eb000002", "6E400001-B5A3-F393-E0A9-E50E24DCCA9E"
 CSV, ONE = "time_s,id,x_m,y_m\n", "0 380 0 500 0 500\n"
 
 
@@ -157,6 +158,12 @@ DOUBTS = {
             ("pi1", "pi1.local", "pi2.local", "spell them alike"),
             ("10.0.0.1", "10.0.0.1:7654", "10.0.0.2", "spell them alike"),
             ("pi1", "b8:27:eb:00:00:02", "pi2", "names of different kinds"),
+            ("pi1.lan", "pi1.local", "pi2.local", "spell them alike"),
+            *(("pi1", one, "pi2", "names of different kinds") for one in PEERS),
+            *(("1", one, "65534", "for a group") for one in ("65535", "0xffff", "4294967295")),
+            ("10.0.0.1.4710", "10.0.0.255.4710", "10.0.0.2.4710", "for a group"),
+            ("10.0.0.1:4710", "255.255.255.255:4710", "10.0.0.2:4710", "for a group"),
+            ("10.1.0.1", "10.1.0.255", "10.1.0.255 0 5\n10.1.1.0 10.1.0.1", "for a group"),
             ("pi1", "10.0.0.2", "pi2", "names of different kinds"),
             ("10.0.0.1", "fe80::2", "10.0.0.2", "names of different kinds"),
             ("pi1", "Broadcast", "Broadway", "for a group"),

@@ -238,13 +238,21 @@ def _omissions(source: Source, movement: Movement) -> Iterator[str]:
                 "and persons, or parts of their ways; they are no hosts, or are down then"
             )
             break
-    end = float(options["end"]) if is_number(options.get("end", "")) else 0.0
+    end = _seconds(options.get("end", ""))
     cut = source.options.truncated or "fcd-output.skip-empty" in options  # which explain it
     if step and not cut and end > movement.duration + max(1.0, 2 * step):
         yield (
             f"by its opening comment, SUMO was to run until {end:.15g} s, but the timesteps end at "
             f"{movement.duration:.15g} s; it may have been stopped, or the file shortened"
         )
+
+
+def _seconds(text: str) -> float:
+    """Of one of SUMO's times, in s or as [d:]h:m:s; 0 for anything else."""
+    parts = text.split(":")
+    if len(parts) not in (1, 3, 4) or not all(map(is_number, parts)):
+        return 0.0
+    return sum(float(part) * unit for part, unit in zip(reversed(parts), (1, 60, 3600, 86400)))
 
 
 def _read_omnet(source: Source) -> Movement:
