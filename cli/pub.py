@@ -131,13 +131,23 @@ def events(common: Attributes, lines: TextIO) -> Iterator[Attributes]:
                     raise UserError(f"{min(twice)}: given twice; an event has one value per name")
             except UserError as error:
                 raise UserError(f"line {number}: {error}; the lines before it are published") from None
-            for note in () if is_json else _new_doubts(line, own, told):
+            for note in _json_doubts(own, told) if is_json else _new_doubts(line, own, told):
                 say(f"line {number}: {note}")
             if number > 1 and not is_json and not line.endswith("\n"):  # `printf` gives a single line none
                 say(f"line {number}: it has no line end, so it may be cut short; end every line")
             yield common | own
     except UnicodeDecodeError:
         raise UserError("standard input: found a line that is not UTF-8; give text") from None
+
+
+def _json_doubts(own: Attributes, told: set[str]) -> Iterator[str]:
+    """The doubts about a JSON object, once for each name. The cures for words do not fit here."""
+    import json
+
+    for name in own if len(told) < MOST_DOUBTS else ():
+        if name not in told and any(doubts({name: own[name]})):
+            told.add(name)
+            yield f"{json.dumps({name: own[name]})[:80]} is published as it stands; check its quotes and spaces"
 
 
 def _new_doubts(line: str, own: Attributes, told: set[str]) -> Iterator[str]:

@@ -301,16 +301,30 @@ def radians(degrees: np.ndarray) -> Iterator[str]:
 
 
 def two_receivers(ways: Mapping[str, Trajectory], degrees: bool) -> Iterator[str]:
-    """The first host whose fixes alternate between two paths. In meters, a shuttle between few places is meant."""
+    """The first host whose fixes alternate between two paths. In meters, it may be planned so."""
     for name, way in ways.items():
         if len(way.times) > _RETURNS and (found := _alternation(way)):
-            if not degrees and 2 * len(np.unique(way.points, axis=0)) < len(way.points):
+            if not degrees and _is_planned(way):
                 continue
             yield (
                 f"host {quoted(name)} jumps back and forth between places about {found[1]:.0f} m apart, from "
                 f"{found[0]:.15g} s on; if its records come from two receivers, give each its own file or name"
             )
             return
+
+
+def _is_planned(way: Trajectory) -> bool:
+    """Whether it shuttles between a few places, or sweeps an area: long and short legs at about one speed."""
+    lengths, took = np.hypot(*np.diff(way.points[:, :2], axis=0).T), np.diff(way.times)
+    if len(np.unique(way.points, axis=0)) <= _RETURNS:
+        return True
+    moves = (lengths > 0) & (took > 0)
+    if not moves.any():
+        return False
+    (short, long), (slow, fast) = (
+        np.percentile(one, (25, 75)) for one in (lengths[moves], lengths[moves] / took[moves])
+    )
+    return bool(long > 2 * short and fast < 2 * slow)
 
 
 def _alternation(way: Trajectory) -> tuple[float, float] | None:

@@ -88,7 +88,8 @@ def test_a_carriage_return_alone_joins_no_lines():
 def test_lines_get_the_same_notes_once_for_each_name(capsys):
     lines = ["value=31", "value=32", '{"code": "7"}', r"path='C:\a' note=a\ b", r"path=C:\temp", r"path=C:\x"]
     assert len(list(events({}, io.StringIO("\n".join(lines) + "\n")))) == len(lines)
-    number, backslash = capsys.readouterr().err.splitlines()
+    number, quoted, backslash = capsys.readouterr().err.splitlines()
+    assert 'line 3: {"code": "7"} is published as it stands' in quoted
     assert "line 1: value=31 is text" in number and "line 5: a backslash outside quotes is dropped" in backslash
 
 
@@ -113,3 +114,9 @@ def test_lines_that_are_cut_or_lose_characters_are_told(capsys, text, told):
     assert len(list(events({}, io.StringIO(text)))) == len(text.splitlines())
     said = capsys.readouterr().err.splitlines()
     assert [told in note for note in said] == [True] * bool(told)
+
+
+@pytest.mark.parametrize(("line", "notes"), [('{"value": "21.5"}', 1), ('{" value": 1}', 1), ('{"code": "007"}', 0)])
+def test_json_lines_are_doubted_too_once_for_each_name(capsys, line, notes):
+    assert len(list(events({}, io.StringIO(f"{line}\n{line}\n")))) == 2
+    assert capsys.readouterr().err.count("published as it stands") == notes

@@ -46,6 +46,12 @@ def test_so_do_two_in_meters_unless_the_places_repeat(tmp_path, speed, noted):
     assert bool(_noted(tmp_path / "x.csv", "back and forth")) == noted
 
 
+def test_a_survey_in_lanes_is_one_receiver(tmp_path):
+    corners = ((22 * k + 20 * end, 200 * ((k + end) % 2), 20 * k) for k in range(20) for end in (0, 1))
+    (tmp_path / "x.csv").write_text("time,x,y\n" + "".join("{},{},{}\n".format(*corner) for corner in corners))
+    assert not _noted(tmp_path / "x.csv", "back and forth")
+
+
 def test_a_second_receiver_that_joins_late_gets_a_note(tmp_path):
     path = _log(tmp_path / "x.nmea", 15 * EAST + np.outer((TIMES > 100) * (TIMES % 2), (0, 70)))
     assert "from 100 s on" in _noted(path, "back and forth")[0]
@@ -270,3 +276,10 @@ def test_a_point_outside_its_own_bbox_gets_a_note(tmp_path, box, noted):
     feature = f'{{"type": "Feature", "bbox": {box}, "properties": {{"time": 0}}, {point}}}'
     (tmp_path / "x.geojson").write_text(f'{{"type": "FeatureCollection", "features": [{feature}]}}')
     assert bool(_noted(tmp_path / "x.geojson", "bbox")) == noted
+
+
+@pytest.mark.parametrize("script", ["file=walk.scen", "scriptfile\nwalk.scen"])
+def test_the_mobility_script_of_an_imn_is_named_in_both_forms(tmp_path, script):
+    router = "node n1 {\ntype router\niconcoords {100 100}\n}\n"
+    (tmp_path / "x.imn").write_text(f"{router}node n2 {{\ntype wlan\nnetwork-config {{\n{script}\n}}\n}}\n")
+    assert _noted(tmp_path / "x.imn", 'script "walk.scen"')

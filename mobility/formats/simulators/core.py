@@ -145,7 +145,7 @@ def _altitudes(samples: Samples, positions: list[Element], scale: float) -> None
 def _blocks(path: Path, samples: Samples) -> Iterator[tuple[int, list[str], dict[str, tuple[int, str]]]]:
     """Each top-level block: its line, the words before its brace, and the settings we need, with their lines."""
     depth, start, title, settings = 0, 0, list[str](), dict[str, tuple[int, str]]()
-    wanted, there = dict[str, int](), set[str]()
+    wanted, there, previous = dict[str, int](), set[str](), ""
     for line, text in all_lines(path, samples.notes):
         key = text.split(None, 1)[0]
         ours = len(title) == 2 and title[0] in _HARMLESS
@@ -166,9 +166,9 @@ def _blocks(path: Path, samples: Samples) -> Iterator[tuple[int, list[str], dict
             samples.unread.add(path, line, "line", text)
         elif depth == 1 and text[0] == "}" and text != "}":  # the next block would count as part of this one
             samples.unread.add(path, line, "line", text)
-        elif text.startswith("file="):
+        elif text.startswith("file=") or previous == "scriptfile":  # older files name the script in the next line
             settings["file"] = line, text.removeprefix("file=")
-        unescaped = re.sub(r"\\.", "", text)
+        previous, unescaped = text, re.sub(r"\\.", "", text)
         depth += unescaped.count("{") - unescaped.count("}")
         if depth < 0 or line == start and "{" not in text:
             raise unexpected(path, line, "node n1 {")
