@@ -108,6 +108,10 @@ class Relay:
         self._flights[self._number] = flight
         self._try(flight)
 
+    def waits_for(self, to: NodeId) -> bool:
+        """Whether a message to this neighbor is in flight."""
+        return any(flight.to == to for flight in self._flights.values())
+
     def forget(self, to: NodeId) -> None:
         """The neighbor is gone: whatever was on its way to it has failed."""
         for flight in [f for f in self._flights.values() if f.to == to]:

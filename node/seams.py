@@ -125,7 +125,14 @@ class OneHop(Protocol):
         """Send a message to a radio neighbor outside the channels, retrying until acknowledged (node/relay.py)."""
 
 
+class PacedHop(OneHop, Protocol):
+    def waits_for(self, to: NodeId) -> bool:
+        """Whether a message to this neighbor is in flight."""
+
+
 class OffTree(Protocol):
+    part_came_at: float  # s: when the latest part of a long message came for this node
+
     def send(self, route: Route, message: wire.Message) -> None:
         """Relay a message along these ids, from this node to the last; it may get lost (node/courier.py)."""
 

@@ -6,6 +6,7 @@ their identifiers, and who lacks them asks. The names of the figure's actions ar
 
 from __future__ import annotations
 
+import math
 from collections import OrderedDict
 
 from node import wire
@@ -18,6 +19,7 @@ from node.routes import Route
 
 DRAWS = 8  # patterns tried in a round until one has cached events and a subscriber elsewhere
 REMEMBERED = 4096  # events asked for
+ARRIVING = 10.0  # s between two requests for one event while long answers arrive
 
 
 class Missed:
@@ -78,15 +80,17 @@ class Push(Gossip):
                 self.answer(route[::-1], event)
 
     def _to_ask(self, missing: list[EventId]) -> list[EventId]:
-        """Those that no other gossiper is being asked for; an answer takes less than half an interval."""
+        """Those that no other gossiper is being asked for; an answer takes less than half an interval. Long ones
+        take more, and each further gossiper would send them all once more, so their parts put off asking again."""
         now, pause = self._env.now(), self._config.gossip_interval / 2
+        again = max(pause, ARRIVING) if now - self._courier.part_came_at < pause else pause
         wanted = []
         for name in missing:
             missed = self._missed.get(key := str(name))
             if missed is None:
-                missed = self._missed[key] = Missed(now, now - pause)
+                missed = self._missed[key] = Missed(now, -math.inf)
             missed.named += 1
-            if now - missed.asked_at >= pause:
+            if now - missed.asked_at >= again:
                 missed.asked_at = now
                 self._missed.move_to_end(key)  # those not asked for lately make room
                 wanted.append(name)

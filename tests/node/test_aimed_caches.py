@@ -1,14 +1,16 @@
-"""A member leaves forged events in honest caches, with numbers that no duplicate filter can remember together."""
+"""A member leaves events in honest caches: long ones, or forged ones that no duplicate filter remembers together."""
 
 from __future__ import annotations
 
 from collections import Counter
+from itertools import combinations
 
 import pytest
 
 from node import wire
 from node.filters import parse
 from tests.node.radio_world import RadioWorld
+from tests.node.roaming_world import APP, World
 
 EVENTS, APART, LIFETIME = 30, 10_000, 20.0
 MEMBER, MADE_UP = 4, 99
@@ -55,3 +57,27 @@ def test_more_than_a_cache_holds_dies_out_within_a_lifetime(recovery):
     world.records.clear()
     world.run(LIFETIME)
     assert not world.of_kind("event_recovered")
+
+
+@pytest.mark.parametrize(("events", "size"), [(7, 32_000), (100, 1400)])
+def test_long_answers_do_not_fill_the_air(events, size):
+    """A member needs only to publish them, before others subscribe."""
+    hosts, sent = range(8), []
+    world = World(len(hosts), 0, delay=0.0, carrier_sense=True, recovery="push", secret="emulated")
+    for pair in set(combinations(hosts, 2)) - world.links:
+        world.restore(pair)
+    world.subscribe(0, "t = 1")
+    world.run(10.0)
+    for _ in range(events):
+        world.sim.brokers[0].publish(APP, {"t": 1}, bytes(size))
+    world.run(5.0)
+    for host in hosts:
+        env = world.sim.brokers[host].station.env
+        env.broadcast = lambda one, send=env.broadcast: (sent.append(len(one)), send(one))
+        env.unicast = lambda to, one, send=env.unicast: (sent.append(len(one)), send(to, one))
+        world.subscribe(host, "t = 1")
+    world.run(25.0)
+    needed = events * (len(hosts) - 1)
+    assert len(world.kinds("event_recovered")) == needed
+    assert sum(sent) < 5 * needed * size  # most cross two hops, and some datagrams have a copy
+    assert not world.kinds("link_lost")

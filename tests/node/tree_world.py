@@ -60,6 +60,8 @@ class Env:
 
 
 class Courier:
+    part_came_at = float("-inf")
+
     def __init__(self, send):
         self.send = send  # send(route, message)
 

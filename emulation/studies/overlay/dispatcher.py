@@ -72,6 +72,8 @@ def reading(parameters: Parameters) -> Reading:
 class OutOfBand:
     """Messages off the tree: one hop, whatever the tree is like."""
 
+    part_came_at = float("-inf")  # messages travel whole
+
     def __init__(self, network: Network, peers: list[Dispatcher]) -> None:
         self._network, self._peers = network, peers
 
