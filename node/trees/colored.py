@@ -42,6 +42,7 @@ class ColoredTree:
         self.depth = 0  # in the current tree
         self.silent: set[LinkId] = set()  # children that have not acknowledged the last RECOLOR
         self._recolored_at = 0.0  # s
+        self._place: tuple[NodeId, float] | None = None  # who granted the latest place, and when (s)
         self._turn = 0
         self._open: set[LinkId] = set()
         self._degree = Degree(self._env, config.max_links)
@@ -149,6 +150,9 @@ class ColoredTree:
             self._timer.cancel()
         for link in sorted(self._open):
             self._relay.send(link.far_end(self._me), wire.Leave(link.nonce), last_word=True)
+        if self._place is not None:
+            self.places.lost(self._place[0], self._recolored_at - self._place[1])
+        self._place = None
         self._begin(None)
         self._settle(reason)
         self.places.start()
@@ -189,6 +193,7 @@ class ColoredTree:
             self._station.dropped("bad_place")
             return
         self._begin(link)
+        self._place = link.far_end(self._me), self._env.now()
         self.color, self.depth, self.new.exchanged = message.color, message.depth, message.exchanged
         self.set_timer(self.patience)
         self._settle()

@@ -2,6 +2,8 @@
 
 jaeger-self-managing-thesis, algorithm 14. Over radio the root is often out of range, so the search then starts at the
 neighbor that is closest to it, and follows only pointers to two-way neighbors.
+
+With a key, neighbors whose links keep failing are asked last: a stranger may be relaying them (detour.py).
 """
 
 from __future__ import annotations
@@ -11,6 +13,7 @@ from node.environment import Timer
 from node.ids import LinkId, NodeId, Peer
 from node.memory import Memory, Once
 from node.trees import Surroundings
+from node.trees.detour import FAILURES, NEIGHBORS, YOUNG
 
 UNANSWERED = 64  # brokers that are remembered as such
 ROUND = 256  # neighbors that are remembered as asked; ever new ids would keep a round from ending
@@ -28,6 +31,7 @@ class Places:
         self._started_at: Once[NodeId] = Once(ROUND)  # in this round
         self._pointers = 0  # followed since the last start
         self._unanswered: Memory[NodeId, bool] = Memory(UNANSWERED)  # whose latest answer did not come in time
+        self._failures: Memory[NodeId, int] = Memory(NEIGHBORS)  # of the links to each parent, in a row
         self._timer: Timer | None = None
 
     def start(self) -> None:
@@ -36,7 +40,7 @@ class Places:
         untried = [node for node in known if node in self._neighbors.two_way and node not in self._started_at]
         self._pointers = 0
         if untried:
-            best = min(untried, key=lambda node: (known[node], self._env.random.random()))
+            best = min(untried, key=lambda node: (self._rank(node), known[node], self._env.random.random()))
             self._started_at.remember(best, None)
             self._ask(best)
         else:
@@ -48,6 +52,18 @@ class Places:
         self._started_at.clear()
         if self._timer is not None:
             self._timer.cancel()
+
+    def lost(self, parent: NodeId, worked: float) -> None:
+        """A place is lost. `worked`: s from its grant to the latest RECOLOR."""
+        if worked >= YOUNG or not self._station.keyed:
+            self._failures.pop(parent, None)
+            return
+        self._failures.remember(parent, self._failures.get(parent, 0) + 1)
+        if self._failures[parent] == FAILURES:
+            self._env.record("refused", what=f"links to neighbor {parent} that fail in a row", limit=FAILURES)
+
+    def _rank(self, node: NodeId) -> int:
+        return self._failures.get(node, 0) // FAILURES
 
     def _ask(self, node: NodeId) -> None:
         if self._timer is not None:
@@ -69,7 +85,8 @@ class Places:
             return
         self._pointers += 1
         child = message.child
-        if child is not None and child in self._neighbors.two_way and self._pointers < self._config.diameter:
+        near = child in self._neighbors.two_way and self._pointers < self._config.diameter
+        if child is not None and near and self._rank(child) <= self._rank(sender.node):
             self._ask(child)
         else:
             self.start()

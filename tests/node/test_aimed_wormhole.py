@@ -16,23 +16,24 @@ from node.roaming.device import Device
 from node.trees import detour
 from tests.node.radio_world import RadioWorld
 
-# Whether he drops a datagram with these kinds of messages, so many seconds after the latest GRANT or ATTACHED.
+# Whether he drops a datagram with these kinds of messages, so many seconds after the latest link began.
 Drops = Callable[[set[type], float], bool]
 DROPS: dict[str, Drops] = {
     "activation": lambda kinds, _: bool(kinds & {wire.Activate, wire.Data}),
     "data": lambda kinds, _: wire.Data in kinds,
     "data after a while": lambda kinds, age: wire.Data in kinds and age > 0.5,
 }
+LEASE = 15.0  # s, of the colored tree
 
 
 class Tunneled(RadioWorld):
     """Host 0 publishes, and `victim` subscribes."""
 
-    def __init__(self, nodes: int, victim: int, device: bool = False) -> None:
+    def __init__(self, nodes: int, victim: int, device: bool = False, **config: Any) -> None:
         def make(node: int, *rest: Any) -> Broker | Device:
             return Device(node, *rest, bytes(16)) if device and node == victim else Broker(node, *rest)
 
-        super().__init__(nodes, make=make, secret="emulated")
+        super().__init__(nodes, make=make, secret="emulated", **config)
         self.victim, self.got, self.granted_at = victim, set(), 0.0
 
     def tunnel(self, far: int, drops: Drops) -> None:
@@ -54,7 +55,7 @@ class Tunneled(RadioWorld):
 
     def _heard(self, sender: int, to: int, drops: Drops, datagram: bytes) -> None:
         kinds = {type(m.message if type(m) is wire.Relay else m) for m in wire.decode(datagram, True).messages}
-        if kinds & {wire.Grant, wire.Attached}:
+        if kinds & {wire.Grant, wire.Attached, wire.AskPlace}:
             self.granted_at = self.time
         from_device = type(self.brokers[sender]) is Device  # whose own channel would fail, and bar the broker
         if from_device or not drops(kinds, self.time - self.granted_at):
@@ -103,6 +104,25 @@ def test_the_tree_returns_to_the_true_way(layout, drops):
     world.run(30.0 * len(false))  # the bound of docs/security.md
     world.records.clear()
     assert world.delivered_of(60) == 60
+    assert not world.of_kind("link_lost")
+
+
+@pytest.mark.parametrize("drops", ["data", "data after a while"])
+@pytest.mark.parametrize("false", [[0], [0, 1, 2]])
+def test_the_colored_tree_returns_to_the_true_way(false, drops):
+    world = Tunneled(5, 4, tree="colored", strategy="colored", reconcile="strawman", diameter=6, lease=LEASE)
+    world.link(*range(5))
+    world.subscribe()
+    world.run(8.0)
+    for far in false:
+        world.tunnel(far, DROPS[drops])
+    world.run(3.0)
+    world.unlink(3, 4)
+    world.run(3.0)
+    world.link(3, 4)
+    world.run(detour.FAILURES * (LEASE + 2.0) * len(false))  # the bound of docs/security.md
+    world.records.clear()
+    assert world.delivered_of(200) == 200
     assert not world.of_kind("link_lost")
 
 
