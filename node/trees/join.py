@@ -57,7 +57,9 @@ never, or only to a walk that it is about to refuse; whoever borders on its tree
 for each other both get "busy" at once, and try again after random pauses. A liar can claim a long way, and so a long
 wait. A leader's JOIN therefore times out early if it has been out for `join_wait` when a walk comes, or for longer than
 the way of another offer may take; an orphan's whole search has a deadline. Even with a key, a stranger can delay each
-hop until its repetition. After a timeout, a root therefore allows for that until it has joined.
+hop until its repetition. After a timeout, a root therefore allows for that until it has joined. He can also relay a tree
+link, keep its channel healthy, and stop only the joins that cross it. So with a key, a link ends if it does not carry
+a JOIN or its answer, and each further timeout allows for one more link that holds both back until their last try.
 """
 
 from __future__ import annotations
@@ -83,6 +85,8 @@ ROUTE = 64  # nodes of a route, from the root that asks to the far new end
 WALK = 128  # nodes of a walk; a join that would go further is refused
 PROMPT_HOPS = 10  # that `join_wait` suffices for; longer ways get their share more
 SLOWED_HOP = 2 * (WAITS[0] + 0.015)  # s there and back, with a repetition each way, its jitter and its airtime
+FALSE_HOP = 2 * 1.15 * sum(WAITS)  # s there and back, each way until the relay gives up
+FALSE_HOPS = 4  # that a root allows for at most
 OLD_ENDS = ("old_near", "old_far")  # roles of the ends of the lost link
 REMEMBERED = 8  # joins that crossed from one neighbor to this node and may still be granted, or opened
 NEAR_ENDS = 512  # of which they are remembered; more than a node has neighbors, so that no crowd pushes one out
@@ -146,7 +150,7 @@ class Join:
         self._request = self._env.random.getrandbits(31)  # a past life's answers shall not fit
         self._pending: _Pending | None = None
         self._timer: Timer | None = None
-        self._slowed = False  # with a key: a JOIN has timed out, and none has succeeded since
+        self._timeouts = 0  # with a key: of JOINs, since the latest that succeeded
         self.sought = False  # another orphan was granted to join this one
         # near end -> (seeker, request) -> its join; one that was granted just now is needed longest
         self._crossings: Memory[NodeId, Memory[tuple[NodeId, int], _Crossing]] = Memory(NEAR_ENDS)
@@ -202,12 +206,14 @@ class Join:
             self._timer = self._env.call_later(0.0, lambda: self._end("gone"))
             return
         message = wire.Join(pending.request, rid, path or (), route, ())
-        self._relay.send(route[1], message, lambda: self._end("gone", pending))
+        self._send(route[1], message, lambda: self._end("gone", pending))
 
     def wait(self, hops: int) -> float:
         """Seconds that a JOIN may take if there are so many hops to the other root."""
         wait = self._config.join_wait * max(1.0, hops / PROMPT_HOPS)
-        return max(wait, SLOWED_HOP * min(hops, ROUTE + WALK)) if self._slowed else wait
+        if not self._timeouts:
+            return wait
+        return max(wait, SLOWED_HOP * min(hops, ROUTE + WALK)) + FALSE_HOP * min(self._timeouts - 1, FALSE_HOPS)
 
     def time_out_after(self, wait: float) -> None:
         """End the JOIN that is out, if it has been for longer than this (s)."""
@@ -225,7 +231,7 @@ class Join:
         if pending is None or (only is not None and pending is not only):
             return
         self.cancel()
-        self._slowed |= outcome == "timeout" and self._station.keyed
+        self._timeouts += outcome == "timeout" and self._station.keyed
         pending.done(outcome)
 
     def _next_hop(self, route: tuple[NodeId, ...], at: int) -> NodeId | None:
@@ -235,6 +241,20 @@ class Join:
             crosses = node in self._neighbors.two_way and node != self._tree.parent and not self.detours.avoids(node)
             return node if crosses and self.has_room(node, parent=True) else None
         return node if self._tree.is_child(node) else None
+
+    def _send(self, to: NodeId, message: wire.Message, failed: Callable[[], None] | None = None) -> None:
+        """Relay a JOIN or its answer. With a key, a tree link that does not carry it ends."""
+        link = self._tree.links.get(to)
+        if link is None or not self._station.keyed:
+            self._relay.send(to, message, failed)
+            return
+
+        def unanswered() -> None:
+            self._tree.lose(link, "unanswered", tell=True)
+            if failed is not None:
+                failed()
+
+        self._relay.send(to, message, unanswered)
 
     # ---- the walk -----------------------------------------------------------------------------------
     def _join(self, sender: Peer, message: wire.Join) -> None:
@@ -268,7 +288,7 @@ class Join:
         elif self._tree.parent != sender or self._next_hop(route, at) is None:
             self._refuse(message, sender, "gone")
         else:
-            self._relay.send(route[at + 1], message, lambda: self._refuse(message, sender, "gone"))
+            self._send(route[at + 1], message, lambda: self._refuse(message, sender, "gone"))
 
     def _walk(self, message: wire.Join, sender: NodeId) -> None:
         """One step of the walk, from this node, which is the last of `walk` already."""
@@ -297,12 +317,12 @@ class Join:
 
     # ---- the answer -----------------------------------------------------------------------------------
     def _refuse(self, message: wire.Join, sender: NodeId, reason: str) -> None:
-        self._relay.send(sender, wire.Refuse(message.request, message.route, message.walk, reason))
+        self._send(sender, wire.Refuse(message.request, message.route, message.walk, reason))
 
     def _back(self, message: wire.Grant | wire.Refuse) -> None:
         """Send an answer on to the node before this one."""
         chain = (*message.route, *message.walk[1:])
-        self._relay.send(chain[chain.index(self._me) - 1], message)
+        self._send(chain[chain.index(self._me) - 1], message)
 
     def _answer(self, sender: Peer, message: wire.Grant | wire.Refuse) -> None:
         chain = (*message.route, *message.walk[1:])
@@ -354,7 +374,7 @@ class Join:
             self._end("gone")
         else:
             self.cancel()
-            self._slowed = False
+            self._timeouts = 0
             pending.done("joined")
             self._advance(0, wire.Activate(pending.rid, pending.path or (), pending.route, message.nonce, 0))
 

@@ -19,6 +19,8 @@ from tests.node.radio_world import RadioWorld
 # Whether he drops a datagram with these kinds of messages, so many seconds after the latest link began.
 Drops = Callable[[set[type], float], bool]
 DROPS: dict[str, Drops] = {
+    "joins": lambda kinds, _: wire.Join in kinds,
+    "grants": lambda kinds, _: wire.Grant in kinds,
     "activation": lambda kinds, _: bool(kinds & {wire.Activate, wire.Data}),
     "data": lambda kinds, _: wire.Data in kinds,
     "data after a while": lambda kinds, age: wire.Data in kinds and age > 0.5,
@@ -35,9 +37,11 @@ class Tunneled(RadioWorld):
 
         super().__init__(nodes, make=make, secret="emulated", **config)
         self.victim, self.got, self.granted_at = victim, set(), 0.0
+        self.delays: dict[type, float] = {wire.Grant: 0.2}  # s; so the repairs stay within their rate
 
-    def tunnel(self, far: int, drops: Drops) -> None:
-        for sender, to in (far, self.victim), (self.victim, far):
+    def tunnel(self, far: int, drops: Drops, near: int | None = None) -> None:
+        near = self.victim if near is None else near
+        for sender, to in (far, near), (near, far):
             env = self.envs[sender]
             heard = partial(self._heard, sender, to, drops)
             env.broadcast = partial(self._broadcast, env.broadcast, heard)
@@ -59,7 +63,7 @@ class Tunneled(RadioWorld):
             self.granted_at = self.time
         from_device = type(self.brokers[sender]) is Device  # whose own channel would fail, and bar the broker
         if from_device or not drops(kinds, self.time - self.granted_at):
-            delay = 0.2 if wire.Grant in kinds else 0.001  # so the repairs stay within their rate
+            delay = max(self.delays.get(kind, 0.001) for kind in kinds)
             self.at(self.time + delay, lambda: self.brokers[to].datagram_received(datagram, None, self.source(sender)))
 
     def subscribe(self) -> None:
@@ -124,6 +128,30 @@ def test_the_colored_tree_returns_to_the_true_way(false, drops):
     world.records.clear()
     assert world.delivered_of(200) == 200
     assert not world.of_kind("link_lost")
+
+
+WAYS = {"the walk": [0, 1, 2, 3, 4, 5], "the route": [1, 2, 3, 4, 5, 0]}  # the part of a JOIN's way that he is on
+
+
+@pytest.mark.parametrize("dropped", [wire.Offer, wire.Join, wire.Grant, wire.RelayAck, None])
+@pytest.mark.parametrize("way", WAYS)
+def test_a_healthy_false_link_does_not_stop_the_joins_of_others(way, dropped):
+    """It goes from the first of a chain to the fourth. If he drops nothing, he passes joins on as late as he can."""
+    chain, drops = WAYS[way], set()
+    world = Tunneled(6, chain[5] or chain[0])
+    world.link(*chain[:3])
+    world.link(*chain[4:])
+    world.subscribe()
+    world.run(10.0)
+    world.delays = {}
+    world.tunnel(chain[0], lambda kinds, _: bool(kinds & drops), near=chain[3])
+    world.run(5.0)
+    assert world.brokers[chain[3]].tree.parent == chain[0]
+    drops.add(dropped)
+    world.delays = {} if dropped else {wire.Join: 0.33, wire.Grant: 0.33}
+    world.link(*chain)
+    world.run(30.0)  # the bound of docs/security.md
+    assert world.delivered_of(20) == 20
 
 
 def test_the_only_neighbor_is_avoided_seldom_and_taken_again():
