@@ -45,6 +45,8 @@ COLUMNS = (
     "station",
     "target",
     "cell",
+    "source",
+    "destination",
     "sender",
     "epoch",
     "counter",
@@ -123,9 +125,14 @@ SUMS = {
             ("frames", _WHOLE),
         ]
     ),
-    # relays are left out
+    # relays are left out; `everyone`: the IP address of its broadcasts
     "stations": pa.schema(
-        [("sender", _WHOLE), ("station", _TEXT), ("cell", _TEXT), ("authenticated", _FLAG), ("frames", _WHOLE)]
+        [
+            ("sender", _WHOLE),
+            *((name, _TEXT) for name in ("station", "cell", "source", "everyone")),
+            ("authenticated", _FLAG),
+            ("frames", _WHOLE),
+        ]
     ),
     "others": _OTHERS,
     # the part of "others" that a host's radio reports as sent by itself
@@ -296,7 +303,7 @@ def added(name: str, rows: pa.Table) -> pa.Table:
         "counts": ([], "sum"),
         "malformed": (["capture", "what"], "sum"),
         "kinds": (["capture", "interface", "kind", "frequency", "link", "ours"], "sum"),
-        "stations": (["sender", "station", "cell", "authenticated"], "sum"),
+        "stations": (["sender", "station", "cell", "source", "everyone", "authenticated"], "sum"),
         "others": (["capture", "type"], "sum"),
         "others_sent": (["capture", "type"], "sum"),
         "signals": (["capture", "sender", "signal"], "sum"),
@@ -394,7 +401,8 @@ def _ours(
     )
     yield "signals", _signals(frames.filter(pa.array(heard)), capture)
     direct = frames.filter(pc.equal(frames["kind"], "data"))
-    stations = {name: direct[name] for name in ("sender", "station", "cell", "authenticated")}
+    stations = {name: direct[name] for name in ("sender", "station", "cell", "source", "authenticated")}
+    stations["everyone"] = pc.if_else(pa.array(to_all(direct)), direct["destination"], None)
     yield "stations", added("stations", _table(SUMS["stations"], **stations, frames=[1] * len(direct)))
     yield from _beacons(found, numbers, sender)
     yield from _addressed(found, numbers, sender)

@@ -259,6 +259,25 @@ def _radios(told: Mapping[str, pa.Table]) -> Iterator[str]:
             f"({some(sorted(keyed[False]))}): they drop each other's datagrams, so such pairs are left out of the "
             "hidden terminals; give all nodes the same key"
         )
+    if len(networks := _sets(told, "everyone", "sender")) > 1:
+        named = some([f"{address} ({some(sorted(nodes))})" for address, nodes in networks.items()])
+        yield (
+            f"the nodes broadcast to {len(networks)} IP addresses, {named}: they may not hear each other, so such "
+            "pairs are left out of the hidden terminals; give all nodes the same `family` and subnet"
+        )
+    if shared := _shared_addresses(told):
+        named = some([f"{address} ({some(sorted(nodes))})" for address, nodes in shared.items()])
+        yield (
+            f"some nodes share an IP address, {named}: they drop each other's datagrams, so such pairs are left out "
+            "of the hidden terminals; give each its own"
+        )
+
+
+def _shared_addresses(told: Mapping[str, pa.Table]) -> dict[str, set[int]]:
+    """The nodes of each IP address that several nodes used, on different radios."""
+    radios = _sets(told, "source", "station")
+    nodes = _sets(told, "source", "sender")
+    return {address: own for address, own in nodes.items() if len(own) > 1 and len(radios.get(address, ())) > 1}
 
 
 def _sets(told: Mapping[str, pa.Table], by: str, what: str) -> dict[Any, set[Any]]:
@@ -466,8 +485,9 @@ def _hidden(hearing: pa.Table, told: Mapping[str, pa.Table], asked: Asked) -> pa
             # roaming clients send only to their brokers, so two of them hear nothing of each other at any distance
             if {a, b} & beaconing and (str(a), b) not in links and (str(b), a) not in links:
                 shared[a, b].append(receiver)
-    pairs = sorted(shared)
-    for what in ("cell", "authenticated"):  # nodes that differ in these drop each other's frames at any distance
+    twins = _shared_addresses(told).values()
+    pairs = [pair for pair in sorted(shared) if not any(nodes.issuperset(pair) for nodes in twins)]
+    for what in ("cell", "authenticated", "everyone"):  # nodes that differ in these miss each other at any distance
         of = _sets(told, "sender", what)
         pairs = [(a, b) for a, b in pairs if a not in of or b not in of or of[a] & of[b]]
     return pa.table(

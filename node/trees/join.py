@@ -57,9 +57,9 @@ never, or only to a walk that it is about to refuse; whoever borders on its tree
 for each other both get "busy" at once, and try again after random pauses. A liar can claim a long way, and so a long
 wait. A leader's JOIN therefore times out early if it has been out for `join_wait` when a walk comes, or for longer than
 the way of another offer may take; an orphan's whole search has a deadline. Even with a key, a stranger can delay each
-hop until its repetition. After a timeout, a root therefore allows for that until it has joined. He can also relay a tree
-link, keep its channel healthy, and stop only the joins that cross it. So with a key, a link ends if it does not carry
-a JOIN or its answer, and each further timeout allows for one more link that holds both back until their last try.
+hop until its repetition. After a timeout, a root therefore allows for that until it has joined. He can also relay a
+tree link, keep its channel healthy, and stop only the joins that cross it. So with a key, a link ends if it does not
+carry a JOIN or its answer, and each further timeout allows for one more link that holds both back until their last try.
 """
 
 from __future__ import annotations

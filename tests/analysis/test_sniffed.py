@@ -217,6 +217,23 @@ def test_nodes_in_different_cells_are_no_hidden_terminals(tmp_path, fourth, hidd
     assert note in "".join(notes) and len(notes) == bool(note)
 
 
+@pytest.mark.parametrize(
+    ("right", "wrong", "hidden", "note"),
+    [
+        ("10.255.255.255", "169.254.255.255", [(0, 2)], "10.255.255.255 (0, 1, 2), 169.254.255.255 (3):"),
+        ("10.0.0.4", "10.0.0.3", [(0, 2), (0, 3), (1, 3)], "share an IP address, 10.0.0.3 (2, 3):"),
+    ],
+    ids=["another subnet", "one address for two"],
+)
+def test_nor_are_nodes_whose_addresses_keep_them_apart(tmp_path, right, wrong, hidden, note):
+    frames = [made.radiotap(node, made.hello(node, 1, heard)) for node, heard in enumerate([(1,), (0, 2), (1,), ()])]
+    frames[3] = frames[3].replace(ip_address(right).packed, ip_address(wrong).packed)
+    found = told(tmp_path, made.pcap(frames, 127))
+    assert [(row["a"], row["b"]) for row in walk.walk(found, ASKED).hidden.to_pylist()] == hidden
+    [said] = walk.doubts(found, ASKED)
+    assert note in said
+
+
 def test_the_third_address_names_a_cell_only_without_an_access_point(tmp_path):
     to_access_point = [AIR[:16] + b"\x01" + AIR[17:31] + made.mac(to) + AIR[37:] for to in (2, 3)]
     assert not list(walk.doubts(told(tmp_path, made.pcap(to_access_point, 127)), ASKED))
