@@ -474,6 +474,8 @@ def _known(told: Mapping[str, pa.Table], asked: Asked) -> set[int]:
 def _hidden(hearing: pa.Table, told: Mapping[str, pa.Table], asked: Asked) -> pa.Table:
     """Pairs a < b of whom it is known that neither heard the other, though one receiver or more heard both."""
     links = set(zip(hearing["receiver"].to_pylist(), hearing["sender"].to_pylist(), strict=True))
+    met = told["channels"]  # only neighbors open a channel, though no captured beacon may list them
+    talked = set(zip(met["sender"].to_pylist(), met["receiver"].to_pylist(), strict=True))
     known, beaconing = _known(told, asked), set(told["telling"]["node"].to_pylist())
     heard: dict[str, list[int]] = defaultdict(list)
     for receiver, sender in links:
@@ -486,7 +488,8 @@ def _hidden(hearing: pa.Table, told: Mapping[str, pa.Table], asked: Asked) -> pa
             if {a, b} & beaconing and (str(a), b) not in links and (str(b), a) not in links:
                 shared[a, b].append(receiver)
     twins = _shared_addresses(told).values()
-    pairs = [pair for pair in sorted(shared) if not any(nodes.issuperset(pair) for nodes in twins)]
+    pairs = [pair for pair in sorted(shared) if talked.isdisjoint((pair, pair[::-1]))]
+    pairs = [pair for pair in pairs if not any(nodes.issuperset(pair) for nodes in twins)]
     for what in ("cell", "authenticated", "everyone"):  # nodes that differ in these miss each other at any distance
         of = _sets(told, "sender", what)
         pairs = [(a, b) for a, b in pairs if a not in of or b not in of or of[a] & of[b]]

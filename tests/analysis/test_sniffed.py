@@ -234,6 +234,13 @@ def test_nor_are_nodes_whose_addresses_keep_them_apart(tmp_path, right, wrong, h
     assert note in said
 
 
+@pytest.mark.parametrize(("sender", "to"), [(0, 2), (2, 0)])
+def test_nor_are_nodes_that_had_a_channel_before_their_first_captured_beacons(tmp_path, sender, to):
+    data = wire.encode(Peer(sender, 1), 1, [wire.Data(((to, 9, 0),), wire.Event(sender, 1, 1, 0.0, 0, {}, b""))])
+    frames = [made.radiotap(node, made.hello(node, 2, heard)) for node, heard in enumerate([(1,), (0, 2), (1,)])]
+    assert not walk.walk(told(tmp_path, made.pcap([made.radiotap(sender, data, to), *frames], 127)), ASKED).hidden
+
+
 def test_the_third_address_names_a_cell_only_without_an_access_point(tmp_path):
     to_access_point = [AIR[:16] + b"\x01" + AIR[17:31] + made.mac(to) + AIR[37:] for to in (2, 3)]
     assert not list(walk.doubts(told(tmp_path, made.pcap(to_access_point, 127)), ASKED))
