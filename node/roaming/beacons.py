@@ -33,7 +33,7 @@ FORGIVEN = 120.0  # s after its latest failure, from which a broker has its full
 class Heard:
     """One life of one broker, as far as its beacons go."""
 
-    __slots__ = ("barred_until", "beacon_at", "entry", "failed_at", "failures", "given_up_at", "pause", "slots")
+    __slots__ = ("barred_until", "beacon_at", "entry", "left_at", "failures", "given_up_at", "pause", "slots")
 
     def __init__(self, entry: Neighbor, now: float) -> None:
         self.entry = entry
@@ -42,7 +42,7 @@ class Heard:
         self.barred_until = -math.inf
         self.pause = BARRED_FIRST
         self.given_up_at = -math.inf  # when it had last been heard, when it was given up
-        self.failures, self.failed_at = 0, -math.inf
+        self.failures, self.left_at = 0, -math.inf
 
     @property
     def peer(self) -> Peer:
@@ -63,7 +63,7 @@ class Heard:
 
     def rank(self, now: float) -> int:
         """0, or less after failures. It goes on falling, so a true broker that once failed gets its turn."""
-        return -(self.failures // FAILURES) if now - self.failed_at < FORGIVEN else 0
+        return -(self.failures // FAILURES) if now - self.left_at < FORGIVEN else 0
 
     def is_gone(self, now: float) -> bool:
         return now - self.entry.heard_at > self.entry.patience or self.entry.heard_at == self.given_up_at
@@ -126,11 +126,14 @@ class Beacons:
         return None if known is None or known.is_gone(self._env.now()) else known.peer
 
     def best(self, but: NodeId | None = None) -> Peer | None:
-        """Whom to ask when attached to nobody: who is heard best of late, of equals who came into range last."""
+        """Whom to ask when attached to nobody: who is heard best of late, of equals who came into range last. With
+        a key, equals take turns first: a stranger can make a dead attachment last too long to count as failed."""
         now = self._env.now()
         fit = [one for one in self._of.values() if one.peer.node != but and self._is_fit(one, now)]
         best = max(
-            fit, key=lambda one: (one.rank(now), one.freshness(now), one.entry.since, -one.peer.node), default=None
+            fit,
+            key=lambda one: (one.rank(now), one.freshness(now), -one.left_at, one.entry.since, -one.peer.node),
+            default=None,
         )
         return None if best is None else best.peer
 
@@ -193,7 +196,7 @@ class Beacons:
         if known is not None and self._station.keyed:
             early = EARLY if reason in ("silent", "unanswered", "better") else BROKEN_EARLY
             known.failures = known.failures + 1 if seconds < early else 0
-            known.failed_at = self._env.now()
+            known.left_at = self._env.now()
 
     def _is_fit(self, one: Heard, now: float) -> bool:
         """Heard often enough of late to be asked."""

@@ -3,6 +3,9 @@
 A stranger can relay datagrams between two distant nodes, tags and all, and then drop what their link needs. A repair
 prefers the far end of the lost link, so it would choose that neighbor for ever (docs/security.md). A neighbor whose
 links fail may also be the only way, so it is avoided only briefly and seldom.
+
+He can also have each false link open at another node of the fragment than the one that seeks. So a root on a detour
+also avoids the crossings of others that it has joined by since its own links began to fail.
 """
 
 from __future__ import annotations
@@ -12,6 +15,7 @@ import math
 from node.environment import Runtime
 from node.ids import LinkId, NodeId
 from node.memory import Memory
+from node.routes import Route
 
 YOUNG = 10.0  # s; a link that stops working sooner has failed
 FAILURES = 3  # in a row, after which a neighbor is avoided
@@ -26,21 +30,31 @@ class Detours:
         """`seconds`: how long a detour lasts."""
         self._env, self._seconds = env, seconds
         self._failures: Memory[NodeId, int] = Memory(NEIGHBORS)
+        self._crossings: Memory[Route, None] = Memory(NEIGHBORS)  # near and far end
+        self._failing = False  # the latest link that was judged has failed
         self._latest: LinkId | None = None
         self._opened_at = self._began = -math.inf  # s: the latest link, the latest detour
         self._in_vain = False  # the latest detour found no link
 
     def opened(self, link: LinkId) -> None:
         self._latest, self._opened_at = link, self._env.now()
-        self._in_vain &= self._opened_at - self._began >= self._seconds
+        self._in_vain &= not self._is_on()
+
+    def joined(self, route: Route) -> None:
+        """This root has joined by this route."""
+        self._in_vain &= not self._is_on()
+        if self._failing and len(route) > 2:
+            self._crossings.remember(route[-2:], None)
 
     def lost(self, link: LinkId, far: NodeId, worked_at: float) -> None:
         """`worked_at`: when news of the leader last came (s). A deep node notices a dead link only much later."""
         now = self._env.now()
         if link != self._latest:
             return
-        if worked_at - self._opened_at >= YOUNG:
+        self._failing = worked_at - self._opened_at < YOUNG
+        if not self._failing:
             self._failures.pop(far, None)
+            self._crossings.clear()
             return
         failures = self._failures.get(far, 0) + 1
         self._failures.remember(far, failures)
@@ -51,9 +65,18 @@ class Detours:
         others = [node for node, failures in self._failures.items() if failures >= FAILURES and node != far]
         if self._in_vain and others:  # if there is a true way, it is among the avoided; this one has waited longest
             del self._failures[others[0]]
+        if self._in_vain and self._crossings:
+            self._crossings.popitem(last=False)
         self._began, self._in_vain = self._env.now(), True
         self._env.record("refused", what=f"links to neighbor {far} that fail in a row", limit=FAILURES)
 
     def avoids(self, node: NodeId) -> bool:
         """Whether no link to this neighbor may open now."""
-        return self._env.now() - self._began < self._seconds and self._failures.get(node, 0) >= FAILURES
+        return self._is_on() and self._failures.get(node, 0) >= FAILURES
+
+    def avoids_route(self, route: Route) -> bool:
+        """Whether this root may not join by this route now."""
+        return self._is_on() and route[-2:] in self._crossings
+
+    def _is_on(self) -> bool:
+        return self._env.now() - self._began < self._seconds

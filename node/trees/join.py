@@ -201,7 +201,7 @@ class Join:
         self._request = (self._request + 1) & 0xFFFFFFFF
         pending = self._pending = _Pending(self._request, rid, path, route, done, self._env.now())
         self._timer = self._env.call_later(min(self.wait(hops), most), lambda: self._end("timeout"))
-        if self._next_hop(route, 0) is None:
+        if self._next_hop(route, 0) is None or self.detours.avoids_route(route):
             self._timer.cancel()
             self._timer = self._env.call_later(0.0, lambda: self._end("gone"))
             return
@@ -375,6 +375,7 @@ class Join:
         else:
             self.cancel()
             self._timeouts = 0
+            self.detours.joined(pending.route)
             pending.done("joined")
             self._advance(0, wire.Activate(pending.rid, pending.path or (), pending.route, message.nonce, 0))
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from itertools import count
+from itertools import count, product
 from typing import Any
 
 import pytest
@@ -154,6 +154,34 @@ def test_a_healthy_false_link_does_not_stop_the_joins_of_others(way, dropped):
     assert world.delivered_of(20) == 20
 
 
+class Rotating(Tunneled):
+    """He leaves out the seeker's own requests, so each false link opens at another node than the one before."""
+
+    def _heard(self, sender: int, to: int, drops: Drops, datagram: bytes) -> None:
+        if not any(type(one) is wire.Rreq and len(one.hops) == 1 for one in wire.decode(datagram, True).messages):
+            super()._heard(sender, to, drops, datagram)
+
+
+@pytest.mark.parametrize(("near", "far"), [([3, 4], [0]), ([3, 4, 5], [0]), ([3, 4], [0, 1]), ([3, 4], [0, 2])])
+def test_false_links_that_take_turns_are_avoided_too(near, far):
+    world = Rotating(near[-1] + 1, near[-1])
+    world.link(*world.brokers)
+    world.subscribe()
+    world.run(8.0)
+    world.delays = {}
+    for one, other in product(near, far):
+        if (other, one) != (2, 3):
+            world.tunnel(other, lambda kinds, age: wire.Reset in kinds or wire.Data in kinds and age > 0.02, near=one)
+    world.run(3.0)
+    world.unlink(2, 3)
+    world.run(3.0)
+    world.link(2, 3)
+    world.run(30.0 * len(near) * len(far))  # the bound of docs/security.md
+    world.records.clear()
+    assert world.delivered_of(100) == 100
+    assert not world.of_kind("link_lost")
+
+
 def test_the_only_neighbor_is_avoided_seldom_and_taken_again():
     world = Tunneled(2, 1)
     world.subscribe()
@@ -209,8 +237,22 @@ def test_a_device_returns_to_the_true_broker(drops, false):
     world.run(1.0)
     world.brokers[3].move_in()
     assert world.delivered_of(300 * len(false)) == 300 * len(false)  # the brokers have kept what came meanwhile
-    assert len(world.of_kind("moved_in")) == 2 + beacons.FAILURES * len(false)
+    assert len(world.of_kind("moved_in")) == 2 + len(false)
     assert world.brokers[3].broker == 2
+
+
+def test_false_brokers_whose_attachments_last_do_not_keep_the_true_one_from_its_turn():
+    world = Tunneled(4, 3, device=True)
+    world.link(0, 1, 2, 3)
+    world.run(8.0)
+    for far in (0, 1):
+        world.tunnel(far, lambda kinds, age: wire.Served in kinds and age > beacons.EARLY)
+    world.run(4.0)
+    world.brokers[3].move_out()
+    world.run(1.0)
+    world.brokers[3].move_in()
+    world.run(60.0)
+    assert [record["broker"] for record in world.of_kind("moved_in")] in ([2, 0, 1, 2], [2, 1, 0, 2])
 
 
 def test_a_false_broker_that_is_heard_better_lures_a_device_seldom():
