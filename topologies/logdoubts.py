@@ -22,6 +22,9 @@ _QUOTED = re.compile("'.*'|\u201c.*\u201d|\u2018.*\u2019")
 _DAMAGE = re.compile("[\0-\x08\x0e-\x1f\x7f\u200b\ufeff\ufffd]")  # of a crash, a join or a wrong encoding
 _LINE_END = re.compile("\r\n?|\n")
 _LIKE_AN_ID = re.compile(r"\+\d{8,}|\d+E\d\d+")  # a telephone number; hexadecimal digits
+_SIZE = re.compile(
+    r"(payload|message|msg|packet|pkt)[ _]?(size|len|length|bytes)|bytes|size([ _]bytes)?", re.IGNORECASE
+)
 _LEADING_ZERO = re.compile(r"[+-]?0\d.*")
 
 Cells = Sequence[tuple[int, str]]  # line and text
@@ -29,8 +32,8 @@ Cells = Sequence[tuple[int, str]]  # line and text
 
 def of_column(name: str, kind: str, cells: Cells, stated: bool) -> str | None:
     """A sentence about a column. `stated`: its name says its type, so its cells leave nothing open."""
-    if kind == "number" and name.casefold() == "payload":
-        return f"the column {show(name)} is an attribute of the events and adds no bytes to them, unlike the key"
+    if kind == "number" and (name.casefold() == "payload" or not stated and _SIZE.fullmatch(name)):
+        return f"the column {show(name)} is an attribute of the events and adds no bytes, unlike the key payload"
     if stated:
         return None
     if kind == "number":

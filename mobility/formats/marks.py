@@ -202,27 +202,31 @@ def other_heights(trajectories: Sequence[Trajectory]) -> Iterator[str]:
         )
 
 
-def clock(trajectories: Sequence[Trajectory]) -> Iterator[str]:
+def clock(trajectories: Sequence[Trajectory], unit: float = 1.0) -> Iterator[str]:
     """Times such as 120059, 120100: hours, minutes and seconds in one number, as NMEA writes them. A date may
     come before them: 2405011259, 2405011300."""
     times = np.unique(np.concatenate([t.times[:_MOST_TIMES] for t in trajectories[: _MOST_TIMES // 100]]))
-    return clock_times(times)
+    return clock_times(times, unit)
 
 
-def clock_times(times: np.ndarray) -> Iterator[str]:
-    """The same for distinct times in rising order, and for those with a point in place of a colon: 10.45, 11.00."""
-    scaled = (np.clip(times, -_DATED, _DATED) * 100).round(6)
-    pointed = len(times) >= _READINGS and (times % 1).any() and not (scaled % 1).any() and (scaled % 100 < 60).all()
-    if pointed and _ticks(scaled):
+def clock_times(times: np.ndarray, unit: float = 1.0) -> Iterator[str]:
+    """The same for distinct times in rising order, and for those with a point in place of a colon: 10.45, 11.00.
+
+    times: s. unit: of the file's times, in s.
+    """
+    scaled = (np.clip(times / max(unit, 1.0), -_DATED, _DATED) * 100).round(6)
+    pointed = len(times) >= _READINGS and (scaled % 100).any() and not (scaled % 1).any() and (scaled % 100 < 60).all()
+    if pointed and (_ticks(scaled) or _fill_a_dial(scaled)):
         yield (
-            f"its times could be minutes and seconds, or hours and minutes, with a point between them ({times[0]:.2f} "
-            f"to {times[-1]:.2f}): they are read as decimal numbers"
+            f"its times could be minutes and seconds, or hours and minutes, with a point between them "
+            f"({scaled[0] / 100:.2f} to {scaled[-1] / 100:.2f}): they are read as decimal numbers"
         )
     minutes, seconds = np.floor(times / 100), times % 100
     dated = times[0] >= _DATED
     short = 100 <= times[0] and times[-1] < 2400 and not (times % 1).any()  # 0905, which takes more evidence
     short = short and len(times) >= 2 * _READINGS and len(np.unique(minutes)) >= _SEVERAL
-    early = times[-1] < 10_000 and len(np.unique(minutes)) >= _SEVERAL and _ticks(times)  # so does the first hour
+    early = times[-1] < 10_000 and len(np.unique(minutes)) >= _SEVERAL  # so does the first hour
+    early = early and (_ticks(times) or _fill_a_dial(times))
     if (
         len(times) < _READINGS
         or not (dated or short or times[0] >= 0 and (early or 10_000 <= times[-1] < 240_000))
@@ -237,6 +241,11 @@ def clock_times(times: np.ndarray) -> Iterator[str]:
         f"its times could be clock times, with {digits} in one number ({times[0]:.15g} to {times[-1]:.15g}): they "
         "are read in s" + ("; write them as 2020-12-18T06:15:50Z" if dated else pause)
     )
+
+
+def _fill_a_dial(times: np.ndarray) -> bool:
+    """Whether the last two digits take most values below 60, in several hundreds. By chance, some would be above."""
+    return len(np.unique(np.floor(times % 100))) > 35 and len(np.unique(times // 100)) >= _SEVERAL and len(times) > 60
 
 
 def _ticks(times: np.ndarray) -> bool:

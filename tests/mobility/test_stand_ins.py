@@ -20,6 +20,10 @@ from mobility.geo import Origin
 
 WALK = [(20 * k, host, 100 + 30 * host + 5.3 * k, 200 + 7 * host + 2.1 * k) for k in range(20) for host in range(3)]
 DICE = random.Random(1)
+STOPPED = {  # contacts of half an hour, by the number that a minute has
+    dial: [(2 + k, *(s // 60 * dial + s % 60 for s in (29 * k + k * k % 7, 29 * k + 7 + k % 11))) for k in range(60)]
+    for dial in (60, 100)
+}
 MEETINGS = sorted((20 * DICE.randrange(1, 30), *sorted(DICE.sample(range(1, 9), 2))) for _ in range(80))
 GROUPS = "33:33:00:00:00:01", "01:00:5E:00:00:FB", "01-80-c2-00-00-00", "02:00:00:00:00:00"
 PEERS = "10.0.0.2:4710", "Raspberr_00:00:02", "b827eb000002", "6E400001-B5A3-F393-E0A9-E50E24DCCA9E"
@@ -189,6 +193,18 @@ DOUBTS = {
         {},
         *(rows("1 {} {}{:02} {}{:02}", [(2 + k, at, 3 * k, at + 1, 3 * k) for k in range(20)]) for at in (1200, 3)),
         "could be clock times",
+    ),
+    "uneven times of a stopwatch": (
+        "contacts",
+        {},
+        *(rows("1 {} {} {}", STOPPED[dial]) for dial in (100, 60)),
+        "could be clock times",
+    ),
+    "the same with a point": (
+        "contacts",
+        {"time_unit": "min"},
+        *(rows("1 {} {:.2f} {:.2f}", [(k, a / 100, b / 100) for k, a, b in STOPPED[dial]]) for dial in (100, 60)),
+        "with a point between them",
     ),
     "a unit in a comment of contacts": (
         "conn",

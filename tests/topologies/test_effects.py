@@ -21,7 +21,7 @@ from mobility.models import MODELS
 from node import settings
 from node.config import NodeConfig
 from node.schema import config
-from topologies import ScenarioError, study
+from topologies import ScenarioError, logdoubts, study
 
 RUN = "[run]\nduration = 60\n"
 PARK = RUN + "[hosts]\ncount = 3\n[mobility]\narea = [300, 200]\n"
@@ -373,3 +373,11 @@ def test_a_key_is_noted_exactly_if_the_records_are_the_same_without_it(tmp_path,
         without, given = (load(tmp_path, pair + tail, more) for more in ({}, {key: value}))
         noted = any(note.startswith(f"{key}: has no effect") for note in runner.notes(given))
         assert noted == (_records(given) == _records(without)) == (tail is idle)
+
+
+@pytest.mark.parametrize(
+    ("name", "stated", "noted"),
+    [("payload_bytes", False, True), ("Size", False, True), ("size", True, False), ("shoe_size", False, False)],
+)
+def test_a_logs_column_of_sizes_is_said_to_add_no_bytes(name, stated, noted):
+    assert ("adds no bytes" in (logdoubts.of_column(name, "number", [(2, "1200")], stated) or "")) == noted

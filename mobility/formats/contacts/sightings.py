@@ -204,7 +204,7 @@ class Sightings:
         if last > found.duration:
             notes.append(f"records go on until {last:.15g} s, past the declared duration of {found.duration:.15g} s")
         if len(times := np.unique(down) if slot else np.union1d(up, down)):  # a slot's start is not in the file
-            notes += marks.clock([Trajectory(times, np.zeros((len(times), 2)))])
+            notes += marks.clock([Trajectory(times, np.zeros((len(times), 2)))], self._unit)
         if self.duration is None:
             notes += marks.endless(times, self._unit)
         if len(up) >= _MANY and len(others) > 2 * (starts := len(np.unique(up))):
