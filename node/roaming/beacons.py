@@ -33,7 +33,17 @@ FORGIVEN = 120.0  # s after its latest failure, from which a broker has its full
 class Heard:
     """One life of one broker, as far as its beacons go."""
 
-    __slots__ = ("barred_until", "beacon_at", "entry", "left_at", "failures", "given_up_at", "pause", "slots")
+    __slots__ = (
+        "barred_until",
+        "beacon_at",
+        "entry",
+        "left_at",
+        "failures",
+        "given_up_at",
+        "pause",
+        "slots",
+        "tried_at",
+    )
 
     def __init__(self, entry: Neighbor, now: float) -> None:
         self.entry = entry
@@ -43,6 +53,7 @@ class Heard:
         self.pause = BARRED_FIRST
         self.given_up_at = -math.inf  # when it had last been heard, when it was given up
         self.failures, self.left_at = 0, -math.inf
+        self.tried_at = -math.inf  # with a key: when it was last left, or asked in vain
 
     @property
     def peer(self) -> Peer:
@@ -132,7 +143,7 @@ class Beacons:
         fit = [one for one in self._of.values() if one.peer.node != but and self._is_fit(one, now)]
         best = max(
             fit,
-            key=lambda one: (one.rank(now), one.freshness(now), -one.left_at, one.entry.since, -one.peer.node),
+            key=lambda one: (one.rank(now), one.freshness(now), -one.tried_at, one.entry.since, -one.peer.node),
             default=None,
         )
         return None if best is None else best.peer
@@ -180,6 +191,8 @@ class Beacons:
         """It did not answer, or refused: ask others for a while, ever longer."""
         known = self._of.get(node)
         if known is not None:
+            if self._station.keyed:
+                known.tried_at = self._env.now()
             known.barred_until = self._env.now() + known.pause
             known.pause = min(2 * known.pause, BARRED_LAST)
 
@@ -196,7 +209,7 @@ class Beacons:
         if known is not None and self._station.keyed:
             early = EARLY if reason in ("silent", "unanswered", "better") else BROKEN_EARLY
             known.failures = known.failures + 1 if seconds < early else 0
-            known.left_at = self._env.now()
+            known.left_at = known.tried_at = self._env.now()
 
     def _is_fit(self, one: Heard, now: float) -> bool:
         """Heard often enough of late to be asked."""

@@ -255,6 +255,21 @@ def test_false_brokers_whose_attachments_last_do_not_keep_the_true_one_from_its_
     assert [record["broker"] for record in world.of_kind("moved_in")] in ([2, 0, 1, 2], [2, 1, 0, 2])
 
 
+def test_nor_do_many_that_never_let_the_device_in():
+    world = Tunneled(10, 9, device=True)
+    world.link(*range(10))
+    world.run(8.0)
+    world.delays = {wire.Invite: 0.55}
+    for far in range(8):
+        world.tunnel(far, lambda kinds, _: wire.Attached in kinds)
+    world.run(4.0)
+    world.brokers[9].move_out()
+    world.run(1.0)
+    world.brokers[9].move_in()
+    world.run(20.0)
+    assert world.brokers[9].broker == 8
+
+
 def test_a_false_broker_that_is_heard_better_lures_a_device_seldom():
     world = Tunneled(3, 2, device=True)
     world.link(0, 1, 2)
