@@ -23,6 +23,7 @@ BEACON, HEARD, SEQUENCE, ACK, EXPECTED = "HELLO", "heard", "sequence", "ACK", "e
 INTERVAL, HEARING, BEYOND = "interval", "hearing", "beyond"
 BEACONS = (BEACON, "NEWS", "BEAT")  # the two last are short: what they leave out is as in the one before
 REPLY = "REPLY"  # to a challenge; a beacon behind it is the latest one again
+NO_CELL = "a mesh or an access point"  # for 802.11 frames outside any ad hoc cell
 SLOT = 10**10  # ns of a sniffer's capture that are one row of `busy`
 # of the table of frames, what is read
 COLUMNS = (
@@ -402,6 +403,7 @@ def _ours(
     yield "signals", _signals(frames.filter(pa.array(heard)), capture)
     direct = frames.filter(pc.equal(frames["kind"], "data"))
     stations = {name: direct[name] for name in ("sender", "station", "cell", "source", "authenticated")}
+    stations["cell"] = pc.if_else(pc.is_null(direct["air"]), None, pc.fill_null(direct["cell"], NO_CELL))
     stations["everyone"] = pc.if_else(pa.array(to_all(direct)), direct["destination"], None)
     yield "stations", added("stations", _table(SUMS["stations"], **stations, frames=[1] * len(direct)))
     yield from _beacons(found, numbers, sender)

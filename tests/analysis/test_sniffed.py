@@ -241,6 +241,14 @@ def test_nor_are_nodes_that_had_a_channel_before_their_first_captured_beacons(tm
     assert not walk.walk(told(tmp_path, made.pcap([made.radiotap(sender, data, to), *frames], 127)), ASKED).hidden
 
 
+def test_nor_is_a_node_outside_any_cell(tmp_path):
+    frames = [made.radiotap(node, made.hello(node, 1, heard)) for node, heard in enumerate([(1,), (0,), ()])]
+    mesh = frames[2][:15] + b"\x88\2" + frames[2][17:31] + made.mac(2) + b"\0\0\0\1" + bytes(6) + frames[2][39:]
+    found = told(tmp_path, made.pcap([*frames[:2], mesh], 127))
+    assert not walk.walk(found, ASKED).hidden
+    assert "a mesh or an access point (2)" in "".join(walk.doubts(found, ASKED))
+
+
 def test_the_third_address_names_a_cell_only_without_an_access_point(tmp_path):
     to_access_point = [AIR[:16] + b"\x01" + AIR[17:31] + made.mac(to) + AIR[37:] for to in (2, 3)]
     assert not list(walk.doubts(told(tmp_path, made.pcap(to_access_point, 127)), ASKED))
