@@ -6,6 +6,9 @@ links fail may also be the only way, so it is avoided only briefly and seldom.
 
 He can also have each false link open at another node of the fragment than the one that seeks. So a root on a detour
 also avoids the crossings of others that it has joined by since its own links began to fail.
+
+Or he offers ways that never become links, until the detour is over. So their time does not count. And a root that has
+to join again and again prefers the crossings that it has tried least, whatever came of them.
 """
 
 from __future__ import annotations
@@ -20,6 +23,7 @@ from node.routes import Route
 YOUNG = 10.0  # s; a link that stops working sooner has failed
 FAILURES = 3  # in a row, after which a neighbor is avoided
 PAUSE = 6  # detours' lengths from the start of one to the next, unless a further neighbor fails
+CALM = 60.0  # s without a JOIN, after which tries are forgotten
 NEIGHBORS = 64  # whose failures are remembered
 
 
@@ -31,14 +35,34 @@ class Detours:
         self._env, self._seconds = env, seconds
         self._failures: Memory[NodeId, int] = Memory(NEIGHBORS)
         self._crossings: Memory[Route, None] = Memory(NEIGHBORS)  # near and far end
+        self._tries: Memory[Route, int] = Memory(NEIGHBORS)  # JOINs by near and far end
         self._failing = False  # the latest link that was judged has failed
         self._latest: LinkId | None = None
-        self._opened_at = self._began = -math.inf  # s: the latest link, the latest detour
+        self._began = self._ends = -math.inf  # s: the latest detour
+        self._tried_at = -math.inf  # s: the latest JOIN
         self._in_vain = False  # the latest detour found no link
 
     def opened(self, link: LinkId) -> None:
-        self._latest, self._opened_at = link, self._env.now()
+        self._latest = link
         self._in_vain &= not self._is_on()
+
+    def tried(self, route: Route) -> None:
+        """This root has sent a JOIN by this route."""
+        now = self._env.now()
+        if now - self._tried_at > CALM:
+            self._tries.clear()
+        self._tried_at = now
+        self._tries.remember(route[-2:], self._tries.get(route[-2:], 0) + 1)
+
+    def rank(self, route: Route) -> int:
+        """0, or more after many tries. Routes with a lower rank come first."""
+        return self._tries.get(route[-2:], 0) // FAILURES if self._env.now() - self._tried_at <= CALM else 0
+
+    def came_to_nothing(self, since: float) -> None:
+        """A JOIN has failed that was out since then (s)."""
+        if self._began <= since < self._ends:
+            longest = self._began + (PAUSE - 1) * self._seconds
+            self._ends = min(self._ends + self._env.now() - since, longest)
 
     def joined(self, route: Route) -> None:
         """This root has joined by this route."""
@@ -46,12 +70,12 @@ class Detours:
         if self._failing and len(route) > 2:
             self._crossings.remember(route[-2:], None)
 
-    def lost(self, link: LinkId, far: NodeId, worked_at: float) -> None:
-        """`worked_at`: when news of the leader last came (s). A deep node notices a dead link only much later."""
+    def lost(self, link: LinkId, far: NodeId, worked: float) -> None:
+        """`worked`: for how long it has brought the leader's news (s). A deep node notices a dead link much later."""
         now = self._env.now()
         if link != self._latest:
             return
-        self._failing = worked_at - self._opened_at < YOUNG
+        self._failing = worked < YOUNG
         if not self._failing:
             self._failures.pop(far, None)
             self._crossings.clear()
@@ -67,7 +91,7 @@ class Detours:
             del self._failures[others[0]]
         if self._in_vain and self._crossings:
             self._crossings.popitem(last=False)
-        self._began, self._in_vain = self._env.now(), True
+        self._began, self._ends, self._in_vain = self._env.now(), self._env.now() + self._seconds, True
         self._env.record("refused", what=f"links to neighbor {far} that fail in a row", limit=FAILURES)
 
     def avoids(self, node: NodeId) -> bool:
@@ -79,4 +103,4 @@ class Detours:
         return self._is_on() and route[-2:] in self._crossings
 
     def _is_on(self) -> bool:
-        return self._env.now() - self._began < self._seconds
+        return self._env.now() < self._ends

@@ -205,6 +205,8 @@ class Join:
             self._timer.cancel()
             self._timer = self._env.call_later(0.0, lambda: self._end("gone"))
             return
+        if self._station.keyed:
+            self.detours.tried(route)
         message = wire.Join(pending.request, rid, path or (), route, ())
         self._send(route[1], message, lambda: self._end("gone", pending))
 
@@ -232,6 +234,7 @@ class Join:
             return
         self.cancel()
         self._timeouts += outcome == "timeout" and self._station.keyed
+        self.detours.came_to_nothing(pending.began)
         pending.done(outcome)
 
     def _next_hop(self, route: tuple[NodeId, ...], at: int) -> NodeId | None:

@@ -69,6 +69,7 @@ class Maodv:
         self._own_sequence = 0
         self._rhythm = Rhythm(self._env)
         self._news_at = 0.0  # when the leader was last heard anew
+        self._news = 0  # how often, since the parent was set; a stranger can delay news, but not make up any
         self._recorded: TreeStatus | None = None
         self.join = Join(around, self)
         self.search = Search(around, self, self.join)
@@ -151,7 +152,7 @@ class Maodv:
         self._contrary.clear()
         self._turn.moved()
         self._enter(Standing.TURNED)
-        self._news_at = self._env.now()
+        self._news_at, self._news = self._env.now(), 0
         self._record()
 
     def _become_root(self, standing: Standing) -> None:
@@ -192,7 +193,7 @@ class Maodv:
         if self.links.get(far) != link:
             return
         del self.links[far]
-        self.join.detours.lost(link, far, self._news_at)
+        self.join.detours.lost(link, far, (self._news - 1) * self._config.leader_interval)
         vacancies = self.join.vacancies
         if far != self.parent or len(self.links) + len(vacancies) < self._config.max_links:
             vacancies.keep(far)  # but not a parent's extra place, which it could trade for a child's
@@ -327,7 +328,7 @@ class Maodv:
         if not news and standing is self.standing and root_path == self.root_path:
             return
         if news or self.standing is Standing.TURNED:
-            self._news_at = self._env.now()
+            self._news_at, self._news = self._env.now(), self._news + 1
         self.leader, self.leader_epoch, self.sequence = message.leader, message.epoch, message.sequence
         self.depth = message.depth + 1
         self.root_path = root_path

@@ -210,7 +210,7 @@ class Merge:
         if self._phase is Phase.GATHERING and (trees := self._trees_heard()) > CROWDED:
             self._later(Phase.PAUSING, stagger(trees, self._env))
             return
-        best = min(self._offers)
+        best = min(self._offers, key=lambda offer: (self._joins.detours.rank(offer.route), offer))
         self._enter(Phase.JOINING)
         self._joins.start(best.route, None, None, best.hops, lambda outcome: self._answered(best, outcome))
 

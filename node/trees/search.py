@@ -216,7 +216,7 @@ class Search:
         if not self._candidates or self._tries == TRIES:
             self._next_attempt()
             return
-        best = min(self._candidates, key=self._distance)
+        best = min(self._candidates, key=lambda one: (self._join.detours.rank(one.route), self._distance(one)))
         self._candidates.remove(best)
         self._tries += 1
         self._enter(Phase.JOINING)

@@ -182,6 +182,44 @@ def test_false_links_that_take_turns_are_avoided_too(near, far):
     assert not world.of_kind("link_lost")
 
 
+@pytest.mark.parametrize("decoys", [3, 5])
+def test_ways_that_never_become_links_do_not_use_up_the_detours(decoys):
+    """He passes their replies only for as long as a detour lasts, and their grants never."""
+    victim = decoys + 4
+    world = Tunneled(victim + 1, victim)
+    world.link(*world.brokers)
+    world.subscribe()
+    world.run(20.0)
+
+    def decoy(kinds: set[type], _: float) -> bool:
+        sought_at = max((record["t"] for record in world.of_kind("link_lost", victim)), default=0.0)
+        return wire.Grant in kinds or wire.Rrep in kinds and world.time - sought_at > 3.1
+
+    world.tunnel(0, DROPS["activation"])
+    for far in range(1, decoys + 1):
+        world.tunnel(far, decoy)
+    world.run(3.0)
+    world.unlink(victim - 1, victim)
+    world.run(3.0)
+    world.link(victim - 1, victim)
+    world.run(30.0 * (1 + decoys))
+    assert world.delivered_of(60) == 60
+
+
+def test_a_link_does_not_count_as_good_because_its_little_news_came_late():
+    world = RadioWorld(2, secret="emulated", leader_losses=20)
+    leader = world.brokers[0].tree
+    beacon, leader._beacon = leader._beacon, lambda: None
+    for _ in range(detour.FAILURES):
+        world.link(0, 1)
+        world.run(detour.YOUNG + 4.0)
+        beacon()
+        world.run(0.5)
+        world.unlink(0, 1)
+        world.run(6.0)
+    assert len(world.of_kind("refused")) == 1
+
+
 def test_the_only_neighbor_is_avoided_seldom_and_taken_again():
     world = Tunneled(2, 1)
     world.subscribe()
