@@ -10,7 +10,7 @@ radio's queue for longer than the relay waits for an answer, and their repetitio
 from __future__ import annotations
 
 import math
-from collections import deque
+from collections import Counter, deque
 from functools import partial
 
 from node import wire
@@ -43,12 +43,24 @@ class Courier:
             return
         if len(parts) == 1:
             self._pass_on(1, wire.Routed(route, parts[0]))
-        elif len(parts) + sum(len(rest) for queue in self._waiting.values() for rest in queue) > WAITING:
+        elif not self._make_room(route[1], len(parts)):
             self._station.dropped("not_relayed")
         else:
             if not self._waiting:
                 self._station.env.call_later(0.0, self._send_parts)
             self._waiting.setdefault(route[1], deque()).append(deque(wire.Routed(route, part) for part in parts))
+
+    def _make_room(self, to: NodeId, parts: int) -> bool:
+        """The neighbor with the most parts gives up its latest messages. Otherwise a slow one could take all places."""
+        taken = Counter({node: sum(map(len, queue)) for node, queue in self._waiting.items()})
+        taken[to] += parts
+        while taken.total() > WAITING:
+            fullest, most = taken.most_common(1)[0]
+            if taken[to] == most:
+                return False
+            taken[fullest] -= len(self._waiting[fullest].pop())
+            self._station.dropped("not_relayed")
+        return True
 
     def _send_parts(self) -> None:
         for to, queue in list(self._waiting.items()):

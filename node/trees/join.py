@@ -69,6 +69,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from node import wire
+from node.bucket import Bucket
 from node.config import NodeConfig
 from node.environment import Timer
 from node.ids import LinkId, NodeId, Peer
@@ -87,6 +88,7 @@ PROMPT_HOPS = 10  # that `join_wait` suffices for; longer ways get their share m
 SLOWED_HOP = 2 * (WAITS[0] + 0.015)  # s there and back, with a repetition each way, its jitter and its airtime
 FALSE_HOP = 2 * 1.15 * sum(WAITS)  # s there and back, each way until the relay gives up
 FALSE_HOPS = 4  # that a root allows for at most
+OVER_LINKS = 48, 32  # JOINs and answers that a radio has room for: at once, and per second
 OLD_ENDS = ("old_near", "old_far")  # roles of the ends of the lost link
 REMEMBERED = 8  # joins that crossed from one neighbor to this node and may still be granted, or opened
 NEAR_ENDS = 512  # of which they are remembered; more than a node has neighbors, so that no crowd pushes one out
@@ -151,6 +153,7 @@ class Join:
         self._pending: _Pending | None = None
         self._timer: Timer | None = None
         self._timeouts = 0  # with a key: of JOINs, since the latest that succeeded
+        self._over_links, self._busy_until = Bucket(*OVER_LINKS, self._env.now()), -math.inf
         self.sought = False  # another orphan was granted to join this one
         # near end -> (seeker, request) -> its join; one that was granted just now is needed longest
         self._crossings: Memory[NodeId, Memory[tuple[NodeId, int], _Crossing]] = Memory(NEAR_ENDS)
@@ -246,14 +249,18 @@ class Join:
         return node if self._tree.is_child(node) else None
 
     def _send(self, to: NodeId, message: wire.Message, failed: Callable[[], None] | None = None) -> None:
-        """Relay a JOIN or its answer. With a key, a tree link that does not carry it ends."""
+        """Relay a JOIN or its answer. With a key, a tree link that does not carry it ends. A member can make up
+        so many that they only wait in the radio, so beyond a rate no link does."""
         link = self._tree.links.get(to)
         if link is None or not self._station.keyed:
             self._relay.send(to, message, failed)
             return
+        if not self._over_links.take(1, self._env.now()):
+            self._busy_until = self._env.now() + FALSE_HOP
 
         def unanswered() -> None:
-            self._tree.lose(link, "unanswered", tell=True)
+            if self._env.now() > self._busy_until:
+                self._tree.lose(link, "unanswered", tell=True)
             if failed is not None:
                 failed()
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from itertools import count, product
+from itertools import count, islice, product
 from typing import Any
 
 import pytest
@@ -14,6 +14,7 @@ from node.broker import Broker
 from node.roaming import beacons
 from node.roaming.device import Device
 from node.trees import detour
+from tests.node import deaf
 from tests.node.radio_world import RadioWorld
 
 # Whether he drops a datagram with these kinds of messages, so many seconds after the latest link began.
@@ -444,3 +445,18 @@ def test_a_members_flushes_do_not_make_an_honest_link_seem_stalled():
     world.brokers[1].publish("program", {}, bytes(32_000))
     world.run(25.0)
     assert len(got) == 1 and not world.of_kind("link_lost")
+
+
+def test_a_members_burst_of_made_up_answers_ends_no_honest_link():
+    chain, numbers = deaf.Chain(1, secret="emulated"), count(10)
+    chain.attract(1, pause=1e6)
+    route = (*range(10**6, 10**6 + 40), 0, deaf.VICTIM, deaf.FIRST)
+
+    def burst() -> None:
+        for number in islice(numbers, 128):
+            chain.say(deaf.FIRST, wire.Relay(number, wire.Refuse(number, route, (), "gone")))
+
+    chain.records.clear()
+    chain.every(2.0, burst, float("inf"))
+    chain.stream(10)
+    assert not [record for record in chain.kinds("link_lost") if record[-1]["neighbor"] < deaf.FIRST]
