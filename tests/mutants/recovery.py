@@ -183,7 +183,7 @@ MUTANTS = [
     _in(
         "push",
         "asked for at once again",
-        "if now - missed.asked_at >= pause:",
+        "if now - missed.asked_at >= again:",
         "if True:",
         "several are asked for the same event",
     ),

@@ -183,8 +183,8 @@ MUTANTS = [
     _in(
         "search",
         "the farthest candidate",
-        "min(self._candidates, key=self._distance)",
-        "max(self._candidates, key=self._distance)",
+        "min(self._candidates, key=",
+        "max(self._candidates, key=",
         "the link whose far end is farthest from the lost one's is taken",
     ),
     _in(
@@ -373,8 +373,12 @@ MUTANTS = [
     _in(
         "detour",
         "old links fail",
-        "worked_at - self._opened_at >= YOUNG",
-        "False",
+        "worked < YOUNG",
+        "True",
         "each lost link counts as a failure",
     ),
+    _in("join", "others' links are not avoided", " or self.detours.avoids_route(route)", "", "false links take turns"),
+    _in("join", "no longer waits", "min(self._timeouts - 1, FALSE_HOPS)", "0", "a slow false link stops all joins"),
+    _in("join", "tries are not counted", "self.detours.tried(route)", "pass", "false ways always come first"),
+    _in("join", "a detour runs out", "self.detours.came_to_nothing(pending.began)", "pass", "false ways use it up"),
 ]
