@@ -351,8 +351,8 @@ MUTANTS = [
     _in(
         "merge",
         "the farthest offer",
-        "best = min(self._offers)",
-        "best = max(self._offers)",
+        "best = min(self._offers,",
+        "best = max(self._offers,",
         "of several offers the worst is taken",
     ),
     _in(

@@ -163,8 +163,9 @@ class Rotating(Tunneled):
             super()._heard(sender, to, drops, datagram)
 
 
-@pytest.mark.parametrize(("near", "far"), [([3, 4], [0]), ([3, 4, 5], [0]), ([3, 4], [0, 1]), ([3, 4], [0, 2])])
+@pytest.mark.parametrize(("near", "far"), [([3, 4], [0]), ([3, 4, 5], [0]), ([3, 4], [0, 2]), ([13, 14], [0])])
 def test_false_links_that_take_turns_are_avoided_too(near, far):
+    """In the last case, the true way is beyond the reach of a request."""
     world = Rotating(near[-1] + 1, near[-1])
     world.link(*world.brokers)
     world.subscribe()
@@ -183,10 +184,10 @@ def test_false_links_that_take_turns_are_avoided_too(near, far):
     assert not world.of_kind("link_lost")
 
 
-@pytest.mark.parametrize("decoys", [3, 5])
-def test_ways_that_never_become_links_do_not_use_up_the_detours(decoys):
+@pytest.mark.parametrize("victim", [7, 18], ids=["near the true way", "beyond the reach of a request"])
+def test_ways_that_never_become_links_do_not_use_up_the_detours(victim):
     """He passes their replies only for as long as a detour lasts, and their grants never."""
-    victim = decoys + 4
+    decoys = 3
     world = Tunneled(victim + 1, victim)
     world.link(*world.brokers)
     world.subscribe()
@@ -200,11 +201,27 @@ def test_ways_that_never_become_links_do_not_use_up_the_detours(decoys):
     for far in range(1, decoys + 1):
         world.tunnel(far, decoy)
     world.run(3.0)
-    world.unlink(victim - 1, victim)
+    world.unlink(6, 7)
     world.run(3.0)
-    world.link(victim - 1, victim)
+    world.link(6, 7)
     world.run(30.0 * (1 + decoys))
     assert world.delivered_of(60) == 60
+
+
+def test_a_false_link_that_always_works_for_a_while_does_not_keep_the_true_way_from_its_turn():
+    world = Tunneled(3, 2)
+    world.link(0, 1, 2)
+    world.run(8.0)
+    world.tunnel(0, lambda kinds, age: False)
+    world.run(3.0)
+    world.unlink(1, 2)
+    world.run(3.0)
+    world.link(1, 2)
+    for _ in range(detour.FAILURES):
+        world.run(detour.YOUNG + 3.0)
+        world.brokers[0].tree.link_failed(world.brokers[0].tree.links[2], "unanswered")
+    world.run(3.0)
+    assert world.brokers[2].tree.parent == 1 and not world.detours()
 
 
 def test_a_link_does_not_count_as_good_because_its_little_news_came_late():
