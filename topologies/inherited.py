@@ -160,10 +160,10 @@ def _generator(below: file.Tables, own: file.Tables, merged: file.Tables) -> Ite
             "no workload.kinds; give kinds = 20 to have the generator's events, or 0 for none"
         )
     is_added = fill.is_explicit(new) and not fill.is_explicit(old) and "kinds" not in _table(own, "workload")
-    if is_added and new.get("kinds") and _is_written_out(below):
+    if is_added and new.get("kinds"):
         yield (
-            f"workload: the generator stays on, because it inherits kinds = {new['kinds']} from a scenario with all "
-            "defaults written out; give kinds = 0 and subscriptions = 0 for explicit events only, or repeat kinds"
+            f"workload: the generator stays on, because it inherits kinds = {new['kinds']}; give kinds = 0 and "
+            "subscriptions = 0 for explicit events only, or repeat kinds"
         )
     is_started = old.get("kinds") == 0 != new.get("kinds")
     if is_started and new.get("subscriptions") == 0 and "subscriptions" not in _table(own, "workload"):

@@ -22,8 +22,8 @@ _QUOTED = re.compile("'.*'|\u201c.*\u201d|\u2018.*\u2019")
 _DAMAGE = re.compile("[\0-\x08\x0e-\x1f\x7f\u200b\ufeff\ufffd]")  # of a crash, a join or a wrong encoding
 _LINE_END = re.compile("\r\n?|\n")
 _LIKE_AN_ID = re.compile(r"\+\d{8,}|\d+E\d\d+")  # a telephone number; hexadecimal digits
-_SIZE = re.compile(
-    r"(payload|message|msg|packet|pkt)[ _]?(size|len|length|bytes)|bytes|size([ _]bytes)?", re.IGNORECASE
+SIZE = re.compile(  # of a message, in the name of a column or an attribute
+    r"((payload|message|msg|packet|pkt|frame)[ _.]?)?(size|len|length|n?bytes)([ _]?\(?b(ytes)?\)?)?", re.IGNORECASE
 )
 _LEADING_ZERO = re.compile(r"[+-]?0\d.*")
 
@@ -32,7 +32,7 @@ Cells = Sequence[tuple[int, str]]  # line and text
 
 def of_column(name: str, kind: str, cells: Cells, stated: bool) -> str | None:
     """A sentence about a column. `stated`: its name says its type, so its cells leave nothing open."""
-    if kind == "number" and (name.casefold() == "payload" or not stated and _SIZE.fullmatch(name)):
+    if kind == "number" and (name.casefold() == "payload" or not stated and SIZE.fullmatch(name)):
         return f"the column {show(name)} is an attribute of the events and adds no bytes, unlike the key payload"
     if stated:
         return None

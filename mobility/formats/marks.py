@@ -178,6 +178,11 @@ def unknown_heights(trajectories: Sequence[Trajectory], elevations: bool) -> Ite
             return
 
 
+def zero_heights(trajectories: Sequence[Trajectory]) -> list[str]:
+    """What `unknown_heights` says only of elevations."""
+    return [] if any(unknown_heights(trajectories, False)) else list(unknown_heights(trajectories, True))
+
+
 def other_heights(trajectories: Sequence[Trajectory]) -> Iterator[str]:
     """Heights that are the ids of their hosts, or by which hosts go up and down more than along: headings, levels of
     signals."""

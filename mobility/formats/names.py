@@ -30,7 +30,8 @@ _MOTES = ("65535", "0xffff", "4294967295", "0xffffffff")  # the broadcast addres
 _GROUP = re.compile(
     r"(ip(v[46])?m|broad|multi|b)cast([_-].*)?|(01.00.5e|01.80.c2|33.33.\w\w)([:-]\w\w){3}"
 )  # and tshark's
-_SUFFIX = re.compile(r"(.+?)(\.[a-z][a-z0-9.-]*|:\d{4,5})")  # a domain or a port
+_SUFFIX = re.compile(r"(.+?)(\.[a-z][a-z0-9.-]*|:\d{4,5}|-(?:wlan|eth)\d)")  # a domain, a port or an interface
+_NUMBERED = re.compile(r"[a-z]+[-_]?0*(\d+)")
 
 
 def notes(path: Path, movement: Movement) -> list[str]:
@@ -68,6 +69,8 @@ def _twins(names: Sequence[str]) -> Iterator[str]:
     for key, name in folded.items():
         if (longer := _SUFFIX.fullmatch(key)) and bare.get(longer[1], name) != name:
             yield f"{quoted(bare[longer[1]])} and {quoted(name)} are two hosts; if they are one, spell them alike"
+        if (stem := _NUMBERED.fullmatch(key)) and stem[1] in folded:
+            yield f"{quoted(stem[1])} and {quoted(name)} are two hosts; if they are one, spell them alike"
     forms = {_form(name): name for name in reversed(names)}
     if len(forms) > 1:
         examples = " and ".join(quoted(forms[form]) for form in sorted(forms))

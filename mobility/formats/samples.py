@@ -15,6 +15,7 @@ from mobility.formats.format import Source
 from mobility.formats.values import Timestamps, quoted
 from mobility.geo import Origin, origin_of
 from mobility.movement import Movement
+from mobility.options import SECONDS
 from mobility.textfile import FARTHEST, MOST_NODES, NotUnderstood, TraceError, base_name
 from mobility.trajectory import Trajectory
 
@@ -39,6 +40,8 @@ class Samples:
     def __init__(self, source: Source) -> None:
         self.notes: list[str] = []
         self.unread, self.timestamps = source.unread, Timestamps()
+        self.time_unit = SECONDS[source.options.time_unit or "s"]  # s, of the file's numbers
+        self.elevations = False  # the file says that its heights count from sea level
         self._source = source
         self._hosts: dict[str, int] = {}
         self._rows = array("d")
@@ -135,7 +138,9 @@ class Samples:
             own = table[rows]
             if own[:, _KIND].any():
                 ways[known[int(own[0, _HOST])]] = Trajectory(*_path(own, high, hold), _lives(own, first, last, stay))
-        self.notes += _marks(list(ways.values()), degrees, unnamed and high)
+        self.notes += _marks(list(ways.values()), degrees, unnamed and high, self.time_unit)
+        if self.elevations and high and not degrees and self._source.options.dimensions != 2:  # degrees: trace.py
+            self.notes += marks.zero_heights(list(ways.values()))
         self.notes += mixed or marks.two_receivers(ways, degrees)
         names = in_order(list(ways))
         unplaced = [name for name in known if name not in ways]
@@ -234,11 +239,11 @@ def in_order(names: list[str]) -> list[str]:
     return sorted(names, key=lambda name: (int(name), name)) if all(name.isdecimal() for name in names) else names
 
 
-def _marks(ways: list[Trajectory], degrees: bool, unnamed: bool) -> list[str]:
+def _marks(ways: list[Trajectory], degrees: bool, unnamed: bool, time_unit: float) -> list[str]:
     """Notes on numbers that may stand for something else. In degrees, a mark for "no fix" is a teleport."""
     cure = "remove such records"
     return [
-        *marks.clock(ways),
+        *marks.clock(ways, time_unit),
         *(() if degrees else (*marks.nowhere(ways, cure), *marks.places(ways, cure))),
         *((*marks.heights(ways), *marks.other_heights(ways)) if unnamed else ()),
     ]

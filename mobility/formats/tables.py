@@ -94,6 +94,7 @@ class _Layout:
         plane = (_DEGREES, None) if self.degrees else (METERS, options.length_unit)
         self.x_unit, self.y_unit = self._unit(east, *plane), self._unit(north, *plane)
         self.z_unit = self._unit("z", METERS, options.length_unit)
+        self.elevations = self.z is not None and headings[self.z].strip().casefold().startswith(("alt", "ele"))
         self.time_unit = self._unit("time", SECONDS, options.time_unit)
         self.header = not options.columns or any(first[k].strip() for k in (self.x, self.y))
         self.header &= not any(is_number(first[k]) for k in (self.x, self.y))
@@ -176,6 +177,7 @@ def _take(path: Path, rows: Rows, layout: _Layout, host: str, samples: Samples) 
     """Add the rows of one file, and return their hosts."""
     hosts, empty, counted = set(), False, False
     node, date, clock = layout.at.get("node"), layout.at.get("date"), layout.at["time"]
+    samples.time_unit, samples.elevations = layout.time_unit, layout.elevations
     for line, cells in rows:
         if len(cells) != layout.width:
             raise TraceError(path, line, f"found {len(cells)} columns; expected {layout.width}, as in the first row")

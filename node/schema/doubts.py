@@ -12,7 +12,8 @@ Doubt = tuple[str, str]  # the key, and what follows from its value
 MANY_NEIGHBORS = 10
 FEWEST_TRIES = 3  # of a message before its link is given up, as in node/channel.py
 SMALL_CACHE = 2000  # bytes: less holds fewer than ten events, as node/event.py counts them
-LIKE_MS = 100.0  # s, and times its default, from which on a timer is more likely in ms
+LIKE_MS = 100.0  # times its default, from which on a timer is more likely in ms
+SHORT_LIKE_MS = 20.0  # s, likewise for one whose default is a second at most
 _LONG_ON_PURPOSE = ("traffic_interval", "lost_patience")  # to save a disk, and never to give up
 
 
@@ -37,7 +38,8 @@ def like_ms(values: Mapping[str, Any]) -> Iterator[Doubt]:
     idle = {key for keys, _ in config.idle(values) for key in keys}
     for name, key in config.keys().items():
         if key.unit == "s" and name not in (*idle, *_LONG_ON_PURPOSE):
-            if values[name] >= LIKE_MS * max(default := config.defaults()[name], 1.0):
+            default = config.defaults()[name]
+            if values[name] >= (LIKE_MS * default if default > 1.0 else SHORT_LIKE_MS):
                 yield name, f"{values[name]:g} s, but the default is {default:g} s; expected s, not ms"
 
 

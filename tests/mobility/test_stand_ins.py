@@ -206,6 +206,35 @@ DOUBTS = {
         *(rows("1 {} {:.2f} {:.2f}", [(k, a / 100, b / 100) for k, a, b in STOPPED[dial]]) for dial in (100, 60)),
         "with a point between them",
     ),
+    "minutes and seconds in a table": (
+        "csv",
+        {},
+        *(
+            "node,time_min,x_m,y_m\n" + "".join(f"a,{k // 12 + k % 12 * step / 100:.2f},{k},9\n" for k in range(60))
+            for step in (5, 8)
+        ),
+        "with a point between them",
+    ),
+    "no altitude in a table in meters": (
+        "csv",
+        {},
+        *(f"node,time_s,x_m,y_m,{z}\na,0,1,2,520\nb,0,3,4,521\nc,0,5,6,0\n" for z in ("alt_m", "z_m")),
+        "heights of 0 m",
+    ),
+    "a name beside its number": (
+        "contacts",
+        {},
+        "n3 2 1 8\nn2 3 9 12\n",
+        "n3 n2 1 8\n",
+        "spell them alike",
+    ),
+    "a host beside its interface": ("contacts", {}, "a1 b1-wlan0 1 8\nb1 c 9 12\n", "a1 b1 1 8\n", "spell them alike"),
+    "no satellites": (
+        "nmea",
+        {},
+        *(nmea(f"GPGGA,100000,5000.0,N,00700.0,E,1,{count},1.0,100,M,,M,,") for count in ("00", "07")),
+        "from 0 satellites",
+    ),
     "a unit in a comment of contacts": (
         "conn",
         {},

@@ -88,6 +88,9 @@ def test_the_root_is_named_like_any_other_host(tmp_path):
         (FLOW + "payload = 0.5", "publish[0].payload: 0.5 is rounded to 0; expected whole bytes"),
         ("[workload.event]\nv = 1\nkinds = 3", "if workload.kinds is meant, move it above"),
         ("[workload.event]\nv = 1\nsubscriptions = 1", "if workload.subscriptions is meant, move it above"),
+        ("[workload]\npublish_interval = 9\n[workload.event]\npublish_interval = 1", "publish_interval is meant, move"),
+        ("[workload.event]\nv = 1\nseed = 3", "if run.seed is meant, move it"),
+        (FLOW.replace("event = { a = 2 }", "event = { a = 2, size = 900 }"), "event.size: it is an attribute of the"),
         ('[workload.event]\nv = 1\nbase = "a.toml"', "if the scenario's base is meant, move it"),
         (FLOW.replace("event = { a = 2 }", 'event = { a = 2, log = "a.csv" }'), "if workload.log is meant, move it"),
         ('[workload]\nlog = "a.csv"', '"payload" is an attribute of the events and adds no bytes'),
@@ -377,7 +380,13 @@ def test_a_key_is_noted_exactly_if_the_records_are_the_same_without_it(tmp_path,
 
 @pytest.mark.parametrize(
     ("name", "stated", "noted"),
-    [("payload_bytes", False, True), ("Size", False, True), ("size", True, False), ("shoe_size", False, False)],
+    [
+        ("payload_bytes", False, True),
+        ("Size (B)", False, True),
+        ("frame.len", False, True),
+        ("size", True, False),
+        ("shoe_size", False, False),
+    ],
 )
 def test_a_logs_column_of_sizes_is_said_to_add_no_bytes(name, stated, noted):
     assert ("adds no bytes" in (logdoubts.of_column(name, "number", [(2, "1200")], stated) or "")) == noted

@@ -104,7 +104,7 @@ def on(tmp_path, base, text):
         (PARK + 'mobility.model = "random_walk"\nmobility.modeDelta = 9', 'mobility.mode = "t"', None),
         (PARK, FLOW % "", "workload: this switches off the generator"),
         (PARK, FLOW % "" + "workload.kinds = 0", None),
-        (PARK + "workload.kinds = 2", FLOW % "", None),
+        (PARK + "workload.kinds = 2", FLOW % "", "workload: the generator stays on"),
         (PARK + FLOW % "", "workload = { publish = [], subscribe = [] }", "workload: this switches on the generator"),
         (PARK + NO_GENERATOR, "workload.kinds = 20", "workload.kinds: the generator inherits subscriptions = 0"),
         (PARK + NO_GENERATOR, "workload = { kinds = 20, subscriptions = 0 }", None),

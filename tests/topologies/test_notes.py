@@ -44,6 +44,7 @@ ODD = [  # what is odd about it, the key that the note begins with
     ({"run": "duration = 600\ngrace = 150"}, "run.grace: 150 s, which is 2.5 min; expected s, not ms"),
     ({"run": "duration = 3600", "tail": "[node]\nhello_interval = 500"}, "node.hello_interval: 500 s, but the default"),
     ({"run": "duration = 3600", "tail": "[node]\nrto_max = 500"}, "node.rto_max: 500 s, but the default is 0.5 s"),
+    ({"run": "duration = 600", "tail": "[node]\nrequest_wait = 50"}, "node.request_wait: 50 s, but the default is"),
     ({"run": "duration = 100000"}, "run.duration: 100000 s, which is 27.8 h"),
     ({"tail": MBB}, "node.make_before_break: on a unit disk a link is flawless until it is gone"),
     ({"tail": LOG + MBB, "run": 'world = "netns"'}, "node.make_before_break: the interfaces of netns report no signal"),

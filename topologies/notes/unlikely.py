@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 from typing import TYPE_CHECKING
 
+from topologies import logdoubts
 from topologies.draws import (
     Amount,
     Choice,
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
 
 MUCH = 0.05  # share of draws that is more than a tail
 HOURS = 24.0  # s; a day so short was more likely meant in h
+_OF_THE_RUN = ("seed", "warm_up", "grace")  # keys that events hardly have as attributes
 _FILES = {  # keys that are easily added at the end of a file: how their values end, and where they belong
     "base": (".toml", "the scenario's base is meant, move it above the first table"),
     "log": (".csv", "workload.log is meant, move it into [workload]"),
@@ -57,13 +59,18 @@ def _slipped(key: str, table: Workload | Publish) -> Iterator[str]:
     """In TOML, keys that follow the heading of the event's table belong to the event."""
     for name in table.event:
         field = type(table).model_fields.get(name) if name != "event" else None
-        if field and (field.is_required() or getattr(table, name) == field.default):  # required: fill.py has a default
+        # required: fill.py has a default. A name of several words is hardly an attribute, also if the key is inherited
+        if field and (field.is_required() or "_" in name or getattr(table, name) == field.default):
             yield (
                 f"{key}.event.{name}: it is an attribute of the events; if {key}.{name} is meant, move it above the "
                 "event's table"
             )
         elif name in _FILES and str(table.event[name]).endswith(_FILES[name][0]):
             yield f"{key}.event.{name}: it is an attribute of the events; if {_FILES[name][1]}"
+        elif name in _OF_THE_RUN:
+            yield f"{key}.event.{name}: it is an attribute of the events; if run.{name} is meant, move it into [run]"
+        elif logdoubts.SIZE.fullmatch(name) and not table.payload and not isinstance(table.event[name], str | bool):
+            yield f"{key}.event.{name}: it is an attribute of the events and adds no bytes, unlike {key}.payload"
 
 
 def _values(key: str, event: dict[str, Value]) -> Iterator[str]:

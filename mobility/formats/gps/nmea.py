@@ -98,6 +98,8 @@ def _record(reading: Reading, line: int, fields: list[str]) -> _Record | None:
         return None
     if mode.lstrip("0") in ("E", "M", "S", "6", "7", "8"):
         reading.count(line, UNMEASURED)
+    elif kind == "GGA" and fields[7] in ("0", "00"):
+        reading.count(line, "positions from 0 satellites are used, although their receiver may have had no fix")
     odd = {mode.lstrip("0")} - _QUALITIES if kind == "GGA" else ({fields[status]} - _STATUSES) | ({mode} - _WAYS)
     for state in sorted(odd):
         reading.unread.add(reading.path, line, "status", state)
