@@ -134,13 +134,14 @@ def _leaps_off(way: Trajectory, waits: int) -> bool:
 
 
 def endless(times: np.ndarray, unit: float) -> Iterator[str]:
-    """A last time that is a mark of no data, after the longest wait of all.
+    """A last time that is a mark of no data and follows the longest wait of all, or a round one far beyond all others.
 
     times: s, distinct and in order. unit: of the file's times, in s.
     """
-    if len(times) > 1 and (mark := round(times[-1] / unit, 2)) in _ENDLESS:
-        waits = np.diff(times)
-        if waits[-1] > waits[:-1].max(initial=0.0):
+    if len(times) > 1:
+        mark, waits = round(times[-1] / unit, 2), np.diff(times)
+        far = len(times) >= _READINGS and mark % 1000 == 0 and waits[-1] > 10 * waits[:-1].sum()
+        if far or mark in _ENDLESS and waits[-1] > waits[:-1].max(initial=0.0):
             yield (
                 f"the last time, {mark:.15g}, may stand for an unknown end: it makes the trace last until "
                 f"{times[-1]:.15g} s, though all other times end at {times[-2]:.15g} s"

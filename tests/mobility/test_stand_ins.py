@@ -229,6 +229,18 @@ DOUBTS = {
         "spell them alike",
     ),
     "a host beside its interface": ("contacts", {}, "a1 b1-wlan0 1 8\nb1 c 9 12\n", "a1 b1 1 8\n", "spell them alike"),
+    "slots that never touch": (
+        "sociopatterns",
+        {"step": 5},
+        *("".join(f"{k * gap} 1 2\n" for k in range(1, 90)) for gap in (300, 5)),
+        "no two slots",
+    ),
+    "a link for ever": (
+        "contacts",
+        {},
+        *("".join(f"1 2 {9 * k} {9 * k + 4}\n" for k in range(20)) + f"3 4 0 {end}\n" for end in ("1e9", 1000)),
+        "may stand for an unknown end",
+    ),
     "no satellites": (
         "nmea",
         {},

@@ -390,3 +390,13 @@ def test_a_key_is_noted_exactly_if_the_records_are_the_same_without_it(tmp_path,
 )
 def test_a_logs_column_of_sizes_is_said_to_add_no_bytes(name, stated, noted):
     assert ("adds no bytes" in (logdoubts.of_column(name, "number", [(2, "1200")], stated) or "")) == noted
+
+
+@pytest.mark.parametrize(
+    ("odd", "told"),
+    [("[730000, 0, 520], [730050, 0, 520]", "km apart"), ("[90, 0, -999], [130, 0, -999]", "heights of -999 m")],
+)
+def test_static_places_get_the_doubts_of_a_trace(tmp_path, odd, told):
+    for last, noted in ((odd, True), ("[90, 0, 520], [130, 0, 520]", False)):
+        text = f"[run]\nduration = 60\n[mobility]\npositions = [[0, 0, 520], [50, 0, 520], {last}]\n"
+        assert any(told in note for note in runner.notes(load(tmp_path, text))) == noted

@@ -12,7 +12,7 @@ from scipy.spatial import cKDTree
 
 from mobility import Movement, TooDense, TraceError, Trajectory
 from mobility.contacts import effort
-from mobility.formats.marks import mercator
+from mobility.formats.marks import mercator, unknown_heights
 from mobility.models import Model
 from topologies import placing
 from topologies.faults import Corruption, LinkFault, hosts_of
@@ -64,6 +64,10 @@ def _places(scenario: Scenario) -> Iterator[str]:
     ways = [Trajectory(np.arange(len(points), dtype=float), points)]
     yield from (f"mobility.positions: {note}" for note in mercator(ways, False, trace.DIVIDE))
     yield from (f"mobility.positions: {note}" for note in trace.within(points.min(axis=0), points.max(axis=0)))
+    standing = [Trajectory(np.zeros(1), point[None]) for point in points[: len(scenario.names)]]
+    apart = trace.two_sites(Movement(scenario.names[: len(standing)], standing, 0.0))
+    heights = (note.partition(";")[0] for note in unknown_heights(ways, False))  # the cure is for traces
+    yield from (f"mobility.positions: {note}" for note in (*apart, *heights))
 
 
 def _unheard(scenario: Scenario) -> Iterator[str]:

@@ -77,7 +77,7 @@ def remarks(scenario: Scenario) -> Iterator[str]:
     yield from _two_clocks(scenario, start)
     yield from (f"mobility.trace: {note}" for note in _at_the_start(moved.names, whole, start))
     yield from (f"mobility.trace: {note}" for note in _ways(moved, whole, start))
-    yield from (f"mobility.trace: {note}" for note in (*_twins(whole, moved), *_own_origins(whole), *_two_sites(whole)))
+    yield from (f"mobility.trace: {note}" for note in (*_twins(whole, moved), *_own_origins(whole), *two_sites(whole)))
 
 
 def _is_copy(motion: Trace) -> bool:
@@ -129,7 +129,7 @@ def _modelled(scenario: Scenario) -> Iterator[str]:
     if not scenario.run.is_short:
         yield from _times(whole, 0.0, scenario.run.duration)
     yield from (*tail.notes(whole, 0.0, scenario.run.duration), *_at_the_start(moved.names, whole, 0.0))
-    yield from (*_ways(moved, whole, 0.0), *_twins(whole, moved), *_own_origins(whole), *_two_sites(whole))
+    yield from (*_ways(moved, whole, 0.0), *_twins(whole, moved), *_own_origins(whole), *two_sites(whole))
 
 
 def _twins(whole: Movement, moved: Movement) -> Iterator[str]:
@@ -388,7 +388,7 @@ def _own_origins(whole: Movement) -> Iterator[str]:
             yield f"{who} begin at 0, 0; if each measures from its own start, add that place to its positions"
 
 
-def _two_sites(whole: Movement) -> Iterator[str]:
+def two_sites(whole: Movement) -> Iterator[str]:
     """Groups of hosts whose lengths count from different origins. A single such host is told as out of range."""
     if whole.projected or whole.links is not None or len(whole) < 4:
         return
@@ -436,7 +436,7 @@ def misplaced(whole: Movement) -> Iterator[str]:
     points = np.concatenate([way.points[:, :2] for way in whole.trajectories])
     if not any("degrees" in note for note in whole.notes):
         yield from (note for note in within(points.min(axis=0), points.max(axis=0)) if "degrees" in note)
-    yield from (*_own_origins(whole), *_two_sites(whole))
+    yield from (*_own_origins(whole), *two_sites(whole))
 
 
 def within(low: np.ndarray, high: np.ndarray) -> Iterator[str]:

@@ -303,6 +303,8 @@ def _strays(table: np.ndarray) -> Iterator[str]:
 def _off_slots(ends: np.ndarray, slot: float) -> Iterator[str]:
     """Single times (s) that are no whole number of slots from the times around them, where nearly all are."""
     times = np.unique(ends)
+    if len(times) >= _MANY and (least := np.diff(times).min()) >= 2 * slot:
+        yield f"times are at least {least:g} s apart, so no two slots of {slot:g} s touch; check step, which is in s"
     off = np.abs((np.diff(times) + slot / 2) % slot - slot / 2) > _ROUNDING
     if len(odd := times[1:-1][off[:-1] & off[1:]]) and off.sum() < len(times) / _MANY:
         yield (
