@@ -776,7 +776,7 @@ class _Ready(NamedTuple):
     waited: bool  # a former broker did not hand over in time; its events arrive later, if at all
 
 class Ready(_Ready, Message):
-    """The handoff has finished or timed out: the device may publish."""
+    """The handoff has finished or timed out: the device may publish. With a group key it comes a second time, to show that the channel has lasted."""
 
 class _Settled(NamedTuple):
     holder: NodeId  # one of the holders listed in ATTACH

@@ -5,8 +5,9 @@ behind a UDP socket tell no signal strength; what a device can measure is which 
 what counts in the end. The choice has hysteresis, so that a device does not flap between two brokers: another one
 must be heard better by `roam_margin` for `roam_dwell` s on end; only a broker that is gone is left at once.
 
-A stranger can relay a distant broker's beacons, tags and all, and drop its data. So with a group key, brokers at which
-attachments keep ending early come after all others, however well they are heard (docs/security.md).
+A stranger can relay a distant broker's beacons, tags and all, and drop its data. So with a group key, an attachment has
+*failed* unless its channel has brought the second READY (session.py). Failures count for more than beacons: the device
+goes back to where it was served, or tries all brokers in turn, and then stays (docs/security.md).
 """
 
 from __future__ import annotations
@@ -24,9 +25,8 @@ WINDOW = 16  # beacons that count
 FIRM = 8  # beacon slots below which nobody counts as heard well enough to leave another for
 LATEST = 4
 BARRED_FIRST, BARRED_LAST = 2.0, 32.0  # s that a broker is not asked after it did not answer, or refused
-EARLY = 10.0  # s; an attachment that ends sooner has failed
-BROKEN_EARLY = 30.0  # s, likewise if movement did not end it; a stranger can make a dead one last beyond EARLY
-FAILURES = 3  # in a row, that move a broker back by one rank
+FAILURES = 3  # in a row at one broker, that move it back by one rank; at any, from which all brokers take turns
+STAY = 60.0  # s for which a device that has had to come back does not move to a better broker
 FORGIVEN = 120.0  # s after its latest failure, from which a broker has its full rank until the next
 
 
@@ -76,6 +76,10 @@ class Heard:
         """0, or less after failures. It goes on falling, so a true broker that once failed gets its turn."""
         return -(self.failures // FAILURES) if now - self.left_at < FORGIVEN else 0
 
+    def has_served(self) -> bool:
+        """Whether the latest attachment to it has worked."""
+        return self.failures == 0 and self.left_at > -math.inf
+
     def is_gone(self, now: float) -> bool:
         return now - self.entry.heard_at > self.entry.patience or self.entry.heard_at == self.given_up_at
 
@@ -93,6 +97,8 @@ class Beacons:
         self._binding = Binding(station, lambda entry: entry.beacons != 0)
         self._serving: NodeId | None = None  # the broker that answered last; no crowd pushes it out of the table
         self._better_since: tuple[NodeId, float] | None = None
+        self._failures = 0  # of the latest attachments, in a row
+        self._stays_until = -math.inf  # s
 
     def heard(self, sender: Peer, counter: int, source: bytes) -> bool:
         """Note a sound datagram; False if it is to be dropped: replayed, of a past life, of our own id, or from another
@@ -138,9 +144,14 @@ class Beacons:
 
     def best(self, but: NodeId | None = None) -> Peer | None:
         """Whom to ask when attached to nobody: who is heard best of late, of equals who came into range last. With
-        a key, equals take turns first: a stranger can make a dead attachment last too long to count as failed."""
+        a key, failures come before that, and equals take turns."""
         now = self._env.now()
         fit = [one for one in self._of.values() if one.peer.node != but and self._is_fit(one, now)]
+        if self._failures:
+            fit = [one for one in fit if one.has_served()] or fit
+        if self._failures >= FAILURES:
+            earliest = min((one.tried_at for one in fit), default=now)
+            fit = [one for one in fit if one.tried_at == earliest]
         best = max(
             fit,
             key=lambda one: (one.rank(now), one.freshness(now), -one.tried_at, one.entry.since, -one.peer.node),
@@ -155,7 +166,7 @@ class Beacons:
         others = (one for one in self._of.values() if one.peer.node != than and one.rank(now) == 0)
         fit = [one for one in others if self._is_fit(one, now) and one.quality(now) >= least]
         best = max(fit, key=lambda one: (one.quality(now), -one.peer.node), default=None)
-        if best is None:
+        if best is None or now < self._stays_until:
             self._better_since = None
             return None
         if self._better_since is None or self._better_since[0] != than:
@@ -202,13 +213,15 @@ class Beacons:
         known = self._of.get(node)
         if known is not None:
             known.pause = BARRED_FIRST
+            wary = self._failures >= (1 if known.has_served() else FAILURES)
+            self._stays_until = self._env.now() + STAY if wary else -math.inf
 
-    def left(self, node: NodeId, seconds: float, reason: str) -> None:
-        """An attachment has ended after so long, and not by a program's will. Without a key, anyone could end it."""
+    def left(self, node: NodeId, worked: bool) -> None:
+        """An attachment has ended, and not by a program's will. Without a key, anyone could end it."""
         known = self._of.get(node)
         if known is not None and self._station.keyed:
-            early = EARLY if reason in ("silent", "unanswered", "better") else BROKEN_EARLY
-            known.failures = known.failures + 1 if seconds < early else 0
+            known.failures = 0 if worked else known.failures + 1
+            self._failures = 0 if worked else self._failures + 1
             known.left_at = known.tried_at = self._env.now()
 
     def _is_fit(self, one: Heard, now: float) -> bool:

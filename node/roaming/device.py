@@ -77,7 +77,7 @@ class Holding:
 class Attachment:
     """One turn at one broker."""
 
-    __slots__ = ("broker", "holding", "key", "link", "nonce", "phase", "request", "since", "tries", "turn")
+    __slots__ = ("broker", "holding", "key", "link", "nonce", "phase", "request", "since", "tries", "turn", "worked")
 
     def __init__(self, broker: Peer, turn: int, nonce: int, link: LinkId, now: float) -> None:
         self.broker = broker
@@ -90,6 +90,7 @@ class Attachment:
         self.key = b""  # for this broker, once it has invited
         self.holding = Holding(broker.node, 0)  # as the broker names it, once attached
         self.since = now
+        self.worked = False  # the second READY came
 
     def enter(self, phase: Phase) -> None:
         self.phase = changed(CHANGES, self.phase, phase)
@@ -303,7 +304,7 @@ class Device:
                 self._leave(at, Phase.OVER, "silent")
             elif life != at.broker:
                 self._leave(at, Phase.OVER, "restarted")
-            elif self._beacons.better(at.broker.node) is not None:
+            elif (at.worked or not self.station.keyed) and self._beacons.better(at.broker.node) is not None:
                 self._say_goodbye(at, "better")
                 return
             else:
@@ -393,6 +394,7 @@ class Device:
         self._question.answered(sender, message)
 
     def _ready(self, at: Attachment, message: wire.Ready) -> None:
+        at.worked = at.phase is Phase.SERVED
         if at.phase is Phase.ATTACHED:
             at.enter(Phase.SERVED)
             self.env.record(
@@ -429,7 +431,7 @@ class Device:
         self.uplink.close()
         self._left_at = self.env.now()
         if not self._resting:
-            self._beacons.left(at.broker.node, self._left_at - at.since, reason)
+            self._beacons.left(at.broker.node, at.worked)
         self.env.record("moved_out", broker=at.broker.node, turn=at.turn, reason=reason, announced=announced)
 
     def _end(self, at: Attachment) -> None:

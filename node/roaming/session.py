@@ -26,6 +26,7 @@ from node.state import Changes, State, changed
 # events that went into a session and are remembered, so that a holder's copies are known for what they are
 RECENT = 1024
 CHANGES_AT_ONCE, CHANGES_A_SECOND = 2048, 32.0  # of filters: at once, and on and on
+EARLY = 8.0  # s; with a key, the first ALIVE after so long draws the second READY
 
 
 class Phase(State):
@@ -75,6 +76,7 @@ class Session:
         self.link: LinkId | None = None
         self.heard_at = self.attached_at = self.away_since = self._env.now()  # s
         self.resumed = False  # this attachment continues what was held here
+        self.confirmed = False  # this attachment has had its second READY
         self.filters: dict[bytes, Filter] = {}
         self.phase = Phase.TELLING
         self.audit = Audit()
@@ -96,6 +98,14 @@ class Session:
     @property
     def is_served(self) -> bool:
         return self.phase in (Phase.SERVED, Phase.EARLY)
+
+    def confirm(self) -> None:
+        """Send READY again, once the attachment has lasted. A stranger can save up answers to ALIVE and so keep a dead
+        attachment going, but this one arrives only after all that the channel has taken."""
+        due = self.is_served and not self.confirmed and self._env.now() - self.attached_at >= EARLY
+        if due and self.link is not None:
+            self.confirmed = True
+            self._channels.send([self.link], wire.Ready(False))
 
     # ---- events -----------------------------------------------------------------------------------
     def deliver(self, event: wire.Event, born: float | None = None, late: bool = False) -> bool:

@@ -198,7 +198,7 @@ class Sessions:
         session.paths = {one[0]: path for one, path in zip(message.holders, message.paths)}
         session.heard_at = session.attached_at = self._env.now()
         session.enter(Phase.TELLING)
-        session.told = set()
+        session.told, session.confirmed = set(), False
         session.audit = audit.Audit()
         session.link = LinkId.between(me, session.device, message.nonce)
         self.links[session.link] = session
@@ -325,6 +325,8 @@ class Sessions:
         else:
             session.heard_at = self._env.now()
             self._station.acknowledge(sender.node, wire.Served(message.nonce, self._path()))
+            if self._station.keyed:
+                session.confirm()
 
     def _disagrees(self, session: Session, link: LinkId, digest: bytes) -> bool:
         """Whether the device must attach again. Repetitions of one ALIVE neither count nor cost a digest."""

@@ -11,7 +11,7 @@ import pytest
 
 from node import wire
 from node.broker import Broker
-from node.roaming import beacons
+from node.roaming import beacons, session
 from node.roaming.device import Device
 from node.trees import detour
 from tests.node import deaf
@@ -302,7 +302,7 @@ def test_false_brokers_whose_attachments_last_do_not_keep_the_true_one_from_its_
     world.link(0, 1, 2, 3)
     world.run(8.0)
     for far in (0, 1):
-        world.tunnel(far, lambda kinds, age: wire.Served in kinds and age > beacons.EARLY)
+        world.tunnel(far, lambda kinds, age: wire.Served in kinds and age > session.EARLY + 3)
     world.run(4.0)
     world.brokers[3].move_out()
     world.run(1.0)
@@ -334,11 +334,11 @@ def test_a_false_broker_that_is_heard_better_lures_a_device_seldom():
     send, beacon = world.envs[1].broadcast, count()
     world.envs[1].broadcast = lambda datagram: next(beacon) % 5 in (1, 3) or send(datagram)
     world.tunnel(0, DROPS["data"])
-    world.run(60.0 + beacons.FORGIVEN)
+    world.run(90.0 + (beacons.FAILURES - 1) * beacons.STAY + beacons.FORGIVEN)
     assert [record["broker"] for record in world.of_kind("moved_in")].count(0) == beacons.FAILURES + 1
 
 
-@pytest.mark.parametrize(("lasts", "asked", "rank"), [(4.0, False, -1), (4.0, True, 0), (beacons.EARLY + 3, False, 0)])
+@pytest.mark.parametrize(("lasts", "asked", "rank"), [(4.0, False, -1), (4.0, True, 0), (session.EARLY + 5, False, 0)])
 def test_a_broker_is_not_blamed_for_long_attachments_or_for_programs_and_serves_if_alone(lasts, asked, rank):
     world = Tunneled(2, 1, device=True)
     device = world.brokers[1]
@@ -412,17 +412,6 @@ def test_a_dead_link_counts_although_a_deep_node_notices_it_late():
     world.run(50.0)
     assert [record["reason"] for record in world.of_kind("link_lost", 7)[1:]] == ["no_leader"] * detour.FAILURES
     assert world.delivered_of(20) == 20
-
-
-@pytest.mark.parametrize(("reason", "rank"), [("reset", -1), ("silent", 0)])
-def test_an_attachment_that_breaks_counts_for_longer_than_one_that_fades(reason, rank):
-    world = Tunneled(2, 1, device=True)
-    world.link(0, 1)
-    world.run(3.0)
-    heard = world.brokers[1]._beacons
-    for _ in range(beacons.FAILURES):
-        heard.left(0, beacons.EARLY + 1, reason)
-    assert heard._of[0].rank(world.time) == rank
 
 
 def test_an_honest_link_that_is_only_slow_goes_on():

@@ -1,0 +1,106 @@
+"""A stranger against a key relays distant brokers to a device, which hears them better than its true one."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable
+from functools import partial
+from itertools import count
+
+import pytest
+
+from node import wire
+from node.broker import Broker
+from node.roaming.device import Device
+from tests.node.radio_world import RadioWorld
+from tests.node.test_aimed_wormhole import Drops, Tunneled
+
+BEACONS = {wire.Hello, wire.News, wire.Beat}
+TURN = 25.0  # s that each false broker may cost until the true one has served (docs/security.md)
+
+
+class Lured(Tunneled):
+    """The brokers form a chain. The last is in range of the device, which misses the share `loss` of its broadcasts.
+
+    He relays the others. Once the device is attached, he drops their events, and saves up their answers to ALIVE."""
+
+    def __init__(self, false: int, loss: float, lull: float = 0.0) -> None:
+        """`lull`: s of each false attachment in which he offers no better broker."""
+        self.true, self.beacon_loss, self.lull = false, loss, lull
+        super().__init__(false + 2, false + 1, device=True)
+        self.saved: deque[Callable[[], None]] = deque()
+        self.link(*self.brokers)
+        self.subscribe()
+
+    def begin(self) -> None:
+        for far in range(self.true):
+            self.tunnel(far, lambda kinds, age: wire.Data in kinds)
+
+    def transmit(self, sender: int, receiver: int, datagram: bytes) -> bool:
+        broadcast = not wire.flags_of(datagram) & wire.ADDRESSED
+        lost = broadcast and receiver == self.victim and self.radio.random() < self.beacon_loss
+        return not lost and super().transmit(sender, receiver, datagram)
+
+    def _heard(self, sender: int, to: int, drops: Drops, datagram: bytes) -> None:
+        kinds = {type(one) for one in wire.decode(datagram, True).messages}
+        passes = partial(super()._heard, sender, to, drops, datagram)
+        if wire.Attached in kinds:
+            self.saved.clear()
+        if sender == self.brokers[self.victim].broker and wire.Ack not in kinds:
+            self.saved.extend([passes] * (wire.Served in kinds))
+            return
+        at_false = self.brokers[self.victim].broker not in (None, self.true)
+        if at_false and kinds <= BEACONS and self.time - self.granted_at < self.lull:
+            return
+        if wire.Alive in kinds and self.saved and self.brokers[self.victim]._question._tries >= 5:
+            self.saved.popleft()()
+        passes()
+
+    def share_at_true_broker(self, since: float) -> float:
+        moves = [one for one in self.records if one["kind"] in ("moved_in", "moved_out") and one["broker"] == self.true]
+        times = [max(one["t"], since) for one in moves] + [self.time]
+        return sum(out - came for came, out in zip(times[::2], times[1::2])) / (self.time - since)
+
+
+@pytest.mark.parametrize(("false", "lull", "peace"), [(3, 6.0, 20.0), (10, 0.0, 0.0)])
+def test_a_device_comes_back_from_each_dead_attachment_and_stays(false, lull, peace):
+    world = Lured(false, 0.5, lull)
+    world.run(peace)
+    world.begin()
+    world.run(8.0 if peace else TURN * false)
+    since = world.time
+    for n in range(30):
+        world.brokers[0].publish("program", {"n": n})
+        world.run(5.0)
+    world.run(TURN)
+    assert sum(one["broker"] != world.true for one in world.of_kind("moved_in")) >= 2
+    assert len(world.got) == 30
+    assert world.share_at_true_broker(since) > 0.55
+
+
+def test_a_true_broker_that_has_never_served_gets_its_turn():
+    world = Lured(5, 0.0)
+    send, beacon = world.envs[world.true].broadcast, count()
+    world.envs[world.true].broadcast = lambda datagram: next(beacon) % 4 == 0 or send(datagram)
+    world.brokers[world.victim].move_out()
+    world.begin()
+    world.run(8.0)
+    world.brokers[world.victim].move_in()
+    world.run(TURN * world.true)
+    visited = [one["broker"] for one in world.of_kind("moved_in")]
+    assert visited[0] != world.true == visited[-1] and len(set(visited)) == len(visited)
+
+
+@pytest.mark.parametrize(("secret", "each"), [("emulated", 2), ("", 1)])
+def test_ready_comes_twice_per_attachment_and_only_with_a_key(secret, each):
+    world = RadioWorld(2, make=lambda n, *rest: Device(n, *rest, bytes(16)) if n else Broker(n, *rest), secret=secret)
+    device, came = world.brokers[1], []
+    device._link[wire.Ready] = lambda at, message: (came.append(at.turn), device._ready(at, message))
+    device.attach("program", lambda event: None)
+    device.subscribe("program", "*")
+    world.link(0, 1)
+    for _ in range(2):
+        device.move_in()
+        world.run(30.0)
+        device.move_out()
+    assert came == [1] * each + [2] * each and len(world.of_kind("let_in")) == 2
