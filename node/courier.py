@@ -37,18 +37,18 @@ class Courier:
     def send(self, route: Route, message: wire.Message) -> None:
         """From this node, the first of the route, to the last."""
         try:
-            parts = list(self._parts.cut(message))
+            parts = [wire.Routed(route, part) for part in self._parts.cut(message)]
         except wire.TooLong:
             self._station.dropped("oversize")
             return
         if len(parts) == 1:
-            self._pass_on(1, wire.Routed(route, parts[0]))
-        elif not self._make_room(route[1], len(parts)):
+            self._pass_on(1, parts[0])
+        elif any(self._relay.exceeds(route[1], part) for part in parts) or not self._make_room(route[1], len(parts)):
             self._station.dropped("not_relayed")
         else:
             if not self._waiting:
                 self._station.env.call_later(0.0, self._send_parts)
-            self._waiting.setdefault(route[1], deque()).append(deque(wire.Routed(route, part) for part in parts))
+            self._waiting.setdefault(route[1], deque()).append(deque(parts))
 
     def _make_room(self, to: NodeId, parts: int) -> bool:
         """The neighbor with the most parts gives up its latest messages. Otherwise a slow one could take all places."""

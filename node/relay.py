@@ -102,7 +102,7 @@ class Relay:
             if failed is not None:
                 self._env.call_later(0.0, failed)
             return
-        if self._exceeds(to, message) or not self._make_room(to):
+        if self.exceeds(to, message) or not self._make_room(to):
             self._station.dropped("not_relayed")
             return
         self._flights[self._number] = flight
@@ -118,8 +118,8 @@ class Relay:
             self._give_up(flight)
         self._unanswered.pop(to, None)
 
-    def _exceeds(self, to: NodeId, message: wire.Message) -> bool:
-        """Whether this passes on what is being handled, beyond the rates for that."""
+    def exceeds(self, to: NodeId, message: wire.Message) -> bool:
+        """Whether this passes on what is being handled, beyond the rates for that. If not, it is counted."""
         if self._may_pass is None or self._handling is None:
             return False
         sender, kind = self._handling

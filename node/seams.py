@@ -129,6 +129,9 @@ class PacedHop(OneHop, Protocol):
     def waits_for(self, to: NodeId) -> bool:
         """Whether a message to this neighbor is in flight."""
 
+    def exceeds(self, to: NodeId, message: wire.Message) -> bool:
+        """For a message that will be sent later: whether it passes on what is being handled, beyond the rates."""
+
 
 class OffTree(Protocol):
     part_came_at: float  # s: when the latest part of a long message came for this node

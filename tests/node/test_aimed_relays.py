@@ -199,6 +199,18 @@ def passed_on(intruder: Intruder, names: Iterable[int], kind: str = "RREP") -> i
     return len(asked)
 
 
+@pytest.mark.parametrize("numbers", [130, 148], ids=["whole", "cut into parts"])
+def test_the_rates_hold_for_what_a_broker_reads_and_sends_anew(numbers):
+    intruder = Intruder(field := Field(recovery="publisher_pull"), 1)
+    intruder.meet(NAME)
+    field.brokers[2].courier._notices = SimpleNamespace(routed_message=lambda route, message: came.append(message))
+    came, pull = [], wire.PublisherPull((NAME, 1, 2), 1, ((bytes(16), tuple(range(10**6, 10**6 + numbers))),))
+    for _ in range(50):
+        intruder.relay(NAME, wire.Routed((NAME, 1), pull))
+    field.run(1.0)
+    assert 0 < len(came) <= passing.ENTERING[0] // 3
+
+
 def test_a_crowd_of_ids_shares_one_rate_and_leaves_older_neighbors_theirs():
     intruder, names = Intruder(field := Field(), 1), range(NAME, NAME + 50)
     for name in names:
