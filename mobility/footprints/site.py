@@ -332,9 +332,11 @@ def _doubts(tags: Mapping[str, object], kind: str, footprints: Collection[Footpr
     thick = not kind and has(tags, "barrier") and is_filled(tags) and not _is_land(tags)
     if thick and any(one.wall_loss and shapely.is_ring(one.shape) for one in footprints):
         yield "barriers with area=yes lose their wall_loss on both sides and nothing inside, unless they have a kind"
-    open_ground = has(tags, "barrier") and not is_filled(tags) and not is_area(tags) and "depth_loss" not in tags
+    of_the_land = is_area(tags) and kind.partition("=")[0] in _OF_LAND
+    open_ground = has(tags, "barrier") and not (is_filled(tags) or has(tags, "building") or of_the_land)
     if open_ground and any(one.depth_loss and one.solid for one in footprints):
-        yield "the depth_loss of their kind applies to all the ground within these barriers"
+        whose = "their own depth_loss" if "depth_loss" in tags else "the depth_loss of their kind"
+        yield f"{whose} applies to all the ground within these barriers"
     if any(one.depth_loss and not one.wall_loss and not one.solid for one in footprints):
         yield _NO_EFFECT
 

@@ -30,6 +30,14 @@ def test_an_open_way_of_any_kind_is_noted(tmp_path, tag):
     assert not read(tmp_path, text, [(tag, (1, 0))]).notes
 
 
+@pytest.mark.parametrize("land", [[], ["landuse=cemetery"]])
+@pytest.mark.parametrize(("tag", "kinds"), [("depth_loss=1", []), ("name=old", [("name=old", BOTH)])])
+def test_a_barrier_that_is_filled_by_what_may_describe_only_itself_is_noted(tmp_path, land, tag, kinds):
+    for more, noted in ([], True), (["area=yes"], False), (["building=yes"], False):
+        found = read(tmp_path, osm(way(1, RING, xml("barrier=wall", tag, *land, *more))), kinds)
+        assert told(found, "all the ground within these barriers") == noted
+
+
 @pytest.mark.parametrize("tag", ["barrier=hedge", "natural=tree_row"])
 def test_the_depth_loss_of_a_kind_of_lines_is_noted(tmp_path, tag):
     line, area = way(1, RING, xml(tag)), way(2, [30, 31, 32, 33, 30], xml(tag, "area=yes"))
