@@ -41,6 +41,7 @@ class Movement:
     lasts: where the duration comes from, and how to declare a longer one; "" without a trace.
     units: the units in which the trace's numbers were read, as a sentence; "" without a trace.
     tail: s at the end of `duration` in which the last legs only run out, if the trace does not say when it ends.
+    zero: the time in the file (s) that is 0 here.
     origin: where x = y = 0 is on Earth, if that is known.
     projected: the trace was in degrees, so its axes are known to fit the origin.
     unplaced: hosts that a trace names without a starting position; they need not be among `names`.
@@ -59,6 +60,7 @@ class Movement:
         *,
         units: str = "",
         tail: float = 0.0,
+        zero: float = 0.0,
         origin: Origin | None = None,
         projected: bool = False,
         links: np.recarray | None = None,
@@ -73,7 +75,7 @@ class Movement:
         self.trajectories = list(trajectories)
         self.duration = float(duration)
         self.notes = tuple(notes)
-        self.lasts, self.units, self.tail = lasts, units, tail
+        self.lasts, self.units, self.tail, self.zero = lasts, units, tail, zero
         self.origin, self.projected = origin, projected
         self.unplaced = tuple(unplaced)
         self.trouble = tuple(trouble)
@@ -170,7 +172,7 @@ class Movement:
 
     def replace(self, **changes: Any) -> Movement:
         """A copy with some of the constructor's arguments changed."""
-        kept = "names trajectories duration notes lasts units tail origin projected links unplaced trouble".split()
+        kept = "names trajectories duration notes lasts units tail zero origin projected links unplaced trouble".split()
         return Movement(**{name: getattr(self, name) for name in kept} | changes)
 
     def _seek(self, t: float) -> None:

@@ -50,6 +50,8 @@ def resolve(movement: Movement, format: Format, source: Source) -> Movement:
             movement = _gaps(movement, options)
         if format.holds.motion == "steps" and not options.max_speed:
             movement = movement.replace(notes=(*movement.notes, *_leaps(movement)))
+        if format.holds.motion == "steps" and not format.takes("gaps"):
+            movement = movement.replace(notes=(*movement.notes, *_holes(movement)))
         movement = _without_idle_years(_teleports(movement, options, recorded))
         if options.time_zero == "file" and (options.absent == "down" or format.lists_present and not options.absent):
             movement = _nobody_before(movement)
@@ -215,6 +217,23 @@ def _leaps(movement: Movement) -> Iterator[str]:
         )
 
 
+def _holes(movement: Movement) -> Iterator[str]:
+    """Where each position holds until the next, lost records look like a pause, but for the long jump after it."""
+    for name, way in zip(movement.names, movement.trajectories):
+        took, length = _legs(way)
+        waited, far = took[:-1][length[1:] > 0], length[1:][length[1:] > 0]
+        if len(far) < _RATE:
+            continue
+        holes = (waited > GAP_STEPS * np.median(waited)) & (far > max(_NEAR, GAP_STEPS * float(np.median(far))))
+        if holes.any():
+            at = way.times[1:-1][length[1:] > 0][holes][0]
+            yield (
+                f"host {name} has no record for {waited[holes][0]:.6g} s, so it stands still and jumps "
+                f"{far[holes][0]:.6g} m at {at:.15g} s; check that no records are missing"
+            )
+            return
+
+
 def _teleports(movement: Movement, options: Options, recorded: Sequence[Trajectory]) -> Movement:
     """Unless the user states a limit, a jump that takes no time is what the file means.
 
@@ -322,5 +341,5 @@ def _time_zero(movement: Movement, choice: str | None) -> Movement:
             ways = [Trajectory(np.zeros(1), way.points[:1], way.lives) for way in ways]
         # a declared duration that ends before the first record can only count from that record
         duration = movement.duration - first if movement.duration >= first else movement.duration
-        movement = movement.replace(trajectories=ways, duration=duration, links=links)
+        movement = movement.replace(trajectories=ways, duration=duration, links=links, zero=first)
     return _report(movement, "time_zero", choice, f"a first record at {first:.15g} s instead of 0", first)

@@ -220,6 +220,7 @@ def clock_times(times: np.ndarray, unit: float = 1.0) -> Iterator[str]:
 
     times: s. unit: of the file's times, in s.
     """
+    yield from _coarse(times, unit)
     scaled = (np.clip(times / max(unit, 1.0), -_DATED, _DATED) * 100).round(6)
     pointed = len(times) >= _READINGS and (scaled % 100).any() and not (scaled % 1).any() and (scaled % 100 < 60).all()
     if pointed and (_ticks(scaled) or _fill_a_dial(scaled)):
@@ -247,6 +248,20 @@ def clock_times(times: np.ndarray, unit: float = 1.0) -> Iterator[str]:
         f"its times could be clock times, with {digits} in one number ({times[0]:.15g} to {times[-1]:.15g}): they "
         "are read in s" + ("; write them as 2020-12-18T06:15:50Z" if dated else pause)
     )
+
+
+def _coarse(times: np.ndarray, unit: float) -> Iterator[str]:
+    """Unix times that have been through a 32-bit float, which holds only every 128th second."""
+    written = (times[(times >= 2**29) & (times < 2**32)] / unit).round()
+    single = written.astype(np.float32)
+    if unit > 1 or len(written) < _READINGS:
+        return
+    # pandas and numpy print the shortest digits that stand for such a float: 1.7000001e+09
+    if (single == written).all() or all(float(str(one)) == time for one, time in zip(single, written, strict=True)):
+        yield (
+            f"its times all fit 32-bit floats, which round them to steps of {np.spacing(single[0]) * unit:.3g} s; if "
+            "they were finer, export them with 64 bits"
+        )
 
 
 def _fill_a_dial(times: np.ndarray) -> bool:

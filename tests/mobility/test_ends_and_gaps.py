@@ -168,3 +168,23 @@ def test_a_copy_of_a_host_s_file_gets_a_note(tmp_path, other, noted):
     for x, name in enumerate(("pi1.csv", other)):
         (tmp_path / name).write_text(f"time_s,x_m,y_m\n0,{x},0\n")
     assert bool(_said(tmp_path, "may be a copy")) == noted
+
+
+@pytest.mark.parametrize("goes_on", [True, False], ids=["a hole", "a pause"])
+def test_a_hole_in_positions_that_hold_until_the_next_gets_a_note(tmp_path, goes_on):
+    times = [*range(30), *range(130, 160)]
+    rows = (f"{t} nem:1 location gps {40 + 1e-5 * (t if goes_on else k):.6f},-74.3,3\n" for k, t in enumerate(times))
+    (tmp_path / "t.eel").write_text("".join(rows))
+    assert len(_said(tmp_path / "t.eel", "no record for 101 s, so it stands still and jumps 112.")) == goes_on
+    assert len(_said(tmp_path / "t.eel", "at 130 s; check that no records are missing")) == goes_on
+
+
+@pytest.mark.parametrize(
+    ("written", "noted"), [(int, False), (np.float32, True), (lambda time: int(np.float32(time)), True)]
+)
+@pytest.mark.parametrize(("format", "head", "row"), [("haggle", "", "1 2 {0} {1}"), ("csv", "t,host,x,y", "{0},1,5,7")])
+def test_unix_times_that_32_bit_floats_have_rounded_get_a_note(tmp_path, format, head, row, written, noted):
+    times = range(1_700_000_000, 1_700_018_000, 600)
+    rows = [row.format(str(written(time)), str(written(time + 300))) for time in times]
+    (tmp_path / "t").write_text("\n".join([head, *rows, ""]))
+    assert len(_said(tmp_path / "t", "steps of 128 s", format=format, time_zero="first")) == noted

@@ -138,6 +138,18 @@ def test_rows_that_count_for_nobody_are_told(tmp_path, log, more, told):
     assert any(note.startswith(told) for note in notes(tmp_path, log, **more))
 
 
+@pytest.mark.parametrize(("first", "told"), [(10, ["22"]), (-10, ["2"]), (0, []), (5000, [])])
+def test_a_log_is_not_shifted_with_its_trace_in_silence(tmp_path, first, told):
+    (tmp_path / "t.movements").write_text("".join(f"{first} 0 {y} {first + 200} 90 {y}\n" for y in (0, 30, 60)))
+    (tmp_path / "log.csv").write_text(PLAIN)
+    (tmp_path / "x.toml").write_text(
+        "[run]\nduration = 60\n[mobility]\ntrace = 't.movements'\ntime_zero = 'first'\n"
+        "[workload]\nlog = 'log.csv'\n[hosts]\nnames = ['ann', 'bob', 'cid']\n" + EVERYTHING
+    )
+    found = [note for note in runner.notes(topologies.load(tmp_path / "x.toml")) if "does not shift" in note]
+    assert [note.split("therefore ")[1].split()[0] for note in found] == told
+
+
 def test_times_of_the_trace_in_a_log_are_told(tmp_path):
     (tmp_path / "t.movements").write_text("".join(f"0 0 {y} 200 90 {y}\n" for y in (0, 30, 60)))
     (tmp_path / "log.csv").write_text(PLAIN)

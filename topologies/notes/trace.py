@@ -74,7 +74,7 @@ def remarks(scenario: Scenario) -> Iterator[str]:
         used = whole.first(len(moved))  # what other hosts do is not replayed
         yield from (f"mobility.trace: {note}" for note in _times(used, start, start + scenario.run.duration))
     yield from (f"mobility.trace: {note}" for note in tail.notes(whole, start, start + scenario.run.duration))
-    yield from _two_clocks(scenario, start)
+    yield from _two_clocks(scenario, start, whole.zero)
     yield from (f"mobility.trace: {note}" for note in _at_the_start(moved.names, whole, start))
     yield from (f"mobility.trace: {note}" for note in _ways(moved, whole, start))
     yield from (f"mobility.trace: {note}" for note in (*_twins(whole, moved), *_own_origins(whole), *two_sites(whole)))
@@ -238,7 +238,7 @@ def _next_change(links: np.recarray, after: float) -> float:
     return float(times[times > after].min())
 
 
-def _two_clocks(scenario: Scenario, start: float) -> Iterator[str]:
+def _two_clocks(scenario: Scenario, start: float, zero: float) -> Iterator[str]:
     """Times of the scenario, or of its log alone, that could all be meant as times of the trace."""
     rows = (*scenario.faults, *scenario.workload.subscribe, *scenario.workload.publish)
     times = [(row.at, "at") for row in rows if row.at > 0]
@@ -247,6 +247,11 @@ def _two_clocks(scenario: Scenario, start: float) -> Iterator[str]:
     log = publications.of(scenario)
     first_row = [(row.time, "the first row of workload.log") for row in log[:1]]
     times += first_row
+    if log and 0 != zero <= log[-1].time:
+        yield (
+            f"mobility.time_zero: does not shift workload.log, whose first row at {log[0].time:g} s is therefore "
+            f"{zero + start + log[0].time:.15g} s of the trace's file"
+        )
     if log and min(times)[0] < start and (log[0].time >= start or log[-1].time >= scenario.run.duration):
         times = first_row  # a log is recorded with its trace, and the rest is written by hand
     elif not times or min(times)[0] < start:
