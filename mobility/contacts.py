@@ -21,6 +21,7 @@ CONTACT = np.dtype([("i", np.int32), ("j", np.int32), ("up", np.float64), ("down
 # A contact that goes on over a waypoint is found in two parts whose common border is computed
 # twice; rounding can leave a gap of some 1e-12 s there, which is no loss of contact.
 BORDER = 1e-9  # s
+NOISE = 1e-7  # m, and m/s, of relative motion; UTM coordinates are rounded to 1e-9 m
 CHUNK = 200_000  # spans worked on at a time, to bound memory
 MOST_SLABS = 100_000
 MOST_PAIRS = 20_000_000  # near each other at once, to bound memory: 6,000 hosts in one place
@@ -263,9 +264,9 @@ def _within(
         leave = np.fmax(one, other)
     enter = np.where(np.isnan(root), np.nan, np.maximum(enter, 0.0))
     leave = np.minimum(leave, lasts)
-    still = a == 0
-    # to the nanometer: in floating point, hosts at 210.1 and 310.1 m are a little over 100 m apart
-    written = np.round(np.sqrt(_row_sums(offset * offset)), 9) <= radius
+    still = np.sqrt(a) * np.maximum(lasts, 1.0) <= NOISE  # as in a convoy, whose velocities differ only by rounding
+    # in floating point, hosts at 210.1 and 310.1 m are a little over 100 m apart
+    written = np.round(np.sqrt(_row_sums(offset * offset)), 6) <= radius
     enter = np.where(still, np.where((c <= 0) | written, 0.0, np.nan), enter)
     leave = np.where(still, lasts, leave)
     return enter, leave

@@ -13,7 +13,7 @@ from scipy.spatial import cKDTree
 from mobility.contacts import TooDense, clipped, effort, find_contacts, united
 from mobility.geo import Origin
 from mobility.pieces import Pieces, pieces
-from mobility.trajectory import Trajectory
+from mobility.trajectory import Trajectory, shifted
 
 GLANCES = 4  # instants
 
@@ -160,8 +160,9 @@ class Movement:
         parts = [trajectory.window(start, duration) for trajectory in self.trajectories]
         links = None if self.links is None else clipped(self.links, start, start + duration)
         if links is not None:
-            links.up = np.minimum(links.up - start, duration)
-            links.down = np.where(links.down == start + duration, duration, np.minimum(links.down - start, duration))
+            links.up = np.minimum(shifted(links.up, start), duration)
+            down = shifted(links.down, start).clip(links.up, duration)
+            links.down = np.where(links.down == start + duration, duration, down)
         return Movement(self.names, parts, duration, self.notes, origin=self.origin, links=links)
 
     def first(self, count: int, names: Sequence[str] | None = None) -> Movement:

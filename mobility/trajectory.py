@@ -17,6 +17,25 @@ _ALWAYS = np.array(ALWAYS)
 _ALWAYS.flags.writeable = False
 
 
+def shifted(times: np.ndarray, zero: float) -> np.ndarray:
+    """`times - zero` (s), exact for whole microseconds and the instants right after them, at which lives end.
+
+    In floating point 64.1 - 0.1 is not 64, so a host would leave before an event at that time instead of after it.
+    """
+    if not zero or round(zero, 6) != zero:
+        return np.asarray(times - zero)
+    written = times.round(6)
+    exact = (written - zero).round(6)
+    return np.select(
+        (times == written, times == np.nextafter(written, np.inf)), (exact, np.nextafter(exact, np.inf)), times - zero
+    )
+
+
+def _rising(times: np.ndarray) -> np.ndarray:
+    """An exact time can overtake one that differs from it only by rounding."""
+    return np.maximum.accumulate(times.ravel()).reshape(times.shape)
+
+
 @dataclass(frozen=True, eq=False)
 class Trajectory:
     """times (k,) in s, never decreasing; points (k, d) in m, d = 2 or 3; both float64, k >= 1.
@@ -81,11 +100,15 @@ class Trajectory:
         """In m/s; NaN where absent, and for a host that only jumps, which would pass for one that stands."""
         return np.nan if self.only_jumps else float(np.linalg.norm(self.velocity(t)))
 
+    def counted_from(self, zero: float) -> Trajectory:
+        """The same, with times relative to `zero` (s)."""
+        return Trajectory(_rising(shifted(self.times, zero)), self.points, _rising(shifted(self.lives, zero)))
+
     def window(self, start: float, duration: float) -> Trajectory:
         """`duration` seconds from `start`, with times relative to `start`."""
         end = start + duration
         inside = (self.times > start) & (self.times < end)
-        times = np.concatenate(([0.0], np.minimum(self.times[inside] - start, duration), [duration]))
+        times = np.concatenate(([0.0], np.minimum(_rising(shifted(self.times[inside], start)), duration), [duration]))
         points = np.vstack((self.held(start), self.points[inside], self.held(end, side="left")))
         same = (points[1:] == points[:-1]).all(axis=1)  # a host that stands needs its first and last
         keep = np.ones(len(times), dtype=bool)  # waypoint there, at the end of the window only the first
@@ -93,7 +116,7 @@ class Trajectory:
         if self.lives is _ALWAYS:
             return Trajectory(times[keep], points[keep])
         lives = self.lives[(self.lives[:, 1] > start) & (self.lives[:, 0] < end)]
-        lives = np.where(lives <= start, -np.inf, np.where(lives >= end, np.inf, lives - start))
+        lives = np.where(lives <= start, -np.inf, np.where(lives >= end, np.inf, _rising(shifted(lives, start))))
         return Trajectory(times[keep], points[keep], lives)
 
     def held(self, t: float, side: Literal["left", "right"] = "right") -> np.ndarray:

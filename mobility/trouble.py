@@ -16,7 +16,7 @@ from mobility.formats.sampling import present_at
 from mobility.movement import Movement, Trouble
 from mobility.options import GAP_STEPS, MAX_SPEED, SHORTEST_GAP, Options
 from mobility.textfile import TraceError
-from mobility.trajectory import ALWAYS, Trajectory
+from mobility.trajectory import ALWAYS, Trajectory, shifted
 
 _NEAR = 1.0  # m: a shorter move is rounding or noise, however fast
 _ABSURD = 1e50  # m/s: computing contacts at far higher speeds overflows
@@ -333,13 +333,14 @@ def _time_zero(movement: Movement, choice: str | None) -> Movement:
     if first == 0 or usual and choice != "first":
         return movement
     if choice == "first":
-        ways = [Trajectory(way.times - first, way.points, way.lives - first) for way in movement.trajectories]
+        ways = [way.counted_from(first) for way in movement.trajectories]
         links = movement.links
         if links is not None:
             links = links.copy()
-            links.up, links.down = links.up - first, links.down - first
+            links.up = shifted(links.up, first)
+            links.down = np.maximum(shifted(links.down, first), links.up)
             ways = [Trajectory(np.zeros(1), way.points[:1], way.lives) for way in ways]
         # a declared duration that ends before the first record can only count from that record
-        duration = movement.duration - first if movement.duration >= first else movement.duration
+        duration = float(shifted(np.array(movement.duration), first if movement.duration >= first else 0.0))
         movement = movement.replace(trajectories=ways, duration=duration, links=links, zero=first)
     return _report(movement, "time_zero", choice, f"a first record at {first:.15g} s instead of 0", first)

@@ -45,6 +45,8 @@ def _read(source: Source, haggle: bool) -> Movement:
         if step and up == down:
             found.note(f"single sightings last {step:g} s")
             down, stretched = down + step, True
+        if step:  # so that sightings 0.1 s apart touch
+            up, down = round(up, 6), round(down, 6)
         found.add(found.host(words[0]), found.host(words[1]), up, down)
         seeing.add(words[0])
         if haggle and width >= 6 and all(map(is_number, words[4:6])):

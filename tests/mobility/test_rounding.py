@@ -1,0 +1,43 @@
+"""What is equal in a file's decimal numbers stays equal, although floating point rounds them."""
+
+from __future__ import annotations
+
+import numpy as np
+import pytest
+
+import mobility
+
+
+@pytest.mark.parametrize("east", [0, 5_500_000])
+@pytest.mark.parametrize("speed", [1.2, 10, 13.89])
+@pytest.mark.parametrize("step", [0.1, 1])
+def test_a_convoy_exactly_one_range_apart_stays_together(tmp_path, east, speed, step):
+    times = np.arange(60) * step
+    rows = (f"{t:.1f},{host},{east + 100 * host + speed * t:.3f},7\n" for t in times for host in range(5))
+    (tmp_path / "t.csv").write_text("t,host,x,y\n" + "".join(rows))
+    movement = mobility.read(tmp_path / "t.csv")
+    assert movement.contacts(100.0).tolist() == [(host, host + 1, 0.0, movement.duration) for host in range(4)]
+    assert not len(movement.contacts(99.99999))
+
+
+@pytest.mark.parametrize("first", [0, 1_700_000_000.37])
+@pytest.mark.parametrize("step", [0.1, 10.24])
+def test_sightings_one_step_apart_are_one_contact(tmp_path, first, step):
+    (tmp_path / "t.contacts").write_text("".join("0 1 {0:.2f} {0:.2f}\n".format(first + k * step) for k in range(300)))
+    assert len(mobility.read(tmp_path / "t.contacts", step=step, time_zero="first").links) == 1
+
+
+@pytest.mark.parametrize("first", [0.1, 0.3, 19.7, 1_700_000_000.3])
+@pytest.mark.parametrize("by", ["time_zero", "start"])
+def test_a_shifted_trace_equals_one_that_begins_at_zero(tmp_path, first, by):
+    def read(name: str, head: str, row: str, zero: float, **options: object) -> mobility.Movement:
+        (tmp_path / name).write_text(head + "".join(row.format(n, zero, zero + n) for n in range(1, 70)))
+        movement = mobility.read(tmp_path / name, time_zero="first" if by == "time_zero" else "file", **options)
+        return movement.window(0 if by == "time_zero" else zero, 68.5)
+
+    row = "{1:.1f},{0},5,5\n{2:.1f},{0},5,9\n"
+    ways = [read("t.csv", "t,host,x,y\n", row, zero, absent="down").trajectories for zero in (0, first)]
+    for one, other in zip(*ways, strict=True):
+        assert (one.times.tolist(), one.lives.tolist()) == (other.times.tolist(), other.lives.tolist())
+    one, other = (read("t.contacts", "", "0 {0} {1:.1f} {2:.1f}\n", zero).links.tolist() for zero in (0, first))
+    assert one == other
