@@ -114,6 +114,13 @@ def test_a_refused_event_spells_out_only_the_advertisements_that_its_error_shows
     assert len(spelled) == 1
 
 
+def test_a_line_of_costly_numbers_is_refused_before_all_are_checked(monkeypatch):
+    monkeypatch.setattr(lines, "beyond_doubles", (checked := []).append)
+    with pytest.raises(lines.BadLine, match="more than 256 decimal numbers"):
+        lines.decode(b'{"a":[' + b"4.9e-324," * 29_000 + b"1]}")
+    assert len(checked) == lines.DECIMALS and lines.decode(b'{"a":0.5}') == {"a": 0.5}
+
+
 LINGER = 2  # s
 
 
