@@ -29,6 +29,7 @@ class Crowd:
         self._env, self._counts = env, counts
         self._budget = Budget(env)
         self._changed = False  # links were passed over since the last `settle`
+        self.hurried = False  # visit no link until the next `settle`
         self._adding: dict[Hop, None] = {}  # the hops whose new filters they were not told
         self._since: float | None = None  # s; the earliest from which those ask for events
 
@@ -37,7 +38,7 @@ class Crowd:
         return self._counts and changes * VISIT * (links - FEW) > STEPS
 
     def _has_time(self, links: int) -> bool:
-        if links <= FEW or not self._counts or self._budget.allows(VISIT * (links - FEW)):
+        if not self.hurried and (links <= FEW or not self._counts or self._budget.allows(VISIT * (links - FEW))):
             return True
         self._changed = True
         return False
@@ -62,6 +63,7 @@ class Crowd:
 
     def settle(self, routing: Forwarding) -> Iterator[tuple[LinkId, Told]]:
         """Give the links that were passed over their job and their umbrella. Yields those for which that is new."""
+        self.hurried = False
         if not self._changed:
             return
         adding, since, now = self._adding, self._since, self._env.now()

@@ -68,7 +68,7 @@ class SubscriptionForwarding(Replaying):
         self._removals = Backlog()  # of the entries of lost links
         self.at_once = Budget(self._env)  # for entries that are withdrawn; the rest are retired
         self._slicing: Timer | None = None
-        self._refreshing = Refreshing(self._env, self._subscribe, self.links, around.slices_links)
+        self._refreshing = Refreshing(around.station, self._subscribe, self.links, around.slices_links)
         self._owners: Owners | None = None
         if forwarding == "simple":
             self._channels = self._owners = Owners(around.station, around.channels, self.link_messages)
@@ -328,10 +328,10 @@ class SubscriptionForwarding(Replaying):
     def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
         self._refreshing.add(subscriptions)
 
-    def _subscribe(self, subscriptions: Subscriptions) -> None:
+    def _subscribe(self, subscriptions: Subscriptions, late: bool = False) -> None:
+        self._crowd.hurried = late
         for client, plain in subscriptions:
-            wanted = self._owners.subscription(client, plain) if self._owners else plain
-            self.enter(client, wanted)
+            self.enter(client, self._owners.subscription(client, plain) if self._owners else plain)
         for hop, key in self.table.surplus(self.table.leaving):
             self.leave(hop, key)
         self.flush()

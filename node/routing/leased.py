@@ -53,7 +53,7 @@ class Leased(Replaying):
         self._visits = type(self._upkeep)(self._env)
         self._removals = Backlog()  # of the entries that have expired or lost their link
         self._removed: list[FilterHash] = []  # in this input
-        self._refreshing = Refreshing(self._env, self._subscribe, self.renewals, around.slices_links)
+        self._refreshing = Refreshing(around.station, self._subscribe, self.renewals, around.slices_links)
         self._leftovers = Leftovers(self._env, around.slices_links)
         self._paced = around.slices_links
         self._slicing = False
@@ -123,9 +123,10 @@ class Leased(Replaying):
     def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
         self._refreshing.add(subscriptions)
 
-    def _subscribe(self, subscriptions: Subscriptions) -> None:
+    def _subscribe(self, subscriptions: Subscriptions, late: bool = False) -> None:
         owners = self._owners
-        self._renew([(client, owners.subscription(client, one) if owners else one) for client, one in subscriptions])
+        entries = [(client, owners.subscription(client, one) if owners else one) for client, one in subscriptions]
+        self._renew(entries, late=late)
         if surplus := self.table.surplus(self.leases.ending):
             self._pass_on([key for hop, key in surplus if self.leases.remove(hop, key)])
 
@@ -180,10 +181,10 @@ class Leased(Replaying):
             self._station.dropped("dead_link")
 
     # ---- entries are renewed, removed, or expire --------------------------------------------------
-    def _renew(self, entries: Collection[tuple[Hop, Filter]], since: float | None = None) -> None:
+    def _renew(self, entries: Collection[tuple[Hop, Filter]], since: float | None = None, late: bool = False) -> None:
         new = [wanted.hash for hop, wanted in entries if self.leases.renew(hop, wanted)]
         hops, filters = {hop for hop, _ in entries}, [wanted for _, wanted in entries]
-        self._pass_on(new, filters, since, hops)
+        self._pass_on(new, filters, since, hops, late)
 
     def _pass_on(
         self,
@@ -191,15 +192,17 @@ class Leased(Replaying):
         renewed: Collection[Filter] = (),
         since: float | None = None,
         hops: Collection[Hop] = (),
+        late: bool = False,
     ) -> None:
-        """Entries with the ids `changed` came or went. `hops`, one link or some clients, have renewed filters."""
+        """Entries with the ids `changed` came or went. `hops`, one link or some clients, have renewed filters.
+        `late`: all links wait (refreshing.py)."""
         changes = max(len(changed), len(renewed))
         few = FEW if changes <= MAX_PART else 0
         for place, (link, renewals) in enumerate(self.renewals.items() if changes else ()):
             if self.links[link].shut:
                 if since is not None and link not in hops:
                     self.links[link].shelter(self._env.now(), since)
-            elif not renewals.waits() and (place < few or self._visits.allows(VISIT * changes)):
+            elif not late and not renewals.waits() and (place < few or self._visits.allows(VISIT * changes)):
                 renewals.follow(changed, () if link in hops else renewed, since)
             elif not renewed:
                 renewals.put_off_withdrawals(changed)

@@ -1,26 +1,33 @@
-"""The periodic renewal of the local clients' subscriptions, in slices if there are many (backlog.py)."""
+"""The periodic renewal of the local clients' subscriptions, in slices if there are many (backlog.py).
+
+Many filters on many links would take longer than a lease, and the last ones would lose their events. So a round that is
+*late* fills only the table. Links get the umbrella, and their filters at their own pace.
+"""
 
 from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Callable, Iterable, Sized
 
-from node.environment import Runtime, Timer
+from node.environment import Timer
 from node.filters import Filter
 from node.routing import backlog
 from node.routing.room import SERVED
 from node.routing.table import FilterHash
+from node.seams import Host
 
 MANY = 1024  # subscriptions
+LATE = 0.25  # of a refresh period
 
 Subscriptions = list[tuple[str, Filter]]  # (client, filter)
 
 
 class Refreshing:
-    """Hands subscriptions to `renew`, a portion at a time. The more `links`, the smaller the portion."""
+    """Hands subscriptions to `renew(portion, late)`. The more `links`, the smaller the portion, unless it is late."""
 
-    def __init__(self, env: Runtime, renew: Callable[[Subscriptions], None], links: Sized, sliced: bool) -> None:
-        self._env = env
+    def __init__(self, station: Host, renew: Callable[[Subscriptions, bool], None], links: Sized, sliced: bool) -> None:
+        self._env, self._period = station.env, station.config.refresh
+        self._late_at = 0.0  # s, for what is due
         self._renew = renew
         self._links = links
         self._sliced = sliced
@@ -33,6 +40,8 @@ class Refreshing:
         subscriptions = list(subscriptions)
         rest = iter(subscriptions)
         portion = list(rest) if not self._sliced else self._portion(rest) if len(subscriptions) <= MANY else []
+        if not self._due:
+            self._late_at = self._env.now() + LATE * self._period
         for client, wanted in rest:
             self._due[client, wanted.hash] = wanted
         self._hand_over(portion)
@@ -47,23 +56,24 @@ class Refreshing:
         self._timer = None
         self._due.clear()
 
-    def _portion(self, subscriptions: Iterable[tuple[str, Filter]]) -> Subscriptions:
-        portion, steps = [], 0
+    def _portion(self, subscriptions: Iterable[tuple[str, Filter]], late: bool = False) -> Subscriptions:
+        portion, steps, links = [], 0, 0 if late else min(len(self._links), SERVED)
         for one in subscriptions:
             portion.append(one)
-            steps += backlog.sending(one[1]) * (2 + min(len(self._links), SERVED))
+            steps += backlog.sending(one[1]) * (2 + links)
             if steps >= backlog.STEPS:
                 break
         return portion
 
     def _slice(self) -> None:
         self._timer = None
-        portion = self._portion((client, wanted) for (client, _), wanted in self._due.items())
+        late = self._env.now() >= self._late_at
+        portion = self._portion(((client, wanted) for (client, _), wanted in self._due.items()), late)
         for client, wanted in portion:
             self.forget(client, wanted.hash)
-        self._hand_over(portion)
+        self._hand_over(portion, late)
 
-    def _hand_over(self, portion: Subscriptions) -> None:
+    def _hand_over(self, portion: Subscriptions, late: bool = False) -> None:
         if self._due and self._timer is None:
             self._timer = self._env.call_later(backlog.PAUSE, self._slice)
-        self._renew(portion)
+        self._renew(portion, late)

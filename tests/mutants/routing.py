@@ -242,8 +242,8 @@ MUTANTS = [
     _in(
         "forwarding",
         "replay to a client",
-        "self.enter(client, wanted)\n",
-        "self.enter(client, wanted, self._env.now() - self._window)\n",
+        "if self._owners else plain)\n",
+        "if self._owners else plain, self._env.now() - self._window)\n",
         "a client's own new subscription asks for what was before",
     ),
     _in(
