@@ -15,7 +15,7 @@ from itertools import islice
 
 from node import wire
 from node.ids import NodeId
-from node.quota import Quota
+from node.quota import Quota, crowds
 from node.seams import Host, Neighborhood
 
 UNIT = 256  # bytes; a message counts once, and once more for so many
@@ -46,7 +46,8 @@ class Passing:
             return True
         linked = self._linked()
         along = giver in linked
-        if not along and to not in linked and not self._off_the_tree.allows(self._me):
+        cost = crowds(len(self._neighbors.two_way)) if type(message) is wire.Routed else 1
+        if not along and to not in linked and not self._off_the_tree.allows(self._me, cost):
             return False
         account = giver if giver in islice(linked if along else self._neighbors.two_way, OLDEST) else self._me
         return self._rates[along, type(message) is wire.Routed].allows(account, 1 + wire.encoded_size(message) // UNIT)

@@ -15,6 +15,11 @@ PAUSE = 60.0  # s between two records
 CROWD, CROWDS = 4, 8  # neighbors that make a crowd; the most crowds that count, because ids can be made up
 
 
+def crowds(nodes: int) -> int:
+    """How often a message counts, if so many in one range may each send one."""
+    return min(math.ceil(max(nodes, 1) / CROWD), CROWDS)
+
+
 class Quota:
     def __init__(self, env: Runtime, what: str, most: int, a_second: int) -> None:
         """`what` names it in the record `refused`, with {} for the node."""
@@ -50,7 +55,7 @@ class SharedQuota:
     def allows(self, node: NodeId, hearers: int = 1) -> bool:
         """Count one more for this node, if there is room. `hearers`: how many may have heard the same broadcast. What
         they all send takes the same air, so it counts once for each crowd of them."""
-        now, cost = self._env.now(), min(math.ceil(max(hearers, 1) / CROWD), CROWDS)
+        now, cost = self._env.now(), crowds(hearers)
         self._run_out(now)
         held = self._held.get(node, 0) + cost
         if held <= self._free:

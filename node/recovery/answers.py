@@ -3,6 +3,7 @@
 costa-epidemic-reliability, section 4 ("the sending of the missing event": out of band). Whoever asks for much, often,
 or for the same thing again and again is served no faster than this: the relay carries the tree's repairs too.
 One short request can name a whole cache, and each answer crosses every hop of its route. So their bytes have a rate.
+All caches in range can be asked at once, and their answers take the same air. So a crowd shares the pace.
 """
 
 from __future__ import annotations
@@ -14,12 +15,14 @@ from node.bucket import Bucket
 from node.event import AnyEvent, Key, age_of, key_of, size_of
 from node.ids import NodeId
 from node.memory import Memory
+from node.parts import PIECE
 from node.seams import Host, OffTree
 
 WAITING = 512  # answers that wait
 AT_ONCE, BYTES = 8, 16384  # that leave together, and their bytes ...
 PACE = 0.02  # s, ... this often
 GIVEN = 262144, 131072  # bytes of answers to all together: at once, and per second
+FEW, CROWD = 3, 64  # neighbors that are no crowd yet; the most that count, because ids can be made up
 REMEMBERED = 4096  # answers given lately
 
 
@@ -32,6 +35,7 @@ class Answers:
         self._waiting: deque[tuple[tuple[NodeId, ...], AnyEvent, float]] = deque()
         self._given: Memory[tuple[NodeId, Key], float] = Memory(REMEMBERED)
         self._running = False
+        self._free_at = self._env.now()  # s: in a crowd, when all that waits will have left
         self._allowed = Bucket(*GIVEN, self._env.now())
 
     def put(self, route: tuple[NodeId, ...], event: AnyEvent, born: float) -> None:
@@ -40,23 +44,31 @@ class Answers:
         now, key = self._env.now(), (route[-1], key_of(*event[:3]))
         if now - self._given.get(key, -self._interval) < self._interval:
             return
-        if len(self._waiting) >= WAITING or not self._allowed.take(size_of(event), now):
+        # in a crowd, an answer could wait until its asker has turned to another cache
+        full = len(self._waiting) >= WAITING or self._free_at - now > self._interval
+        if full or not self._allowed.take(size_of(event), now):
             self._station.dropped("flooded")
             return
         self._given.remember(key, now)
+        self._free_at = max(self._free_at, now) + self._pause(event)
         self._waiting.append((route, event, born))
         if not self._running:
             self._running = True
             self._env.call_later(0.0, self._send)
 
+    def _pause(self, event: AnyEvent) -> float:
+        """After this answer in a crowd (s); 0 elsewhere."""
+        neighbors, datagrams = self._courier.neighbors, 1 + size_of(event) // PIECE
+        return datagrams * min(neighbors, CROWD) * PACE / AT_ONCE if neighbors > FEW else 0.0
+
     def _send(self) -> None:
-        room = BYTES
+        room, pause = BYTES, 0.0
         for _ in range(min(AT_ONCE, len(self._waiting))):
             route, event, born = self._waiting.popleft()
             self._courier.send(route, wire.GossipAnswer(age_of(born, self._env.now()), event))
-            room -= size_of(event)
-            if room < 0:
+            room, pause = room - size_of(event), self._pause(event)
+            if room < 0 or pause:
                 break
-        self._running = bool(self._waiting)
+        self._running = bool(self._waiting or pause)
         if self._running:
-            self._env.call_later(PACE, self._send)
+            self._env.call_later(pause or PACE, self._send)

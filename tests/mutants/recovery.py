@@ -247,7 +247,7 @@ MUTANTS = [
     _in(
         "answers",
         "unpaced",
-        "self._env.call_later(PACE, self._send)",
+        "self._env.call_later(pause or PACE, self._send)",
         "self._env.call_later(0.0, self._send)",
         "answers leave all at once",
     ),

@@ -11,6 +11,7 @@ from node import wire
 from node.filters import parse
 from tests.node.radio_world import RadioWorld
 from tests.node.roaming_world import APP, World
+from tests.node.test_aimed_relays import Cell
 
 EVENTS, APART, LIFETIME = 30, 10_000, 20.0
 MEMBER, MADE_UP = 4, 99
@@ -81,3 +82,24 @@ def test_long_answers_do_not_fill_the_air(events, size):
     assert len(world.kinds("event_recovered")) == needed
     assert sum(sent) < 5 * needed * size  # most cross two hops, and some datagrams have a copy
     assert not world.kinds("link_lost")
+
+
+def test_the_caches_of_a_cell_share_the_air():
+    """A neighbor without a link asks each in turn for all that it has, in ever new names, by way of an honest node."""
+    cell = Cell(16, recovery="push")
+    for host in cell.brokers:
+        cell.subscribe(host, "t = 1")
+    cell.run(1.0)
+    for _ in range(100):
+        cell.publish(1, t=1)
+        cell.run(0.02)
+    request = wire.GossipRequest(((1, cell.nodes[1].me.epoch, tuple(range(1, 100))),))
+
+    def ask(name: int, n: int) -> None:
+        cell.say(name, n % 16, wire.Relay(n, wire.Routed((1000 + n, name, n % 16, (n + 7) % 16), request)))
+
+    cell.attack(20, ask)
+    cell.run(1.0)
+    before = cell.datagrams()
+    cell.run(2.0)
+    assert 2 * 400 < cell.datagrams() - before < 2 * 1500 and not cell.kinds("link_lost")

@@ -73,6 +73,7 @@ class OutOfBand:
     """Messages off the tree: one hop, whatever the tree is like."""
 
     part_came_at = float("-inf")  # messages travel whole
+    neighbors = 0  # and take no air
 
     def __init__(self, network: Network, peers: list[Dispatcher]) -> None:
         self._network, self._peers = network, peers
