@@ -123,7 +123,9 @@ def _occasions(row: Publish, key: str, rank: int, hosts: int, seed: int, stop: f
 def _when(row: Publish, span: tuple[float, float], passed: float) -> float:
     """The moment of a span at which so much of the day's rate has passed since its begin."""
     if row.day is None:
-        return instant(span[0] + passed)
+        moment = instant(span[0] + passed)
+        drifted = row.process != "poisson" and abs(round(moment, 6) - moment) < ROUNDING  # by summing many spans
+        return round(moment, 6) if drifted else moment
     low, high = span
     wanted = row.passed(low) + passed
     for _ in range(LOOKS):

@@ -145,7 +145,8 @@ def _radio(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterato
     )
     if "obstacles" in old and "obstacles" not in new:
         yield "radio.model: the new model does not inherit the obstacles, which only log_distance has"
-    if not new and (lost := [key for key in old if key != "obstacles"]):
+    reach = set(new) - {"shadowing", "coherence", "fading", "obstacles"}
+    if not reach and (lost := [key for key in old if key != "obstacles" and key not in new]):
         wanted = "tx_power or sensitivity" if "range" in lost else "range"
         yield (
             f"radio.model: the new model does not inherit {', '.join(lost[:3])}; give {wanted}, or it uses its default"

@@ -16,7 +16,7 @@ import pytest
 
 import topologies
 from emulation import runner, timing
-from emulation.workload import WorkloadError, check_workload, expected, planned, publications
+from emulation.workload import WorkloadError, by_publisher, check_workload, expected, planned, publications
 from tests.emulation.test_workload import diary, table
 from topologies import ScenarioError
 from topologies.workload import Publish, Subscribe, planned_events
@@ -428,3 +428,11 @@ def test_the_planned_count_says_that_it_ignores_downtime(tmp_path):
     (tmp_path / "s.toml").write_text('[run]\nduration = 30\n[mobility]\ntrace = "a.contacts"\n')
     (tmp_path / "a.contacts").write_text("# roamcast host 1 present 0 10\n0 1 0 10\n0 2 0 30\n")
     assert expected(topologies.load(tmp_path / "s.toml")).endswith("publications if no host were down")
+
+
+@pytest.mark.parametrize(("every", "on", "off"), [(0.7, 0.9, 0.1), (1.0, 0.3, 0.7), (0.2, 0.3, 0.7)])
+def test_times_do_not_drift_over_many_short_spans(every, on, off):
+    row = {"at": 0.1, "every": every, "on": on, "off": off, "until": 590, "burst": 3, "event": {"a": 1}, "hosts": [0]}
+    tables = {"run": {"duration": 600}, "mobility": {"positions": [[0, 0], [1, 1]]}, "workload": {"publish": [row]}}
+    times = [event[0] for _, event in by_publisher(topologies.build(tables))]
+    assert len(times) > 100 and times == [round(time, 1) for time in times]

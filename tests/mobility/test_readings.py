@@ -256,6 +256,12 @@ def test_cars_that_come_and_leave_are_there_when_the_activity_file_says(tmp_path
     assert [t.lives.tolist() for t in whole.trajectories] == [t.lives.tolist() for t in movement.trajectories]
 
 
+@pytest.mark.parametrize("stem", ["mobility", "activity"])
+def test_the_activity_of_a_study_named_mobility_is_found(tmp_path, stem):
+    (tmp_path / f"{stem}_study.ns2activity.tcl").write_text(ACTIVITY)
+    assert not _read(tmp_path, CARS, "mobility_study.ns2mobility.tcl").present(20.0).any()
+
+
 @pytest.mark.parametrize("name", ["x.ns2mobility.tcl", "cars.tcl"])
 def test_cars_without_an_activity_file_are_said(tmp_path, name):
     movement = _read(tmp_path, CARS, name)

@@ -45,6 +45,7 @@ from mobility.textfile import (
 from mobility.trajectory import Trajectory
 
 _MOBILITY = re.compile("mobility", re.IGNORECASE)  # in the name of SUMO's file of movement
+_LAST_MOBILITY = re.compile("mobility(?!.*mobility)", re.IGNORECASE)
 _SUMO = "# SUMO-ID:"
 _STATUS = (0, 1, 2)  # DisasterArea's
 _FEW, _HASTY = 3, 0.01  # legs; share of the time between two: nobody waits a hundred times as long as it moves
@@ -294,7 +295,8 @@ def activity_file(path: Path) -> Path:
     name = _MOBILITY.sub(_activity_for, base_name(path))
     if name == base_name(path):
         name += ".ns2activity.tcl"
-    return find_beside(path, [name]) or path.with_name(name)
+    only_last = _LAST_MOBILITY.sub(_activity_for, base_name(path))  # as for mobility_study.ns2mobility.tcl
+    return find_beside(path, sorted({name, only_last} - {base_name(path)})) or path.with_name(name)
 
 
 def _activity_for(found: re.Match[str]) -> str:
