@@ -168,19 +168,23 @@ def _gaps(movement: Movement, options: Options) -> Movement:
         return movement
     usual = float(np.median(steps))
     limits = np.array([options.max_gap or max(SHORTEST_GAP, GAP_STEPS * _step(took, usual)) for took, _ in legs])
-    pauses = np.array([((took > most) & (length == 0)).sum() for (took, length), most in zip(legs, limits)])
+    long = [took > most for (took, _), most in zip(legs, limits)]
+    paused = [(length == 0) & ~_ends_unseen(way) for (_, length), way in zip(legs, movement.trajectories)]
+    pauses = np.array([(one & still).sum() for one, still in zip(long, paused)])
     if pauses.any() and options.gaps == "down" and not options.max_gap:
         most = limits[pauses > 0].min()
         found = f"gaps of more than {most:g} s that end where they begin ({pauses.sum()}) are read as pauses"
         movement = movement.replace(notes=(*movement.notes, f"{found}; give max_gap to have the host down then, too"))
-    gaps = [
-        np.flatnonzero((took > most) & ((length > 0) | bool(options.max_gap)))
-        for (took, length), most in zip(legs, limits)
-    ]
+    gaps = [np.flatnonzero(one & (~still | bool(options.max_gap))) for one, still in zip(long, paused)]
     most = min((limit for limit, own in zip(limits, gaps) if len(own)), default=limits.max())
     if movement.projected and not (options.gaps or options.max_gap or any(map(len, gaps))):
         movement = movement.replace(notes=(*movement.notes, *_sparse(movement, legs)))
     return _bridge(movement, gaps, "gaps", options.gaps, f"gaps of more than {most:g} s", "max_gap")
+
+
+def _ends_unseen(way: Trajectory) -> np.ndarray:
+    """Which legs end with a mere record of absence. Its position is only a copy of the one before."""
+    return np.asarray(~present_at(way, way.times[1:]) & (np.diff(way.times, append=np.inf)[1:] > 0))
 
 
 def _step(took: np.ndarray, usual: float) -> float:

@@ -23,6 +23,7 @@ _ZONES = frozenset(timedelta(hours=hours) for hours in (*range(-12, 15), *_UNEVE
 _SPANS = "times such as 08:00-09:00 are read as a time and its zone; if they are spans, remove their ends"
 _ODD_ZONE = "time zones that no place has are applied; if they are the end of a span such as 08:00-08:10, remove them"
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+_PARTS = {1e-3: 1e3, 1e-6: 1e6, 1e-9: 1e9}  # dividing is exact where multiplying is not: 3e10 * 1e-9 > 30
 
 
 def is_number(word: str) -> bool:
@@ -42,7 +43,7 @@ def quoted(word: str) -> str:
 def number(path: Path, line: int, word: str, unit: float = 1.0) -> float:
     """A finite number within bounds, multiplied by `unit`. Raises TraceError."""
     try:
-        value = float(word) * unit
+        value = float(word) / _PARTS[unit] if unit in _PARTS else float(word) * unit
     except ValueError:
         value = math.nan
     if -FARTHEST <= value <= FARTHEST and word.isascii() and "_" not in word:

@@ -188,3 +188,12 @@ def test_unix_times_that_32_bit_floats_have_rounded_get_a_note(tmp_path, format,
     rows = [row.format(str(written(time)), str(written(time + 300))) for time in times]
     (tmp_path / "t").write_text("\n".join([head, *rows, ""]))
     assert len(_said(tmp_path / "t", "steps of 128 s", format=format, time_zero="first")) == noted
+
+
+@pytest.mark.parametrize("later", ["", "830,a,700,5\n"])
+@pytest.mark.parametrize("seen", ["", "800,a,59,5\n"], ids=["a gap", "a pause"])
+def test_a_row_without_coordinates_hides_no_gap_before_it(tmp_path, seen, later):
+    rows = "".join(f"{t},a,{t},5\n" for t in range(60))
+    (tmp_path / "t.csv").write_text(f"t,host,x,y\n{rows}{seen}800,a,,\n{later}")
+    assert [one.option for one in mobility.read(tmp_path / "t.csv").trouble] == ["gaps"] * (not seen)
+    assert mobility.read(tmp_path / "t.csv", gaps="down").present(400.0)[0] == bool(seen)

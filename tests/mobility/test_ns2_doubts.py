@@ -166,3 +166,13 @@ def test_steps_that_all_cars_of_sumo_lack_are_told(tmp_path, step, lost):
     (tmp_path / "x.ns2mobility.tcl").write_text(script)
     (tmp_path / "x.ns2activity.tcl").write_text(activity)
     assert ("without a setdest" in str(mobility.read(tmp_path / "x.ns2mobility.tcl").notes)) == bool(lost)
+
+
+@pytest.mark.parametrize("odd", [[], [0], [0, 1], [*range(10), *range(20, 40)]], ids=["unit", "1", "2", "teleported"])
+@pytest.mark.parametrize("second", [range(20), range(20, 40)], ids=["leaves", "comes"])
+def test_one_odd_node_does_not_hide_that_cars_come_and_go(tmp_path, odd, second):
+    script = "".join(f"$node_({car}) set X_ 0\n$node_({car}) set Y_ {car}\n" for car in range(3))
+    for car, times in enumerate((range(40), second, odd)):
+        script += "".join(f'$ns_ at {t} "$node_({car}) setdest {k} {car} 1"\n' for k, t in enumerate(times))
+    (tmp_path / "mobility.tcl").write_text(script)
+    assert any("add activity.tcl" in note for note in mobility.read(tmp_path / "mobility.tcl").notes)

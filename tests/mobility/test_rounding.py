@@ -41,3 +41,10 @@ def test_a_shifted_trace_equals_one_that_begins_at_zero(tmp_path, first, by):
         assert (one.times.tolist(), one.lives.tolist()) == (other.times.tolist(), other.lives.tolist())
     one, other = (read("t.contacts", "", "0 {0} {1:.1f} {2:.1f}\n", zero).links.tolist() for zero in (0, first))
     assert one == other
+
+
+@pytest.mark.parametrize(("unit", "tenth"), [("ms", 10**2), ("us", 10**5), ("ns", 10**8)])
+def test_times_in_small_units_equal_those_in_seconds(tmp_path, unit, tenth):
+    (tmp_path / "t.csv").write_text("t,host,x,y\n" + "".join(f"{k * tenth},a,{k},5\n" for k in range(400)))
+    (way,) = mobility.read(tmp_path / "t.csv", time_unit=unit).trajectories
+    assert way.times.tolist() == [k / 10 for k in range(400)]

@@ -15,6 +15,7 @@ from mobility.trajectory import Trajectory
 
 _FEW = 3  # legs, from which on something is said of all of them
 _STEPS = 10  # times with legs; a script with fewer may be written by hand
+_REGULAR = 0.9  # share of the steps
 _BEHIND = 10.0  # m that nodes are away from where they were sent, on average, when they are sent elsewhere
 
 
@@ -60,12 +61,15 @@ def unfinished(left: Sequence[float], legs: int) -> Iterator[str]:
 
 
 def leaving(legs: Sequence[np.ndarray]) -> bool:
-    """Whether all nodes have a leg at every step, as SUMO writes them, and those of some stop early."""
-    if len(legs) < 2 or min(map(len, legs)) < _FEW:
+    """Whether nodes have a leg at nearly every step, as SUMO writes them, and those of some begin late or stop early.
+
+    A roadside unit without legs, a very short trip or a car that SUMO has teleported changes nothing."""
+    times = [of[:, TIME] for of in legs if len(of)]
+    if len(times) < 2 or min(map(len, times)) < _FEW and max(map(len, times)) < _STEPS:
         return False
-    steps = np.concatenate([np.diff(of[:, TIME]) for of in legs])
-    ends = [of[-1, TIME] for of in legs]
-    return bool(steps[0] > 0 and np.allclose(steps, steps[0], rtol=0.1) and max(ends) - min(ends) > _FEW * steps[0])
+    steps = np.concatenate([np.diff(of) for of in times])
+    step, apart = np.median(steps), np.ptp([of[[0, -1]] for of in times], axis=0).max()
+    return bool(step > 0 and np.isclose(steps, step, rtol=0.1).mean() >= _REGULAR and apart > _FEW * step)
 
 
 def idle(legs: Mapping[str, np.ndarray], lives: Mapping[str, Sequence[tuple[float, float]]]) -> Iterator[str]:
