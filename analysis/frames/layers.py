@@ -296,12 +296,13 @@ def _ieee802_11(found: Layers, length: int, data: bytes, padded: bool = False) -
         return
     found.kind = "data"
     found.cell = None if flags & 3 else _mac(data[16:22])  # section 9.3.2.1
-    if subtype & 4:  # without data
-        return
     head = 24 + (6 if flags & 3 == 3 else 0) + (2 if subtype & 8 else 0)
     quality = int.from_bytes(data[head - 2 : head], "little") if subtype & 8 else 0  # QoS Control
     if subtype & 8 and flags & 0x80:
         head += 4
+    if subtype & 4:  # without data; some drivers leave such a frame unpadded
+        found.air -= -head % 4 if padded and length == head + -head % 4 else 0
+        return
     if padded:
         found.air -= -head % 4
         head += -head % 4

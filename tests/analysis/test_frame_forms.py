@@ -120,6 +120,13 @@ def test_a_drivers_padding_was_not_on_the_air(tmp_path, control, padding, checke
     assert frames(tmp_path, captured)["air"].to_pylist() == [14]
 
 
+@pytest.mark.parametrize("padding", [b"", b"\0\0"])
+def test_nor_was_the_padding_of_a_qos_frame_without_data(tmp_path, padding):
+    frame = b"\xc8" + PLAIN[1:24] + bytes(2)
+    captured = behind(2, b"\x30", frame + padding + zlib.crc32(frame).to_bytes(4, "little"))
+    assert frames(tmp_path, captured)["air"].to_pylist() == [30]
+
+
 def test_no_check_sequence_is_expected_in_a_cut_frame_or_in_one_that_the_radio_sent(tmp_path):
     beacon = b"\x80" + PLAIN[1:24] + bytes(len(BODY)) + b"none"
     whole = behind(2, b"\x10", beacon)
