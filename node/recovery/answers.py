@@ -23,6 +23,8 @@ AT_ONCE, BYTES = 8, 16384  # that leave together, and their bytes ...
 PACE = 0.02  # s, ... this often
 GIVEN = 262144, 131072  # bytes of answers to all together: at once, and per second
 FEW, CROWD = 3, 64  # neighbors that are no crowd yet; the most that count, because ids can be made up
+SHARED = 640  # hops of small answers a second, for a whole crowd
+HOPS = 5  # of a way that count; the tree of one cell is flat
 REMEMBERED = 4096  # answers given lately
 
 
@@ -50,23 +52,28 @@ class Answers:
             self._station.dropped("flooded")
             return
         self._given.remember(key, now)
-        self._free_at = max(self._free_at, now) + self._pause(event)
+        self._free_at = max(self._free_at, now) + self._pause(route, event)
         self._waiting.append((route, event, born))
         if not self._running:
             self._running = True
             self._env.call_later(0.0, self._send)
 
-    def _pause(self, event: AnyEvent) -> float:
-        """After this answer in a crowd (s); 0 elsewhere."""
-        neighbors, datagrams = self._courier.neighbors, 1 + size_of(event) // PIECE
-        return datagrams * min(neighbors, CROWD) * PACE / AT_ONCE if neighbors > FEW else 0.0
+    def _pause(self, route: tuple[NodeId, ...], event: AnyEvent) -> float:
+        """After this answer in a crowd (s); 0 elsewhere. Its asker chooses the way, and all hops may be in range."""
+        if (neighbors := self._courier.neighbors) <= FEW:
+            return 0.0
+        try:
+            air = min(len(route) - 1, HOPS) * (1 + len(wire.encode_message(event)) / PIECE)
+        except wire.TooLong:  # the courier drops it
+            air = 1
+        return air * min(neighbors, CROWD) / SHARED
 
     def _send(self) -> None:
         room, pause = BYTES, 0.0
         for _ in range(min(AT_ONCE, len(self._waiting))):
             route, event, born = self._waiting.popleft()
             self._courier.send(route, wire.GossipAnswer(age_of(born, self._env.now()), event))
-            room, pause = room - size_of(event), self._pause(event)
+            room, pause = room - size_of(event), self._pause(route, event)
             if room < 0 or pause:
                 break
         self._running = bool(self._waiting or pause)

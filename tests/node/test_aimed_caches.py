@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from collections import Counter
 from itertools import combinations
+from types import SimpleNamespace
 
 import pytest
 
 from node import wire
 from node.filters import parse
+from node.parts import PIECE
+from node.recovery import answers
 from tests.node.radio_world import RadioWorld
 from tests.node.roaming_world import APP, World
 from tests.node.test_aimed_relays import Cell
@@ -102,4 +105,18 @@ def test_the_caches_of_a_cell_share_the_air():
     cell.run(1.0)
     before = cell.datagrams()
     cell.run(2.0)
-    assert 2 * 400 < cell.datagrams() - before < 2 * 1500 and not cell.kinds("link_lost")
+    assert sum(len(node.recovery._answers._given) for node in cell.nodes) > 100
+    assert cell.datagrams() - before < 2 * 1500 and not cell.kinds("link_lost")
+
+
+@pytest.mark.parametrize("hops", [1, 4])
+@pytest.mark.parametrize("text", ["", "x" * 600, "\U0001f600" * 250], ids=["small", "long", "wide"])
+def test_the_pace_of_a_crowd_counts_hops_and_bytes(hops, text):
+    world, sent = RadioWorld(1), []
+    courier = SimpleNamespace(neighbors=20, send=lambda route, answer: sent.append(answer.event))
+    cache = answers.Answers(world.brokers[0].station, courier)
+    for number in range(1000):
+        cache.put(tuple(range(hops + 1)), wire.Event(1, 1, 1 + number, 0.0, 0, {"t": text}, b""), 0.0)
+        world.run(0.01)
+    air = sum(hops * (1 + len(wire.encode_message(event)) / PIECE) for event in sent)
+    assert air * courier.neighbors / world.time == pytest.approx(answers.SHARED, rel=0.05)
