@@ -179,7 +179,7 @@ class Challenges:
         riders = (*([self._new_call()] if due else []), *self._owed.values())
         self._owed.clear()
         self._crowded_out = 0
-        sharers = self._crowds() if self._env.now() < self._limited_until else 1.0
+        sharers = self.crowds() if self._env.now() < self._limited_until else 1.0
         self._owed.most = max(int(_BODY // _RIDER_BYTES / sharers), FEWEST_OWED)
         return riders and riders[: max(_BODY - 1 - sum(map(wire.encoded_size, messages)), 0) // _RIDER_BYTES]
 
@@ -366,9 +366,9 @@ class Challenges:
         if self._beacon is None and partner:
             return False
         at = self._lives[sender.node].answered_at  # other replies have no copy, so they may have been diverted
-        return self._env.now() - at < (self._crowds() - 1) * CALL_PAUSE * (1 if partner else 2)
+        return self._env.now() - at < (self.crowds() - 1) * CALL_PAUSE * (1 if partner else 2)
 
-    def _crowds(self) -> float:
+    def crowds(self) -> float:
         """How many times CROWD lives are heard; at least 1."""
         now = self._env.now()
         if now - self._counted_at >= CALL_PAUSE:
@@ -379,7 +379,7 @@ class Challenges:
     def _cost(self) -> float:
         """What a datagram to an unproven sender takes of its rate."""
         limited = self._env.now() < self._limited_until
-        return max(self._crowds(), OF_A_DEVICE if limited and self._beacon is None else 1.0)
+        return max(self.crowds(), OF_A_DEVICE if limited and self._beacon is None else 1.0)
 
     def _owe(self, sender: Peer, reply: wire.Reply) -> None:
         """Keep a reply for the next beacon. Each has the same chance, whenever it came (Vitter's algorithm R)."""

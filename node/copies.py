@@ -13,6 +13,9 @@ its answer.
 He can also pass all unicasts on, but slowly. A radio keeps the order, or nearly so. So a unicast that comes long after
 a later broadcast counts as missing, too. Beacons are such broadcasts, and `hurry` adds some.
 
+Copies go at the base rate. In a busy cell they would fill the air, cause timeouts, and so keep each other going. So in
+a crowd each link has a share for the copies of first tries. What is diverted beyond it comes with its repetition.
+
 On a link that is merely weak, the radio's own repetitions make the unicast the better of the two. It is left out only
 for a challenge or reply beyond the station's rate.
 """
@@ -35,12 +38,17 @@ BRIEFLY = 0.25  # s of copies after a single request, which a collision may have
 LATE = 0.05  # s by which a broadcast may overtake a unicast; real radios have several queues
 NOTED = 8  # broadcasts of one neighbor within that time
 BAD_LUCK = 8, 0.05  # missing unicasts of one neighbor that are not recorded: at once, and per second
+SHARE = 8192, 16384  # bytes of such copies to one neighbor, at once and per second; they count once for each crowd
+SPARSE = 8  # beyond it, one unicast in so many has a copy, whose acknowledgement shows which are missing
+SHORT = 64  # bytes of a datagram, such as an ACK, that needs no share
 RECORD_PAUSE = 60.0  # s between two records about one neighbor
 
 
 @dataclass(slots=True)
 class _Neighbor:
     luck: Bucket
+    share: Bucket
+    beyond: int = 0  # unicasts that found the share used up
     asked_at: float = -math.inf  # when it last asked for copies
     repeated_at: float = -math.inf  # when we last repeated a unicast to it
     heard_since: bool = False  # since that repetition
@@ -80,7 +88,8 @@ class Copies:
         neighbor.repeated_at, neighbor.heard_since = now, False
 
     def _neighbor(self, node: NodeId) -> _Neighbor:
-        neighbor = self._neighbors.get(node) or _Neighbor(Bucket(*BAD_LUCK, self._env.now()))
+        now = self._env.now()
+        neighbor = self._neighbors.get(node) or _Neighbor(Bucket(*BAD_LUCK, now), Bucket(*SHARE, now))
         self._neighbors.remember(node, neighbor)
         return neighbor
 
@@ -100,6 +109,21 @@ class Copies:
             if not neighbor.luck.take(1, now) and now - neighbor.recorded_at >= RECORD_PAUSE:
                 neighbor.recorded_at = now
                 self._env.record("unicasts_missing", neighbor=sender)
+
+    def owes(self, to: NodeId) -> bool:
+        """Whether the next unicast to this node gets a copy, whatever its share."""
+        return to in self._next
+
+    def affords(self, to: NodeId, size: int, crowds: float) -> bool:
+        """Count a copy of so many bytes, if this neighbor's share is not used up."""
+        if crowds <= 1 or size <= SHORT:
+            return True
+        now, neighbor = self._env.now(), self._neighbor(to)
+        if neighbor.share.wait(now):
+            neighbor.beyond += 1
+            return neighbor.beyond % SPARSE == 0
+        neighbor.share.charge(size * crowds, now)
+        return True
 
     def take(self, to: NodeId) -> tuple[bool, bool]:
         """Of the unicast that is about to go to this node: whether it gets a copy, and whether it asks for copies."""

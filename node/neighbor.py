@@ -30,6 +30,7 @@ BEACONS = 16  # beacons remembered a neighbor
 LONGEST_STATED = 0xFFFF  # ms: the longest interval that a beacon can state
 
 PROBES_LEAST, PROBES = 2, len(WAITS)  # tries of the question whether a silent neighbor is there
+WRONGED = 120.0  # s for which a false suspicion is remembered
 RUN_ODDS = 2e-5  # probability a beacon of a run of losses that ends a living neighbor
 PATIENCE_MOST = 10  # beacons
 PRIOR_LOSS, PRIOR_BEACONS = 0.3, 2  # what is assumed of a link before its first beacon, and how firmly

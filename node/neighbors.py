@@ -20,7 +20,7 @@ from node.beacon import Listing, Said, rotates
 from node.binding import CONFLICT_PAUSE, STRANGE, Binding
 from node.environment import Timer
 from node.ids import Epoch, NodeId, Peer
-from node.neighbor import BEACONS, LONGEST_STATED, PATIENCE_MOST, Neighbor, believed
+from node.neighbor import BEACONS, LONGEST_STATED, PATIENCE_MOST, PROBES, WRONGED, Neighbor, believed
 from node.rhythm import Rhythm
 from node.seams import HopMessages, NeighborNotices, Radio
 
@@ -117,8 +117,14 @@ class Neighbors:
             and entry.heard_at < since
             and entry.suspected_at != entry.heard_at
         ):
-            entry.suspected_at = entry.heard_at
-            self._notices.suspected(entry.peer, entry.tries)
+            self._suspect(entry)
+
+    def _suspect(self, entry: Neighbor) -> None:
+        """With a key, a neighbor that was lately suspected in vain gets all tries. A stranger can keep its radio busy
+        for the first few, and so would break the link at will."""
+        wronged = self._station.keyed and entry.suspected_at > max(entry.since, entry.heard_at - WRONGED)
+        entry.suspected_at = entry.heard_at
+        self._notices.suspected(entry.peer, PROBES if wronged else entry.tries)
 
     def beacons(self, node: NodeId) -> list[bool]:
         """Which of a neighbor's latest beacons arrived, oldest first, up to the last one that is overdue."""
@@ -371,6 +377,5 @@ class Neighbors:
             self._down(entry, "silent")
             return
         if silence >= entry.suspicion and entry.suspected_at != entry.heard_at:
-            entry.suspected_at = entry.heard_at
-            self._notices.suspected(entry.peer, entry.tries)
+            self._suspect(entry)
         self._watch(entry)

@@ -195,10 +195,13 @@ class Station:
                 self.broadcast(*messages)
             return
         self._deafness.sending(to)
+        owed = self._copies.owes(to)
         copied, asking = self._copies.take(to) if self.keyed else (False, False)
         marks = wire.ASKING if asking else 0
         if datagram := self._datagram(messages, to, marks):
             self.env.unicast(to, datagram)
+            if copied and not owed and self._challenges is not None:
+                copied = self._copies.affords(to, len(datagram), self._challenges.crowds())
             if copied:
                 self.env.broadcast(self._encoded(messages, self.counter, to, marks | wire.COPY))
 

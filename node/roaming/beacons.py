@@ -6,8 +6,8 @@ what counts in the end. The choice has hysteresis, so that a device does not fla
 must be heard better by `roam_margin` for `roam_dwell` s on end; only a broker that is gone is left at once.
 
 A stranger can relay a distant broker's beacons, tags and all, and drop its data. So with a group key, an attachment has
-*failed* unless its channel has brought the second READY (session.py). Failures count for more than beacons: the device
-goes back to where it was served, or tries all brokers in turn, and then stays (docs/security.md).
+*failed* unless its channel has carried both ways all up to the second READY (session.py). Failures count for more than
+beacons: the device goes back to where it was served, or tries all brokers in turn, and then stays (docs/security.md).
 """
 
 from __future__ import annotations
@@ -206,6 +206,10 @@ class Beacons:
                 known.tried_at = self._env.now()
             known.barred_until = self._env.now() + known.pause
             known.pause = min(2 * known.pause, BARRED_LAST)
+
+    def keeps_failing(self, node: NodeId) -> bool:
+        """Whether it is heard, but has been barred up to the longest pause."""
+        return self.life_of(node) is not None and self._of[node].pause == BARRED_LAST
 
     def serves(self, node: NodeId) -> None:
         """It answered."""

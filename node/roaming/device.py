@@ -39,6 +39,8 @@ HOLDERS = 8  # brokers that may hold events for this device
 ASK_WAITS = (0.05, 0.1, 0.2, 0.4)  # s for the answer to each KNOCK, and then to each ATTACH
 # The same with a group key. If a stranger diverts the broker's first challenge, its second answers the fourth KNOCK.
 KEYED_WAITS = (0.05, 0.1, 0.2, 0.2, 0.2)
+# He can also delay the first KNOCKs. So if a broker keeps failing, further ones outlast all pauses of its challenges.
+FURTHER_WAITS = (0.3,) * 15
 LEAVE_WAITS = (0.05, 0.1)  # s for the answer to each MOVE_OUT but the last
 
 
@@ -77,7 +79,20 @@ class Holding:
 class Attachment:
     """One turn at one broker."""
 
-    __slots__ = ("broker", "holding", "key", "link", "nonce", "phase", "request", "since", "tries", "turn", "worked")
+    __slots__ = (
+        "broker",
+        "holding",
+        "key",
+        "link",
+        "mark",
+        "nonce",
+        "phase",
+        "request",
+        "since",
+        "tries",
+        "turn",
+        "worked",
+    )
 
     def __init__(self, broker: Peer, turn: int, nonce: int, link: LinkId, now: float) -> None:
         self.broker = broker
@@ -90,7 +105,8 @@ class Attachment:
         self.key = b""  # for this broker, once it has invited
         self.holding = Holding(broker.node, 0)  # as the broker names it, once attached
         self.since = now
-        self.worked = False  # the second READY came
+        self.mark: int | None = None  # what we had sent when the second READY came, as a position in the channel
+        self.worked = False  # the broker has acknowledged all that
 
     def enter(self, phase: Phase) -> None:
         self.phase = changed(CHANGES, self.phase, phase)
@@ -299,6 +315,7 @@ class Device:
         self.uplink.retry()
         at = self._at
         if at is not None and at.is_open:
+            at.worked = at.mark is not None and self.links.acknowledged_position(at.link) >= at.mark
             life = self._beacons.life_of(at.broker.node)
             if life is None:
                 self._leave(at, Phase.OVER, "silent")
@@ -328,8 +345,10 @@ class Device:
     def _ask_again(self, at: Attachment, request: wire.Message) -> None:
         if self._at is not at or at.phase is not Phase.ASKING or request is not at.request:
             return
-        waits = KEYED_WAITS if self.station.keyed else ASK_WAITS
-        if at.tries == len(waits):
+        waits: tuple[float, ...] = KEYED_WAITS if self.station.keyed else ASK_WAITS
+        if self.station.keyed and self._beacons.keeps_failing(at.broker.node):
+            waits += FURTHER_WAITS
+        if at.tries >= len(waits):
             self._beacons.bar(at.broker.node)
             self._end(at)
             return
@@ -394,8 +413,9 @@ class Device:
         self._question.answered(sender, message)
 
     def _ready(self, at: Attachment, message: wire.Ready) -> None:
-        at.worked = at.phase is Phase.SERVED
-        if at.phase is Phase.ATTACHED:
+        if at.phase is Phase.SERVED:
+            at.mark = self.links.sent_position(at.link)
+        elif at.phase is Phase.ATTACHED:
             at.enter(Phase.SERVED)
             self.env.record(
                 "let_in",

@@ -370,8 +370,8 @@ MUTANTS = [
     _in(
         "device",
         "never barred",
-        "if at.tries == len(waits):\n            self._beacons.bar(at.broker.node)",
-        "if at.tries == len(waits):\n            pass",
+        "if at.tries >= len(waits):\n            self._beacons.bar(at.broker.node)",
+        "if at.tries >= len(waits):\n            pass",
         "a broker that does not answer is asked on and on",
     ),
     _in(

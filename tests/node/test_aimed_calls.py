@@ -71,7 +71,7 @@ def test_a_device_that_has_left_out_its_replies_in_a_crowd_attaches_at_its_first
     device.move_out()
     world.hear(DEVICE, [2])
     world.run(1.0)
-    device.station._challenges._crowds = lambda: 20.0
+    device.station._challenges.crowds = lambda: 20.0
     del broker.station._challenges._lives[DEVICE]
     recordings(world, [2], wire.Reset(1), 500)
     world.diverted = {(DEVICE, 2)}
@@ -88,7 +88,7 @@ def test_in_a_crowd_a_reply_without_a_copy_does_not_put_off_the_reply_to_a_call(
     """A stranger could divert the first again and again, and push the second off every beacon."""
     world = Diverted()
     caller, other = (world.sim.brokers[host].station for host in (2, 3))
-    other._challenges._crowds = lambda: 5.0
+    other._challenges.crowds = lambda: 5.0
     mark = len(world.tape)
     caller.unicast(3, wire.Challenge(b"directly"))
     for nonce in (b"1st call", b"2nd call"):

@@ -104,3 +104,23 @@ def test_ready_comes_twice_per_attachment_and_only_with_a_key(secret, each):
         world.run(30.0)
         device.move_out()
     assert came == [1] * each + [2] * each and len(world.of_kind("let_in")) == 2
+
+
+def test_an_attachment_that_carries_no_publication_has_failed_in_spite_of_both_readys(monkeypatch):
+    monkeypatch.setattr("node.roaming.session.EARLY", 0.0)  # as if he had held up MOVE_IN and the first READY
+    world, readys = Tunneled(2, 1, device=True), []
+    device = world.brokers[1]
+    device._link[wire.Ready] = lambda at, message: (readys.append(at.turn), device._ready(at, message))
+
+    def heard(sender: int, to: int, drops: Drops, datagram: bytes) -> None:
+        kinds = [type(one.message) for one in wire.decode(datagram, True).messages if type(one) is wire.Data]
+        if wire.Publish not in kinds:
+            Tunneled._heard(world, sender, to, drops, datagram)
+
+    world._heard = heard
+    world.tunnel(0, lambda kinds, age: False)
+    device.attach("program", lambda event: None)
+    device.publish("program", {})
+    world.run(60.0)
+    assert len(readys) > len(set(readys))
+    assert device._beacons._of[0].failures == len(world.of_kind("moved_out")) > 2
