@@ -77,8 +77,8 @@ class Heard:
         return -(self.failures // FAILURES) if now - self.left_at < FORGIVEN else 0
 
     def has_served(self) -> bool:
-        """Whether the latest attachment to it has worked."""
-        return self.failures == 0 and self.left_at > -math.inf
+        """Whether the latest attachment to it has worked, and it has not been asked in vain since."""
+        return self.failures == 0 and self.tried_at == self.left_at > -math.inf
 
     def is_gone(self, now: float) -> bool:
         return now - self.entry.heard_at > self.entry.patience or self.entry.heard_at == self.given_up_at

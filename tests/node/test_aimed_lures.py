@@ -124,3 +124,19 @@ def test_an_attachment_that_carries_no_publication_has_failed_in_spite_of_both_r
     world.run(60.0)
     assert len(readys) > len(set(readys))
     assert device._beacons._of[0].failures == len(world.of_kind("moved_out")) > 2
+
+
+def test_a_broker_that_once_served_comes_first_only_while_it_answers():
+    world = Tunneled(4, 3, device=True)
+    world.brokers[3].move_out()
+    for broker in range(3):
+        world.link(broker, 3)
+    world.run(5.0)
+    heard = world.brokers[3]._beacons
+    heard.left(0, worked=True)
+    heard.left(1, worked=False)
+    assert heard.best().node == 0
+    world.run(1.0)
+    heard.bar(0)
+    world.run(5.0)
+    assert heard.best().node == 2
