@@ -168,7 +168,7 @@ def _gaps(movement: Movement, options: Options) -> Movement:
         return movement
     usual = float(np.median(steps))
     limits = np.array([options.max_gap or max(SHORTEST_GAP, GAP_STEPS * _step(took, usual)) for took, _ in legs])
-    long = [took > most for (took, _), most in zip(legs, limits)]
+    long = [took > most + 1e-6 for (took, _), most in zip(legs, limits)]  # in floating point, 0.4 - 0.3 > 0.1
     paused = [(length == 0) & ~_ends_unseen(way) for (_, length), way in zip(legs, movement.trajectories)]
     pauses = np.array([(one & still).sum() for one, still in zip(long, paused)])
     if pauses.any() and options.gaps == "down" and not options.max_gap:

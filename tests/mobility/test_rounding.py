@@ -48,3 +48,8 @@ def test_times_in_small_units_equal_those_in_seconds(tmp_path, unit, tenth):
     (tmp_path / "t.csv").write_text("t,host,x,y\n" + "".join(f"{k * tenth},a,{k},5\n" for k in range(400)))
     (way,) = mobility.read(tmp_path / "t.csv", time_unit=unit).trajectories
     assert way.times.tolist() == [k / 10 for k in range(400)]
+
+
+def test_a_step_of_exactly_max_gap_is_no_gap(tmp_path):
+    (tmp_path / "t.csv").write_text("t,host,x,y\n" + "".join(f"{k / 10},a,{k},5\n" for k in range(400)))
+    assert [len(mobility.read(tmp_path / "t.csv", max_gap=most).trouble) for most in (0.1, 0.099)] == [0, 1]
