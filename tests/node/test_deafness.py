@@ -23,7 +23,8 @@ def wary(world: World) -> list[int]:
     ("attack", "ids", "config"),
     [(Chain.have_relayed, 2, {}), (Chain.have_relayed, 20, KEY), (Chain.attract, 1, {}), (Chain.attract, 5, KEY)],
 )
-def test_messages_that_the_deaf_answer_leave_the_radio_most_of_its_time(attack, ids, config):
+def test_messages_that_the_deaf_answer_leave_the_radio_most_of_its_time(attack, ids, config, monkeypatch):
+    monkeypatch.setattr("node.passing.crowds", lambda nodes: 1)  # or too few are relayed to make the node wary
     world = Chain(**config)
     attack(world, ids, 0.01)
     world.run(2.0)  # the start may cost a link
@@ -33,6 +34,15 @@ def test_messages_that_the_deaf_answer_leave_the_radio_most_of_its_time(attack, 
     assert world.stream(1) == (10, 0)
     assert world.sim.medium.counts["gave_up"] - before <= deafness.CHANCES[0] + 2 * deafness.CHANCES[1]
     assert not world.drops()["forged"] and not world.drops()["bad_route"]  # bystanders took nothing for their own
+
+
+@pytest.mark.parametrize(("ids", "config"), [(2, {}), (20, KEY)])
+def test_the_few_messages_that_a_crowd_gets_relayed_cost_no_event(ids, config):
+    world = Chain(**config)
+    world.have_relayed(ids, 0.01)
+    world.run(2.0)
+    world.records.clear()
+    assert world.stream(10) == (100, 0)
 
 
 @pytest.mark.parametrize("config", [{}, KEY], ids=["no key", "key"])
