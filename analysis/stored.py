@@ -30,7 +30,7 @@ from analysis.local import Context
 from analysis.run import Run, some
 from mobility.wholefile import SCRATCH, sealed, unbroken, write_whole
 
-FORM = 22  # of what is stored
+FORM = 23  # of what is stored
 STATE, HANDED, FRAMES = "ingested.json", "ingested.parquet", "frames.parquet"
 MEDIUM = "medium.jsonl"  # beside captures, by the medium of the world netns: what became of each frame
 State = dict[str, Any]

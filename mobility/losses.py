@@ -239,13 +239,14 @@ def _jumps(movement: Movement, losses: list[Loss]) -> Movement:
 def _sampling(movement: Movement, target: Target, holds: Holds) -> list[Loss]:
     """The exact error: both paths are piecewise linear, so they are farthest apart at a waypoint or a sample."""
     grid, error, missed = instants(movement, target), 0.0, 0
-    arrivals = []
+    arrivals, last = [], grid[-1 if holds.idle else 0]
     for way in movement.trajectories:
         times = grid[present_at(way, grid)]
         if not len(times):
             missed += 1
             continue
         arrivals.append(times[0])
+        last = max(last, times[-1])
         points = points_at(way, times)
         if holds.motion == "steps":
             times, points = np.repeat(times, 2)[1:], np.repeat(points, 2, axis=0)[:-1]
@@ -263,6 +264,6 @@ def _sampling(movement: Movement, target: Target, holds: Holds) -> list[Loss]:
         losses.append(Loss("absences", f"hosts come and go only at the times of samples{lost}"))
     if arrivals != sorted(arrivals) and not holds.file_per_host and not all(map(str.isdecimal, movement.names)):
         losses.append(Loss("hosts", "the order of the hosts is lost: they are read back in order of appearance"))
-    if grid[-1] < movement.duration - 1e-9:
-        losses.append(Loss("duration", f"the last sample is at {grid[-1]:.15g} s of {movement.duration:.15g} s"))
+    if last < movement.duration - 1e-9:
+        losses.append(Loss("duration", f"the last sample is at {last:.15g} s of {movement.duration:.15g} s"))
     return losses

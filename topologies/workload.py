@@ -10,9 +10,9 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, Annotated, Literal
 
-from pydantic import Field
+from pydantic import AfterValidator, Field
 
-from topologies.draws import Amount, Value, mean
+from topologies.draws import Amount, Draw, Value, mean
 from topologies.section import AsTuple, Host, Hosts, NotNegative, Positive, Section, Share
 
 if TYPE_CHECKING:
@@ -23,6 +23,14 @@ MOST_PAYLOAD = 32_768  # bytes
 SHORTEST = 1e-3  # s: a span of being on or off, and between two events of a table
 
 Filter = Annotated[str, Field(min_length=1, max_length=4096)]
+
+
+def _plain_first(event: dict[str, Value]) -> dict[str, Value]:
+    """The order in which TOML is written, so that a run's own scenario.toml gives the same bytes again."""
+    return dict(sorted(event.items(), key=lambda attribute: isinstance(attribute[1], Draw)))
+
+
+Event = Annotated[dict[str, Value], AfterValidator(_plain_first)]
 
 
 def instant(time: float) -> float:
@@ -111,9 +119,7 @@ class Publish(Cycle):
     payload: Amount = Field(
         0, description="bytes added to each event, rounded, at most 32,768; a number or a distribution"
     )
-    event: dict[str, Value] = Field(
-        min_length=1, max_length=64, description="attributes of the event: values or distributions"
-    )
+    event: Event = Field(min_length=1, max_length=64, description="attributes of the event: values or distributions")
 
     @property
     def is_exact(self) -> bool:
@@ -193,7 +199,7 @@ class Workload(Section):
     start: NotNegative = Field(0.0, description="s: when the generator begins")
     until: Positive | None = Field(None, description="s: when the generator stops publishing; by default never")
     hosts: Hosts | None = Field(None, description="by id or name: the hosts that the generator drives; by default all")
-    event: dict[str, Value] = Field(
+    event: Event = Field(
         default={}, max_length=63, description="further attributes of the generator's events: values or distributions"
     )
     log: str | None = Field(

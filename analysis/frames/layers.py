@@ -57,6 +57,7 @@ FIELDS = (
 )
 TSFT, FLAGS, RATE, CHANNEL, SIGNAL, RX_FLAGS, TX_FLAGS, RETRIES = 0, 1, 2, 3, 5, 14, 15, 17
 XCHANNEL, MCS, AMPDU, VHT, HE, NO_PSDU = 18, 19, 20, 21, 23, 26
+MILLIMETER_WAVES = 40_000  # MHz; above it, drivers put the indexes of 802.11ad into HT's field MCS
 RESTART, VENDOR, MORE = 1 << 29, 1 << 30, 1 << 31  # the next bitmap starts again at field 0, is a vendor's, exists
 FCS_INCLUDED, PADDED, FCS_WRONG = 0x10, 0x20, 0x40
 LAST = 0x0C  # flags of an A-MPDU: it is known which frame is its last, and this one is
@@ -207,7 +208,8 @@ def _radiotap(found: Layers, length: int, data: bytes) -> tuple[bytes, int, bool
         elif bit == AMPDU:
             found.aggregate, status = struct.unpack_from("<IH", data, at)
             found.last = status & LAST == LAST
-    found.sent = modulation.of(flags, rate, channel, mcs)
+    if (found.frequency or 0) < MILLIMETER_WAVES:
+        found.sent = modulation.of(flags, rate, channel, mcs)
     if found.signal is None:  # some drivers report each antenna, but no combined signal
         found.signal = max(antennas, default=None)
     if not flags & FCS_INCLUDED and _ends_in_check(data[size:]):

@@ -62,6 +62,7 @@ FORMS = {
     "check sequence, unannounced by radiotap": (behind(2, b"\0", SEQUENCED), "air", len(PLAIN) + 4),
     "rate that no radio has": (behind(4, b"\x0f"), "rate", None),
     "rate on a turbo channel": (behind(12, struct.pack("<BxHH", 12, 5210, 0x150)), "rate", None),
+    "MCS at 60 GHz": (behind(8 | 1 << 19, struct.pack("<HH", 60480, 0) + b"\x02\0\x01"), "rate", None),
     "rate beside VHT": (behind(4 | 1 << 21, b"\x0c" + bytes(13)), "rate", None),
     "rate beside HE": (behind(4 | 1 << 23, b"\x0c" + bytes(13)), "rate", None),
     "hopping": (behind(2 | 16 | 32, b"\0\0\1\2\xc4"), "signal", -60),

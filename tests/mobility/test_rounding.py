@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 import mobility
+from mobility.trajectory import Trajectory
 
 
 @pytest.mark.parametrize("east", [0, 5_500_000])
@@ -53,3 +54,13 @@ def test_times_in_small_units_equal_those_in_seconds(tmp_path, unit, tenth):
 def test_a_step_of_exactly_max_gap_is_no_gap(tmp_path):
     (tmp_path / "t.csv").write_text("t,host,x,y\n" + "".join(f"{k / 10},a,{k},5\n" for k in range(400)))
     assert [len(mobility.read(tmp_path / "t.csv", max_gap=most).trouble) for most in (0.1, 0.099)] == [0, 1]
+
+
+@pytest.mark.parametrize("format", ["nmea", "gpsd", "kaist", "cabspotting"])
+def test_a_log_says_that_it_ends_early_if_its_host_leaves_at_the_last_sample(tmp_path, format):
+    (tmp_path / "t.csv").write_text("t,host,lat,lon\n0,a,48.1,11.5\n10,a,48.1001,11.5\n")
+    movement = mobility.read(tmp_path / "t.csv")
+    leaving = [Trajectory(way.times, way.points, np.array([[0.0, 10.0]])) for way in movement.trajectories]
+    losses = mobility.write(movement.replace(trajectories=leaving), tmp_path / "a.txt", format, step=1)
+    assert mobility.read(tmp_path / "a.txt", format=format, time_zero="first").duration == 9
+    assert "the last sample is at 9 s of 10 s" in map(str, losses)

@@ -348,3 +348,18 @@ def test_position_errors_are_named_beside_the_doubt_about_units_that_they_cause(
     way = " ".join(f"{t} {t} {900 * (t == 100)}" for t in range(0, 300, 5))
     found = str(_told(tmp_path, "x.movements", f"{way}\n0 9 9 295 300 9\n", duration=295))
     assert "not min" in found and "position errors" in found
+
+
+@pytest.mark.parametrize("gaps", ["down", "line"])
+def test_the_speed_of_a_host_counts_only_while_it_is_up(tmp_path, gaps):
+    rows = "".join(f"{t},a,{t + 9000 * (t > 10)},5\n" for t in range(40) if not 10 < t < 20)
+    told = _told(tmp_path, "x.csv", "t,host,x,y\n" + rows, f'max_speed = 1000\nmax_gap = 5\ngaps = "{gaps}"')
+    assert any("moves at 901 m/s" in note for note in told) == (gaps == "line")
+
+
+def test_a_runs_own_scenario_gives_the_same_bytes_whatever_the_order_of_attributes(tmp_path):
+    event = "event = {b = {uniform = [0, 1]}, a = 1}"
+    workload = f"[workload]\nkinds = 2\n{event}\n[[workload.publish]]\nat = 12\n{event}"
+    first = runner.run(_scenario(tmp_path, "x.movements", "0 1 1 60 9 9\n0 2 2 60 8 8\n", workload), tmp_path / "a")
+    again = runner.run(topologies.load(first / "scenario.toml"), tmp_path / "b")
+    assert (first / "nodes" / "0.jsonl").read_bytes() == (again / "nodes" / "0.jsonl").read_bytes()

@@ -295,7 +295,7 @@ def _ways(moved: Movement, whole: Movement, start: float) -> Iterator[str]:
     if moved.links is not None:
         yield "it has contacts instead of positions, so radio.range is not used and the report has no map"
         return
-    legs = _legs(moved)
+    legs = _without_unseen_leaps(_legs(moved), moved)
     at_once = np.flatnonzero((legs.took == 0) & (legs.way > 0))
     if len(at_once):
         first = at_once[np.lexsort((legs.host[at_once], legs.begin[at_once]))[0]]
@@ -490,3 +490,12 @@ def _legs(movement: Movement) -> _Legs:
     own = host[1:] == host[:-1]  # the others lead from one host to the next
     steps = np.diff(points, axis=0)[own]
     return _Legs(host[:-1][own], times[:-1][own], np.diff(times)[own], np.linalg.norm(steps, axis=1), steps)
+
+
+def _without_unseen_leaps(legs: _Legs, movement: Movement) -> _Legs:
+    """A host that is down may come back anywhere, so its way there says nothing about the units."""
+    seen = np.ones(len(legs.host), bool)
+    for k in np.flatnonzero((legs.took > 0) & (legs.way > FASTEST * legs.took)):
+        way = movement.trajectories[legs.host[k]]
+        seen[k] = way.always_present or way.present(legs.begin[k] + legs.took[k] / 2)
+    return _Legs(*(column[seen] for column in legs))
