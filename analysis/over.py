@@ -262,7 +262,7 @@ def _cut(values: pd.Series, edges: Sequence[float] | np.ndarray, missing: str | 
         for low, high in zip(edges[:-1], edges[1:], strict=True)
     ]
     places = np.clip(
-        np.searchsorted(np.asarray(edges, float), values.to_numpy(float), side="right") - 1, 0, len(names) - 1
+        np.searchsorted(np.asarray(edges, float), values.to_numpy(float).round(9), side="right") - 1, 0, len(names) - 1
     )
     chosen = [missing if math.isnan(value) else names[place] for value, place in zip(values, places, strict=True)]
     return pd.Categorical(chosen, names if missing is None else [*names, missing])

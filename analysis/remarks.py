@@ -10,7 +10,9 @@ from analysis.run import Run, some
 if TYPE_CHECKING:
     from analysis.ingest import Ingest
 
-NOTHING_EXPECTED = "nothing was expected: no event in the measurement window matched a lasting subscription"
+NOTHING_EXPECTED = (
+    "nothing was expected: no event in the measurement window matched a lasting subscription of another host"
+)
 
 
 def beyond_bound(deliveries: int) -> str:

@@ -10,6 +10,7 @@ tasks that read the records handed to the command (analysis/ingest.py). Tables w
 from __future__ import annotations
 
 import contextlib
+import fcntl
 import hashlib
 import json
 import os
@@ -220,7 +221,28 @@ def _load(path: Path) -> list[dict[str, pa.Table]]:
 @contextlib.contextmanager
 def growing(run: Run) -> Iterator[Path]:
     """A folder that takes the place of the run's tables if all goes well. Raises AnalysisError where that cannot be,
-    and when the disk is full."""
+    when the disk is full, and while another command writes them."""
+    with _alone(run.path), _growing(run) as folder:
+        yield folder
+
+
+@contextlib.contextmanager
+def _alone(folder: Path) -> Iterator[None]:
+    """Two analyses of one run would remove each other's tables."""
+    with contextlib.ExitStack() as held:
+        try:
+            held.callback(os.close, descriptor := os.open(folder, os.O_RDONLY))
+            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            held.callback(fcntl.flock, descriptor, fcntl.LOCK_UN)  # a forked worker may outlive this
+        except BlockingIOError:
+            raise AnalysisError(f"{folder}: another command is analysing this run; wait until it ends") from None
+        except OSError:  # a file system that has no locks
+            pass
+        yield
+
+
+@contextlib.contextmanager
+def _growing(run: Run) -> Iterator[Path]:
     new = run.path / ".tables.part"
     try:
         for there in (run.tables, new):

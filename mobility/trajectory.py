@@ -97,8 +97,10 @@ class Trajectory:
         return np.asarray((self.points[leg + 1] - self.points[leg]) / (self.times[leg + 1] - self.times[leg]))
 
     def speed(self, t: float) -> float:
-        """In m/s; NaN where absent, and for a host that only jumps, which would pass for one that stands."""
-        return np.nan if self.only_jumps else float(np.linalg.norm(self.velocity(t)))
+        """In m/s; NaN where absent, and for a host that only jumps, which would pass for one that stands.
+
+        It is rounded to 6 decimals, so that a constant speed is the same on every leg."""
+        return np.nan if self.only_jumps else round(float(np.linalg.norm(self.velocity(t))), 6)
 
     def counted_from(self, zero: float) -> Trajectory:
         """The same, with times relative to `zero` (s)."""

@@ -297,7 +297,10 @@ def _batches(path: Path, file: Any) -> Iterator[Any]:
 def _batch_rows(batch: Any, samples: Samples) -> Iterator[tuple[str, ...]]:
     """The rows of a batch, and a note for short floats that are too large to hold fractions, as Unix times are."""
     for name, column in zip(batch.schema.names, batch.columns):
-        if (least := _COARSE.get(str(column.type))) and any(abs(value or 0) >= least for value in column.to_pylist()):
+        least = _COARSE.get(str(column.type))
+        if least and _heading(name)[0] in ("lat", "lon"):
+            least = 1  # degrees lose up to a meter
+        if least and any(abs(value or 0) >= least for value in column.to_pylist()):
             found = f"the column {quoted(name)} has floats of {column.type.bit_width} bits"
             samples.note(f"{found}, which round numbers this large; save it with 64")
     return zip(*map(_cells, batch.columns))

@@ -9,11 +9,13 @@ import math
 import shutil
 
 import numpy as np
+import pandas as pd
 import pytest
 from scipy import stats
 
 import mobility
-from analysis import analyse, over, roaming
+from analysis import analyse, over, roaming, stored
+from analysis.errors import AnalysisError
 from analysis.run import read
 from tests.analysis.rundirs import Log
 from tests.cli.command import here
@@ -189,3 +191,24 @@ def test_a_host_that_moves_only_by_jumps_has_no_known_speed(runs, tmp_path):
     [chart] = over.charts([path], "speed", ["ratio"])
     assert any("move only by jumps" in note for note in chart.notes)
     assert not any("jumps" in note for note in over.charts(runs, "speed", ["ratio"])[0].notes)
+
+
+@pytest.mark.parametrize("edge", roaming.SPEEDS[1:-1])
+def test_a_speed_on_the_edge_of_a_class_is_the_same_in_every_direction(edge):
+    for angle in range(50):
+        points = 333.3 + np.array([[0, 0], [math.cos(angle), math.sin(angle)]]) * edge * 7.1
+        assert mobility.Trajectory(np.array([0.2, 7.3]), points).speed(1.0) == edge
+
+
+def test_a_time_on_the_edge_of_a_class_is_in_that_class():
+    assert set(over._cut(pd.Series([(k + 10) / 10 - k / 10 for k in range(999)]), over.SINCE)) == {"1 to 2"}
+
+
+def test_a_second_analysis_leaves_the_tables_of_the_first_alone(tmp_path):
+    run = read(chain(1, tmp_path / "run"))
+    with stored.growing(run) as folder:
+        (folder / "first").touch()
+        with pytest.raises(AnalysisError, match="another command is analysing"), stored.growing(run):
+            pass
+    with stored.growing(run):
+        assert (run.tables / "first").exists()

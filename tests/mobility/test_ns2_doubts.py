@@ -176,3 +176,11 @@ def test_one_odd_node_does_not_hide_that_cars_come_and_go(tmp_path, odd, second)
         script += "".join(f'$ns_ at {t} "$node_({car}) setdest {k} {car} 1"\n' for k, t in enumerate(times))
     (tmp_path / "mobility.tcl").write_text(script)
     assert any("add activity.tcl" in note for note in mobility.read(tmp_path / "mobility.tcl").notes)
+
+
+@pytest.mark.parametrize("step", [1, 5, 15])
+def test_the_lag_of_a_coarse_sumo_export_is_noted(tmp_path, step):
+    legs = "".join(f'$ns_ at {t} "$node_(0) setdest {5 + 10 * t} 5 10"\n' for t in range(0, 90, step))
+    (tmp_path / "activity.tcl").write_text('$ns_ at 0.0 "$g(0) start"; # SUMO-ID: car\n')
+    notes = " ".join(_notes(tmp_path, "$node_(0) set X_ 5\n$node_(0) set Y_ 5\n" + legs, "mobility.tcl"))
+    assert (f"({step} s) late" in notes, "cut corners" in notes) == (step > 1, step > 10)

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import numpy as np
+import pyarrow as pa
+import pyarrow.parquet as pq
 import pytest
 
 import mobility
@@ -64,3 +66,11 @@ def test_a_log_says_that_it_ends_early_if_its_host_leaves_at_the_last_sample(tmp
     losses = mobility.write(movement.replace(trajectories=leaving), tmp_path / "a.txt", format, step=1)
     assert mobility.read(tmp_path / "a.txt", format=format, time_zero="first").duration == 9
     assert "the last sample is at 9 s of 10 s" in map(str, losses)
+
+
+@pytest.mark.parametrize("bits", [32, 64])
+@pytest.mark.parametrize("axes", [("lat", "lon"), ("x", "y")])
+def test_degrees_in_short_floats_are_noted(tmp_path, bits, axes):
+    places = np.array([[-33.8, -33.8001], [151.2, 151.2001]], f"float{bits}")
+    pq.write_table(pa.table({"t": [0, 9], "host": ["a", "a"], **dict(zip(axes, places))}), tmp_path / "t.parquet")
+    assert ("32 bits" in str(mobility.read(tmp_path / "t.parquet").notes)) == (bits == 32 and "lat" in axes)

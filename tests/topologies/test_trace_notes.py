@@ -363,3 +363,9 @@ def test_a_runs_own_scenario_gives_the_same_bytes_whatever_the_order_of_attribut
     first = runner.run(_scenario(tmp_path, "x.movements", "0 1 1 60 9 9\n0 2 2 60 8 8\n", workload), tmp_path / "a")
     again = runner.run(topologies.load(first / "scenario.toml"), tmp_path / "b")
     assert (first / "nodes" / "0.jsonl").read_bytes() == (again / "nodes" / "0.jsonl").read_bytes()
+
+
+def test_a_host_exactly_one_range_away_is_not_called_out_of_range():
+    places = {"positions": [[210.1, 0], [310.1, 0]]}
+    scenario = topologies.build({"run": {"duration": 60}, "mobility": places, "radio": {"range": 100}})
+    assert "out of range" not in str(topologies.notes(scenario))

@@ -76,7 +76,7 @@ def _unheard(scenario: Scenario) -> Iterator[str]:
         return
     most, said = farthest(scenario.radio)
     nearest = cKDTree(points).query(points, k=2)[0][:, 1]
-    if len(alone := np.flatnonzero(nearest > most)):
+    if len(alone := np.flatnonzero(np.minimum(nearest, nearest.round(6)) > most)):
         yield (
             f"mobility.positions: {named(scenario, alone.tolist())} {'is' if len(alone) == 1 else 'are'} out of "
             f"range of everybody ({said}, the nearest at {nearest[alone].min():g} m)"

@@ -88,8 +88,8 @@ def _hosts(scenario: Scenario) -> Iterator[str]:
     if naming.muddled:
         what = "are numbers" if naming.twofold else "contain numbers"
         yield (
-            f"hosts: names {what} that are not their hosts' ids: {naming.confusion()}; records, captures and the "
-            "files of the run directory use ids"
+            f"hosts: names {what} that are not their hosts' ids: {naming.confusion()}; records, captures, "
+            "a study's tables and the files of the run directory use ids"
         )
     for key, own in hosts.each.items():
         if own.interface is None and own.command in (None, hosts.command) and own.node in (None, hosts.node):

@@ -10,7 +10,7 @@ import numpy as np
 
 from mobility.formats import marks
 from mobility.formats.ns2.legs import LINE, TIME, X, Y
-from mobility.formats.simulators.common import fixed_step
+from mobility.formats.simulators.common import coarse, fixed_step
 from mobility.trajectory import Trajectory
 
 _FEW = 3  # legs, from which on something is said of all of them
@@ -70,6 +70,14 @@ def leaving(legs: Sequence[np.ndarray]) -> bool:
     steps = np.concatenate([np.diff(of) for of in times])
     step, apart = np.median(steps), np.ptp([of[[0, -1]] for of in times], axis=0).max()
     return bool(step > 0 and np.isclose(steps, step, rtol=0.1).mean() >= _REGULAR and apart > _FEW * step)
+
+
+def lagging(legs: Mapping[str, np.ndarray]) -> Iterator[str]:
+    """SUMO sends a car to where it already is at that time. That matters with more than its default step of 1 s."""
+    steps = np.concatenate([np.diff(np.unique(of[:, TIME])) for of in legs.values()])
+    if len(steps) >= _FEW and (step := round(fixed_step(steps), 6)) > 1:
+        yield f"in SUMO's export for ns-2, hosts reach each place about one step ({step:g} s) late; prefer its FCD file"
+        yield from coarse(step)
 
 
 def idle(legs: Mapping[str, np.ndarray], lives: Mapping[str, Sequence[tuple[float, float]]]) -> Iterator[str]:

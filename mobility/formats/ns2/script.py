@@ -130,6 +130,7 @@ def read(source: Source) -> Movement:
         *nsdoubts.places({name: nodes[name].origin for name in names}, legs),
         *_comings(path, script, activity, lives),
         *(nsdoubts.idle(legs, lives) if activity and script.by_sumo else ()),
+        *(nsdoubts.lagging(legs) if script.by_sumo else ()),
         *(nsdoubts.unstopped(legs, lives) if activity and not script.by_sumo else ()),
         *script.header.notes(trajectories, script.high),
         *script.pauses.notes(dict(zip(names, trajectories))),
