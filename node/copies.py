@@ -15,6 +15,7 @@ a later broadcast counts as missing, too. Beacons are such broadcasts, and `hurr
 
 Copies go at the base rate. In a busy cell they would fill the air, cause timeouts, and so keep each other going. So in
 a crowd each link has a share for the copies of first tries. What is diverted beyond it comes with its repetition.
+Whatever the crowd, a link whose round trips stay long despite copies is *choked*: it gets a smaller share.
 
 On a link that is merely weak, the radio's own repetitions make the unicast the better of the two. It is left out only
 for a challenge or reply beyond the station's rate.
@@ -40,6 +41,9 @@ NOTED = 8  # broadcasts of one neighbor within that time
 BAD_LUCK = 8, 0.05  # missing unicasts of one neighbor that are not recorded: at once, and per second
 SHARE = 8192, 16384  # bytes of such copies to one neighbor, at once and per second; they count once for each crowd
 SPARSE = 8  # beyond it, one unicast in so many has a copy, whose acknowledgement shows which are missing
+JAMMED = 0.2  # s of a round trip despite copies, which only a full air explains
+JAMS = 3  # so many in a row choke a link's copies
+CHOKED = 4  # by this factor
 SHORT = 64  # bytes of a datagram, such as an ACK, that needs no share
 RECORD_PAUSE = 60.0  # s between two records about one neighbor
 
@@ -53,10 +57,18 @@ class _Neighbor:
     repeated_at: float = -math.inf  # when we last repeated a unicast to it
     heard_since: bool = False  # since that repetition
     served_until: float = -math.inf  # with copies
+    served_since: float = -math.inf  # without a pause
+    jams: int = 0
+    choked_until: float = -math.inf
     missed_at: float = -math.inf  # when a copy last came without its unicast, or a unicast came late
     recorded_at: float = -math.inf
     broadcasts: list[tuple[int, float]] = field(default_factory=list)  # counter and arrival, of the latest LATE s
     due: int = 0  # the counter of the broadcast before those
+
+    def serve(self, now: float, seconds: float) -> None:
+        if now >= self.served_until:
+            self.served_since = now
+        self.served_until = max(self.served_until, now + seconds)
 
     def is_late(self, counter: int, broadcast: bool, now: float) -> bool:
         """Note a datagram; whether it is a unicast that a broadcast has overtaken by more than LATE."""
@@ -84,7 +96,7 @@ class Copies:
         self.once(to, asking=True)
         now, neighbor = self._env.now(), self._neighbor(to)
         if neighbor.heard_since and 0 < now - neighbor.repeated_at < LASTS:
-            neighbor.served_until = now + LASTS
+            neighbor.serve(now, LASTS)
         neighbor.repeated_at, neighbor.heard_since = now, False
 
     def _neighbor(self, node: NodeId) -> _Neighbor:
@@ -101,8 +113,7 @@ class Copies:
         if late:
             self.once(sender, asking=True)  # or he would hold back the request, too
         if flags & wire.ASKING:
-            lasts = LASTS if now - neighbor.asked_at < LASTS else BRIEFLY
-            neighbor.served_until = max(neighbor.served_until, now + lasts)
+            neighbor.serve(now, LASTS if now - neighbor.asked_at < LASTS else BRIEFLY)
             neighbor.asked_at = now
         if late or flags & wire.COPY:
             neighbor.missed_at = now
@@ -110,19 +121,28 @@ class Copies:
                 neighbor.recorded_at = now
                 self._env.record("unicasts_missing", neighbor=sender)
 
+    def answered(self, by: NodeId, sent_at: float) -> None:
+        """An ACK has come, whose newest unicast was first sent then (s)."""
+        now, neighbor = self._env.now(), self._neighbor(by)
+        jammed = neighbor.served_since <= sent_at < min(neighbor.served_until, now - JAMMED)
+        neighbor.jams = neighbor.jams + 1 if jammed else 0
+        if neighbor.jams >= JAMS:
+            neighbor.choked_until = now + 2 * LASTS
+
     def owes(self, to: NodeId) -> bool:
         """Whether the next unicast to this node gets a copy, whatever its share."""
         return to in self._next
 
     def affords(self, to: NodeId, size: int, crowds: float) -> bool:
         """Count a copy of so many bytes, if this neighbor's share is not used up."""
-        if crowds <= 1 or size <= SHORT:
-            return True
         now, neighbor = self._env.now(), self._neighbor(to)
+        choked = CHOKED if now < neighbor.choked_until else 1
+        if crowds * choked <= 1 or size <= SHORT:
+            return True
         if neighbor.share.wait(now):
             neighbor.beyond += 1
-            return neighbor.beyond % SPARSE == 0
-        neighbor.share.charge(size * crowds, now)
+            return neighbor.beyond % (SPARSE * choked) == 0
+        neighbor.share.charge(size * crowds * choked, now)
         return True
 
     def take(self, to: NodeId) -> tuple[bool, bool]:

@@ -34,6 +34,7 @@ PAUSE_FIRST, PAUSE_LAST = 0.025, 8.0  # s between two chances of one id; it doub
 # because an attacker can acknowledge one frame and none of the burst after it. Other nodes count those to the deaf.
 WAITING = 16
 UNREPORTED = 1.0  # s after which a unicast no longer counts as waiting: the kernel drops some without a report
+STUCK = 0.2  # s without a report, after which nothing waits for one
 REMEMBERED = 1024  # ids
 WARY = "unicasts that no radio acknowledges, a second"  # as a record `refused` names it
 
@@ -64,12 +65,12 @@ class Deafness:
         self._contradictions = Bucket(*CONTRADICTIONS, env.now())
         self._failures = Bucket(*FAILURES, env.now())
         self._chances = Bucket(*CHANCES, env.now())
-        self._wary_until = -math.inf
+        self._wary_until = self._reported_at = -math.inf
         self._waiting: deque[tuple[NodeId, float]] = deque(maxlen=2 * WAITING)  # to whom, and since when
 
     def ended(self, to: NodeId, acknowledged: bool) -> None:
         """The radio's report on one unicast."""
-        now = self._env.now()
+        now = self._reported_at = self._env.now()
         if waiting := self._first_waiting(to):
             self._waiting.remove(waiting)
         if acknowledged:
@@ -99,6 +100,12 @@ class Deafness:
         now, addressee = self._env.now(), self._addressees.get(to) or _Addressee()
         has_a_chance = now - addressee.tried_at >= addressee.pause and self._chances.holds(1, now)
         return self._is_full() or not (addressee.hears or has_a_chance)
+
+    def is_only_busy(self, to: NodeId) -> bool:
+        """Whether a unicast to this id is held back only because others wait in a radio that is making progress."""
+        if not (self.is_wary and self._is_full() and self._addressees.get(to, _Addressee()).hears):
+            return False
+        return self._env.now() - max(self._reported_at, self._waiting[-WAITING][1]) < STUCK
 
     def sending(self, to: NodeId) -> None:
         """A unicast goes to the radio."""

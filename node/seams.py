@@ -16,7 +16,7 @@ tests/test_architecture.py checks:
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple, Protocol
 
 from node import wire
@@ -89,7 +89,7 @@ class Radio(Sender, Protocol):
     def repeating(self, to: NodeId) -> None:
         """The next unicast to this neighbor repeats one that got no answer. With a key, it gets a copy by broadcast."""
 
-    def answered(self, by: NodeId, unicast_at: Iterable[float]) -> None:
+    def answered(self, by: NodeId, unicast_at: Sequence[float]) -> None:
         """This neighbor has acknowledged messages that were first unicast at these times, so its radio should have."""
 
     def vouches_for(self, to: NodeId) -> bool:

@@ -6,7 +6,8 @@ counted as traffic.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections import deque
+from collections.abc import Callable, Sequence
 
 from node import __version__, wire
 from node.bucket import Bucket
@@ -33,12 +34,16 @@ TWICE = 128, 16  # broadcast answers that go out twice, because a lost one stall
 # Answers to all broadcasts together, such as a RESET to DATA for several links. One broadcast can name every node in
 # range. Whoever gets no answer repeats by unicast.
 TO_BROADCASTS = 4, 0.5
+# Datagrams of channels that wait for room in a wary node's radio. As broadcasts they would take several times the air,
+# just when it is full. The radio's next report releases them, or else the channel's timeout.
+HELD = 256
 
 # The types of which a datagram may hold several. The channels answer these together, and nothing answers a REPLY.
 _BATCHED = frozenset(
     kind.name for kind in (wire.Data, wire.Fragment, wire.Once, wire.Ack, wire.Reset, wire.Lack, wire.Reply)
 )
 _BATCHED_WITHOUT_KEY = _BATCHED | {wire.Claim.name}  # with a key, each CLAIM draws a broadcast (hurry.py)
+_BULK = (wire.Data, wire.Fragment)
 _ADDRESSED = (wire.Data, wire.Fragment, wire.Once, wire.Ack)  # all but their addressee pass them over
 _FOR_ONE = frozenset((wire.Relay, wire.Knock, wire.Attach, wire.Alive, wire.MoveOut))  # whoever gets them answers
 
@@ -76,6 +81,7 @@ class Station:
         self._challenges = (
             None if self._keys is None else Challenges(self, self._keys.sender, self._copies.once, relies_on)
         )
+        self._held: deque[tuple[NodeId, tuple[wire.Message, ...]]] = deque()
         self._relies_on = relies_on
         self._answers = Quota(env, "unicasts to strangers", *ANSWERS)
         self._unicast_answers = Bucket(*UNICAST_ANSWERS, env.now()), Bucket(*SELDOM, env.now())
@@ -170,10 +176,13 @@ class Station:
         """The radio's report on one unicast."""
         if self.running:
             self._deafness.ended(to, acknowledged)
+            self._release()
 
-    def answered(self, by: NodeId, unicast_at: Iterable[float]) -> None:
+    def answered(self, by: NodeId, unicast_at: Sequence[float]) -> None:
         """This neighbor has acknowledged messages that were first unicast at these times."""
         self._deafness.answered(by, unicast_at)
+        if self.keyed and unicast_at:
+            self._copies.answered(by, max(unicast_at))
 
     # ---- what goes out --------------------------------------------------------------------------
     def broadcast(self, *messages: wire.Message) -> None:
@@ -184,8 +193,20 @@ class Station:
             self.env.broadcast(datagram)
 
     def unicast(self, to: NodeId, *messages: wire.Message) -> None:
-        """One datagram with these messages to one radio neighbor. A wary node may broadcast it instead. Without a key,
-        that works only for messages that name their addressee; others are then as if lost."""
+        """One datagram with these messages to one radio neighbor. A wary node may delay it, or broadcast it instead.
+        Without a key, that works only for messages that name their addressee; others are then as if lost."""
+        bulk = isinstance(messages[0], _BULK) and not self._copies.owes(to)
+        if bulk and (self._held or self._deafness.is_only_busy(to)):
+            self._held.append((to, messages))
+        else:
+            self._unicast(to, messages)
+        self._release()
+
+    def _release(self) -> None:
+        while self._held and (len(self._held) > HELD or not self._deafness.is_only_busy(self._held[0][0])):
+            self._unicast(*self._held.popleft())
+
+    def _unicast(self, to: NodeId, messages: tuple[wire.Message, ...]) -> None:
         if self._challenges is not None:
             messages += self._challenges.unicast_riders(to, messages)
         if self._deafness.holds_back(to):

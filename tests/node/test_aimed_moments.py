@@ -54,11 +54,11 @@ def test_short_silences_break_a_link_only_once(tree):
     assert len(silences) == 4 and len(world.of_kind("link_lost", 0)) == 1
 
 
-def in_time(diverted: float, since: int, seconds: int, streams: int, rate: int) -> float:
-    """In a cell of 8 whose unicasts are diverted for so long: the share of events from `since` on that take under 2 s.
+def in_time(diverted: float, since: int, seconds: int, streams: int, rate: int, hosts: int = 8) -> float:
+    """In a cell whose unicasts are diverted for so long: the share of events from `since` on that take under 2 s.
 
     So many hosts each publish `rate` events a second. All times in s."""
-    world = World(8, devices=0, delay=0.0, carrier_sense=True, secret="emulated")
+    world = World(hosts, devices=0, delay=0.0, carrier_sense=True, secret="emulated")
     for pair in set(combinations(world.brokers, 2)) - world.links:
         world.restore(pair)
     for host in world.brokers:
@@ -72,8 +72,8 @@ def in_time(diverted: float, since: int, seconds: int, streams: int, rate: int) 
     for node in world.sim.brokers:
         node.datagram_received = partial(received, node.datagram_received)
     for number in range((seconds + 2) * rate * streams):
-        host = 7 - number % streams
-        world.publish(host, to=(host + 4) % 8, text="x" * 800)
+        host = hosts - 1 - number % streams
+        world.publish(host, to=(host + hosts // 2) % hosts, text="x" * 800)
         world.run(1 / rate / streams)
     born = {event: one[0] for event, one in world.published.items() if since <= one[0] - began < seconds}
     came = [at - born[event] for got in world.delivered.values() for at, event in got if event in born]
@@ -86,3 +86,25 @@ def test_copies_do_not_keep_each_other_going_in_a_busy_cell():
 
 def test_a_stream_beyond_its_share_of_copies_outlasts_a_diversion():
     assert in_time(99.0, since=5, seconds=8, streams=1, rate=100) == 1.0
+
+
+def test_nor_do_copies_keep_a_cell_full_that_is_no_crowd():
+    assert in_time(2.0, since=6, seconds=8, streams=4, rate=120, hosts=4) == 1.0
+
+
+@pytest.mark.parametrize("secret", ["", "emulated"])
+@pytest.mark.parametrize("reports", [True, False])
+def test_a_wary_node_lets_a_burst_wait_for_its_radio_but_not_for_ever(secret, reports):
+    world = World(2, devices=0, delay=0.0, secret=secret)
+    world.subscribe(1, "*")
+    world.run(10.0)
+    station, medium = world.sim.brokers[0].station, world.sim.medium
+    station._deafness._beware()
+    if not reports:
+        station.unicast_ended = lambda to, acknowledged: None
+    before = medium.counts["broadcasts"]
+    for _ in range(100):
+        world.publish(0, text="x" * 800)
+    world.run(0.8)
+    assert sum(map(len, world.delivered.values())) == 100 and not world.kinds("link_lost")
+    assert (medium.counts["broadcasts"] - before < 16) == reports
