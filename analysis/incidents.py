@@ -51,6 +51,14 @@ def _missing(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     )
 
 
+def _partitions(table: pd.DataFrame, hosts: dict[int, str]) -> str:
+    return (
+        f"{_names(table['node'], hosts)} stayed at {_names(table['broker'], hosts)} while hearing "
+        f"{_names(table['other'], hosts)} in another tree, whose events it missed; if a broker was in fact out of "
+        "range, somebody relayed it"
+    )
+
+
 def _rejected(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     told = [f"{reason} ({n})" for reason, n in table.groupby("reason").size().items()]
     return (
@@ -183,6 +191,7 @@ _TELL = {
     "identity_conflict": _identities,
     "acknowledgement_forged": _forged,
     "unicasts_missing": _missing,
+    "partition_heard": _partitions,
     "event_rejected": _rejected,
     "refused": _refused,
     "queue_overflow": _queues,

@@ -61,6 +61,7 @@ KEPT = {
 COUNTED = {
     "identity_conflict": (["other", "epochs"], [], []),
     "acknowledgement_forged": ([], [], []),
+    "partition_heard": (["broker", "other"], [], []),
     "unicasts_missing": (["neighbor"], [], []),
     "refused": (["what", "limit"], [], []),
     "queue_overflow": (["message"], [], []),

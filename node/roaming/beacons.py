@@ -15,6 +15,7 @@ from __future__ import annotations
 import math
 
 from node import wire
+from node.beacon import Known
 from node.binding import Binding
 from node.ids import NodeId, Peer
 from node.neighbor import Neighbor, believed
@@ -27,6 +28,7 @@ LATEST = 4
 BARRED_FIRST, BARRED_LAST = 2.0, 32.0  # s that a broker is not asked after it did not answer, or refused
 FAILURES = 3  # in a row at one broker, that move it back by one rank; at any, from which all brokers take turns
 STAY = 60.0  # s for which a device that has had to come back does not move to a better broker
+APART = 30.0  # s of hearing two trees for each record; a repair takes much less
 FORGIVEN = 120.0  # s after its latest failure, from which a broker has its full rank until the next
 
 
@@ -41,12 +43,14 @@ class Heard:
         "failures",
         "given_up_at",
         "pause",
+        "says",
         "slots",
         "tried_at",
     )
 
     def __init__(self, entry: Neighbor, now: float) -> None:
         self.entry = entry
+        self.says = Known()  # only with a key
         self.beacon_at = now
         self.slots = 0  # beacons that could have come since the first
         self.barred_until = -math.inf
@@ -99,6 +103,7 @@ class Beacons:
         self._better_since: tuple[NodeId, float] | None = None
         self._failures = 0  # of the latest attachments, in a row
         self._stays_until = -math.inf  # s
+        self._apart_since: float | None = None
 
     def heard(self, sender: Peer, counter: int, source: bytes) -> bool:
         """Note a sound datagram; False if it is to be dropped: replayed, of a past life, of our own id, or from another
@@ -120,13 +125,16 @@ class Beacons:
         """A beacon of a broker from which `heard` took the datagram."""
         if not self._binding.is_late(self._of[sender.node].entry, hello.sequence):
             self._came(sender, hello.sequence, believed(hello.interval, self._config.hello_interval))
+            if self._station.keyed:
+                self._of[sender.node].says.whole(hello)
 
     def short(self, sender: Peer, message: wire.News | wire.Beat) -> None:
-        """Likewise; what a beacon says does not matter here."""
+        """Likewise."""
         entry = self._of[sender.node].entry
         sequence = entry.counted(message.sequence, self._env.now())
         if sequence is not None:
             self._came(sender, sequence, entry.interval)
+            self._of[sender.node].says.learn(message)
 
     def _came(self, sender: Peer, sequence: int, interval: float) -> None:
         known = self._of[sender.node]
@@ -141,6 +149,11 @@ class Beacons:
         """The life of a broker that is heard now; None if none is."""
         known = self._of.get(node)
         return None if known is None or known.is_gone(self._env.now()) else known.peer
+
+    def trusted(self, node: NodeId) -> Peer | None:
+        """Its life, if it may be asked now and the latest attachment to it has worked."""
+        known = self._of.get(node)
+        return known.peer if known and known.has_served() and self._is_fit(known, self._env.now()) else None
 
     def best(self, but: NodeId | None = None) -> Peer | None:
         """Whom to ask when attached to nobody: who is heard best of late, of equals who came into range last. With
@@ -175,6 +188,21 @@ class Beacons:
             return None
         self._better_since = None
         return best.peer
+
+    def compare_trees(self, broker: NodeId) -> None:
+        """Record it if another broker in range keeps naming another leader than ours does. The device cannot tell which
+        tree its user wants, nor whether a stranger relays one of them."""
+        now = self._env.now()
+        heard = {node: one.says.hello for node, one in self._of.items() if not one.is_gone(now)}
+        ours = heard.get(broker)
+        others = [node for node, hello in heard.items() if ours and hello and hello.leader != ours.leader]
+        if not others:
+            self._apart_since = None
+        elif self._apart_since is None:
+            self._apart_since = now
+        elif now - self._apart_since >= APART:
+            self._apart_since = now
+            self._env.record("partition_heard", broker=broker, other=min(others))
 
     def is_suspected(self, node: NodeId) -> bool:
         """Silent for a beacon and the jitter of the next: it should be asked whether it is there."""
@@ -213,7 +241,7 @@ class Beacons:
 
     def serves(self, node: NodeId) -> None:
         """It answered."""
-        self._serving = node
+        self._serving, self._apart_since = node, None
         known = self._of.get(node)
         if known is not None:
             known.pause = BARRED_FIRST

@@ -41,6 +41,7 @@ ASK_WAITS = (0.05, 0.1, 0.2, 0.4)  # s for the answer to each KNOCK, and then to
 KEYED_WAITS = (0.05, 0.1, 0.2, 0.2, 0.2)
 # He can also delay the first KNOCKs. So if a broker keeps failing, further ones outlast all pauses of its challenges.
 FURTHER_WAITS = (0.3,) * 15
+STRANDED = 3.0  # s beyond `handoff_wait`, for a repair of the tree
 LEAVE_WAITS = (0.05, 0.1)  # s for the answer to each MOVE_OUT but the last
 
 
@@ -66,10 +67,11 @@ CHANGES: Changes[Phase] = {
 class Holding:
     """A broker that may hold events for this device."""
 
-    __slots__ = ("broker", "had", "key", "path", "session")
+    __slots__ = ("broker", "had", "key", "path", "session", "turn")
 
-    def __init__(self, broker: NodeId, session: int) -> None:
+    def __init__(self, broker: NodeId, session: int, turn: int) -> None:
         self.broker = broker
+        self.turn = turn  # in which the session began
         self.session = session
         self.key = b""  # that it has of this device
         self.had = 0  # serial of the last event had
@@ -82,6 +84,7 @@ class Attachment:
     __slots__ = (
         "broker",
         "holding",
+        "home",
         "key",
         "link",
         "mark",
@@ -103,10 +106,11 @@ class Attachment:
         self.request: wire.Knock | wire.Attach = wire.Knock(nonce)
         self.tries = 0  # of the request
         self.key = b""  # for this broker, once it has invited
-        self.holding = Holding(broker.node, 0)  # as the broker names it, once attached
+        self.holding = Holding(broker.node, 0, turn)  # as the broker names it, once attached
         self.since = now
         self.mark: int | None = None  # what we had sent when the second READY came, as a position in the channel
         self.worked = False  # the broker has acknowledged all that
+        self.home: Peer | None = None  # where the device goes next, if it was stranded here
 
     def enter(self, phase: Phase) -> None:
         self.phase = changed(CHANGES, self.phase, phase)
@@ -321,12 +325,25 @@ class Device:
                 self._leave(at, Phase.OVER, "silent")
             elif life != at.broker:
                 self._leave(at, Phase.OVER, "restarted")
+            elif (home := self._home(at)) is not None:
+                at.worked, at.home = False, home
+                self._say_goodbye(at, "stranded")
+                return
             elif (at.worked or not self.station.keyed) and self._beacons.better(at.broker.node) is not None:
                 self._say_goodbye(at, "better")
                 return
             else:
+                self._beacons.compare_trees(at.broker.node)
                 self._question.look()
         self._seek()
+
+    def _home(self, at: Attachment) -> Peer | None:
+        """With a key: a former broker that the device can reach, but this one cannot. A stranger may be relaying this
+        one from another partition. Only older sessions count, or the device would go back and forth."""
+        if not self.station.keyed or self.env.now() - at.since < self.config.handoff_wait + STRANDED:
+            return None
+        older = sorted((one.turn, one.broker) for one in self._holders if one.turn < at.holding.turn)
+        return next(filter(None, (self._beacons.trusted(node) for _, node in older if node != at.broker.node)), None)
 
     def _seek(self) -> None:
         """Ask whom is heard best, if there is nobody and should be."""
@@ -394,7 +411,8 @@ class Device:
             return
         self._beacons.serves(sender.node)
         name_of = sender.node, message.session
-        at.holding = next((one for one in self._holders if (one.broker, one.session) == name_of), Holding(*name_of))
+        known = (one for one in self._holders if (one.broker, one.session) == name_of)
+        at.holding = next(known, Holding(*name_of, at.turn))
         at.holding.path, at.holding.key = message.path, at.key
         others = [one for one in self._holders if one is not at.holding]
         self._holders = [*others, at.holding][-HOLDERS:]
@@ -489,6 +507,6 @@ class Device:
     def _gone(self, at: Attachment) -> None:
         """moveOut is done: on to the next at once."""
         self._end(at)
-        broker = None if self._resting else self._beacons.best(but=at.broker.node)
+        broker = None if self._resting else at.home or self._beacons.best(but=at.broker.node)
         if broker is not None:
             self._ask(broker)

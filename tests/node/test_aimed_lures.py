@@ -140,3 +140,32 @@ def test_a_broker_that_once_served_comes_first_only_while_it_answers():
     heard.bar(0)
     world.run(5.0)
     assert heard.best().node == 2
+
+
+@pytest.mark.parametrize("islands", [1, 3])
+def test_a_device_comes_back_from_another_partition_each_time(islands):
+    device = 2 + islands
+    world = Tunneled(device + 1, device, device=True)
+    world.link(0, 1, device)
+    world.subscribe()
+    world.run(30.0)
+    for far in range(2, device):
+        world.tunnel(far, lambda kinds, age: False)
+    for n in range(90):
+        if n % 30 in (5, 7):
+            (world.unlink if n % 30 == 5 else world.link)(1, device)
+        world.brokers[0].publish("program", {"n": n})
+        world.run(1.0)
+    assert len(world.got) == 90 and world.brokers[device].broker == 1
+    assert [one["broker"] > 1 for one in world.of_kind("moved_out") if one["reason"] == "stranded"] == [True] * 3
+
+
+@pytest.mark.parametrize("joined", [False, True])
+def test_a_device_that_begins_in_another_partition_records_it(joined):
+    world = Tunneled(3, 2, device=True)
+    world.tunnel(0, lambda kinds, age: False)
+    world.run(10.0)
+    world.link(*([0] * joined), 1, 2)
+    world.run(70.0)
+    told = {(one["broker"], one["other"]) for one in world.of_kind("partition_heard")}
+    assert told == (set() if joined else {(0, 1)})
