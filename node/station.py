@@ -37,6 +37,7 @@ TO_BROADCASTS = 4, 0.5
 # Datagrams of channels that wait for room in a wary node's radio. As broadcasts they would take several times the air,
 # just when it is full. The radio's next report releases them, or else the channel's timeout.
 HELD = 256
+CHEAP = 200  # bytes of messages that take little more air by broadcast, and so do not wait
 
 # The types of which a datagram may hold several. The channels answer these together, and nothing answers a REPLY.
 _BATCHED = frozenset(
@@ -195,12 +196,18 @@ class Station:
     def unicast(self, to: NodeId, *messages: wire.Message) -> None:
         """One datagram with these messages to one radio neighbor. A wary node may delay it, or broadcast it instead.
         Without a key, that works only for messages that name their addressee; others are then as if lost."""
-        bulk = isinstance(messages[0], _BULK) and not self._copies.owes(to)
-        if bulk and (self._held or self._deafness.is_only_busy(to)):
+        if self._must_wait(to, messages):
             self._held.append((to, messages))
         else:
             self._unicast(to, messages)
         self._release()
+
+    def _must_wait(self, to: NodeId, messages: tuple[wire.Message, ...]) -> bool:
+        if not isinstance(messages[0], _BULK) or self._copies.owes(to):
+            return False
+        if self._held and any(node == to for node, _ in self._held):  # a channel takes what is overtaken for lost
+            return True
+        return self._deafness.is_only_busy(to) and sum(map(wire.encoded_size, messages)) > CHEAP
 
     def _release(self) -> None:
         while self._held and (len(self._held) > HELD or not self._deafness.is_only_busy(self._held[0][0])):

@@ -232,6 +232,7 @@ class Beacons:
         if known is not None:
             if self._station.keyed:
                 known.tried_at = self._env.now()
+                self._failures += self.keeps_failing(node)  # such attempts last as long as a dead attachment
             known.barred_until = self._env.now() + known.pause
             known.pause = min(2 * known.pause, BARRED_LAST)
 

@@ -169,3 +169,18 @@ def test_a_device_that_begins_in_another_partition_records_it(joined):
     world.run(70.0)
     told = {(one["broker"], one["other"]) for one in world.of_kind("partition_heard")}
     assert told == (set() if joined else {(0, 1)})
+
+
+def test_brokers_that_are_asked_in_vain_take_turns_with_one_that_is_heard_worse():
+    world = Tunneled(3, 2, device=True)
+    send, beacon = world.envs[1].broadcast, count()
+    world.envs[1].broadcast = lambda datagram: next(beacon) % 4 == 0 or send(datagram)
+    world.brokers[2].move_out()
+    world.link(0, 2, 1)
+    world.run(10.0)
+    heard = world.brokers[2]._beacons
+    assert heard.best().node == 0
+    for _ in range(7):
+        heard.bar(0)
+    world.run(40.0)
+    assert heard.best().node == 1
