@@ -78,7 +78,7 @@ def run(args: Arguments) -> int:
             for text in args.filters:
                 taken = client.subscribe(text)
                 print(f"subscribed: {taken}", file=sys.stderr, flush=True)
-                for doubt in doubts(taken):
+                for doubt in doubts(text):
                     say(doubt)
             seen, deadline = 0, None if args.seconds is None else time.monotonic() + args.seconds
             while is_read() and (args.count is None or seen < args.count):

@@ -386,10 +386,10 @@ def _generated(plan: Plan, host: int, seed: int, draw: random.Random, stop: floa
         return
     first = time = plan.start + draw.random() * plan.publish_interval
     more, draw_more = draws.event(plan.event), chance.stream(seed, "workload.values/generator", host)
-    names, count = _names(plan.kinds), 1
+    names, count, filler = _names(plan.kinds), 1, chance.stream(seed, "workload.payload/generator", host)
     while time < stop:
         attributes = {"kind": draw.choice(names), **more(draw_more)}
-        payload = draw.randbytes(plan.payload)
+        payload = filler.randbytes(plan.payload)
         shift = plan.publish_jitter * (2.0 * draw.random() - 1.0)
         yield time, attributes, payload
         time, count = first + (count + shift) * plan.publish_interval, count + 1

@@ -569,7 +569,7 @@ def test_sub_tells_at_once_of_a_filter_that_can_never_match(node):
     node.start()
     node.ready()
     program = subprocess.Popen(
-        [sys.executable, "-P", "-m", "cli", "sub", "--control", node.socket, "a = 1 and a = 2", "a = 1"],
+        [sys.executable, "-P", "-m", "cli", "sub", "--control", node.socket, "a = 1 and a = 2", 'a in ["b,c"]'],
         env=environment(),
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
@@ -578,8 +578,9 @@ def test_sub_tells_at_once_of_a_filter_that_can_never_match(node):
     assert [program.stderr.readline() for _ in range(3)] == [
         "subscribed: a = 1 and a = 2\n",
         "roamcast: no event can ever match it: a = 1 and a = 2, which exclude each other\n",
-        "subscribed: a = 1\n",
+        'subscribed: a = "b,c"\n',
     ]
+    assert "is one text" in program.stderr.readline()
     program.terminate()
     program.communicate(timeout=PATIENCE)
     assert node.end() == 0

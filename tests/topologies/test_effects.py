@@ -15,6 +15,7 @@ from cli import node as node_command
 from emulation import runner
 from emulation.studies.overlay import Parameters
 from emulation.studies.study import _key, _tables, _values
+from emulation.workload import publications
 from emulation.worlds.sim.observe import observe
 from mobility import outside
 from mobility.models import MODELS
@@ -400,3 +401,9 @@ def test_static_places_get_the_doubts_of_a_trace(tmp_path, odd, told):
     for last, noted in ((odd, True), ("[90, 0, 520], [130, 0, 520]", False)):
         text = f"[run]\nduration = 60\n[mobility]\npositions = [[0, 0, 520], [50, 0, 520], {last}]\n"
         assert any(told in note for note in runner.notes(load(tmp_path, text))) == noted
+
+
+def test_the_generators_payload_changes_neither_times_nor_kinds(tmp_path):
+    scenarios = (load(tmp_path, PARK, {"workload.payload": size}) for size in (0, 100))
+    plain, padded = ([event[:2] for event in publications(one)] for one in scenarios)
+    assert plain == padded != []

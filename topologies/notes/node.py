@@ -60,7 +60,7 @@ def _node(scenario: Scenario) -> Iterator[str]:
     if warm_up and not scenario.run.is_short and node.traffic_interval > (duration - warm_up) * MOST_COARSE:
         yield (
             f"node.traffic_interval: {node.traffic_interval:g} s, but {duration - warm_up:g} s are measured: "
-            f"traffic counts at the end of such an interval, so part of the warm-up ({warm_up:g} s) counts as sent "
+            f"traffic counts at the end of such an interval, so part of the warm-up ({warm_up:g} s) may count as sent "
             "after it"
         )
     crashes = sum(isinstance(fault, HostFault) and fault.action == "crash" for fault in scenario.faults)
