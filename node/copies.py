@@ -44,6 +44,7 @@ SPARSE = 8  # beyond it, one unicast in so many has a copy, whose acknowledgemen
 JAMMED = 0.2  # s of a round trip despite copies, which only a full air explains
 JAMS = 3  # so many in a row choke a link's copies
 CHOKED = 4  # by this factor
+SLOWER = 3  # a relay's last try must still leave within 1 s, or a stranger could delay it beyond memory.LATELY
 SHORT = 64  # bytes of a datagram, such as an ACK, that needs no share
 RECORD_PAUSE = 60.0  # s between two records about one neighbor
 
@@ -86,6 +87,7 @@ class Copies:
         self._env = env
         self._neighbors: Memory[NodeId, _Neighbor] = Memory(REMEMBERED)
         self._next: Memory[NodeId, bool] = Memory(REMEMBERED)  # whose next unicast gets a copy, and whether it asks
+        self._choked_until = -math.inf  # any link
 
     def once(self, to: NodeId, asking: bool) -> None:
         """Copy the next unicast to this node. `asking`: it asks for copies in return."""
@@ -127,7 +129,11 @@ class Copies:
         jammed = neighbor.served_since <= sent_at < min(neighbor.served_until, now - JAMMED)
         neighbor.jams = neighbor.jams + 1 if jammed else 0
         if neighbor.jams >= JAMS:
-            neighbor.choked_until = now + 2 * LASTS
+            neighbor.choked_until = self._choked_until = now + 2 * LASTS
+
+    def slowness(self) -> int:
+        """SLOWER while any link is choked, or else 1. All links share the air."""
+        return SLOWER if self._env.now() < self._choked_until else 1
 
     def owes(self, to: NodeId) -> bool:
         """Whether the next unicast to this node gets a copy, whatever its share."""

@@ -151,7 +151,7 @@ class Relay:
             self._give_up(flight)
             return
         # jitter, or two neighbors that collided once collide again
-        wait = flight.waits[flight.tries] * self._env.random.uniform(0.85, 1.15)
+        wait = flight.waits[flight.tries] * self._env.random.uniform(0.85, 1.15) * self._station.slowness()
         flight.tries += 1
         flight.timer = self._env.call_later(wait, lambda: self._try(flight))
         # an attacker can use up the common rate, and an honest neighbor would then never get the try that clears it

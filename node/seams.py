@@ -92,6 +92,9 @@ class Radio(Sender, Protocol):
     def answered(self, by: NodeId, unicast_at: Sequence[float]) -> None:
         """This neighbor has acknowledged messages that were first unicast at these times, so its radio should have."""
 
+    def slowness(self) -> int:
+        """By what factor answers may take longer than usual, because the air is full."""
+
     def vouches_for(self, to: NodeId) -> bool:
         """Whether the station limits unicasts by its radio's reports now, and has room for one to this neighbor."""
 

@@ -271,6 +271,10 @@ class Station:
         if self.keyed:
             self._copies.repeating(to)
 
+    def slowness(self) -> int:
+        """By what factor answers may take longer than usual, because the air is full."""
+        return self._copies.slowness()
+
     def vouches_for(self, to: NodeId) -> bool:
         """Whether this node is wary, and still has room for a unicast to this neighbor."""
         return self._deafness.is_wary and not self._deafness.holds_back(to)

@@ -158,6 +158,9 @@ class Host:
     def answered(self, by: NodeId, unicast_at: object) -> None:
         """This radio reports no outcomes to compare it with."""
 
+    def slowness(self) -> int:
+        return 1
+
     def vouches_for(self, to: NodeId) -> bool:
         return False
 

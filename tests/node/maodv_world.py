@@ -88,6 +88,9 @@ class Core:
     def answered(self, by, unicast_at):
         """This radio reports no outcomes to compare it with."""
 
+    def slowness(self) -> int:
+        return 1
+
     def vouches_for(self, to):
         return False
 

@@ -54,10 +54,12 @@ def test_short_silences_break_a_link_only_once(tree):
     assert len(silences) == 4 and len(world.of_kind("link_lost", 0)) == 1
 
 
-def in_time(diverted: float, since: int, seconds: int, streams: int, rate: int, hosts: int = 8) -> float:
+def in_time(
+    diverted: float, since: int, seconds: int, streams: int, rate: int, hosts: int = 8, void: bool = False
+) -> float:
     """In a cell whose unicasts are diverted for so long: the share of events from `since` on that take under 2 s.
 
-    So many hosts each publish `rate` events a second. All times in s."""
+    So many hosts each publish `rate` events a second. `void`: no radio acknowledges them. All times in s."""
     world = World(hosts, devices=0, delay=0.0, carrier_sense=True, secret="emulated")
     for pair in set(combinations(world.brokers, 2)) - world.links:
         world.restore(pair)
@@ -69,6 +71,10 @@ def in_time(diverted: float, since: int, seconds: int, streams: int, rate: int, 
     def received(passes: Callable, *told: Any) -> bool:
         return (told[-1] or world.clock.time > began + diverted) and passes(*told)
 
+    def arrives(passes: Callable, transmission: Any, host: int, broadcast: bool) -> bool:
+        return (broadcast or not void or world.clock.time > began + diverted) and passes(transmission, host, broadcast)
+
+    world.sim.medium._arrives = partial(arrives, world.sim.medium._arrives)
     for node in world.sim.brokers:
         node.datagram_received = partial(received, node.datagram_received)
     for number in range((seconds + 2) * rate * streams):
@@ -108,3 +114,25 @@ def test_a_wary_node_lets_a_burst_wait_for_its_radio_but_not_for_ever(secret, re
     world.run(0.8)
     assert sum(map(len, world.delivered.values())) == 100 and not world.kinds("link_lost")
     assert (medium.counts["broadcasts"] - before < 16) == reports
+
+
+@pytest.mark.slow
+def test_a_busy_crowd_recovers_after_all_its_links_broke():
+    assert in_time(3.0, since=25, seconds=28, streams=20, rate=15, hosts=20, void=True) == 1.0
+
+
+@pytest.mark.parametrize(("round_trip", "later", "given_up"), [(0.1, 0.0, True), (0.3, 0.0, False), (0.3, 6.0, True)])
+def test_a_relayed_message_gets_more_time_while_the_air_is_full(round_trip, later, given_up):
+    world, failed = RadioWorld(2, secret="emulated"), []
+    world.link(0, 1)
+    world.run(5.0)
+    station = world.brokers[0].station
+    station._copies.accepted(7, 1, wire.ASKING)
+    sent = world.time
+    world.run(round_trip)
+    for _ in range(3):
+        station.answered(7, [sent])
+    world.run(later)
+    world.brokers[0].relay.send(7, wire.Probe(1), lambda: failed.append(7), last_word=True)
+    world.run(1.0)
+    assert bool(failed) == given_up

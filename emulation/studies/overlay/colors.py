@@ -136,6 +136,9 @@ class Broker:
     def answered(self, by: NodeId, unicast_at: Iterable[float]) -> None:
         raise NotImplementedError("the overlay has no radio")
 
+    def slowness(self) -> int:
+        return 1
+
     def vouches_for(self, to: NodeId) -> bool:
         raise NotImplementedError("the overlay has no radio")
 
