@@ -54,8 +54,8 @@ def _missing(table: pd.DataFrame, hosts: dict[int, str]) -> str:
 def _partitions(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     return (
         f"{_names(table['node'], hosts)} stayed at {_names(table['broker'], hosts)} while hearing "
-        f"{_names(table['other'], hosts)} in another tree, whose events it missed; if a broker was in fact out of "
-        "range, somebody relayed it"
+        f"{_names(table['other'], hosts)} in what seemed another tree, without its events; if a broker was "
+        "in fact out of range, somebody relayed it"
     )
 
 

@@ -24,6 +24,7 @@ for a challenge or reply beyond the station's rate.
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from node import wire
@@ -42,6 +43,7 @@ BAD_LUCK = 8, 0.05  # missing unicasts of one neighbor that are not recorded: at
 SHARE = 8192, 16384  # bytes of such copies to one neighbor, at once and per second; they count once for each crowd
 SPARSE = 8  # beyond it, one unicast in so many has a copy, whose acknowledgement shows which are missing
 JAMMED = 0.2  # s of a round trip despite copies, which only a full air explains
+TIMED = 64  # copies to one neighbor whose round trips are measured at once
 JAMS = 3  # so many in a row choke a link's copies
 CHOKED = 4  # by this factor
 SLOWER = 3  # a relay's last try must still leave within 1 s, or a stranger could delay it beyond memory.LATELY
@@ -58,18 +60,14 @@ class _Neighbor:
     repeated_at: float = -math.inf  # when we last repeated a unicast to it
     heard_since: bool = False  # since that repetition
     served_until: float = -math.inf  # with copies
-    served_since: float = -math.inf  # without a pause
+    copied_at: list[float] = field(default_factory=list)  # of the latest first tries with a copy
+    skipped_at: float = -math.inf  # of the latest that its share left without one
     jams: int = 0
     choked_until: float = -math.inf
     missed_at: float = -math.inf  # when a copy last came without its unicast, or a unicast came late
     recorded_at: float = -math.inf
     broadcasts: list[tuple[int, float]] = field(default_factory=list)  # counter and arrival, of the latest LATE s
     due: int = 0  # the counter of the broadcast before those
-
-    def serve(self, now: float, seconds: float) -> None:
-        if now >= self.served_until:
-            self.served_since = now
-        self.served_until = max(self.served_until, now + seconds)
 
     def is_late(self, counter: int, broadcast: bool, now: float) -> bool:
         """Note a datagram; whether it is a unicast that a broadcast has overtaken by more than LATE."""
@@ -98,7 +96,7 @@ class Copies:
         self.once(to, asking=True)
         now, neighbor = self._env.now(), self._neighbor(to)
         if neighbor.heard_since and 0 < now - neighbor.repeated_at < LASTS:
-            neighbor.serve(now, LASTS)
+            neighbor.served_until = now + LASTS
         neighbor.repeated_at, neighbor.heard_since = now, False
 
     def _neighbor(self, node: NodeId) -> _Neighbor:
@@ -115,7 +113,8 @@ class Copies:
         if late:
             self.once(sender, asking=True)  # or he would hold back the request, too
         if flags & wire.ASKING:
-            neighbor.serve(now, LASTS if now - neighbor.asked_at < LASTS else BRIEFLY)
+            lasts = LASTS if now - neighbor.asked_at < LASTS else BRIEFLY
+            neighbor.served_until = max(neighbor.served_until, now + lasts)
             neighbor.asked_at = now
         if late or flags & wire.COPY:
             neighbor.missed_at = now
@@ -123,11 +122,15 @@ class Copies:
                 neighbor.recorded_at = now
                 self._env.record("unicasts_missing", neighbor=sender)
 
-    def answered(self, by: NodeId, sent_at: float) -> None:
-        """An ACK has come, whose newest unicast was first sent then (s)."""
+    def answered(self, by: NodeId, unicast_at: Sequence[float]) -> None:
+        """An ACK has come for unicasts that were first sent then (s). A stranger can delay those without a copy."""
         now, neighbor = self._env.now(), self._neighbor(by)
-        jammed = neighbor.served_since <= sent_at < min(neighbor.served_until, now - JAMMED)
-        neighbor.jams = neighbor.jams + 1 if jammed else 0
+        sent_at = max(set(neighbor.copied_at).intersection(unicast_at), default=None)
+        if sent_at is None:
+            return
+        if sent_at <= neighbor.skipped_at:  # the rest of that burst may have had none
+            neighbor.copied_at = [at for at in neighbor.copied_at if at > sent_at]
+        neighbor.jams = neighbor.jams + 1 if now - sent_at > JAMMED else 0
         if neighbor.jams >= JAMS:
             neighbor.choked_until = self._choked_until = now + 2 * LASTS
 
@@ -139,16 +142,23 @@ class Copies:
         """Whether the next unicast to this node gets a copy, whatever its share."""
         return to in self._next
 
-    def affords(self, to: NodeId, size: int, crowds: float) -> bool:
-        """Count a copy of so many bytes, if this neighbor's share is not used up."""
+    def affords(self, to: NodeId, size: int, crowds: float, tail: bool, given_at: float) -> bool:
+        """Count a copy of so many bytes, if this neighbor's share is not used up.
+
+        `tail`: it ends a long message. Nothing may follow that would show what is missing. `given_at`: when its
+        sender takes it to have left (s)."""
         now, neighbor = self._env.now(), self._neighbor(to)
         choked = CHOKED if now < neighbor.choked_until else 1
-        if crowds * choked <= 1 or size <= SHORT:
+        if size <= SHORT:
             return True
-        if neighbor.share.wait(now):
+        if crowds * choked > 1 and neighbor.share.wait(now):
             neighbor.beyond += 1
-            return neighbor.beyond % (SPARSE * choked) == 0
-        neighbor.share.charge(size * crowds * choked, now)
+            if neighbor.beyond % (SPARSE * choked) and not (tail and choked == 1):
+                neighbor.skipped_at = given_at
+                return False
+        elif crowds * choked > 1:
+            neighbor.share.charge(size * crowds * choked, now)
+        neighbor.copied_at = [*neighbor.copied_at[1 - TIMED :], given_at]
         return True
 
     def take(self, to: NodeId) -> tuple[bool, bool]:

@@ -82,7 +82,7 @@ class Station:
         self._challenges = (
             None if self._keys is None else Challenges(self, self._keys.sender, self._copies.once, relies_on)
         )
-        self._held: deque[tuple[NodeId, tuple[wire.Message, ...]]] = deque()
+        self._held: deque[tuple[NodeId, tuple[wire.Message, ...], float]] = deque()
         self._relies_on = relies_on
         self._answers = Quota(env, "unicasts to strangers", *ANSWERS)
         self._unicast_answers = Bucket(*UNICAST_ANSWERS, env.now()), Bucket(*SELDOM, env.now())
@@ -183,7 +183,7 @@ class Station:
         """This neighbor has acknowledged messages that were first unicast at these times."""
         self._deafness.answered(by, unicast_at)
         if self.keyed and unicast_at:
-            self._copies.answered(by, max(unicast_at))
+            self._copies.answered(by, unicast_at)
 
     # ---- what goes out --------------------------------------------------------------------------
     def broadcast(self, *messages: wire.Message) -> None:
@@ -197,15 +197,15 @@ class Station:
         """One datagram with these messages to one radio neighbor. A wary node may delay it, or broadcast it instead.
         Without a key, that works only for messages that name their addressee; others are then as if lost."""
         if self._must_wait(to, messages):
-            self._held.append((to, messages))
+            self._held.append((to, messages, self.env.now()))
         else:
-            self._unicast(to, messages)
+            self._unicast(to, messages, self.env.now())
         self._release()
 
     def _must_wait(self, to: NodeId, messages: tuple[wire.Message, ...]) -> bool:
         if not isinstance(messages[0], _BULK) or self._copies.owes(to):
             return False
-        if self._held and any(node == to for node, _ in self._held):  # a channel takes what is overtaken for lost
+        if self._held and any(node == to for node, _, _ in self._held):  # a channel takes what is overtaken for lost
             return True
         return self._deafness.is_only_busy(to) and sum(map(wire.encoded_size, messages)) > CHEAP
 
@@ -213,7 +213,7 @@ class Station:
         while self._held and (len(self._held) > HELD or not self._deafness.is_only_busy(self._held[0][0])):
             self._unicast(*self._held.popleft())
 
-    def _unicast(self, to: NodeId, messages: tuple[wire.Message, ...]) -> None:
+    def _unicast(self, to: NodeId, messages: tuple[wire.Message, ...], given_at: float) -> None:
         if self._challenges is not None:
             messages += self._challenges.unicast_riders(to, messages)
         if self._deafness.holds_back(to):
@@ -229,7 +229,8 @@ class Station:
         if datagram := self._datagram(messages, to, marks):
             self.env.unicast(to, datagram)
             if copied and not owed and self._challenges is not None:
-                copied = self._copies.affords(to, len(datagram), self._challenges.crowds())
+                tail = any(type(one) is wire.Fragment and one.last for one in messages)
+                copied = self._copies.affords(to, len(datagram), self._challenges.crowds(), tail, given_at)
             if copied:
                 self.env.broadcast(self._encoded(messages, self.counter, to, marks | wire.COPY))
 

@@ -15,7 +15,7 @@ from __future__ import annotations
 import math
 
 from node import wire
-from node.beacon import Known
+from node.beacon import WHOLE, Known
 from node.binding import Binding
 from node.ids import NodeId, Peer
 from node.neighbor import Neighbor, believed
@@ -29,6 +29,8 @@ BARRED_FIRST, BARRED_LAST = 2.0, 32.0  # s that a broker is not asked after it d
 FAILURES = 3  # in a row at one broker, that move it back by one rank; at any, from which all brokers take turns
 STAY = 60.0  # s for which a device that has had to come back does not move to a better broker
 APART = 30.0  # s of hearing two trees for each record; a repair takes much less
+UNTOLD = 5 * WHOLE  # beacons without a known leader that count as much
+AWAY = 10.0  # s without a beacon after which a broker is no home: the device may have walked away from it
 FORGIVEN = 120.0  # s after its latest failure, from which a broker has its full rank until the next
 
 
@@ -42,6 +44,7 @@ class Heard:
         "left_at",
         "failures",
         "given_up_at",
+        "home_since",
         "pause",
         "says",
         "slots",
@@ -57,6 +60,7 @@ class Heard:
         self.pause = BARRED_FIRST
         self.given_up_at = -math.inf  # when it had last been heard, when it was given up
         self.failures, self.left_at = 0, -math.inf
+        self.home_since = math.inf  # when it was first left after an attachment that worked
         self.tried_at = -math.inf  # with a key: when it was last left, or asked in vain
 
     @property
@@ -103,7 +107,7 @@ class Beacons:
         self._better_since: tuple[NodeId, float] | None = None
         self._failures = 0  # of the latest attachments, in a row
         self._stays_until = -math.inf  # s
-        self._apart_since: float | None = None
+        self._apart = 0.0  # s of hearing two trees, less those of hearing one
 
     def heard(self, sender: Peer, counter: int, source: bytes) -> bool:
         """Note a sound datagram; False if it is to be dropped: replayed, of a past life, of our own id, or from another
@@ -141,6 +145,8 @@ class Beacons:
         before, silence = known.entry.sequence, self._env.now() - known.beacon_at
         if before is not None and sequence - before > LATEST + 2 * silence / known.entry.interval:
             before = known.entry.sequence = sequence - 1  # too many to have been missed so soon: one number was forged
+        if silence > max(AWAY, LATEST * interval):
+            known.home_since = math.inf
         known.slots += 1 if before is None else min(sequence - before, WINDOW)
         known.entry.beacon(sequence, interval, self._config.hello_losses)
         known.beacon_at = known.entry.beacon_at = self._env.now()
@@ -150,10 +156,13 @@ class Beacons:
         known = self._of.get(node)
         return None if known is None or known.is_gone(self._env.now()) else known.peer
 
-    def trusted(self, node: NodeId) -> Peer | None:
-        """Its life, if it may be asked now and the latest attachment to it has worked."""
-        known = self._of.get(node)
-        return known.peer if known and known.has_served() and self._is_fit(known, self._env.now()) else None
+    def home(self, among: list[NodeId], present: NodeId) -> Peer | None:
+        """Of these brokers, the one that has served first and been heard ever since, if it may be asked now. It must
+        have served before the present one, or the device would go back and forth."""
+        now, known = self._env.now(), (self._of[node] for node in among if node in self._of)
+        fit = [one for one in known if one.has_served() and self._is_fit(one, now)]
+        first = min(fit, key=lambda one: one.home_since, default=None)
+        return first.peer if first and first.home_since < self._of[present].home_since else None
 
     def best(self, but: NodeId | None = None) -> Peer | None:
         """Whom to ask when attached to nobody: who is heard best of late, of equals who came into range last. With
@@ -189,20 +198,23 @@ class Beacons:
         self._better_since = None
         return best.peer
 
-    def compare_trees(self, broker: NodeId) -> None:
-        """Record it if another broker in range keeps naming another leader than ours does. The device cannot tell which
-        tree its user wants, nor whether a stranger relays one of them."""
-        now = self._env.now()
-        heard = {node: one.says.hello for node, one in self._of.items() if not one.is_gone(now)}
-        ours = heard.get(broker)
-        others = [node for node, hello in heard.items() if ours and hello and hello.leader != ours.leader]
+    def apart_from(self, broker: NodeId) -> list[NodeId]:
+        """The brokers that name another leader than ours does, each time that has gone on for APART. It is recorded.
+
+        Call it twice a beacon interval. A stranger can withhold what our broker names, so an unknown leader counts,
+        too, but slowly: an honest one is unknown until a HELLO arrives."""
+        now, step = self._env.now(), self._config.hello_interval / 2
+        leaders = {n: one.says.hello.leader for n, one in self._of.items() if one.says.hello and not one.is_gone(now)}
+        others = [node for node, leader in leaders.items() if leader != leaders.get(broker)]
         if not others:
-            self._apart_since = None
-        elif self._apart_since is None:
-            self._apart_since = now
-        elif now - self._apart_since >= APART:
-            self._apart_since = now
-            self._env.record("partition_heard", broker=broker, other=min(others))
+            self._apart = max(self._apart - step, 0.0)
+        else:
+            self._apart += step if broker in leaders else APART / (2 * UNTOLD)
+        if self._apart < APART:
+            return []
+        self._apart = 0.0
+        self._env.record("partition_heard", broker=broker, other=min(others))
+        return others
 
     def is_suspected(self, node: NodeId) -> bool:
         """Silent for a beacon and the jitter of the next: it should be asked whether it is there."""
@@ -242,7 +254,7 @@ class Beacons:
 
     def serves(self, node: NodeId) -> None:
         """It answered."""
-        self._serving, self._apart_since = node, None
+        self._serving, self._apart = node, self._apart if node == self._serving else 0.0
         known = self._of.get(node)
         if known is not None:
             known.pause = BARRED_FIRST
@@ -256,6 +268,8 @@ class Beacons:
             known.failures = 0 if worked else known.failures + 1
             self._failures = 0 if worked else self._failures + 1
             known.left_at = known.tried_at = self._env.now()
+            if worked:
+                known.home_since = min(known.home_since, known.left_at)
 
     def _is_fit(self, one: Heard, now: float) -> bool:
         """Heard often enough of late to be asked."""

@@ -67,11 +67,10 @@ CHANGES: Changes[Phase] = {
 class Holding:
     """A broker that may hold events for this device."""
 
-    __slots__ = ("broker", "had", "key", "path", "session", "turn")
+    __slots__ = ("broker", "had", "key", "path", "session")
 
-    def __init__(self, broker: NodeId, session: int, turn: int) -> None:
+    def __init__(self, broker: NodeId, session: int) -> None:
         self.broker = broker
-        self.turn = turn  # in which the session began
         self.session = session
         self.key = b""  # that it has of this device
         self.had = 0  # serial of the last event had
@@ -106,7 +105,7 @@ class Attachment:
         self.request: wire.Knock | wire.Attach = wire.Knock(nonce)
         self.tries = 0  # of the request
         self.key = b""  # for this broker, once it has invited
-        self.holding = Holding(broker.node, 0, turn)  # as the broker names it, once attached
+        self.holding = Holding(broker.node, 0)  # as the broker names it, once attached
         self.since = now
         self.mark: int | None = None  # what we had sent when the second READY came, as a position in the channel
         self.worked = False  # the broker has acknowledged all that
@@ -333,17 +332,18 @@ class Device:
                 self._say_goodbye(at, "better")
                 return
             else:
-                self._beacons.compare_trees(at.broker.node)
                 self._question.look()
         self._seek()
 
     def _home(self, at: Attachment) -> Peer | None:
         """With a key: a former broker that the device can reach, but this one cannot. A stranger may be relaying this
-        one from another partition. Only older sessions count, or the device would go back and forth."""
-        if not self.station.keyed or self.env.now() - at.since < self.config.handoff_wait + STRANDED:
+        one from another partition."""
+        if not self.station.keyed:
             return None
-        older = sorted((one.turn, one.broker) for one in self._holders if one.turn < at.holding.turn)
-        return next(filter(None, (self._beacons.trusted(node) for _, node in older if node != at.broker.node)), None)
+        beyond = self._beacons.apart_from(at.broker.node)
+        if self.env.now() - at.since >= self.config.handoff_wait + STRANDED:
+            beyond += [one.broker for one in self._holders]
+        return self._beacons.home(beyond, at.broker.node)
 
     def _seek(self) -> None:
         """Ask whom is heard best, if there is nobody and should be."""
@@ -412,7 +412,7 @@ class Device:
         self._beacons.serves(sender.node)
         name_of = sender.node, message.session
         known = (one for one in self._holders if (one.broker, one.session) == name_of)
-        at.holding = next(known, Holding(*name_of, at.turn))
+        at.holding = next(known, Holding(*name_of))
         at.holding.path, at.holding.key = message.path, at.key
         others = [one for one in self._holders if one is not at.holding]
         self._holders = [*others, at.holding][-HOLDERS:]

@@ -184,3 +184,30 @@ def test_brokers_that_are_asked_in_vain_take_turns_with_one_that_is_heard_worse(
         heard.bar(0)
     world.run(40.0)
     assert heard.best().node == 1
+
+
+def test_a_device_is_not_pulled_back_to_a_broker_that_it_has_walked_away_from():
+    world = Tunneled(3, 2, device=True)
+    world.link(0, 2)
+    world.run(30.0)
+    world.unlink(0, 2)
+    world.link(1, 2)
+    world.run(15.0)
+    world.tunnel(0, lambda kinds, age: False)
+    world.run(90.0)
+    assert [one["broker"] for one in world.of_kind("moved_in")] == [0, 1]
+
+
+@pytest.mark.parametrize(("withheld", "seconds"), [(set(), 70.0), ({wire.Hello}, 200.0)])
+def test_a_device_comes_home_although_its_handoff_went_through(withheld, seconds):
+    world = Tunneled(3, 2, device=True)
+    world.link(1, 0, 2)
+    world.run(30.0)
+    world.tunnel(1, lambda kinds, age: bool(kinds & withheld))
+    world.run(5.0)
+    world.unlink(0, 2)
+    world.run(3.0)
+    world.link(0, 2)
+    world.unlink(0, 1)
+    world.run(seconds)
+    assert [one["broker"] for one in world.of_kind("moved_in")] == [0, 1, 0] and world.of_kind("partition_heard")

@@ -127,8 +127,8 @@ def test_a_relayed_message_gets_more_time_while_the_air_is_full(round_trip, late
     world.link(0, 1)
     world.run(5.0)
     station = world.brokers[0].station
-    station._copies.accepted(7, 1, wire.ASKING)
     sent = world.time
+    station._copies.affords(7, 900, 1.0, False, sent)
     world.run(round_trip)
     for _ in range(3):
         station.answered(7, [sent])
@@ -136,3 +136,14 @@ def test_a_relayed_message_gets_more_time_while_the_air_is_full(round_trip, late
     world.brokers[0].relay.send(7, wire.Probe(1), lambda: failed.append(7), last_word=True)
     world.run(1.0)
     assert bool(failed) == given_up
+
+
+def test_unicasts_without_a_copy_say_nothing_about_the_air():
+    world = RadioWorld(1, secret="emulated")
+    copies = world.brokers[0].station._copies
+    burst = [copies.affords(7, 900, 4.0, piece == 29, 0.0) for piece in range(30)]
+    assert burst[-1] and not burst[-2]
+    for _ in range(5):
+        copies.answered(7, [0.0])
+        world.run(0.3)
+    assert copies.slowness() == 1
