@@ -71,7 +71,7 @@ class Slice(ContactGraph):
         arrival[source] = start
         if not len(self.tail):
             return arrival
-        limit = np.minimum(self.down, moment(end))
+        limit = np.minimum(np.nextafter(self.down, -np.inf), moment(end))  # at `down`, the contact is over
         before = arrival[self.heads]
         while True:
             reached = np.maximum(arrival[self.tail], self.up)

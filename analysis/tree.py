@@ -89,12 +89,20 @@ def over_time(lives: pd.DataFrame, contacts: pd.DataFrame, links: pd.DataFrame, 
     `t`, `hosts` up, radio `partitions` and tree `fragments` (single hosts count), `cycles` (links too
     many for a forest), and pairs of hosts connected by radio (`radio_pairs`) and, of these, by tree.
     """
-    step = max(1.0, end / MAX_SAMPLES)
     living, radio, tree = _Spans(lives, ["node"]), _Spans(contacts, ["i", "j"]), _Spans(links, ["i", "j"])
     return pd.DataFrame(
-        [_shape(t, living.at(t)[:, 0], radio.at(t), tree.at(t), hosts) for t in np.arange(0.5 * step, end, step)],
+        [_shape(t, living.at(t)[:, 0], radio.at(t), tree.at(t), hosts) for t in _instants(end)],
         columns=_SAMPLE,
     )
+
+
+def _instants(end: float) -> np.ndarray:
+    """When to sample (s). Equal steps of many seconds would keep hitting the same point of a trace's slots, so each
+    sample moves within its step, by the golden ratio."""
+    if end <= MAX_SAMPLES:
+        return np.arange(0.5, end)
+    steps = np.arange(MAX_SAMPLES)
+    return np.asarray((steps + (0.5 + steps * (5**0.5 - 1) / 2) % 1) * end / MAX_SAMPLES)
 
 
 class _Spans:

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 LONGEST_SHOWN = 60  # characters of what was typed
 MOST_DOUBTS = 100  # names in the lines of standard input that get a note
 _ALMOST_TYPED = re.compile(
-    r"True|False|TRUE|FALSE|[-+]?([0-9]+,[0-9]+|\.[0-9]+|[0-9]+\.)|\+[0-9]+(\.[0-9]+)?|:-?[0-9.]+"
+    r"True|False|TRUE|FALSE|[-+]?([0-9]+,[0-9]+|\.[0-9]+|[0-9]+\.)|\+[0-9]+(\.[0-9]+)?|:-?[0-9.]+|0[0-9](\.[0-9]+)?"
 )
 _BYTES = re.compile(r"0[xX]([0-9a-fA-F]{2})+")
 _SEVERAL = re.compile(r"[,;\s][A-Za-z_][\w.-]*:?=")

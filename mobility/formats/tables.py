@@ -254,7 +254,7 @@ def _recognize_csv(head: Head) -> Match:
     return Match.MAYBE if numbers >= 2 and len(rows[0]) >= 3 and len(set(map(len, rows))) == 1 else Match.NO
 
 
-def _parquet_rows(path: Path, samples: Samples, _: Options) -> Rows:
+def _parquet_rows(path: Path, samples: Samples, options: Options) -> Rows:
     """The names as row 0, then the cells as text, which keeps every digit and lets both formats share one reader."""
     import pyarrow as pa  # slow to import
     import pyarrow.parquet as pq
@@ -275,8 +275,9 @@ def _parquet_rows(path: Path, samples: Samples, _: Options) -> Rows:
             samples.unread.add(path, 0, kind, name)
         yield 0, schema.names
         file = pq.ParquetFile(pa.BufferReader(data), read_dictionary=schema.names, page_checksum_verification=True)
-        batches = _batches(path, file)
-        yield from enumerate(chain.from_iterable(_batch_rows(batch, samples) for batch in batches), 1)
+        layout = _Layout(path, 0, schema.names, options, Unread())
+        batches, degrees = _batches(path, file), [layout.x, layout.y] if layout.degrees else []
+        yield from enumerate(chain.from_iterable(_batch_rows(batch, samples, degrees) for batch in batches), 1)
     except (pa.ArrowException, OSError, ValueError, LookupError, TypeError):
         raise NotUnderstood(path, None, "not a Parquet file, or a damaged one; create it again") from None
 
@@ -294,11 +295,11 @@ def _batches(path: Path, file: Any) -> Iterator[Any]:
         raise TraceError(path, None, "found more or fewer rows than the file states, so it is damaged; create it again")
 
 
-def _batch_rows(batch: Any, samples: Samples) -> Iterator[tuple[str, ...]]:
+def _batch_rows(batch: Any, samples: Samples, degrees: list[int]) -> Iterator[tuple[str, ...]]:
     """The rows of a batch, and a note for short floats that are too large to hold fractions, as Unix times are."""
-    for name, column in zip(batch.schema.names, batch.columns):
+    for k, (name, column) in enumerate(zip(batch.schema.names, batch.columns)):
         least = _COARSE.get(str(column.type))
-        if least and _heading(name)[0] in ("lat", "lon"):
+        if least and k in degrees:
             least = 1  # degrees lose up to a meter
         if least and any(abs(value or 0) >= least for value in column.to_pylist()):
             found = f"the column {quoted(name)} has floats of {column.type.bit_width} bits"

@@ -11,6 +11,7 @@ import pytest
 
 from analysis.bound import ContactGraph
 from analysis.routes import Forest
+from analysis.tree import over_time
 
 
 def earliest(contacts, hosts, source, start, end):
@@ -23,7 +24,7 @@ def earliest(contacts, hosts, source, start, end):
             continue
         arrival[host] = t
         for tail, head, up, down in contacts:
-            if tail == host and max(t, up) <= min(down, end):
+            if tail == host and down > max(t, up) <= end:
                 heapq.heappush(queue, (max(t, up), head))
     return arrival
 
@@ -72,3 +73,19 @@ def test_tree_paths_are_those_of_their_time():
     assert forest.paths(0, 1.0)[2] == [(0, 1, "0-1.1"), (1, 2, "1-2.1")]
     assert 2 not in forest.paths(0, 4.5)
     assert forest.paths(0, 6.0)[2] == [(0, 2, "0-2.1")]
+
+
+def test_an_event_passes_into_the_next_slot_but_not_into_the_one_before():
+    ways = [[0, 1, 0.0, 20.0], [1, 2, 20.0, 40.0]]
+    graph = ContactGraph(*np.array([*ways, *([j, i, up, down] for i, j, up, down in ways)]).T, 3).between(0.0, 40.0)
+    assert graph.earliest(0, 15.0, 25.0).tolist() == [15.0, 15.0, 20.0]
+    assert graph.earliest(2, 15.0, 25.0).tolist() == [np.inf, 20.0, 15.0]
+    assert graph.earliest(0, 20.0, 30.0).tolist() == [20.0, np.inf, np.inf]
+
+
+@pytest.mark.parametrize("end", [2400, 24_000, 28_800, 48_000, 86_400])
+def test_the_samples_of_a_long_run_do_not_keep_step_with_its_slots(end):
+    slots = pd.DataFrame({"i": 0, "j": 1, "up": np.arange(0, end, 20), "down": np.arange(0, end, 20) + 20})
+    lives = pd.DataFrame({"node": [0, 1], "up": 0, "down": end})
+    samples = over_time(lives, slots, slots.assign(up=slots["up"] + 1), end, 2)
+    assert (samples["fragments"] == 1).mean() == pytest.approx(0.95, abs=0.01)

@@ -116,7 +116,7 @@ class Recount:
             for (tail, head), own in self.radio.items():
                 for up, down in own:
                     t = max(at.get(tail, end * 2), up)
-                    if t <= min(down, end) and t < at.get(head, end * 2):
+                    if down > t <= end and t < at.get(head, end * 2):
                         at[head], changed = t, True
         return at
 

@@ -74,3 +74,4 @@ def test_degrees_in_short_floats_are_noted(tmp_path, bits, axes):
     places = np.array([[-33.8, -33.8001], [151.2, 151.2001]], f"float{bits}")
     pq.write_table(pa.table({"t": [0, 9], "host": ["a", "a"], **dict(zip(axes, places))}), tmp_path / "t.parquet")
     assert ("32 bits" in str(mobility.read(tmp_path / "t.parquet").notes)) == (bits == 32 and "lat" in axes)
+    assert ("32 bits" in str(mobility.read(tmp_path / "t.parquet", columns="time,node,lat,lon").notes)) == (bits == 32)
