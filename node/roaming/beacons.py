@@ -41,6 +41,8 @@ class Heard:
         "barred_until",
         "beacon_at",
         "entry",
+        "leader",
+        "led_since",
         "left_at",
         "failures",
         "given_up_at",
@@ -54,7 +56,8 @@ class Heard:
     def __init__(self, entry: Neighbor, now: float) -> None:
         self.entry = entry
         self.says = Known()  # only with a key
-        self.beacon_at = now
+        self.leader: NodeId | None = None  # the latest that it is known to have named
+        self.led_since = self.beacon_at = now
         self.slots = 0  # beacons that could have come since the first
         self.barred_until = -math.inf
         self.pause = BARRED_FIRST
@@ -199,12 +202,16 @@ class Beacons:
         return best.peer
 
     def apart_from(self, broker: NodeId) -> list[NodeId]:
-        """The brokers that name another leader than ours does, each time that has gone on for APART. It is recorded.
+        """Record each time that brokers have named another leader than ours for APART. Returns those that have had
+        their leader for longer: of a tree that splits, the part that keeps its leader is more likely the larger one.
 
         Call it twice a beacon interval. A stranger can withhold what our broker names, so an unknown leader counts,
         too, but slowly: an honest one is unknown until a HELLO arrives."""
         now, step = self._env.now(), self._config.hello_interval / 2
         leaders = {n: one.says.hello.leader for n, one in self._of.items() if one.says.hello and not one.is_gone(now)}
+        for node, leader in leaders.items():
+            if (one := self._of[node]).leader != leader:
+                one.leader, one.led_since = leader, now
         others = [node for node, leader in leaders.items() if leader != leaders.get(broker)]
         if not others:
             self._apart = max(self._apart - step, 0.0)
@@ -214,7 +221,8 @@ class Beacons:
             return []
         self._apart = 0.0
         self._env.record("partition_heard", broker=broker, other=min(others))
-        return others
+        ours = self._of[broker].led_since if broker in leaders else now
+        return [node for node in others if self._of[node].led_since < ours]
 
     def is_suspected(self, node: NodeId) -> bool:
         """Silent for a beacon and the jitter of the next: it should be asked whether it is there."""
