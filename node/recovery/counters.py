@@ -18,6 +18,7 @@ from node.filters import Attributes, Filter
 from node.filters.meter import UNLIMITED, Meter, verdict
 from node.ids import Epoch, NodeId
 from node.memory import Memory
+from node.routing.duplicates import STALE
 
 ATTACHED = 16  # numbers of one event (schema/messages.toml)
 COUNTED = 8192  # filters that a source counts
@@ -89,9 +90,11 @@ class Published:
 class Numbers:
     """The highest number heard of each counter; what was not heard of for longest is forgotten."""
 
-    def __init__(self) -> None:
+    def __init__(self, now: Callable[[], float] = float) -> None:
+        self._now = now
         self._highest: OrderedDict[Counter, int] = OrderedDict()
         self._of: dict[bytes, dict[Counter, None]] = {}  # by filter
+        self._since: dict[Counter, float] = {}  # s, when the highest was first heard
 
     def get(self, counter: Counter) -> int | None:
         return self._highest.get(counter)
@@ -109,7 +112,7 @@ class Numbers:
         if highest is not None and highest - GAP < number <= highest:
             self._highest[counter] = highest
             return None
-        self._highest[counter] = number
+        self._highest[counter], self._since[counter] = number, self._now()
         if highest is None:
             self._of.setdefault(counter[0], {})[counter] = None
             if len(self._highest) > HEARD:
@@ -118,13 +121,18 @@ class Numbers:
             return range(0)
         return range(max(highest + 1, number - GAP), number)
 
+    def refute(self, counter: Counter, number: int, born: float) -> None:
+        """An event with this number was published at `born` (s). Whoever named as high a one long before made it up."""
+        if 0 < number <= self._highest.get(counter, 0) and born - self._since[counter] >= STALE:
+            self._highest[counter] = number - 1
+
     def forget(self, key: bytes) -> None:
         """All counters of a filter."""
         for counter in list(self.of(key)):
             self._forget(counter)
 
     def _forget(self, counter: Counter) -> None:
-        del self._highest[counter]
+        del self._highest[counter], self._since[counter]
         own = self._of[counter[0]]
         del own[counter]
         if not own:

@@ -90,7 +90,7 @@ class Gossip:
         self, event: AnyEvent, arrival: LinkId | None, clients: list[str], born: float | None
     ) -> list[str]:
         """The clients, unless they have had this event from a cache."""
-        if clients and self._recovered.has(*event[:4], born is not None):
+        if clients and self._recovered.has(*event[:4], born):
             self._env.record("duplicate", **named(event), link=str(arrival))
             return []
         return clients
@@ -168,10 +168,11 @@ class Gossip:
         return count <= HANDLED
 
     # ---- answers ---------------------------------------------------------------------------------------
-    def has_received(self, name: EventId) -> bool:
-        """isReceived of figure 2."""
+    def has_received(self, name: EventId, born: float | None = None) -> bool:
+        """isReceived of figure 2. `born`: when it was published (s); if unknown, as early as caches go back."""
+        born = self._env.now() - self._config.cache_lifetime if born is None else born
         cached = self.cache.born(name) is not None  # forged numbers can push each other out of the other two
-        return cached or self._seen.contains(*name) or self._recovered.contains(*name)
+        return cached or self._seen.contains(*name, born) or self._recovered.contains(*name)
 
     def answer(self, route: Route, event: AnyEvent) -> None:
         """Send a cached event along a route, this node's id first."""
@@ -189,14 +190,13 @@ class Gossip:
             self._station.dropped("misplaced")
             return
         asked = self.asked_for(event)
-        name = id_of(event)
-        if self.has_received(name):
+        born = self._env.now() - message.age / 1000
+        if self.has_received(id_of(event), born):
             self._station.dropped("late")
         elif asked is None:
             self._station.dropped("unasked")
         else:
-            self._recovered.first_time(*event[:4], late=True)
-            born = self._env.now() - message.age / 1000
+            self._recovered.first_time(*event[:4], born)
             hops = min(event.hops + len(route) - 1, 255)
             event = event._replace(hops=hops)  # also for whoever recovers it from here
             self.cache.add(event._replace(route=()) if type(event) is wire.TaggedEvent else event, True, born)

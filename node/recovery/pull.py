@@ -31,8 +31,8 @@ class Pull(Gossip):
         self.lost = Lost(config.lost_patience, now)
         self._published = Published(config.cache_lifetime, now)
         self._table.by_filter()  # now, or the first event would pay for a table that others have filled
-        self._latest = Numbers()  # of whatever passes here
-        self._expected = Numbers()  # of what local clients want
+        self._latest = Numbers(now)  # of whatever passes here
+        self._expected = Numbers(now)  # of what local clients want
         self._noticed, self._noticed_at = 0, 0.0
         self._adverts = Adverts(self._station, self._channels, self._table, self._latest)
         self.link_messages |= {wire.Counters: self._counters_received}
@@ -46,6 +46,9 @@ class Pull(Gossip):
                 event = self._tagged(event)
         elif type(event) is wire.TaggedEvent:
             event = self._met(event, arrival)
+            for numbers in (self._latest, self._expected):
+                for key, number in event.counters:
+                    numbers.refute((key, event.source, event.epoch), number, self._env.now() if born is None else born)
             self._take(event, arrival)
         self.cache.add(
             event._replace(route=()) if type(event) is wire.TaggedEvent else event,

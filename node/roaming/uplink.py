@@ -166,7 +166,7 @@ class Uplink:
         """Deliver an event to the clients that want it, and wanted it when it was published if it comes late; False if
         it was here before."""
         event, born = held
-        if not self._seen.first_time(*event[:4], born is not None):
+        if not self._seen.first_time(*event[:4], born):
             return False
         for client in self._table.match(event.attributes)[1]:
             if born is None or self._delivery.wanted_at(client, event.attributes, born):

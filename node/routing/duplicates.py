@@ -9,8 +9,8 @@ Whoever passes events on can forge them. Three rules keep a forger from silencin
 - A number far ahead leaves the old window in place, so the source's next event is new in one or the other.
 - A window keeps a mark of each event's publication time, which a forger cannot know in advance. An event with a known
   id and another mark is a *rival*, and is new once.
-- If a source's highest window has had nothing new for STALE seconds, a timely event that is too old to tell starts a
-  window. No honest copy travels that long without being marked as late.
+- An event that is too old to tell by its number starts a window if it was published STALE seconds after the latest in
+  its source's highest window. No honest copy travels that long without stating its age.
 
 A window takes memory for the events that have come, not for the numbers between them.
 """
@@ -139,14 +139,18 @@ class SeenEvents:
         self._rivals: Once[bytes] = Once(MAX_RIVALS)
         self._marks = 0
 
-    def first_time(self, source: NodeId, epoch: Epoch, sequence: int, published: float, late: bool = False) -> bool:
-        """Remember the event; False if it was seen or is too old to tell. `late`: it comes from a cache or a replay."""
+    def first_time(
+        self, source: NodeId, epoch: Epoch, sequence: int, published: float, born: float | None = None
+    ) -> bool:
+        """Remember the event; False if it was seen or is too old to tell.
+
+        `born`: about when it was published (s by our clock), if it comes from a cache or a replay."""
         key = _life(source, epoch)
         known = self._sources[key] = self._sources.get(key) or _Source(sequence)
         self._lives.use(source, key)
         window = known.window_of(sequence)
         if window is None:
-            if self._too_old(known, sequence, late):
+            if self._too_old(known, sequence, born):
                 return False
             window = self._start_window(known, sequence)
         mark = hash(published) % PRIME
@@ -161,33 +165,33 @@ class SeenEvents:
             self._marks -= self._sources.pop(self._lives.evict()).size()
         return True
 
-    def has(self, source: NodeId, epoch: Epoch, sequence: int, published: float, late: bool = False) -> bool:
+    def has(self, source: NodeId, epoch: Epoch, sequence: int, published: float, born: float | None = None) -> bool:
         """Whether `first_time` would say False; changes nothing."""
         known = self._sources.get(key := _life(source, epoch))
         if known is None:
             return False
         window = known.window_of(sequence)
         if window is None:
-            return self._too_old(known, sequence, late)
+            return self._too_old(known, sequence, born)
         return window.holds(sequence) and (
             window.marks[window.place(sequence)] == hash(published) % PRIME
             or _version(key, sequence, published) in self._rivals
         )
 
-    def contains(self, source: NodeId, epoch: Epoch, sequence: int) -> bool:
-        """Whether an event with this id was seen, or the id is too old to tell; changes nothing."""
+    def contains(self, source: NodeId, epoch: Epoch, sequence: int, born: float = -math.inf) -> bool:
+        """Whether an event with this id was seen, or is too old to tell if it was published at `born` (s)."""
         known = self._sources.get(_life(source, epoch))
         if known is None:
             return False
         window = known.window_of(sequence)
-        return self._too_old(known, sequence, True) if window is None else window.holds(sequence)
+        return self._too_old(known, sequence, born) if window is None else window.holds(sequence)
 
     def is_guess(self, source: NodeId, epoch: Epoch, sequence: int) -> bool:
         """Of an event that `first_time` has just turned away: whether it was only too old to tell."""
         return self._sources[_life(source, epoch)].window_of(sequence) is None
 
-    def _too_old(self, known: _Source, sequence: int, late: bool) -> bool:
-        return sequence < known.window.highest and (late or self._now() - known.heard < self._stale)
+    def _too_old(self, known: _Source, sequence: int, born: float | None) -> bool:
+        return sequence < known.window.highest and (self._now() if born is None else born) - known.heard < self._stale
 
     def _start_window(self, known: _Source, sequence: int) -> _Window:
         self._marks -= known.size()
@@ -205,8 +209,8 @@ class SeenEvents:
 
 
 class RecoveredEvents(SeenEvents):
-    """Unsigned events that came from caches. All are late, so none would ever start a window below a forged number.
-    Here nothing is too old to tell; the memory of what the tree brought judges that."""
+    """Unsigned events that came from caches. Here nothing is too old to tell, so a forged answer affects only its
+    own id; the memory of what the tree brought judges that."""
 
-    def _too_old(self, known: _Source, sequence: int, late: bool) -> bool:
+    def _too_old(self, known: _Source, sequence: int, born: float | None) -> bool:
         return False

@@ -208,7 +208,7 @@ class Strategy:
         if link not in self.links:
             self._station.dropped("dead_link")
             return
-        if not self._seen.first_time(event[0], event[1], event[2], event[3], born is not None):
+        if not self._seen.first_time(event[0], event[1], event[2], event[3], born):
             if not self._quiet:
                 self._env.record("duplicate", **named(event), link=str(link))
             return

@@ -13,14 +13,14 @@ MUTANTS = [
     _in(
         "gossip",
         "recovered comes again",
-        "if clients and self._recovered.has(*event[:4], born is not None):",
+        "if clients and self._recovered.has(*event[:4], born):",
         "if False:",
         "what was recovered is delivered again by the tree",
     ),
     _in(
         "gossip",
         "recovered forgotten",
-        "self._recovered.first_time(*event[:4], late=True)",
+        "self._recovered.first_time(*event[:4], born)",
         "pass",
         "a second answer is delivered again",
     ),

@@ -384,8 +384,8 @@ MUTANTS = [
     _in(
         "uplink",
         "delivered twice",
-        "if not self._seen.first_time(*event[:4], born is not None):",
-        "self._seen.first_time(*event[:4], born is not None)\n        if False:",
+        "if not self._seen.first_time(*event[:4], born):",
+        "self._seen.first_time(*event[:4], born)\n        if False:",
         "an event that comes twice is delivered twice",
     ),
     _in(

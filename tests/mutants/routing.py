@@ -176,14 +176,18 @@ MUTANTS = [
     ),
     _in("duplicates", "no rivals", "window.marks[place] != mark and", "False and", "a forger claims an id in advance"),
     _in(
-        "duplicates", "never stale", "self._now() - known.heard < self._stale", "True", "a forged window stays for ever"
+        "duplicates",
+        "never stale",
+        "(self._now() if born is None else born) - known.heard < self._stale",
+        "True",
+        "a forged window stays for ever",
     ),
-    _in("duplicates", "late is timely", "(late or self._now()", "(self._now()", "a replay delivers old events again"),
+    _in("duplicates", "late is timely", "if born is None else born)", ")", "a replay delivers old events again"),
     _in(
         "duplicates",
         "too old is new",
-        "if self._too_old(known, sequence, late):\n                return False",
-        "if self._too_old(known, sequence, late):\n                return True",
+        "if self._too_old(known, sequence, born):\n                return False",
+        "if self._too_old(known, sequence, born):\n                return True",
         "what is older than the window counts as new",
     ),
     _in(

@@ -134,3 +134,44 @@ def test_a_datagram_of_claims_gets_one_answer():
     world.brokers[1].datagram_received(wire.encode(world.brokers[0].me, world.brokers[0].station.counter + 1, claims))
     world.run(0.0)
     assert world.brokers[1].station.counter == before + 1
+
+
+@pytest.mark.parametrize("keyed", [False, True])
+@pytest.mark.parametrize(
+    ("forged", "config"),
+    [
+        ("events", {"replay_window": 30.0}),
+        ("events", {"recovery": "push"}),
+        ("events", {"recovery": "combined"}),
+        ("counters", {"recovery": "combined"}),
+    ],
+)
+def test_numbers_far_ahead_do_not_hide_what_comes_late_once_the_forger_has_left(forged, config, keyed):
+    world = RadioWorld(4, 3, **config, secret="emulated" * keyed)
+    world.link(0, 1, 2, 3)
+    world.run(10)
+    got, publisher, forger = listen(world, 2), world.brokers[0], world.brokers[3]
+    publisher.attach("p", print)
+    publisher.publish("p", {"n": -1})
+    world.run(5)
+    lies = {
+        "events": [wire.Event(*publisher.me, ahead, 0.0, 0, {"n": -1}, b"") for ahead in (4000, 8000)],
+        "counters": [wire.Counters(((parse("*").hash, ((*publisher.me, 250),)),))],
+    }
+    for lie in lies[forged]:
+        forger.links.send(list(forger.routing.links), lie)
+    world.run(1)
+    world.stop(3)
+    world.run(60)
+    if forged == "counters":
+        publisher.publish("p", {"n": -1})
+        world.run(1)
+    got.clear()
+    for n in range(3):
+        world.unlink(0, 1)
+        world.run(4)
+        publisher.publish("p", {"n": n})
+        world.run(15)
+        world.link(0, 1)
+        world.run(15)
+    assert sorted(event.attributes["n"] for event in got) == [0, 1, 2]

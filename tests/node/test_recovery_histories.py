@@ -167,7 +167,7 @@ class PushThatDeliversTwice(Push):
 
 
 class PushThatTakesEveryAnswer(Push):
-    def has_received(self, name):
+    def has_received(self, name, born=None):
         return self._seen.contains(*name)
 
 

@@ -44,7 +44,7 @@ def test_whatever_was_forged_the_source_is_heard_again_and_once(forged, step):
     seen = SeenEvents(lambda: time)
     seen.first_time(7, 1, 1, 0.25)
     for sequence, published, late in forged:
-        seen.first_time(7, 1, sequence, published, late)
+        seen.first_time(7, 1, sequence, published, -1.0 if late else None)
     time = STALE
     first = forged[step % len(forged)][0] if forged and step % 2 else step  # often an id that was forged
     for sequence in range(first, first + 40):
@@ -58,7 +58,7 @@ def test_a_late_event_that_is_too_old_stays_too_old():
     seen = SeenEvents(lambda: time)
     assert all(seen.first_time(7, 1, sequence, sequence / 8) for sequence in range(1, 2 * WINDOW))
     time = 10 * STALE
-    assert not any(seen.first_time(7, 1, sequence, sequence / 8, late=True) for sequence in range(1, 2 * WINDOW))
+    assert not any(seen.first_time(7, 1, sequence, sequence / 8, born=STALE - 1) for sequence in range(1, 2 * WINDOW))
 
 
 def test_two_events_of_one_id_do_not_chase_each_other():
