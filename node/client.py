@@ -42,6 +42,13 @@ class Received(NamedTuple):
     recovered: bool = False
 
 
+def as_payload(given: object) -> bytes:
+    """A program's payload as bytes. Raises ClientError."""
+    if not isinstance(given, (bytes, bytearray, memoryview)):
+        raise ClientError(f"payload: found {type(given).__name__}; it takes bytes, so encode it first")
+    return bytes(given)
+
+
 def note_denied(denied: list[str], filter: str) -> None:
     """Tell the program that a broker has no room for a subscription of its device."""
     if filter not in denied:
@@ -163,7 +170,7 @@ class Client:
         for name in (name for name in attributes if not isinstance(name, str)):
             raise ClientError(f"attribute's name: found {name!r}; expected text")
         request: dict[str, object] = {"do": "publish", "attributes": lines.attributes_out(attributes)}
-        if payload:
+        if payload := as_payload(payload):
             request["payload"] = lines.binary_out(payload)
         if synced:
             request["synced"] = True

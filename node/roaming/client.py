@@ -29,7 +29,7 @@ from typing import Self, TypeVar
 import trio
 
 from node import daemon, wire
-from node.client import LOOK, WAITING, ClientError, Received, note_denied
+from node.client import LOOK, WAITING, ClientError, Received, as_payload, note_denied
 from node.clients import ClientError as Refused
 from node.config import NodeConfig
 from node.event import id_of
@@ -124,6 +124,7 @@ class RoamingClient:
         except (DaemonError, OSError) as error:
             self._release()
             raise ClientError(str(error)) from None
+        self._radio.warn()
         self._thread = threading.Thread(target=self._run, name=f"device {self.id}", daemon=True)
         self._thread.start()
         self._up.wait()
@@ -144,6 +145,7 @@ class RoamingClient:
     def publish(self, attributes: Mapping[str, object], payload: bytes = b"") -> str:
         """Publish an event; returns its id. It goes out when a broker serves this device; its record has been passed to
         the operating system when this returns."""
+        payload = as_payload(payload)
 
         def published() -> str:
             name = self._device.publish(NAME, attributes, payload)
@@ -232,7 +234,7 @@ class RoamingClient:
     async def _live(self) -> None:
         records = FieldRecords(self._settings.records, self.id, None, None)  # for their rates
         port = daemon.Port(self._settings, self._radio, self._epoch, records)
-        self._port = port
+        self._port, self._radio.record = port, port.record
         self._device = Device(
             self.id,
             self._epoch,
@@ -252,6 +254,7 @@ class RoamingClient:
             nursery.start_soon(port.run_timers)
             nursery.start_soon(port.hear, self._device)
             nursery.start_soon(port.keep_records)
+            nursery.start_soon(port.watch_clock)
             nursery.start_soon(self._radio.follow, port.tick)
             self._up.set()
         port.tick()

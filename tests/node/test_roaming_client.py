@@ -5,6 +5,7 @@ That it works over real sockets, walking from broker to broker, is in tests/syst
 
 from __future__ import annotations
 
+import json
 import os
 import signal
 import threading
@@ -14,11 +15,13 @@ import pytest
 
 from emulation import addresses
 from emulation.linux import kernel, netlink
+from node import wire
 from node.client import ClientError
 from node.config import NodeConfig
 from node.roaming.client import RoamingClient, _identity
 from node.shell import DaemonError
 from node.shell.locks import Lock
+from node.shell.radio import SAMPLE
 from tests.emulation.spaces import elsewhere
 from tests.node.field_hosts import as_root
 
@@ -120,3 +123,21 @@ def test_a_signal_is_heeded_that_does_not_end_the_wait_for_an_event():
         os.close(tap)
 
     assert elsewhere(wait).startswith("KeyboardInterrupt")
+
+
+@as_root
+def test_it_records_its_clock_and_datagrams_as_a_node_does_and_no_refused_event(tmp_path):
+    def walk() -> None:
+        tap = kernel.open_tap(addresses.INTERFACE, addresses.INDEX)
+        netlink.set_up(7)
+        with RoamingClient(addresses.INTERFACE, id=7, records=tmp_path / "7.jsonl") as client:
+            client.publish({"a": 1}, bytearray(b"taken"))
+            with pytest.raises(ClientError, match="payload: found str"):
+                client.publish({"a": 2}, "refused")
+            for _ in range(SAMPLE):  # no broker is there to be asked
+                client._do(lambda: client._device.station.broadcast(wire.Leave(1)))
+        os.close(tap)
+
+    elsewhere(walk)
+    kinds = [json.loads(line)["kind"] for line in (tmp_path / "7.jsonl").read_text().splitlines()]
+    assert {"clock", "datagram_sent"} <= set(kinds) and kinds.count("published") == 1
