@@ -31,11 +31,13 @@ class ContactGraph:
         self.hosts = hosts
 
     @classmethod
-    def of(cls, links: pd.DataFrame, hosts: int) -> ContactGraph:
-        """links: intervals.Intervals.radio_links."""
-        return cls(
-            links["tail"].to_numpy(), links["head"].to_numpy(), links["up"].to_numpy(), links["down"].to_numpy(), hosts
-        )
+    def of(cls, links: pd.DataFrame, lives: pd.DataFrame, hosts: int) -> ContactGraph:
+        """From `radio_links` and `lives` of intervals.Intervals. A host can still send at its last instant."""
+        tail, down = links["tail"].to_numpy(), links["down"].to_numpy(float)
+        ends = set(zip(lives["node"].tolist(), lives["down"].tolist(), strict=True))
+        last = [end in ends for end in zip(tail.tolist(), down.tolist(), strict=True)]
+        down = np.where(last, np.nextafter(down, np.inf), down)
+        return cls(tail, links["head"].to_numpy(), links["up"].to_numpy(), down, hosts)
 
     @cached_property
     def _timeline(self) -> Timeline:

@@ -251,7 +251,7 @@ def _known(
         run.rules,
         Wishes(spans.wants, spans.held, spans.lives),
         Filters(dict(zip(filters["hash"], filters["constraints"], strict=True))),
-        ContactGraph.of(outside.without_bystanders(spans.radio_links), hosts),
+        ContactGraph.of(outside.without_bystanders(spans.radio_links), spans.lives, hosts),
         Forest(links, spans.tree_ends),
         Standings(_standings(tables)),
         evidence.evidence(run, found, spans, cut),

@@ -133,7 +133,7 @@ class Tally:
         spans = self._intervals()
         due = list(self._expected(spans))
         whole, paid = self._overhead(-1.0, spans), self._overhead(self.warm_up, spans)
-        bounds = (known or Known()).bounds(due, spans.radio_links, self.hosts, self.deadline)
+        bounds = (known or Known()).bounds(due, spans, self.hosts, self.deadline)
         arrivals = list(self._arrivals(due, bounds))
         return {
             **metrics.numbers(
@@ -365,9 +365,9 @@ class Known:
         self._of: tuple[object, ...] | None = None
         self._bounds: list[float] = []
 
-    def bounds(self, due: list[Pair], radio_links: pd.DataFrame, hosts: int, deadline: float) -> list[float]:
+    def bounds(self, due: list[Pair], spans: Intervals, hosts: int, deadline: float) -> list[float]:
         """Per pair the earliest arrival (s) that the radio allowed; inf when not by the deadline."""
-        graph = ContactGraph.of(radio_links, hosts)
+        graph = ContactGraph.of(spans.radio_links, spans.lives, hosts)
         columns = (graph.tail, graph.head, graph.up, graph.down)
         order = np.lexsort(columns[::-1])
         asked = (due, tuple(column[order].tobytes() for column in columns), hosts, deadline)

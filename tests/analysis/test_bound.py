@@ -89,3 +89,9 @@ def test_the_samples_of_a_long_run_do_not_keep_step_with_its_slots(end):
     lives = pd.DataFrame({"node": [0, 1], "up": 0, "down": end})
     samples = over_time(lives, slots, slots.assign(up=slots["up"] + 1), end, 2)
     assert (samples["fragments"] == 1).mean() == pytest.approx(0.95, abs=0.01)
+
+
+def test_a_host_sends_at_its_last_instant_but_receives_no_more():
+    links = pd.DataFrame({"tail": [0, 1], "head": [1, 0], "up": 0.0, "down": 29.0})
+    graph = ContactGraph.of(links, pd.DataFrame({"node": [0, 1], "down": [29.0, 99.0]}), 2).between(29.0, 39.0)
+    assert [graph.earliest(source, 29.0, 39.0).tolist() for source in (0, 1)] == [[29.0, 29.0], [np.inf, 29.0]]

@@ -201,8 +201,13 @@ def test_a_loss_at_the_publishers_own_host_is_not_blamed_on_the_tree(tmp_path):
     assert reasons(log, tmp_path / "run") == {"2.1.1": "unknown"}
 
 
-def test_a_fault_in_the_instant_of_sending_is_no_loss_of_the_radio(tmp_path):
+@pytest.mark.parametrize(
+    ("detour", "broken", "crashed"), [(True, "link_broke", "node_down"), (False, "apart", "partitioned")]
+)
+def test_a_fault_in_the_instant_of_sending_is_no_loss_of_the_radio(tmp_path, detour, broken, crashed):
     log, links = chain()
+    if detour:
+        log.contact(0, 2, 0.0)
     log.scenario["node"]["retransmission"] = False
     log.add(-1, 20.0, "radio_down", **{"from": 0, "to": 1})
     log.add(-1, 21.0, "radio_up", **{"from": 0, "to": 1})
@@ -210,7 +215,7 @@ def test_a_fault_in_the_instant_of_sending_is_no_loss_of_the_radio(tmp_path):
     for number, t in ((1, 20.0), (2, 25.0)):
         log.publish(0, t, f"0.1.{number}", {})
         log.add(0, t, "forwarded", event=f"0.1.{number}", to=links[:1], **{"from": None})
-    assert reasons(log, tmp_path / "run") == {"0.1.1": "link_broke", "0.1.2": "node_down"}
+    assert reasons(log, tmp_path / "run") == {"0.1.1": broken, "0.1.2": crashed}
 
 
 def test_an_event_that_a_client_did_not_read_in_time_ended_at_no_hop(outcomes):
