@@ -31,6 +31,7 @@ OFFERS = 16  # offers that a leader keeps
 TRIES = 3  # joins through one lot of offers, busy ones not counted
 BUSY_TRIES = 6
 BUSY_PAUSE = 0.05  # s, doubled at each busy answer, times a random share
+CHANGES_AT_ONCE = 4  # of the leader in one input; all further ones share one comparison of the neighbors
 REPEAT = 0.4  # s before the same other leader is offered again by this node
 FORWARDS = 4  # offers toward one other leader passed up in that time
 HEARD = 64  # other leaders that are remembered for that
@@ -87,6 +88,7 @@ class Merge:
         self._lately: Memory[NodeId, tuple[float, int]] = Memory(HEARD)
         self._line = Line(self._env, self._config, REPEAT)
         self._leader: NodeId | None = None  # when neighbors were last compared
+        self._changes, self._changed_at = 0, 0.0  # of the leader, at this instant
         self._offers: list[Offer] = []
         self._phase = Phase.IDLE
         self._tries = 0
@@ -110,8 +112,16 @@ class Merge:
         if standing != self._leader:
             self._leader = standing
             self._line.clear()
-            for node in list(self._heard):
-                self._compare(node)
+            now = self._env.now()
+            self._changes, self._changed_at = self._changes + 1 if now == self._changed_at else 1, now
+            if self._changes <= CHANGES_AT_ONCE:
+                self._compare_all()
+            elif self._changes == CHANGES_AT_ONCE + 1:
+                self._env.call_later(0.0, self._compare_all)
+
+    def _compare_all(self) -> None:
+        for node in list(self._heard):
+            self._compare(node)
 
     # ---- whoever meets another tree --------------------------------------------------------------
     def _compare(self, node: NodeId) -> None:

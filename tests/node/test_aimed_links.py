@@ -12,6 +12,7 @@ from node.routing import leased, leftovers, renewals, room, table
 from node.routing.forwarding import SubscriptionForwarding
 from node.routing.renewals import CoveringRenewals, Renewals
 from node.routing.told import UMBRELLA, Told
+from node.trees import merge
 from tests.node import healing, test_leases
 from tests.node.radio_world import RadioWorld
 from tests.node.test_aimed_churn import FILTERS, crowd, keep_up
@@ -203,3 +204,15 @@ def test_a_new_color_takes_its_links_in_one_pass(monkeypatch):
     passes = calls(monkeypatch, intruder.world, (room.Room, "turning"))
     intruder.broker.tree._period_over()
     assert passes.total() == 1 and list(intruder.broker.routing.new.inner.links) == links
+
+
+def test_many_changes_of_leader_in_one_datagram_share_a_look_at_the_neighbors(monkeypatch):
+    world = RadioWorld(2)
+    world.link(0, 1)
+    world.run(10)
+    parent, looks = world.brokers[0], []
+    monkeypatch.setattr(merge.Merge, "_compare_all", lambda _: looks.append(world.time))
+    for k in range(50):
+        parent.links.send(list(parent.routing.links), wire.Leader(900 + k % 2, 1, 99 + k, 0, False, (0,)))
+    world.run(0.1)
+    assert merge.CHANGES_AT_ONCE < len(looks) < 20

@@ -69,7 +69,9 @@ class World:
 class _Forgetful(SeenEvents):
     """The thesis's brokers have no duplicate filter, and the node's would hide an event that an exchange doubled."""
 
-    def first_time(self, source: NodeId, epoch: Epoch, sequence: int, published: float, late: bool = False) -> bool:
+    def first_time(
+        self, source: NodeId, epoch: Epoch, sequence: int, published: float, born: float | None = None
+    ) -> bool:
         return True
 
 
