@@ -19,9 +19,10 @@ LONGEST_SHOWN = 60  # characters of what was typed
 MOST_DOUBTS = 100  # names in the lines of standard input that get a note
 _ALMOST_TYPED = re.compile(
     r"True|False|TRUE|FALSE|[-+]?([0-9]+,[0-9]+|\.[0-9]+|[0-9]+\.)|\+[0-9]+(\.[0-9]+)?|:-?[0-9.]+|0[0-9](\.[0-9]+)?"
+    r"|-0[0-9]+|-?0[0-9]+\.[0-9]+|\+[0-9.]+[eE][-+]?[0-9]+"
 )
 _BYTES = re.compile(r"0[xX]([0-9a-fA-F]{2})+")
-_SEVERAL = re.compile(r"[,;\s][A-Za-z_][\w.-]*:?=")
+_SEVERAL = re.compile(r"[,;&\s][A-Za-z_][\w.-]*:?=")
 _STRAY = re.compile(r"""^[#{(\[,;"']""")  # of a comment, a list or JSON
 _QUOTED = re.compile(r"""'[^']*'|"(?:[^"\\]|\\.)*"|\\\W""")
 _DROPPED = {  # in a line that has nothing between its quotes, and only the first of each pair

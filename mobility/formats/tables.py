@@ -41,6 +41,7 @@ _FACTORS = SECONDS | METERS | _DEGREES
 _KNOWN = "|".join(_FACTORS)
 _UNIT = re.compile(rf"(\w+) ?[(\[](\w+)[)\]]|(\w+)_({_KNOWN})|(.+)[(\[]({_KNOWN})[)\]]")
 _NAME_THEM = 'name them in order, such as columns = "node,time,x,y" or "time,-,lat,lon" (- skips one)'
+_PLAIN_SUMO = "if SUMO wrote this, containers become hosts, and a person and a car with one id are one; prefer its XML"
 _MOST_ROW, _MOST_COLUMNS = 1 << 16, 1000
 _MOST_FOOTER = 16 << 20  # bytes of a Parquet footer
 _COARSE = {"float": 1 << 23, "halffloat": 1}  # from here on, such a float is too coarse: a whole number, or 3 digits
@@ -112,6 +113,8 @@ class _Layout:
                 f"the column {quoted(first[self.z])} is read as z; if it is the size of a body or a box, skip it with "
                 "columns"
             )
+        if {"id", "lane", "edge"} <= set(first):
+            self.notes.append(_PLAIN_SUMO)
         if self.degrees and not geographic and _heading(first[self.x])[0] not in _AXES:
             self.notes.append("x is read as longitude and y as latitude; name them lon and lat to state their order")
         if self.z is not None and options.length_unit == "km" and _heading(headings[self.z])[1] is None:

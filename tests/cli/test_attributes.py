@@ -36,6 +36,7 @@ def test_texts_numbers_and_truths():
         ("kind :=1", 'the name "kind " has leading or trailing spaces'),
         ("kind==temp", 'kind==temp is the text "=temp"; write kind=temp for the text without'),
         ("value=:31", "value=:31 is text; write a number as in value:=0.5"),
+        *((f"value={text}", "is text") for text in ("-05.2", "021.5", "+1.2E+01")),
         ("hour=08", "hour=08 is text"),
         ("value=+5", "value=+5 is text"),
         ("value>=30", 'the name is "value>"; an event has values, and only a filter has >='),

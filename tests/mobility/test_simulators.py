@@ -153,11 +153,12 @@ def test_a_person_and_a_vehicle_may_share_an_id(read):
     assert movement.names == table.names == ["7", "person:7"] and noted(movement, '"container"')
 
 
-def test_sumos_own_csv_has_persons_and_containers_among_the_vehicles(read):
-    head = CSV.strip() + ";vehicle_type;vehicle_lane;vehicle_edge\n0;7;200;50;bus;ab_1;\n"
+@pytest.mark.parametrize(("first", "other"), [("vehicle", "person"), ("person", "vehicle")])
+def test_sumos_own_csv_has_all_kinds_in_the_columns_of_the_first(read, first, other):
+    head = (CSV.strip() + ";vehicle_type;vehicle_lane;vehicle_edge\n0;7;200;50;bus;ab_1;\n").replace("vehicle", first)
     movement = read(head + "0;7;300;50;DEFAULT_PEDTYPE;;ab\n0;k;400;50;DEFAULT_CONTAINERTYPE;;ab\n")
     assert movement.names == ["7", "person:7"] and noted(movement, 'container "k"') and not noted(movement, "lane")
-    assert noted(read(head + "0;k;400;50;parcel;;ab\n"), "may be of persons or containers")
+    assert noted(read(head + "0;k;400;50;parcel;;ab\n"), f"may be of {other}s or containers")
     assert not read(head + "0;8;400;50;DEFAULT_VEHTYPE;;ab\n").notes  # as with --mesosim
 
 
@@ -263,3 +264,17 @@ def test_pauses_that_files_leave_out(read):
     wiseml = "".join(f"<timestamp>{t}</timestamp>{body}" for t, body in ((0, node(2)), (10, ""), (20, node(4))))
     for text in (wiseml, ansim((0, 5, 2), (10, 20, 4))):
         assert xs(read(text), 0, 10, 15, 20) == [2, 2, 3, 4]
+
+
+@pytest.mark.parametrize(("ids", "said"), [("12", True), ("01", False), ("ab", False)])
+def test_cars_that_the_export_for_ns2_has_renumbered_are_noted(tmp_path, ids, said):
+    places = (f"$node_({k}) set {axis}_ {k + 5}\n" for k in (0, 1) for axis in "XY")
+    starts = (f'$ns_ at 0.0 "$g({k}) start"; # SUMO-ID: {name}\n' for k, name in enumerate(ids))
+    (tmp_path / "mobility.tcl").write_text("".join(places))
+    (tmp_path / "activity.tcl").write_text("".join(starts))
+    assert bool(noted(mobility.read(tmp_path / "mobility.tcl"), 'SUMO\'s "1" is host 0')) == said
+
+
+def test_sumos_table_with_plain_headings_is_noted(tmp_path):
+    (tmp_path / "t.csv").write_text("time;id;x;y;lane;edge\n0;a;400;5;;ab\n1;a;401;5;;ab\n")
+    assert noted(mobility.read(tmp_path / "t.csv"), "containers become hosts")

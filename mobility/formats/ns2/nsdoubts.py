@@ -80,6 +80,14 @@ def lagging(legs: Mapping[str, np.ndarray]) -> Iterator[str]:
         yield from coarse(step)
 
 
+def renumbered(ids: Mapping[str, str]) -> Iterator[str]:
+    """`ids`: host -> its id in SUMO. A scenario that names a car by that id would get another one."""
+    for name, own in ids.items():
+        if own != name and own in ids:
+            yield f'the export has renumbered the cars: SUMO\'s "{own}" is host {name}; the activity file lists them'
+            return
+
+
 def idle(legs: Mapping[str, np.ndarray], lives: Mapping[str, Sequence[tuple[float, float]]]) -> Iterator[str]:
     """Cars that SUMO's activity file has present without legs, although SUMO writes one at each of their steps."""
     times = np.unique(np.concatenate([of[:, TIME] for of in legs.values()]))

@@ -77,6 +77,7 @@ class _Script:
     high: bool = False  # it places nodes in z, so a setdest of four numbers is x y z speed
     switches: list[tuple[str, float, bool, int]] = field(default_factory=list)  # id, time, on, line
     by_sumo: bool = False  # it or its activity file has SUMO's comments
+    sumo_ids: dict[str, str] = field(default_factory=dict)  # host -> its id in SUMO
     asides: Counter[str] = field(default_factory=Counter)  # what -> lines
     first_aside: dict[str, int] = field(default_factory=dict)
     twice: list[str] = field(default_factory=list)  # nodes placed a second time, elsewhere
@@ -130,6 +131,7 @@ def read(source: Source) -> Movement:
         *nsdoubts.places({name: nodes[name].origin for name in names}, legs),
         *_comings(path, script, activity, lives),
         *(nsdoubts.idle(legs, lives) if activity and script.by_sumo else ()),
+        *nsdoubts.renumbered(script.sumo_ids),
         *(nsdoubts.lagging(legs) if script.by_sumo else ()),
         *(nsdoubts.unstopped(legs, lives) if activity and not script.by_sumo else ()),
         *script.header.notes(trajectories, script.high),
@@ -262,6 +264,7 @@ def _activity(path: Path, script: _Script, unread: Unread) -> tuple[dict[str, li
                         'found a line that is not of an activity file; expected `$ns_ at TIME "$g(ID) start"`',
                     )
                 switches.append((_name(said.node), said.time, said.on, number))
+                script.sumo_ids[_name(said.node)] = line.partition(_SUMO)[2].strip()
     if file is None:
         return {}, None
     lives: dict[str, list[list[float]]] = {name: [] for name in script.nodes}

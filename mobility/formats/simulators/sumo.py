@@ -36,9 +36,10 @@ _KINDS = ("vehicle", "person")
 _HEADER = "timestep_time;vehicle_id;vehicle_x;vehicle_y"
 _TRUTHS = dict.fromkeys("true 1 yes on x t".split(), True) | dict.fromkeys("false 0 no off - f".split(), False)
 _SHARED_IDS = 'some vehicles and persons share an id: the one that appears later is named like "person:ID"'
-_TYPES = {"DEFAULT_VEHTYPE": "vehicle", "DEFAULT_PEDTYPE": "person", "DEFAULT_CONTAINERTYPE": "container"}
+_TYPES = {"DEFAULT_PEDTYPE": "person", "DEFAULT_CONTAINERTYPE": "container"}
+_TYPES |= {f"DEFAULT_{name}TYPE": "vehicle" for name in ("VEH", "BIKE", "TAXI", "RAIL")}
 _LANELESS = (
-    "rows without a lane or a default type are read as vehicles, but may be of persons or containers; SUMO's XML tells "
+    "rows without a lane or a default type are read as {}s, but may be of {}s or containers; SUMO's XML tells "
     "them apart"
 )
 # what is read of a vehicle or person, and what SUMO adds about its motion and its place on the road
@@ -156,13 +157,16 @@ def _csv(path: Path, samples: Samples) -> Iterator[Snapshot]:
 
 
 def _kind(row: dict[str, str], kind: str, samples: Samples) -> str:
-    """SUMO's own CSV has persons and containers in the columns of vehicles. Only default types tell them apart."""
+    """SUMO's own CSV has all kinds in the columns of the first to depart. Default types and lanes tell them apart."""
     if own := _TYPES.get(row.get(f"{kind}_type", "")):
         return own
-    # without a column of edges or of persons, nothing speaks for a vehicle that has no lane
-    doubtful = row.get("vehicle_edge", "person_id" not in row) and not row.get("vehicle_lane")
-    if kind == "vehicle" and row["vehicle_id"] and doubtful:
-        samples.note(_LANELESS)
+    other = "person" if kind == "vehicle" else "vehicle"
+    if f"{other}_id" in row:  # each kind has its own columns
+        return kind
+    if row.get(f"{kind}_lane"):
+        return "vehicle"
+    if row[f"{kind}_id"]:
+        samples.note(_LANELESS.format(kind, other))
     return kind
 
 
