@@ -41,6 +41,7 @@ class Heard:
         "barred_until",
         "beacon_at",
         "entry",
+        "former_leader",
         "leader",
         "led_since",
         "left_at",
@@ -57,6 +58,7 @@ class Heard:
         self.entry = entry
         self.says = Known()  # only with a key
         self.leader: NodeId | None = None  # the latest that it is known to have named
+        self.former_leader: NodeId | None = None
         self.led_since = self.beacon_at = now
         self.slots = 0  # beacons that could have come since the first
         self.barred_until = -math.inf
@@ -164,6 +166,8 @@ class Beacons:
         have served before the present one, or the device would go back and forth."""
         now, known = self._env.now(), (self._of[node] for node in among if node in self._of)
         fit = [one for one in known if one.has_served() and self._is_fit(one, now)]
+        if (leader := self._of[present].leader) is not None:  # whoever has lost that leader is the one that is cut off
+            fit = [one for one in fit if one.former_leader != leader]
         first = min(fit, key=lambda one: one.home_since, default=None)
         return first.peer if first and first.home_since < self._of[present].home_since else None
 
@@ -211,7 +215,7 @@ class Beacons:
         leaders = {n: one.says.hello.leader for n, one in self._of.items() if one.says.hello and not one.is_gone(now)}
         for node, leader in leaders.items():
             if (one := self._of[node]).leader != leader:
-                one.leader, one.led_since = leader, now
+                one.former_leader, one.leader, one.led_since = one.leader, leader, now
         others = [node for node, leader in leaders.items() if leader != leaders.get(broker)]
         if not others:
             self._apart = max(self._apart - step, 0.0)

@@ -226,3 +226,18 @@ def test_a_device_does_not_follow_a_former_broker_out_of_the_tree():
     world.unlink(1, 2)
     world.run(90.0)
     assert [one["broker"] for one in world.of_kind("moved_in")] == [2, 1] and world.of_kind("partition_heard")
+
+
+def test_an_open_handoff_does_not_send_a_device_back_to_a_broker_that_has_left_the_tree():
+    world = Tunneled(4, 3, device=True)
+    world.link(0, 1, 2, 3)
+    world.subscribe()
+    world.run(30.0)
+    world.unlink(1, 2)
+    world.link(1, 3)
+    world.run(15.0)
+    world.unlink(2, 3)
+    world.run(3.0)
+    world.link(2, 3)
+    world.run(90.0)
+    assert [one["broker"] for one in world.of_kind("moved_in")] == [2, 1]
