@@ -250,7 +250,8 @@ def _unread(sources: Sequence[Path], files: dict[NodeId, Path]) -> Iterator[str]
             if left:
                 some = ", ".join(left[:NAMED]) + (f" and {len(left) - NAMED} more" if len(left) > NAMED else "")
                 yield f"{source}: not read, because they are neither NAME.jsonl nor a piece of one: {some}"
-            if below := sorted({str(p.parent.relative_to(source)) for p in source.glob("*/**/*.jsonl*")}):
+            deeper = (p for p in source.glob("*/**/*.jsonl*") if p not in read and p.parent not in sources)
+            if below := sorted({str(p.parent.relative_to(source)) for p in deeper}):
                 yield f"{source}: its subfolders with records were not read: {several(below)}; give them too"
 
 

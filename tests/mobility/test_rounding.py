@@ -75,3 +75,14 @@ def test_degrees_in_short_floats_are_noted(tmp_path, bits, axes):
     pq.write_table(pa.table({"t": [0, 9], "host": ["a", "a"], **dict(zip(axes, places))}), tmp_path / "t.parquet")
     assert ("32 bits" in str(mobility.read(tmp_path / "t.parquet").notes)) == (bits == 32 and "lat" in axes)
     assert ("32 bits" in str(mobility.read(tmp_path / "t.parquet", columns="time,node,lat,lon").notes)) == (bits == 32)
+
+
+@pytest.mark.parametrize(
+    ("written", "unit"),
+    [(" (mSec)", "ms"), (" (mS)", "ms"), ("MSec", "ms"), ("_uS", "us"), (" (\u00b5s)", "us"), ("_\u03bcsec", "us")],
+)
+def test_a_heading_keeps_the_prefix_of_its_unit(tmp_path, written, unit):
+    (path := tmp_path / "t.contacts").write_text(f"a,b,start{written},end{written}\n1,2,0,30000000\n", "utf-8")
+    with pytest.raises(mobility.TraceError, match=f'time_unit = "{unit}"'):
+        mobility.read(path)
+    assert mobility.read(path, time_unit=unit).duration == {"ms": 30000, "us": 30}[unit]

@@ -278,3 +278,11 @@ def test_cars_that_the_export_for_ns2_has_renumbered_are_noted(tmp_path, ids, sa
 def test_sumos_table_with_plain_headings_is_noted(tmp_path):
     (tmp_path / "t.csv").write_text("time;id;x;y;lane;edge\n0;a;400;5;;ab\n1;a;401;5;;ab\n")
     assert noted(mobility.read(tmp_path / "t.csv"), "containers become hosts")
+
+
+def test_a_host_that_stands_among_cars_comes_back_from_ns2(tmp_path):
+    rows = [f"{t},0,500,500\n" for t in range(60)]
+    rows += [f"{t},{k},{200 + t * t / 7},20\n" for k in (1, 2, 3) for t in range(5 * k, 20 + 10 * k)]
+    (tmp_path / "t.csv").write_text("time,node,x,y\n" + "".join(rows))
+    mobility.write(mobility.read(tmp_path / "t.csv", absent="down"), tmp_path / "t.ns_movements")
+    assert len(mobility.read(tmp_path / "t.ns_movements").names) == 4

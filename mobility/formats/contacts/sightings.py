@@ -235,7 +235,7 @@ class Sightings:
     def _check_header(self, headings: list[str]) -> None:
         """Refuse a header that contradicts how the columns are read."""
         for title, role in zip(headings[:4], self._layout.split()):
-            words = [word.lower() for word in re.findall("[A-Z]?[a-z]+|[A-Z]+", title)]
+            words = _words(title)
             found = f"found the column {quoted(title)}"
             unit = _unit(words)
             if len(words) > 1 and words[-1] in _TIME_UNITS:
@@ -399,6 +399,16 @@ def _fits(words: list[str], role: str) -> bool:
     named = {end for end, own in _ENDS.items() if own.intersection(words)}
     contrary = role in _ENDS and named and role not in named
     return _LENGTHS.isdisjoint(words) and not contrary and not (words and _HOSTS.issuperset(words))
+
+
+def _words(heading: str) -> list[str]:
+    """In lower case. Capitals begin words, as in `startTime`, but not within a unit, as in `mSec`."""
+    words: list[str] = []
+    for run in re.findall("[A-Za-z]+", re.sub("[\u00b5\u03bc]", " u", heading)):
+        words += [run] if run.lower() in _TIME_UNITS else re.findall("[A-Z]?[a-z]+|[A-Z]+(?![a-z])", run)
+    if len(words) > 2 and "".join(words[-2:]).lower() in _TIME_UNITS:
+        words[-2:] = ["".join(words[-2:])]
+    return [word.lower() for word in words]
 
 
 def _unit(words: list[str]) -> str | None:

@@ -120,7 +120,7 @@ def unstopped(legs: Mapping[str, np.ndarray], lives: Mapping[str, Sequence[tuple
     if len(staying) == len(legs) or not leaving([*legs.values()]):
         return
     times = np.unique(np.concatenate([of[:, TIME] for of in legs.values()]))
-    if found := [name for name in staying if legs[name][-1, TIME] < times[-_FEW:][0]]:
+    if found := [name for name in staying if len(legs[name]) and legs[name][-1, TIME] < times[-_FEW:][0]]:
         yield (
             f"hosts stay to the end without a setdest or a `stop` ({len(found)}, the first: host {found[0]}); the "
             "activity may be truncated"
