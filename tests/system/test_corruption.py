@@ -211,7 +211,13 @@ def test_a_restart_brings_back_the_old_table_and_the_journal_replays_it(tmp_path
     assert verdicts(found) == [HEALED, HEALED], found.notes
     assert all(one.tables > 0 for one in found.episodes) and found.episodes[1].what == sorted(EVERYTHING)
     written = [one for one in records.read(path / "nodes" / "1.jsonl") if not of_the_shell(one)]
-    assert list(journal.replay(path / "journals" / "1.journal")) == written
+    replayed = list(journal.replay(path / "journals" / "1.journal"))
+    if world == "netns":  # the kill can come between an input's entry in the journal and its records
+        second = [k for k, one in enumerate(written) if one["kind"] == written[0]["kind"]][1]
+        unwritten = slice(second, replayed.index(written[second]))
+        assert all(one["t"] > RESTART[0]["at"] - 0.1 for one in replayed[unwritten])
+        del replayed[unwritten]
+    assert replayed == written
 
 
 @pytest.mark.parametrize(
