@@ -23,6 +23,7 @@ _ABSURD = 1e50  # m/s: computing contacts at far higher speeds overflows
 _RATE = 20  # steps from which on a host has a rate of its own
 _YEARS = 1e8  # s: if nothing happens for this long, the times are Unix times
 _IDLE = 0.1  # share of a trace before its first move that `time_zero = "first"` was probably meant to skip
+_LATE = 60.0, 20  # s, and usual waits between two contacts: a first one after both suggests another time zero
 _BRIDGES = {
     "down": "the host is down",
     "line": "the host moves in a straight line",
@@ -327,6 +328,16 @@ def _idle_beginning(movement: Movement) -> str | None:
     return f"the next contact begins at {at:.15g} s" if movement.duration / 2 < at < np.inf else None
 
 
+def _late_contacts(starts: np.ndarray) -> Iterator[str]:
+    """A trace of several days may count from the midnight before it. A short run would then see no contact at all."""
+    starts, (seconds, waits) = np.unique(starts), _LATE
+    if len(starts) > 1 and starts[0] > max(seconds, waits * (usual := np.median(np.diff(starts)))):
+        yield (
+            f"the first contact begins only at {starts[0]:.15g} s, but later ones about every {usual:.3g} s; "
+            'time_zero = "first" would count from there, and "file" confirms these times'
+        )
+
+
 def _time_zero(movement: Movement, choice: str | None) -> Movement:
     """Times before 0 are a warm-up, and the first contact may take a while: neither is trouble by itself."""
     first = _first(movement)
@@ -334,6 +345,8 @@ def _time_zero(movement: Movement, choice: str | None) -> Movement:
     if first == 0 and choice == "first" and (idle := _idle_beginning(movement)):
         note = f'time_zero = "first" has no effect, because the first record is at 0 s, but {idle}'
         return movement.replace(notes=(*movement.notes, note))
+    if usual and choice is None and movement.links is not None:
+        return movement.replace(notes=(*movement.notes, *_late_contacts(movement.links.up)))
     if first == 0 or usual and choice != "first":
         return movement
     if choice == "first":

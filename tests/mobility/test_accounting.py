@@ -193,3 +193,12 @@ def test_time_zero_says_that_it_leaves_an_idle_beginning(tmp_path, name, text, t
     idle = [note for note in read(tmp_path, name, text, time_zero="first").notes if "has no effect" in note]
     assert [told in note for note in idle] == [True] if told else not idle
     assert "has no effect" not in str(read(tmp_path, name, text).notes)
+
+
+@pytest.mark.parametrize(
+    ("first", "wait", "options", "told"),
+    [(32400, 30, {}, True), (32400, 30, {"time_zero": "file"}, False), (300, 30, {}, False), (50, 1, {}, False)],
+)
+def test_contacts_that_begin_late_but_in_the_first_half_get_a_note(tmp_path, first, wait, options, told):
+    text = "".join(f"0 {k + 1} {first + k * wait} 200000\n" for k in range(9))
+    assert (f"begins only at {first} s" in str(read(tmp_path, "x.contacts", text, **options).notes)) == told

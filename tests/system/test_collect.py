@@ -326,6 +326,11 @@ def test_folders_in_a_folder_of_records_are_named_and_not_what_comes_out(tmp_pat
     ]
 
 
+def test_a_subfolder_that_was_given_too_is_not_called_unread(tmp_path):
+    cards = write(tmp_path / "in", n0=a_life(0, 1))
+    assert not collect([cards, write(cards / "more", n1=a_life(1, 0))], tmp_path / "run", NodeConfig()).notes
+
+
 @pytest.mark.usefixtures("no_bytecode")
 def test_what_finds_no_room_leaves_nothing_that_looks_like_a_run(tmp_path):
     cards = write(tmp_path / "in", n0=a_life(0, 1)[:-1], n1=a_life(1, 0))
