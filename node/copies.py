@@ -15,7 +15,8 @@ a later broadcast counts as missing, too. Beacons are such broadcasts, and `hurr
 
 Copies go at the base rate. In a busy cell they would fill the air, cause timeouts, and so keep each other going. So in
 a crowd each link has a share for the copies of first tries. What is diverted beyond it comes with its repetition.
-Whatever the crowd, a link whose round trips stay long despite copies is *choked*: it gets a smaller share.
+Whatever the crowd, a link whose round trips stay long despite copies is *choked*: it gets a smaller share, unless
+the neighbor keeps asking for them.
 
 On a link that is merely weak, the radio's own repetitions make the unicast the better of the two. It is left out only
 for a challenge or reply beyond the station's rate.
@@ -46,6 +47,7 @@ JAMMED = 0.2  # s of a round trip despite copies, which only a full air explains
 TIMED = 64  # copies to one neighbor whose round trips are measured at once
 JAMS = 3  # so many in a row choke a link's copies
 CHOKED = 4  # by this factor
+NEEDED = 8  # unless so many of the neighbor's unicasts in a row have asked for them
 SLOWER = 3  # a relay's last try must still leave within 1 s, or a stranger could delay it beyond memory.LATELY
 SHORT = 64  # bytes of a datagram, such as an ACK, that needs no share
 RECORD_PAUSE = 60.0  # s between two records about one neighbor
@@ -57,6 +59,7 @@ class _Neighbor:
     share: Bucket
     beyond: int = 0  # unicasts that found the share used up
     asked_at: float = -math.inf  # when it last asked for copies
+    requests: int = 0  # its latest unicasts in a row that asked
     repeated_at: float = -math.inf  # when we last repeated a unicast to it
     heard_since: bool = False  # since that repetition
     served_until: float = -math.inf  # with copies
@@ -112,6 +115,8 @@ class Copies:
         late = neighbor.is_late(counter, not flags & wire.ADDRESSED, now)
         if late:
             self.once(sender, asking=True)  # or he would hold back the request, too
+        if flags & wire.ADDRESSED:
+            neighbor.requests = neighbor.requests + 1 if flags & wire.ASKING else 0
         if flags & wire.ASKING:
             lasts = LASTS if now - neighbor.asked_at < LASTS else BRIEFLY
             neighbor.served_until = max(neighbor.served_until, now + lasts)
@@ -138,6 +143,11 @@ class Copies:
         """SLOWER while any link is choked, or else 1. All links share the air."""
         return SLOWER if self._env.now() < self._choked_until else 1
 
+    def are_needed(self, by: NodeId) -> bool:
+        """Whether this neighbor keeps asking for copies, as it does while our unicasts are missing."""
+        neighbor = self._neighbors.get(by)
+        return neighbor is not None and neighbor.requests >= NEEDED and self._env.now() - neighbor.asked_at < LASTS
+
     def owes(self, to: NodeId) -> bool:
         """Whether the next unicast to this node gets a copy, whatever its share."""
         return to in self._next
@@ -148,7 +158,7 @@ class Copies:
         `tail`: it ends a long message. Nothing may follow that would show what is missing. `given_at`: when its
         sender takes it to have left (s)."""
         now, neighbor = self._env.now(), self._neighbor(to)
-        choked = CHOKED if now < neighbor.choked_until else 1
+        choked = CHOKED if now < neighbor.choked_until and not self.are_needed(to) else 1
         if size <= SHORT:
             return True
         if crowds * choked > 1 and neighbor.share.wait(now):

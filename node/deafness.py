@@ -27,6 +27,7 @@ DEAF = 10.0  # s without an acknowledgement by its radio; on a weak link, most u
 # below both.
 CONTRADICTIONS = 8, 1  # failed unicasts to the deaf that were answered
 FAILURES = 128, 48  # of any kind; two thirds of the radio's time
+COPIED = 3  # so many times a failure counts while copies do the work, because they need the radio, too
 LASTS = 300.0  # s of wariness after the latest excess
 CHANCES = 8, 8  # at once and per second
 PAUSE_FIRST, PAUSE_LAST = 0.025, 8.0  # s between two chances of one id; it doubles, so the deaf leave some to others
@@ -68,8 +69,8 @@ class Deafness:
         self._wary_until = self._reported_at = -math.inf
         self._waiting: deque[tuple[NodeId, float]] = deque(maxlen=2 * WAITING)  # to whom, and since when
 
-    def ended(self, to: NodeId, acknowledged: bool) -> None:
-        """The radio's report on one unicast."""
+    def ended(self, to: NodeId, acknowledged: bool, copied: bool = False) -> None:
+        """The radio's report on one unicast. `copied`: this neighbor keeps asking for copies."""
         now = self._reported_at = self._env.now()
         if waiting := self._first_waiting(to):
             self._waiting.remove(waiting)
@@ -79,7 +80,7 @@ class Deafness:
                 self._waiting.remove(waiting)
             return
         addressee = self._addressee(to)
-        if not self._failures.take(1, now) or addressee.is_deaf(now) and self._is_full():
+        if not self._failures.take(COPIED if copied else 1, now) or addressee.is_deaf(now) and self._is_full():
             self._beware()
         self._note(addressee, failures=1)
 

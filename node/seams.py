@@ -163,7 +163,7 @@ class AcknowledgedChannels(Channels, Protocol):
     def acknowledged_position(self, link: LinkId) -> int: ...
 
 
-class TreeChannels(Channels, Protocol):
+class TreeChannels(AcknowledgedChannels, Protocol):
     def serves_tree(self, link: LinkId) -> bool:
         """Whether the link's channel is open, and not a device's."""
 

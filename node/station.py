@@ -176,7 +176,7 @@ class Station:
     def unicast_ended(self, to: NodeId, acknowledged: bool) -> None:
         """The radio's report on one unicast."""
         if self.running:
-            self._deafness.ended(to, acknowledged)
+            self._deafness.ended(to, acknowledged, self._copies.are_needed(to))
             self._release()
 
     def answered(self, by: NodeId, unicast_at: Sequence[float]) -> None:

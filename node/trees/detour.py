@@ -27,6 +27,23 @@ CALM = 60.0  # s without a JOIN, after which tries are forgotten
 NEIGHBORS = 64  # whose failures are remembered
 
 
+class Service:
+    """For how long the link to a parent has worked in both directions.
+
+    A stranger cannot make up the leader's news. But he can pass it on late and all at once, or pass nothing else."""
+
+    def __init__(self, interval: float) -> None:
+        """`interval`: of the leader's beacons (s)."""
+        self.seconds, self._interval = 0.0, interval
+        self._news_at, self._sent = 0.0, math.inf
+
+    def news(self, now: float, sent: int, acknowledged: int) -> None:
+        """It has brought news while its channel to the parent was at these positions."""
+        if acknowledged >= self._sent:
+            self.seconds += min(now - self._news_at, self._interval)
+        self._news_at, self._sent = now, sent
+
+
 class Detours:
     """Judges the links that this node opens to a new parent."""
 
@@ -71,7 +88,7 @@ class Detours:
             self._crossings.remember(route[-2:], None)
 
     def lost(self, link: LinkId, far: NodeId, worked: float) -> None:
-        """`worked`: for how long it has brought the leader's news (s). A deep node notices a dead link much later."""
+        """`worked`: its `Service` (s), not its age. A deep node notices a dead link much later."""
         now = self._env.now()
         if link != self._latest:
             return

@@ -29,6 +29,7 @@ from node.routes import has_come
 from node.seams import HopMessages, LinkMessages
 from node.state import changed
 from node.trees import Surroundings, TreeStatus
+from node.trees.detour import Service
 from node.trees.join import Join
 from node.trees.merge import Merge
 from node.trees.position import CHANGES, SEEKING, SETTLED, Standing
@@ -69,7 +70,7 @@ class Maodv:
         self._own_sequence = 0
         self._rhythm = Rhythm(self._env)
         self._news_at = 0.0  # when the leader was last heard anew
-        self._news = 0  # how often, since the parent was set; a stranger can delay news, but not make up any
+        self._service = Service(self._config.leader_interval)  # of the link to the parent
         self._recorded: TreeStatus | None = None
         self.join = Join(around, self)
         self.search = Search(around, self, self.join)
@@ -152,7 +153,7 @@ class Maodv:
         self._contrary.clear()
         self._turn.moved()
         self._enter(Standing.TURNED)
-        self._news_at, self._news = self._env.now(), 0
+        self._news_at, self._service = self._env.now(), Service(self._config.leader_interval)
         self._record()
 
     def _become_root(self, standing: Standing) -> None:
@@ -193,7 +194,7 @@ class Maodv:
         if self.links.get(far) != link:
             return
         del self.links[far]
-        self.join.detours.lost(link, far, (self._news - 1) * self._config.leader_interval)
+        self.join.detours.lost(link, far, self._service.seconds)
         vacancies = self.join.vacancies
         if far != self.parent or len(self.links) + len(vacancies) < self._config.max_links:
             vacancies.keep(far)  # but not a parent's extra place, which it could trade for a child's
@@ -328,7 +329,9 @@ class Maodv:
         if not news and standing is self.standing and root_path == self.root_path:
             return
         if news or self.standing is Standing.TURNED:
-            self._news_at, self._news = self._env.now(), self._news + 1
+            self._news_at = now = self._env.now()
+            if self._station.keyed:
+                self._service.news(now, self._channels.sent_position(link), self._channels.acknowledged_position(link))
         self.leader, self.leader_epoch, self.sequence = message.leader, message.epoch, message.sequence
         self.depth = message.depth + 1
         self.root_path = root_path

@@ -279,7 +279,8 @@ class Search:
             self._candidates.append(Candidate(hops[: crossing + 1], far_path, far_depth, message.seeking))
             if message.seeking:
                 return
-            if self._phase is Phase.COLLECTING and not self._answered:
+            often = self._join.detours.rank(self._candidates[-1].route)  # a stranger may be delaying the true reply
+            if self._phase is Phase.COLLECTING and not self._answered and not often:
                 self._choose_after(SETTLE)
             self._answered = True
 

@@ -466,3 +466,55 @@ def test_a_members_burst_of_made_up_answers_ends_no_honest_link():
     chain.every(2.0, burst, float("inf"))
     chain.stream(10)
     assert not [record for record in chain.kinds("link_lost") if record[-1]["neighbor"] < deaf.FIRST]
+
+
+@pytest.mark.parametrize("held", [0.0, 6.0, 12.0])
+def test_a_link_that_brings_beacons_but_carries_no_event_has_failed(held):
+    """He holds back the parent's SUB, drops the child's events, and ends the link before its channel would.
+
+    These channels are patient. With the defaults, he needs exact timing."""
+    world, got, child, fading = Tunneled(13, 12, channel_give_up=15.0, leader_losses=8), [], 12, (1, 2)
+    world.link(*world.brokers)
+    world.brokers[0].attach("program", got.append)
+    world.brokers[0].subscribe("program", "*")
+    world.brokers[child].attach("program", lambda event: None)
+    world.run(12.0)
+    heard, world.delays = world._heard, {}
+
+    def hollow(sender: int, to: int, drops: Drops, datagram: bytes) -> None:
+        carried = {type(one.message) for one in wire.decode(datagram, True).messages if type(one) is wire.Data}
+        if sender == 0 and wire.Sub in carried:
+            world.at(max(world.time, world.granted_at + held), partial(heard, sender, to, drops, datagram))
+        elif wire.Event not in carried:
+            heard(sender, to, drops, datagram)
+
+    world._heard = hollow
+    world.tunnel(0, lambda kinds, age: False)
+    world.run(3.0)
+    world.unlink(*fading)
+    world.run(3.0)
+    world.link(*fading)
+    for n in range(600):
+        world.brokers[child].publish("program", {"n": n})
+        world.run(0.1)
+        if world.time - world.granted_at > detour.YOUNG + 3 and (link := world.brokers[0].tree.links.get(child)):
+            world.brokers[0].tree.link_failed(link, "unanswered")
+    assert [event.attributes["n"] for event in got[-150:]] == list(range(450, 600))
+
+
+def test_a_way_that_was_tried_often_does_not_win_because_the_true_reply_is_late():
+    world = Tunneled(3, 2)
+    world.link(0, 1, 2)
+    world.run(8.0)
+    world.tunnel(0, lambda kinds, age: False)
+    world.run(3.0)
+    world.unlink(1, 2)
+    world.run(3.0)
+    world.link(1, 2)
+    send = world.envs[1].unicast
+    world.envs[1].unicast = lambda *told: world.at(world.time + 0.04, partial(send, *told))
+    for _ in range(detour.FAILURES):
+        world.run(detour.YOUNG + 3.0)
+        world.brokers[0].tree.link_failed(world.brokers[0].tree.links[2], "unanswered")
+    world.run(3.0)
+    assert world.brokers[2].tree.parent == 1 and not world.detours()
