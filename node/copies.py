@@ -48,6 +48,7 @@ TIMED = 64  # copies to one neighbor whose round trips are measured at once
 JAMS = 3  # so many in a row choke a link's copies
 CHOKED = 4  # by this factor
 NEEDED = 8  # unless so many of the neighbor's unicasts in a row have asked for them
+MANY = 0.4  # share of missing unicasts from which a node asks that often
 SLOWER = 3  # a relay's last try must still leave within 1 s, or a stranger could delay it beyond memory.LATELY
 SHORT = 64  # bytes of a datagram, such as an ACK, that needs no share
 RECORD_PAUSE = 60.0  # s between two records about one neighbor
@@ -60,6 +61,7 @@ class _Neighbor:
     beyond: int = 0  # unicasts that found the share used up
     asked_at: float = -math.inf  # when it last asked for copies
     requests: int = 0  # its latest unicasts in a row that asked
+    needed_at: float = -math.inf  # when they last were NEEDED
     repeated_at: float = -math.inf  # when we last repeated a unicast to it
     heard_since: bool = False  # since that repetition
     served_until: float = -math.inf  # with copies
@@ -68,6 +70,8 @@ class _Neighbor:
     jams: int = 0
     choked_until: float = -math.inf
     missed_at: float = -math.inf  # when a copy last came without its unicast, or a unicast came late
+    missing: float = 0.0  # their share, of about the latest 16
+    asking_at: float = -math.inf  # when our latest unicast to it left, if that asked
     recorded_at: float = -math.inf
     broadcasts: list[tuple[int, float]] = field(default_factory=list)  # counter and arrival, of the latest LATE s
     due: int = 0  # the counter of the broadcast before those
@@ -117,10 +121,13 @@ class Copies:
             self.once(sender, asking=True)  # or he would hold back the request, too
         if flags & wire.ADDRESSED:
             neighbor.requests = neighbor.requests + 1 if flags & wire.ASKING else 0
+            neighbor.missing += (bool(late or flags & wire.COPY) - neighbor.missing) / 16
         if flags & wire.ASKING:
             lasts = LASTS if now - neighbor.asked_at < LASTS else BRIEFLY
             neighbor.served_until = max(neighbor.served_until, now + lasts)
             neighbor.asked_at = now
+            if neighbor.requests >= NEEDED:
+                neighbor.needed_at = now
         if late or flags & wire.COPY:
             neighbor.missed_at = now
             if not neighbor.luck.take(1, now) and now - neighbor.recorded_at >= RECORD_PAUSE:
@@ -144,9 +151,9 @@ class Copies:
         return SLOWER if self._env.now() < self._choked_until else 1
 
     def are_needed(self, by: NodeId) -> bool:
-        """Whether this neighbor keeps asking for copies, as it does while our unicasts are missing."""
+        """Whether this neighbor has lately kept asking for copies, as it does while many unicasts are missing."""
         neighbor = self._neighbors.get(by)
-        return neighbor is not None and neighbor.requests >= NEEDED and self._env.now() - neighbor.asked_at < LASTS
+        return neighbor is not None and self._env.now() - neighbor.needed_at < LASTS
 
     def owes(self, to: NodeId) -> bool:
         """Whether the next unicast to this node gets a copy, whatever its share."""
@@ -158,7 +165,7 @@ class Copies:
         `tail`: it ends a long message. Nothing may follow that would show what is missing. `given_at`: when its
         sender takes it to have left (s)."""
         now, neighbor = self._env.now(), self._neighbor(to)
-        choked = CHOKED if now < neighbor.choked_until and not self.are_needed(to) else 1
+        choked = CHOKED if now < neighbor.choked_until and neighbor.requests < NEEDED else 1
         if size <= SHORT:
             return True
         if crowds * choked > 1 and neighbor.share.wait(now):
@@ -177,4 +184,7 @@ class Copies:
         if (neighbor := self._neighbors.get(to)) is None:
             return copied, asking
         now = self._env.now()
-        return copied or now < neighbor.served_until, asking or now - neighbor.missed_at < LASTS
+        enough = neighbor.missing < MANY and now - neighbor.asking_at < BRIEFLY  # or one loss would lift a choke
+        asking = asking or now - neighbor.missed_at < LASTS and not enough
+        neighbor.asking_at = now if asking else -math.inf
+        return copied or now < neighbor.served_until, asking

@@ -70,7 +70,7 @@ class Deafness:
         self._waiting: deque[tuple[NodeId, float]] = deque(maxlen=2 * WAITING)  # to whom, and since when
 
     def ended(self, to: NodeId, acknowledged: bool, copied: bool = False) -> None:
-        """The radio's report on one unicast. `copied`: this neighbor keeps asking for copies."""
+        """The radio's report on one unicast. `copied`: this neighbor has lately needed copies."""
         now = self._reported_at = self._env.now()
         if waiting := self._first_waiting(to):
             self._waiting.remove(waiting)

@@ -41,8 +41,8 @@ class Heard:
         "barred_until",
         "beacon_at",
         "entry",
-        "former_leader",
         "leader",
+        "lowest",
         "led_since",
         "left_at",
         "failures",
@@ -58,7 +58,7 @@ class Heard:
         self.entry = entry
         self.says = Known()  # only with a key
         self.leader: NodeId | None = None  # the latest that it is known to have named
-        self.former_leader: NodeId | None = None
+        self.lowest = math.inf  # of all such leaders; a merge lowers the id, and a split raises it
         self.led_since = self.beacon_at = now
         self.slots = 0  # beacons that could have come since the first
         self.barred_until = -math.inf
@@ -92,6 +92,18 @@ class Heard:
     def has_served(self) -> bool:
         """Whether the latest attachment to it has worked, and it has not been asked in vain since."""
         return self.failures == 0 and self.tried_at == self.left_at > -math.inf
+
+    def is_cut_off_from(self, other: Heard) -> bool:
+        """Whether it seems to have left the other's tree, and not the other way round."""
+        if self.leader is None or self.leader == self.lowest or other.is_alone() and not self.is_alone():
+            return False
+        if other.leader is None:  # a HELLO will tell, unless a stranger withholds it
+            return other.slots < UNTOLD
+        return self.lowest <= other.leader < self.leader
+
+    def is_alone(self) -> bool:
+        """Whether it is known to hear no broker."""
+        return self.says.hello is not None and not self.says.hello.hearing
 
     def is_gone(self, now: float) -> bool:
         return now - self.entry.heard_at > self.entry.patience or self.entry.heard_at == self.given_up_at
@@ -166,8 +178,7 @@ class Beacons:
         have served before the present one, or the device would go back and forth."""
         now, known = self._env.now(), (self._of[node] for node in among if node in self._of)
         fit = [one for one in known if one.has_served() and self._is_fit(one, now)]
-        if (leader := self._of[present].leader) is not None:  # whoever has lost that leader is the one that is cut off
-            fit = [one for one in fit if one.former_leader != leader]
+        fit = [one for one in fit if not one.is_cut_off_from(self._of[present])]
         first = min(fit, key=lambda one: one.home_since, default=None)
         return first.peer if first and first.home_since < self._of[present].home_since else None
 
@@ -215,7 +226,7 @@ class Beacons:
         leaders = {n: one.says.hello.leader for n, one in self._of.items() if one.says.hello and not one.is_gone(now)}
         for node, leader in leaders.items():
             if (one := self._of[node]).leader != leader:
-                one.former_leader, one.leader, one.led_since = one.leader, leader, now
+                one.lowest, one.leader, one.led_since = min(one.lowest, leader), leader, now
         others = [node for node, leader in leaders.items() if leader != leaders.get(broker)]
         if not others:
             self._apart = max(self._apart - step, 0.0)

@@ -241,3 +241,30 @@ def test_an_open_handoff_does_not_send_a_device_back_to_a_broker_that_has_left_t
     world.link(2, 3)
     world.run(90.0)
     assert [one["broker"] for one in world.of_kind("moved_in")] == [2, 1]
+
+
+# The links that break, the broker that then comes into range, s until home fades, and who serves the device.
+SPLITS = {
+    "the leader alone leaves": ([(0, 1)], 0, 40.0, [3, 0, 3]),
+    "home loses two leaders": ([(1, 2), (2, 3)], 1, 40.0, [3, 1]),
+    "the other leader is still unknown": ([(2, 3)], 1, 2.0, [3, 1]),
+}
+
+
+@pytest.mark.parametrize("split", SPLITS)
+def test_after_a_split_a_device_does_not_end_at_the_lone_broker(split):
+    broken, other, wait, visited = SPLITS[split]
+    world = Tunneled(5, 4, device=True)
+    world.link(*range(5))
+    world.subscribe()
+    world.run(30.0)
+    for link in broken:
+        world.unlink(*link)
+        world.run(15.0)
+    world.link(other, 4)
+    world.run(wait)
+    world.unlink(3, 4)
+    world.run(3.0)
+    world.link(3, 4)
+    world.run(90.0)
+    assert [one["broker"] for one in world.of_kind("moved_in")] == visited
