@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import math
 import os
 import socket
 import stat
@@ -229,8 +230,10 @@ class _Connection:
             self._control.waiting -= self._waiting
             self._left = True
             del self._control.connections[self._name]
-            with trio.CancelScope(shield=True):
-                await self._leave()
+            # If the node stops, the subscriptions end with its life. Records of that would read as the program's will.
+            if trio.current_effective_deadline() > -math.inf:
+                with trio.CancelScope(shield=True):
+                    await self._leave()
 
     async def _leave(self) -> None:
         """Take the subscriptions back, a few at a time, one program after the other."""

@@ -221,7 +221,7 @@ class Port:
         self.source = radio.source
         ahead = max(time.time() - trio.current_time() for _ in range(5))  # the reading that was delayed least
         self._offset = -trio.current_time() if settings.began is None else ahead - settings.began
-        self._now = 0.0
+        self._now = min(trio.current_time() + self._offset, 0.0)  # it must not go back if `began` lies ahead
         self._wall: float | None = None  # the wall clock less now() at its last record; None unless it is watched
         self._heap: list[tuple[float, int, _Timer]] = []
         self._rejected: set[tuple[str, str]] = set()  # (publisher, reason) that the log has named

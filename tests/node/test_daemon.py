@@ -72,7 +72,8 @@ def test_three_hosts_publish_subscribe_and_restart(three):
         until(lambda: two.receive(0), "an event by looks without a wait")
         assert two.receive(0) is None
         before = two.epoch
-    b.end()
+        b.end()
+    assert not b.kinds("unsubscribed"), "the analysis would take it for the program's will"
     assert b.process.returncode == 0 and not b.socket.exists()
     assert [record["epoch"] for record in b.kinds("node_stopped")] == [before]
     b.start()
@@ -466,3 +467,12 @@ def test_attributes_cross_the_socket_unchanged():
     ):
         with pytest.raises(lines.BadLine):
             lines.attributes_in(bad)
+
+
+def test_a_nodes_time_does_not_go_back_if_the_run_begins_later():
+    async def life(radio):
+        port = Port(Settings(node=1, began=time.time() + 3600), radio, 1)
+        assert port.now() <= port.tick() < 0
+
+    with closing(Radio(Settings(node=1, interface="lo", broadcast="127.255.255.255", port=0))) as radio:
+        trio.run(life, radio)
