@@ -204,6 +204,7 @@ def _all_notes(whole: Findings, cut: pd.DataFrame, of_captures: list[str]) -> li
         *whole.outsiders.notes(run),
         *(whole.order.notes() if whole.order else ()),
         *lives.notes(run, cut),
+        *lives.uncounted(run, found, cut),
         *lives.unheard(run, found, whole.lives, cut),
         *unrecorded.notes(whole.unrecorded, run.hosts),
         *_notes(whole),

@@ -18,6 +18,8 @@ HOLE = 3.0  # of these intervals between two such reports: some are missing, or 
 WORLD_QUIET = 3.0  # s that a world may be without a record if it tells of its radio each second ...
 MEDIA = ("sim", "netns")  # ... as these do
 QUIET = 2.0  # intervals of its reports on traffic that a living node may be without a record, with some to spare
+AT_THE_END = 2.0  # s before a run's end in which a life may be cut off without a note, however seldom its host reports
+MOST_UNCOUNTED = 0.03  # share of all hosts' time whose traffic such lives may take with them, likewise
 CUT = ["node", "epoch", "t", "back"]
 
 
@@ -74,7 +76,7 @@ def _last_records(spans: pd.DataFrame, segments: pd.DataFrame) -> dict[tuple[int
 
 def notes(run: Run, cut: pd.DataFrame) -> list[str]:
     """What a reader must know of lives that were taken to end with their last record. `run` has its end."""
-    early = cut[(cut["t"] < run.ended - _quiet(run)) | cut["back"].notna()]
+    early = cut[(cut["t"] < run.ended - AT_THE_END) | cut["back"].notna()]
     if early.empty:
         return []
     told = [
@@ -86,6 +88,16 @@ def notes(run: Run, cut: pd.DataFrame) -> list[str]:
         f"lives without a recorded end ({len(early)}), as after a power cut or in a file that was cut off, are "
         f"taken to end with their last record: {some(told)}; until a host is back, nothing is expected at "
         "its clients"
+    ]
+
+
+def uncounted(run: Run, found: Ingest, cut: pd.DataFrame) -> list[str]:
+    """A note if such lives can have left much traffic unrecorded. `run` has its end."""
+    if cut.empty or len(cut) * _interval(run) <= MOST_UNCOUNTED * len(found.nodes) * run.ended:
+        return []
+    return [
+        f"a life that was cut off has not recorded up to {_interval(run):g} s of its traffic, so the overhead may be "
+        "too low; stop the nodes before you copy their records, or use a shorter node.traffic_interval"
     ]
 
 

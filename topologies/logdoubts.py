@@ -37,17 +37,8 @@ def of_column(name: str, kind: str, cells: Cells, stated: bool) -> str | None:
     if stated:
         return None
     if kind == "number":
-        if zero := next(((line, cell) for line, cell in cells if _LEADING_ZERO.fullmatch(cell)), None):
-            return (
-                f"{_cell(name, zero)} is read as a number, {zero[1].lstrip('+0') or '0'}; call it {name}:text to "
-                "keep its zeros"
-            )
-        if odd_one := next((one for one in cells if _may_be_id(one[1])), None):
-            return (
-                f"{_cell(name, odd_one)} is read as a number; if it is an id, write all its digits and call the column "
-                f"{name}:text, and else {name}:number"
-            )
-        return _no_data(name, cells) or _spelled_twice(name, cells)
+        doubts = _like_an_id(name, cells) or _spelled_twice(name, cells), _no_data(name, cells)
+        return "; also, ".join(filter(None, doubts)) or None
     if kind != "text":
         return None
     missing = [one for one in cells if one[1].strip().casefold() in _MISSING or _FAILED_FORMULA.fullmatch(one[1])]
@@ -78,6 +69,20 @@ def of_column(name: str, kind: str, cells: Cells, stated: bool) -> str | None:
 def _may_be_id(cell: str) -> bool:
     """Spreadsheets round numbers of twelve digits or more."""
     return is_rounded(cell) and float(cell) >= 1e11 or _LIKE_AN_ID.fullmatch(cell) is not None
+
+
+def _like_an_id(name: str, cells: Cells) -> str | None:
+    if zero := next(((line, cell) for line, cell in cells if _LEADING_ZERO.fullmatch(cell)), None):
+        return (
+            f"{_cell(name, zero)} is read as a number, {zero[1].lstrip('+0') or '0'}; call it {name}:text to "
+            "keep its zeros"
+        )
+    if odd_one := next((one for one in cells if _may_be_id(one[1])), None):
+        return (
+            f"{_cell(name, odd_one)} is read as a number; if it is an id, write all its digits and call the column "
+            f"{name}:text, and else {name}:number"
+        )
+    return None
 
 
 def _no_data(name: str, cells: Cells) -> str | None:

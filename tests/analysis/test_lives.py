@@ -302,3 +302,12 @@ def test_what_the_collection_says_is_said(tmp_path):
     }
     run = read(write(log, tmp_path / "run"))
     assert "node 2, life 100 is left out: x" in run.notes and list(run.hosts) == [0, 1, 5] and run.silent == (5,)
+
+
+@pytest.mark.parametrize("interval", [1.0, 30.0])
+def test_seldom_reports_do_not_hide_a_life_that_was_cut_off(spark, tmp_path, interval):
+    log = power_cut(None, "")
+    log.scenario["node"]["traffic_interval"] = interval
+    notes = str(analyse(write(log, tmp_path / "run")).notes)
+    assert "host 1's records end at 19.0 s" in notes
+    assert ("overhead may be too low" in notes) == (interval > 1)

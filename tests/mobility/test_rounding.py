@@ -79,7 +79,15 @@ def test_degrees_in_short_floats_are_noted(tmp_path, bits, axes):
 
 @pytest.mark.parametrize(
     ("written", "unit"),
-    [(" (mSec)", "ms"), (" (mS)", "ms"), ("MSec", "ms"), ("_uS", "us"), (" (\u00b5s)", "us"), ("_\u03bcsec", "us")],
+    [
+        ("ms", "ms"),
+        (" (mSec)", "ms"),
+        (" (mS)", "ms"),
+        ("MSec", "ms"),
+        ("_uS", "us"),
+        (" (\u00b5s)", "us"),
+        ("_\u03bcsec", "us"),
+    ],
 )
 def test_a_heading_keeps_the_prefix_of_its_unit(tmp_path, written, unit):
     (path := tmp_path / "t.contacts").write_text(f"a,b,start{written},end{written}\n1,2,0,30000000\n", "utf-8")

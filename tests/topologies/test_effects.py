@@ -407,3 +407,8 @@ def test_the_generators_payload_changes_neither_times_nor_kinds(tmp_path):
     scenarios = (load(tmp_path, PARK, {"workload.payload": size}) for size in (0, 100))
     plain, padded = ([event[:2] for event in publications(one)] for one in scenarios)
     assert plain == padded != []
+
+
+def test_one_doubt_about_a_column_does_not_hide_its_mark_of_no_data():
+    told = logdoubts.of_column("v", "number", [(2, "05"), (3, "-999"), (4, "20")], False)
+    assert "keep its zeros" in told and "-999" in told

@@ -404,6 +404,7 @@ def _fits(words: list[str], role: str) -> bool:
 def _words(heading: str) -> list[str]:
     """In lower case. Capitals begin words, as in `startTime`, but not within a unit, as in `mSec`."""
     words: list[str] = []
+    heading = re.sub(r"(?i)(start|begin|end|stop|time|duration)([mun]s(?:ec)?)\b", r"\1 \2", heading)
     for run in re.findall("[A-Za-z]+", re.sub("[\u00b5\u03bc]", " u", heading)):
         words += [run] if run.lower() in _TIME_UNITS else re.findall("[A-Z]?[a-z]+|[A-Z]+(?![a-z])", run)
     if len(words) > 2 and "".join(words[-2:]).lower() in _TIME_UNITS:
