@@ -18,6 +18,7 @@ from node import wire
 from node.beacon import WHOLE, Known
 from node.binding import Binding
 from node.ids import NodeId, Peer
+from node.memory import Memory
 from node.neighbor import Neighbor, believed
 from node.seams import Radio
 
@@ -31,6 +32,8 @@ STAY = 60.0  # s for which a device that has had to come back does not move to a
 APART = 30.0  # s of hearing two trees for each record; a repair takes much less
 UNTOLD = 5 * WHOLE  # beacons without a known leader that count as much
 AWAY = 10.0  # s without a beacon after which a broker is no home: the device may have walked away from it
+LEADERS = 8  # lost ones that are remembered of each broker
+SETTLED = 120.0  # s of service without a lost leader, after which the rest of its tree counts as a tree of its own
 FORGIVEN = 120.0  # s after its latest failure, from which a broker has its full rank until the next
 
 
@@ -42,7 +45,7 @@ class Heard:
         "beacon_at",
         "entry",
         "leader",
-        "lowest",
+        "lost",
         "led_since",
         "left_at",
         "failures",
@@ -58,7 +61,7 @@ class Heard:
         self.entry = entry
         self.says = Known()  # only with a key
         self.leader: NodeId | None = None  # the latest that it is known to have named
-        self.lowest = math.inf  # of all such leaders; a merge lowers the id, and a split raises it
+        self.lost: Memory[NodeId, float] = Memory(LEADERS)  # its former ones, and until when it named them
         self.led_since = self.beacon_at = now
         self.slots = 0  # beacons that could have come since the first
         self.barred_until = -math.inf
@@ -95,11 +98,12 @@ class Heard:
 
     def is_cut_off_from(self, other: Heard) -> bool:
         """Whether it seems to have left the other's tree, and not the other way round."""
-        if self.leader is None or self.leader == self.lowest or other.is_alone() and not self.is_alone():
+        lost = {leader for leader, at in self.lost.items() if self.left_at - at < SETTLED or self.is_alone()}
+        if not lost or other.is_alone() and not self.is_alone():
             return False
         if other.leader is None:  # a HELLO will tell, unless a stranger withholds it
             return other.slots < UNTOLD
-        return self.lowest <= other.leader < self.leader
+        return other.leader in lost
 
     def is_alone(self) -> bool:
         """Whether it is known to hear no broker."""
@@ -226,7 +230,10 @@ class Beacons:
         leaders = {n: one.says.hello.leader for n, one in self._of.items() if one.says.hello and not one.is_gone(now)}
         for node, leader in leaders.items():
             if (one := self._of[node]).leader != leader:
-                one.lowest, one.leader, one.led_since = min(one.lowest, leader), leader, now
+                if one.leader is not None and one.leader < leader:  # a merge lowers the id, and a split raises it
+                    one.lost.remember(one.leader, now)
+                one.lost.pop(leader, None)
+                one.leader, one.led_since = leader, now
         others = [node for node, leader in leaders.items() if leader != leaders.get(broker)]
         if not others:
             self._apart = max(self._apart - step, 0.0)

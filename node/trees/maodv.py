@@ -183,6 +183,7 @@ class Maodv:
             self.set_parent(node)
         if parent and self._station.keyed:  # without a key, a forged LEAVE would start detours, and they stop no forger
             self.join.detours.opened(link)
+            self._stand_in_later(link)
         self._notices.gained(link)
         if not parent and self.standing is not Standing.TURNED:
             self._tell([link])
@@ -283,6 +284,19 @@ class Maodv:
         self._own_sequence += 1
         self.sequence = self._own_sequence
         self._changed()
+
+    def _stand_in_later(self, link: LinkId) -> None:
+        self._env.call_later(self._config.leader_interval / 2, lambda: self._stand_in(link))
+
+    def _stand_in(self, link: LinkId) -> None:
+        """Speak like an orphan while the new link to the parent has brought no beacon. A stranger may be withholding
+        them, and the true links below must not time out before his."""
+        if self.standing is Standing.TURNED and self.parent is not None and self.links[self.parent] == link:
+            self._own_sequence += 1
+            if children := self.children():
+                beacon = wire.Leader(self.me, self._epoch, self._own_sequence, depth=0, seeking=True, path=(self.me,))
+                self._channels.send(children, beacon)
+            self._stand_in_later(link)
 
     def _tell(self, links: list[LinkId]) -> None:
         if links:

@@ -380,6 +380,7 @@ MUTANTS = [
     _in("join", "others' links are not avoided", " or self.detours.avoids_route(route)", "", "false links take turns"),
     _in("detour", "one direction will do", "acknowledged >= self._sent", "True", "a link without events is good"),
     _in("detour", "a burst counts", "min(now - self._news_at, self._interval)", "self._interval", "so is a late one"),
+    _in("maodv", "nobody stands in", "if children := self.children():", "if False:", "true links time out first"),
     _in("search", "any reply will do", " and not often", "", "a false way wins by being first"),
     _in("join", "no longer waits", "min(self._timeouts - 1, FALSE_HOPS)", "0", "a slow false link stops all joins"),
     _in("join", "tries are not counted", "self.detours.tried(route)", "pass", "false ways always come first"),

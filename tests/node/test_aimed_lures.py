@@ -11,6 +11,7 @@ import pytest
 
 from node import wire
 from node.broker import Broker
+from node.roaming import beacons
 from node.roaming.device import Device
 from tests.node.radio_world import RadioWorld
 from tests.node.test_aimed_wormhole import Drops, Tunneled
@@ -268,3 +269,21 @@ def test_after_a_split_a_device_does_not_end_at_the_lone_broker(split):
     world.link(3, 4)
     world.run(90.0)
     assert [one["broker"] for one in world.of_kind("moved_in")] == visited
+
+
+@pytest.mark.parametrize(("ago", "withheld"), [(20.0, set()), (beacons.SETTLED + 10, {wire.Hello})])
+def test_a_device_comes_home_from_an_island_although_home_once_lost_a_leader(ago, withheld):
+    world = Tunneled(6, 5, device=True)
+    world.link(0, 3, 4, 5)
+    world.link(1, 2)
+    world.subscribe()
+    world.run(30.0)
+    world.stop(0)
+    world.run(ago)
+    world.tunnel(1, lambda kinds, age: bool(kinds & withheld))
+    world.run(40.0)
+    world.unlink(4, 5)
+    world.run(3.0)
+    world.link(4, 5)
+    world.run(10.0)
+    assert [one["broker"] for one in world.of_kind("moved_in")] == [4, 1, 4]

@@ -518,3 +518,24 @@ def test_a_way_that_was_tried_often_does_not_win_because_the_true_reply_is_late(
         world.brokers[0].tree.link_failed(world.brokers[0].tree.links[2], "unanswered")
     world.run(3.0)
     assert world.brokers[2].tree.parent == 1 and not world.detours()
+
+
+@pytest.mark.parametrize("passed", [0.0, 0.5], ids=["no beacon", "one beacon"])
+@pytest.mark.parametrize("near", [[6], [3], [1, 6]], ids=str)
+def test_a_merge_with_a_silent_island_does_not_tear_a_healthy_tree_apart(near, passed):
+    """He relays host 0, which is alone, but drops its data after so many s of each link."""
+    world = Tunneled(7, 6)
+    world.link(*range(1, 7))
+    world.subscribe()
+    world.brokers[1].attach("program", lambda event: None)
+    world.run(20.0)
+    heard, world.delays = world._heard, {wire.Data: 0.03}  # so that the ACK comes alone
+    world._heard = lambda sender, to, drops, datagram: heard(sender, to, (lambda *_: 0) if sender else drops, datagram)
+    for host in near:
+        world.tunnel(0, lambda kinds, age: bool(kinds & {wire.Data, wire.Leave, wire.Reset}) and age >= passed, host)
+    for n in range(180):
+        world.brokers[1].publish("program", {"n": n})
+        world.run(0.5)
+    world.run(10.0)
+    assert sum(record["neighbor"] == 0 for record in world.of_kind("link_lost")) >= 3
+    assert len(world.got) == 180
