@@ -202,3 +202,15 @@ def test_time_zero_says_that_it_leaves_an_idle_beginning(tmp_path, name, text, t
 def test_contacts_that_begin_late_but_in_the_first_half_get_a_note(tmp_path, first, wait, options, told):
     text = "".join(f"0 {k + 1} {first + k * wait} 200000\n" for k in range(9))
     assert (f"begins only at {first} s" in str(read(tmp_path, "x.contacts", text, **options).notes)) == told
+
+
+@pytest.mark.parametrize(
+    ("row", "format"),
+    [
+        ("pi0\t2024-05-01 10:00:0{}\t52.52\t13.405\t7\t1.20\n", "gpsdat"),
+        ("13.405 52.52 0 170000000{}\n", "cabspotting"),
+    ],
+)
+def test_a_table_without_a_header_does_not_get_its_axes_from_a_format_of_the_same_shape(tmp_path, row, format):
+    with pytest.raises(TraceError, match=f'give format = .*"{format}"'):
+        read(tmp_path, "walk.txt", "".join(map(row.format, range(5))))

@@ -65,7 +65,8 @@ def _recognize_cabs(head: Head) -> Match:
     if not _is_cab(_first_row(head)):
         return Match.NO
     dated = all(_is_cab(row) and row[3] > 1e8 for row in head.numbers)
-    return Match.SURE if dated and any(row[0] % 1 for row in head.numbers) else Match.MAYBE
+    newest_first = dated and bool(head.numbers) and head.numbers[0][3] >= head.numbers[-1][3]  # unlike a logger's
+    return Match.SURE if newest_first and any(row[0] % 1 for row in head.numbers) else Match.MAYBE
 
 
 def _parse_cabs(reading: Reading) -> Iterator[Fix]:

@@ -7,14 +7,23 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from mobility.formats.format import Format, Match, Source
+from mobility.formats.format import Format, Head, Match, Source
 from mobility.formats.samples import RECORDED, Samples
 from mobility.formats.simulators.common import SKIPPED, coarse, fixed_step, usual_step
 from mobility.formats.values import number
 from mobility.movement import Movement
 from mobility.textfile import NotUnderstood, TraceError, read_lines
 
-_ROW = re.compile(r"([^\t]+)\t(\d{4}-\d\d-\d\d \d\d:\d\d:[\d.]+(?:[-+]\d\d:\d\d)?)\t(\S+)\t(\S+)\t\d+\t[-+.\deE]+")
+_ROW = re.compile(r"([^\t]+)\t(\d{4}-\d\d-\d\d \d\d:\d\d:[\d.]+(?:[-+]\d\d:\d\d)?)\t(\S+)\t(\S+)\t(\d+)\t[-+.\deE]+")
+_STATUS = "70"  # in every row that SUMO writes
+
+
+def _recognize(head: Head) -> Match:
+    """Sure only with SUMO's status: the export of any database can have such rows, with the latitude first."""
+    rows = [_ROW.fullmatch(line) for line in head.lines]
+    if not rows or not rows[0]:
+        return Match.NO
+    return Match.SURE if all(row[5] == _STATUS for row in rows if row) else Match.MAYBE
 
 
 def _read(source: Source) -> Movement:
@@ -51,7 +60,7 @@ FORMAT = Format(
     name="gpsdat",
     title="SUMO's gpsdat",
     endings=(".gpsdat",),
-    recognize=lambda head: Match.SURE if head.lines and _ROW.fullmatch(head.lines[0]) else Match.NO,
+    recognize=_recognize,
     read=_read,
     options=(*RECORDED, "coordinates"),
 )
