@@ -482,7 +482,8 @@ def _slept(gathered: _Gathered, clocks: dict[LifeId, Clock]) -> Iterator[str]:
             woke = clock.run_time(sleeps.time(name, at))
             yield (
                 f"node {name[0]} slept from {woke - step:.1f} to {woke:.1f} s, and its later times are corrected for "
-                "that; it counts as up meanwhile, so the events that it missed count as lost"
+                "that; it counts as up meanwhile, so the events that it missed count as lost. Its wall clock tells how "
+                "long it slept, often only to a second, so its latencies may be off by more than the clocks' bound"
             )
         for at, step in sleeps.unknown.get(name, ())[:NAMED]:
             yield (

@@ -114,6 +114,7 @@ class Control:
         self.waiting = 0  # bytes, for all programs
         self.leaving = trio.Lock()  # whose subscriptions leave now
         self.turn = _Turn()
+        self.cut_off: list[str] = []  # clients that were connected when `serve` was cancelled
         self.connections: dict[str, _Connection] = {}  # by the client's name
         if isinstance(broker, Device):
             broker.on_denied = self._denied
@@ -230,8 +231,9 @@ class _Connection:
             self._control.waiting -= self._waiting
             self._left = True
             del self._control.connections[self._name]
-            # If the node stops, the subscriptions end with its life. Records of that would read as the program's will.
-            if trio.current_effective_deadline() > -math.inf:
+            if trio.current_effective_deadline() == -math.inf:  # the node stops
+                self._control.cut_off.append(self._name)
+            else:
                 with trio.CancelScope(shield=True):
                     await self._leave()
 

@@ -184,6 +184,8 @@ async def serve(
                 await anext(signals)
                 programs.cancel_scope.cancel()  # programs leave before the node does
             port.tick()
+            for client in control.cut_off if control is not None else ():
+                broker.detach(client)  # at the instant of the stop, or the analysis would take it for their will
             broker.stop()
             world.cancel_scope.cancel()
 

@@ -73,7 +73,8 @@ def test_three_hosts_publish_subscribe_and_restart(three):
         assert two.receive(0) is None
         before = two.epoch
         b.end()
-    assert not b.kinds("unsubscribed"), "the analysis would take it for the program's will"
+    [left], [stopped] = b.kinds("unsubscribed"), b.kinds("node_stopped")
+    assert left["t"] == stopped["t"], "or the analysis takes it for the program's will"
     assert b.process.returncode == 0 and not b.socket.exists()
     assert [record["epoch"] for record in b.kinds("node_stopped")] == [before]
     b.start()

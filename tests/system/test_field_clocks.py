@@ -85,6 +85,7 @@ def test_the_times_of_a_host_that_slept_are_corrected(tmp_path, asleep):
     assert [note.partition(",")[0] for note in found.notes] == [
         f"node {node} slept from {begin:.1f} to {end:.1f} s" for node, spans in asleep.items() for begin, end in spans
     ]
+    assert all("more than the clocks' bound" in note for note in found.notes)
     assert json.loads((found.path / "manifest.json").read_text())["started"][:19] in (
         "2023-11-14T22:13:20",
         "2023-11-14T22:13:19",
