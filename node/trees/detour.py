@@ -78,8 +78,15 @@ class Detours:
     def came_to_nothing(self, since: float) -> None:
         """A JOIN has failed that was out since then (s)."""
         if self._began <= since < self._ends:
-            longest = self._began + (PAUSE - 1) * self._seconds
-            self._ends = min(self._ends + self._env.now() - since, longest)
+            self._prolong(self._ends + self._env.now() - since)
+
+    def wait_for(self, node: NodeId) -> None:
+        """This neighbor may be the true way, but cannot be joined while a stranger keeps it seeking."""
+        if self._is_on() and not self.keeps_failing(node):
+            self._prolong(self._env.now() + self._seconds)
+
+    def _prolong(self, until: float) -> None:
+        self._ends = min(max(self._ends, until), self._began + (PAUSE - 1) * self._seconds)
 
     def joined(self, route: Route) -> None:
         """This root has joined by this route."""
@@ -113,7 +120,10 @@ class Detours:
 
     def avoids(self, node: NodeId) -> bool:
         """Whether no link to this neighbor may open now."""
-        return self._is_on() and self._failures.get(node, 0) >= FAILURES
+        return self._is_on() and self.keeps_failing(node)
+
+    def keeps_failing(self, node: NodeId) -> bool:
+        return self._failures.get(node, 0) >= FAILURES
 
     def avoids_route(self, route: Route) -> bool:
         """Whether this root may not join by this route now."""

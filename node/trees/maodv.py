@@ -37,6 +37,8 @@ from node.trees.search import Search
 from node.trees.turn import BROKEN, Turn
 
 PATH = 64  # ids of a root path that are known; a deeper node knows the nearest
+DRIFT = 10  # leader intervals; a repair takes at most four with the defaults
+LONG_DRIFT = 60  # if requests arrive: the root then tries our ways, too, and this link is more likely true
 FORMER = 64  # links lost by this life that are remembered
 DEEPEST = 255  # depths beyond are counted no further
 # What goes up to the parent, at once and per second. Each has its own rate, so a flood of one leaves the others alone.
@@ -71,6 +73,7 @@ class Maodv:
         self._rhythm = Rhythm(self._env)
         self._news_at = 0.0  # when the leader was last heard anew
         self._service = Service(self._config.leader_interval)  # of the link to the parent
+        self._unsettled = 0  # ticks, less the settled ones
         self._recorded: TreeStatus | None = None
         self.join = Join(around, self)
         self.search = Search(around, self, self.join)
@@ -271,6 +274,19 @@ class Maodv:
             self._beacon()
         elif self._env.now() - self._news_at > interval * (self._config.leader_losses + self._patience()):
             self.lose(self.links[self.parent], "no_leader", tell=True)
+        if self._station.keyed:
+            self._limit_drift()
+
+    def _limit_drift(self) -> None:
+        """Leave a parent that seeks for too long, if there is another way. A stranger can keep it seeking, and withhold
+        its requests from this node. He can also pass on a settled beacon now and then, so one does not start anew."""
+        self._unsettled = min(max(self._unsettled + (-1 if self.settled else 1), 0), LONG_DRIFT)
+        is_asked = self._env.now() - self.search.passed_at < DRIFT * self._config.leader_interval
+        limit = LONG_DRIFT if is_asked else DRIFT
+        if self._unsettled >= limit and self.standing is Standing.ADRIFT and self.merge.hears_a_way():
+            assert self.parent is not None, "a member has one"
+            self._unsettled = 0
+            self.lose(self.links[self.parent], "no_leader", tell=True)
 
     def _patience(self) -> float:
         """Intervals to wait longer: those below more than those above, who then speak as orphans in time.
@@ -344,7 +360,7 @@ class Maodv:
             return
         if news or self.standing is Standing.TURNED:
             self._news_at = now = self._env.now()
-            if self._station.keyed:
+            if self._station.keyed and not message.seeking:
                 self._service.news(now, self._channels.sent_position(link), self._channels.acknowledged_position(link))
         self.leader, self.leader_epoch, self.sequence = message.leader, message.epoch, message.sequence
         self.depth = message.depth + 1

@@ -104,7 +104,14 @@ class Merge:
     def hello_received(self, node: NodeId, hello: wire.Hello) -> None:
         self._heard[node] = Heard(hello.leader, hello.depth, hello.seeking)
         self._line.add(node)
+        if hello.seeking and self._tree.standing is Standing.LEADER and node not in self._tree.links:
+            self._joins.detours.wait_for(node)
         self._compare(node)
+
+    def hears_a_way(self) -> bool:
+        """Whether a neighbor beside the tree's links is settled, and its links do not keep failing."""
+        others = (node for node, heard in self._heard.items() if not heard.seeking and node not in self._tree.links)
+        return not all(map(self._joins.detours.keeps_failing, others))
 
     def changed(self) -> None:
         """This node's own leader may have changed: the neighbors' beacons are to be judged anew."""

@@ -23,6 +23,7 @@ first request: a made-up crowd could then delay every repair.
 
 from __future__ import annotations
 
+import math
 from enum import auto
 from typing import NamedTuple
 
@@ -137,6 +138,7 @@ class Search:
         self._candidates: list[Candidate] = []
         self._timer: Timer | None = None
         self._answered = False  # in this attempt, by a fragment that has a leader
+        self.passed_at = -math.inf  # s: when a request last went out from here, ours or the parent's
         self.relayed: HopMessages = {wire.Rreq: self._request_relayed, wire.Rrep: self._reply}
 
     def _enter(self, phase: Phase) -> None:
@@ -189,6 +191,7 @@ class Search:
         self._timer = self._env.call_later(wait, self._choose)
 
     def _ask(self) -> None:
+        self.passed_at = self._env.now()
         self._request = (self._request + 1) & 0xFFFFFFFF
         self._station.broadcast(
             wire.Rreq(
@@ -301,6 +304,7 @@ class Search:
         if len(hops) == 1 and message.rid is not None and tree.links.get(seeker) == message.rid:
             tree.lose(tree.links[seeker], "far_end")  # the other end has noticed before we did
         if tree.parent == sender.node:
+            self.passed_at = self._env.now()
             if self._first(message) and len(hops) <= self._config.request_hops:
                 forward = message._replace(hops=(*hops, self._me))
                 self._env.call_later(

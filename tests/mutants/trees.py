@@ -277,8 +277,8 @@ MUTANTS = [
     _in(
         "maodv",
         "own number begun anew",
-        "self._own_sequence += 1",
-        "self._own_sequence = self.sequence + 1",
+        "self._own_sequence += 1\n        self.sequence",
+        "self._own_sequence = self.sequence + 1\n        self.sequence",
         "beacons go on from another leader's count",
         "numbers only have to grow for each leader, and those of others are never lower than where it began",
     ),
