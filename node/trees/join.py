@@ -108,6 +108,7 @@ class _Pending(NamedTuple):
     route: tuple[NodeId, ...]
     done: Done
     began: float  # s
+    firm: float  # s for which a leader keeps it up, although that refuses the JOINs of others
 
 
 class _Crossing(NamedTuple):
@@ -202,7 +203,7 @@ class Join:
         That is always later, after `most` s at the latest. `hops`: how many there are to the other root, as claimed.
         """
         self._request = (self._request + 1) & 0xFFFFFFFF
-        pending = self._pending = _Pending(self._request, rid, path, route, done, self._env.now())
+        pending = self._pending = _Pending(self._request, rid, path, route, done, self._env.now(), self._firm(route))
         self._timer = self._env.call_later(min(self.wait(hops), most), lambda: self._end("timeout"))
         if self._next_hop(route, 0) is None or self.detours.avoids_route(route):
             self._timer.cancel()
@@ -212,6 +213,13 @@ class Join:
             self.detours.tried(route)
         message = wire.Join(pending.request, rid, path or (), route, ())
         self._send(route[1], message, lambda: self._end("gone", pending))
+
+    def _firm(self, route: Route) -> float:
+        """After many tries, chance decides. A stranger could time the JOINs of others so that ours always gives way, or
+        so that theirs always do."""
+        if not self.detours.rank(route):
+            return self._config.join_wait
+        return -math.inf if self._env.random.random() < 0.5 else self.wait(0)
 
     def wait(self, hops: int) -> float:
         """Seconds that a JOIN may take if there are so many hops to the other root."""
@@ -310,8 +318,8 @@ class Join:
             self._walked.first_time((message.route[0], message.request))
         if parent is None:
             seeking = self._tree.standing is Standing.ORPHAN
-            if not seeking:
-                self.time_out_after(self._config.join_wait)
+            if not seeking and self._pending is not None:
+                self.time_out_after(self._pending.firm)
             if self.pending or (seeking and message.route[0] < self._me):
                 self._refuse(message, sender, "busy")
                 return

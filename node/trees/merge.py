@@ -109,9 +109,10 @@ class Merge:
         self._compare(node)
 
     def hears_a_way(self) -> bool:
-        """Whether a neighbor beside the tree's links is settled, and its links do not keep failing."""
-        others = (node for node, heard in self._heard.items() if not heard.seeking and node not in self._tree.links)
-        return not all(map(self._joins.detours.keeps_failing, others))
+        """Whether a neighbor beside the tree's links is settled or has another root, and does not keep failing."""
+        tree, detours = self._tree, self._joins.detours
+        others = (node for node, heard in self._heard.items() if not heard.seeking or heard.leader != tree.leader)
+        return any(node not in tree.links and not detours.keeps_failing(node) for node in others)
 
     def changed(self) -> None:
         """This node's own leader may have changed: the neighbors' beacons are to be judged anew."""
