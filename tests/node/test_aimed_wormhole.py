@@ -208,7 +208,8 @@ def test_ways_that_never_become_links_do_not_use_up_the_detours(victim):
     assert world.delivered_of(60) == 60
 
 
-def test_a_false_link_that_always_works_for_a_while_does_not_keep_the_true_way_from_its_turn():
+@pytest.mark.parametrize("late", [0.0, 0.04], ids=["prompt", "the true reply is late"])
+def test_a_false_link_that_always_works_for_a_while_does_not_keep_the_true_way_from_its_turn(late):
     world = Tunneled(3, 2)
     world.link(0, 1, 2)
     world.run(8.0)
@@ -217,6 +218,8 @@ def test_a_false_link_that_always_works_for_a_while_does_not_keep_the_true_way_f
     world.unlink(1, 2)
     world.run(3.0)
     world.link(1, 2)
+    send = world.envs[1].unicast
+    world.envs[1].unicast = lambda *told: world.at(world.time + late, partial(send, *told))
     for _ in range(detour.FAILURES):
         world.run(detour.YOUNG + 3.0)
         world.brokers[0].tree.link_failed(world.brokers[0].tree.links[2], "unanswered")
@@ -500,24 +503,6 @@ def test_a_link_that_brings_beacons_but_carries_no_event_has_failed(held):
         if world.time - world.granted_at > detour.YOUNG + 3 and (link := world.brokers[0].tree.links.get(child)):
             world.brokers[0].tree.link_failed(link, "unanswered")
     assert [event.attributes["n"] for event in got[-150:]] == list(range(450, 600))
-
-
-def test_a_way_that_was_tried_often_does_not_win_because_the_true_reply_is_late():
-    world = Tunneled(3, 2)
-    world.link(0, 1, 2)
-    world.run(8.0)
-    world.tunnel(0, lambda kinds, age: False)
-    world.run(3.0)
-    world.unlink(1, 2)
-    world.run(3.0)
-    world.link(1, 2)
-    send = world.envs[1].unicast
-    world.envs[1].unicast = lambda *told: world.at(world.time + 0.04, partial(send, *told))
-    for _ in range(detour.FAILURES):
-        world.run(detour.YOUNG + 3.0)
-        world.brokers[0].tree.link_failed(world.brokers[0].tree.links[2], "unanswered")
-    world.run(3.0)
-    assert world.brokers[2].tree.parent == 1 and not world.detours()
 
 
 @pytest.mark.parametrize("passed", [0.0, 0.5], ids=["no beacon", "one beacon"])
