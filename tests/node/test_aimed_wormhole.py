@@ -524,3 +524,11 @@ def test_a_merge_with_a_silent_island_does_not_tear_a_healthy_tree_apart(near, p
     world.run(10.0)
     assert sum(record["neighbor"] == 0 for record in world.of_kind("link_lost")) >= 3
     assert len(world.got) == 180
+
+
+@pytest.mark.parametrize(("times", "worked"), [([0, 2, 4, 6], 6), ([0, 6, 6, 6], 2), ([6, 6, 6, 6], 0)])
+def test_beacons_that_were_held_back_do_not_count_as_service(times, worked):
+    service = detour.Service(2.0)
+    for now in times:
+        service.news(now, sent=0, acknowledged=0)
+    assert service.seconds == worked
