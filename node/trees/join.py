@@ -60,6 +60,7 @@ the way of another offer may take; an orphan's whole search has a deadline. Even
 hop until its repetition. After a timeout, a root therefore allows for that until it has joined. He can also relay a
 tree link, keep its channel healthy, and stop only the joins that cross it. So with a key, a link ends if it does not
 carry a JOIN or its answer, and each further timeout allows for one more link that holds both back until their last try.
+He could outlast any fixed number of those, and abuse a large one to keep a root waiting. So in the end chance decides.
 """
 
 from __future__ import annotations
@@ -71,6 +72,7 @@ from typing import NamedTuple
 from node import wire
 from node.bucket import Bucket
 from node.config import NodeConfig
+from node.copies import SLOWER
 from node.environment import Timer
 from node.ids import LinkId, NodeId, Peer
 from node.memory import Memory, Once
@@ -87,7 +89,8 @@ WALK = 128  # nodes of a walk; a join that would go further is refused
 PROMPT_HOPS = 10  # that `join_wait` suffices for; longer ways get their share more
 SLOWED_HOP = 2 * (WAITS[0] + 0.015)  # s there and back, with a repetition each way, its jitter and its airtime
 FALSE_HOP = 2 * 1.15 * sum(WAITS)  # s there and back, each way until the relay gives up
-FALSE_HOPS = 4  # that a root allows for at most
+FALSE_HOPS = 4  # that a root allows for after many timeouts; n times as many with a chance of 1 in n
+MOST_FALSE_HOPS = 32
 OVER_LINKS = 48, 32  # JOINs and answers that a radio has room for: at once, and per second
 OLD_ENDS = ("old_near", "old_far")  # roles of the ends of the lost link
 REMEMBERED = 8  # joins that crossed from one neighbor to this node and may still be granted, or opened
@@ -154,6 +157,7 @@ class Join:
         self._pending: _Pending | None = None
         self._timer: Timer | None = None
         self._timeouts = 0  # with a key: of JOINs, since the latest that succeeded
+        self._false_hops = 0.0  # that the latest JOIN allows for
         self._over_links, self._busy_until = Bucket(*OVER_LINKS, self._env.now()), -math.inf
         self.sought = False  # another orphan was granted to join this one
         # near end -> (seeker, request) -> its join; one that was granted just now is needed longest
@@ -203,6 +207,7 @@ class Join:
         That is always later, after `most` s at the latest. `hops`: how many there are to the other root, as claimed.
         """
         self._request = (self._request + 1) & 0xFFFFFFFF
+        self._false_hops = self._allowance(hops)
         pending = self._pending = _Pending(self._request, rid, path, route, done, self._env.now(), self._firm(route))
         self._timer = self._env.call_later(min(self.wait(hops), most), lambda: self._end("timeout"))
         if self._next_hop(route, 0) is None or self.detours.avoids_route(route):
@@ -213,6 +218,12 @@ class Join:
             self.detours.tried(route)
         message = wire.Join(pending.request, rid, path or (), route, ())
         self._send(route[1], message, lambda: self._end("gone", pending))
+
+    def _allowance(self, hops: int) -> float:
+        """For how many false hops a JOIN waits. A link counts SLOWER times while the air seems full."""
+        if self._timeouts - 1 <= FALSE_HOPS:
+            return max(self._timeouts - 1, 0)
+        return min(FALSE_HOPS / (1.0 - self._env.random.random()), SLOWER * hops, MOST_FALSE_HOPS)
 
     def _firm(self, route: Route) -> float:
         """After many tries, chance decides. A stranger could time the JOINs of others so that ours always gives way, or
@@ -226,7 +237,7 @@ class Join:
         wait = self._config.join_wait * max(1.0, hops / PROMPT_HOPS)
         if not self._timeouts:
             return wait
-        return max(wait, SLOWED_HOP * min(hops, ROUTE + WALK)) + FALSE_HOP * min(self._timeouts - 1, FALSE_HOPS)
+        return max(wait, SLOWED_HOP * min(hops, ROUTE + WALK)) + FALSE_HOP * self._false_hops
 
     def time_out_after(self, wait: float) -> None:
         """End the JOIN that is out, if it has been for longer than this (s)."""
@@ -478,7 +489,8 @@ class Join:
 
     def _memory(self) -> float:
         """Seconds that a join is remembered at its far new end: longer than its root waits for it."""
-        return self._config.join_wait * (ROUTE + WALK) / PROMPT_HOPS
+        held = FALSE_HOP * MOST_FALSE_HOPS if self._station.keyed else 0.0
+        return self._config.join_wait * (ROUTE + WALK) / PROMPT_HOPS + held
 
     def _crossing(self, link: LinkId) -> tuple[NodeId, int] | None:
         far, now = link.far_end(self._me), self._env.now()

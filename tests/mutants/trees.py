@@ -382,7 +382,8 @@ MUTANTS = [
     _in("detour", "a burst counts", "min(now - self._news_at, self._interval)", "self._interval", "so is a late one"),
     _in("maodv", "nobody stands in", "if children := self.children():", "if False:", "true links time out first"),
     _in("search", "any reply will do", " and not often", "", "a false way wins by being first"),
-    _in("join", "no longer waits", "min(self._timeouts - 1, FALSE_HOPS)", "0", "a slow false link stops all joins"),
+    _in("join", "no longer waits", "FALSE_HOP * self._false_hops", "0", "a slow false link stops all joins"),
+    _in("join", "a fixed longest wait", " / (1.0 - self._env.random.random())", "", "two false links outlast it"),
     _in("join", "tries are not counted", "self.detours.tried(route)", "pass", "false ways always come first"),
     _in("join", "a detour runs out", "self.detours.came_to_nothing(pending.began)", "pass", "false ways use it up"),
 ]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable
 from functools import partial
+from itertools import pairwise
 from typing import Any
 
 import pytest
@@ -152,11 +153,12 @@ def test_no_timing_decides_whether_a_leaders_failing_join_gives_way_to_another(a
     assert set(kept[8:]) == {True, False}
 
 
-@pytest.mark.slow
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="an open attack: docs/security.md")
-def test_joins_cross_two_false_links_although_the_air_seems_full():
+@pytest.mark.parametrize(("links", "seconds"), [(2, 60.0), pytest.param(5, 180.0, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("seed", [1, 2])
+def test_joins_cross_false_links_although_the_air_seems_full(links, seconds, seed):
     """Late data and ACKs make a relay wait three times as long. He passes joins on just before it gives up."""
-    world, tries, begun = Relayed([], 1), defaultdict(list), False
+    last = 2 * links
+    world, tries, begun = Relayed([], seed, hosts=last + 3), defaultdict(list), False
 
     def received(sender: int, passes: Callable, datagram: bytes, *rest: Any) -> bool:
         if wire.glance(datagram)[0].node != sender or not begun:
@@ -173,18 +175,18 @@ def test_joins_cross_two_false_links_although_the_air_seems_full():
         world.clock.call_at(now + delay, partial(passes, datagram, *rest))
         return False
 
-    for link in (0, 2), (2, 4):
+    for link in pairwise(range(0, last + 1, 2)):
         for sender, to in link, link[::-1]:
             node = world.sim.brokers[to]
             node.datagram_received = partial(received, sender, node.datagram_received)
         world.restore(link)
         world.run(4.0)
         world.fade((link[1] - 1, link[1]))
-    for host in 0, 4:
+    for host in 0, last:
         world.subscribe(host, "*")
         world.every(0.5, partial(world.publish, host, text="x" * 60), float("inf"))
     begun = True
     world.run(15.0)
-    world.fade((4, 5))
-    world.run(60.0)
-    assert world.sim.brokers[5].tree.parent == 4
+    world.fade((last, last + 1))
+    world.run(seconds)
+    assert world.sim.brokers[last + 1].tree.parent == last
