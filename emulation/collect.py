@@ -84,7 +84,7 @@ def collect(sources: Sequence[Path], out: Path, config: NodeConfig | None = None
             (aligned.left_out | {name: why for found in surveys.values() for name, why in found.mixed.items()}).items()
         )
     )
-    clocks = aligned.clocks
+    clocks = gathered.sleeps.widened(aligned.clocks)
     duration = round(max(clock.run_time(gathered.lives[name].last) for name, clock in clocks.items()), 6)
     nodes, walls = sorted({node for node, _ in clocks}), _walls(gathered.lives, clocks)
     unread = list(_unread(sources, files))  # before there is an output, which may lie in one of these folders
@@ -482,8 +482,8 @@ def _slept(gathered: _Gathered, clocks: dict[LifeId, Clock]) -> Iterator[str]:
             woke = clock.run_time(sleeps.time(name, at))
             yield (
                 f"node {name[0]} slept from {woke - step:.1f} to {woke:.1f} s, and its later times are corrected for "
-                "that; it counts as up meanwhile, so the events that it missed count as lost. Its wall clock tells how "
-                "long it slept, often only to a second, so its latencies may be off by more than the clocks' bound"
+                "that; it counts as up meanwhile, so the events that it missed count as lost. The length of its "
+                f"sleep is known to {sleeps.wrong[name, at]:.3f} s, which the clocks' bound includes"
             )
         for at, step in sleeps.unknown.get(name, ())[:NAMED]:
             yield (

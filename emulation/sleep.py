@@ -2,6 +2,7 @@
 
 The clock of a node's records stands still meanwhile, and its wall clock jumps ahead when it wakes. A wall clock also
 jumps when it is set. The datagrams of others tell the two apart: after a sleep, they seem to come that much earlier.
+They also measure the sleep, whose length a wall clock often knows only to a second.
 """
 
 from __future__ import annotations
@@ -13,7 +14,8 @@ from itertools import combinations
 from statistics import median_low
 from typing import NamedTuple
 
-from emulation.alignment import BORN, DRIFT, MINUTE, Life, LifeId, delays
+from emulation.alignment import BORN, DATAGRAMS, DRIFT, MINUTE, ONE_WAY, Clock, Life, LifeId, delays
+from emulation.clockbounds import Bound
 
 STEP = 0.1  # s by which a wall clock jumps ahead; no sleep is shorter
 SLACK = 2.0  # s by which the delays on the two sides of a jump may differ
@@ -63,6 +65,45 @@ class Sleeps:
                     has_met or not _is_boot(jump, lives[name], own, began.get(name, math.inf))
                 ):
                     self.unknown[name].append(jump)
+        self.wrong: dict[tuple[LifeId, float], float] = {}  # s by which each sleep's length may be off, by its `at`
+        for name, slept in self.slept.items():
+            for k, jump in enumerate(slept):
+                measured = (self._length(name, jump, other, lives) for other in lives if other != name)
+                wrong, length = min(filter(None, measured), default=(SLACK, jump.step))
+                if abs(length - jump.step) > wrong:
+                    slept[k] = Jump(jump.at, length)
+                self.wrong[name, jump.at] = wrong + abs(length - slept[k].step)
+
+    def _length(
+        self, name: LifeId, jump: Jump, other: LifeId, lives: Mapping[LifeId, Life]
+    ) -> tuple[float, float] | None:
+        """The error and the length (s) of a sleep by another life's clock. It takes datagrams in both directions,
+        before and after, without a further sleep of either in between."""
+        own, its = ([one.at for one in (*self.slept.get(n, ()), *self.unknown.get(n, ()))] for n in (name, other))
+        ways = [_offsets(name, other, lives, sent, False) for sent in (True, False)]
+        bounds = []  # of the offset at the jump: the most before and after, then the least
+        for series, sign in zip(ways, (1, -1), strict=True):
+            before, after = _around(jump, series)
+            for side in (before, after) if before else ():
+                near = [
+                    sign * offset + DRIFT * abs(t - jump.at)
+                    for t, offset in side
+                    if not any(at != jump.at and (t < at) != (jump.at < at) for at in own)
+                    and not any((t + offset < at) != (sum(before[-1]) < at) for at in its)
+                ]
+                bounds += [sign * min(near)] if near else []
+        if len(bounds) < 4 or bounds[0] < bounds[2] or bounds[1] < bounds[3]:  # one of them is false
+            return None
+        least, most = bounds[3] - bounds[0], bounds[1] - bounds[2]
+        return ((most - least) / 2, (most + least) / 2) if most - least < SLACK else None
+
+    def widened(self, clocks: Mapping[LifeId, Clock]) -> dict[LifeId, Clock]:
+        """The clocks, with the errors of the sleeps. Any clock may have been aligned by way of a sleeper's."""
+        wrong = sum(error for (name, _), error in self.wrong.items() if name in clocks)
+        return {
+            name: clock._replace(wrong=clock.wrong + wrong * (clock.by in (DATAGRAMS, ONE_WAY)))
+            for name, clock in clocks.items()
+        }
 
     def time(self, name: LifeId, t: float) -> float:
         """A time of a life's clock, had it kept running."""
@@ -93,6 +134,11 @@ def _offsets(
     )
 
 
+def _around(jump: Jump, offsets: Sequence[Bound]) -> tuple[list[Bound], list[Bound]]:
+    """The nearest before a jump, and after it."""
+    return [one for one in offsets if one[0] < jump.at][-NEAR:], [one for one in offsets if one[0] >= jump.at][:NEAR]
+
+
 def _is_boot(jump: Jump, life: Life, own: Sequence[Jump], published: float) -> bool:
     """Whether a jump may pass as a clock that is set after booting. `published`: when the life first did (s). Had it
     slept after that, those events would be counted against the hosts that it meets later."""
@@ -107,8 +153,7 @@ def _was_sleep(
 ) -> bool | None:
     """True if only a sleep explains what the other clock gained, False if only a clock that was set does, else None.
     Each further jump between the datagrams, `own` or `its`, may be a sleep too: two equal sleeps gain nothing."""
-    before = [one for one in offsets if one[0] < jump.at][-NEAR:]
-    after = [one for one in offsets if one[0] >= jump.at][:NEAR]
+    before, after = _around(jump, offsets)
     if not before or not after:
         return None
     gained = median_low(offset for _, offset in after) - median_low(offset for _, offset in before)

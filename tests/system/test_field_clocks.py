@@ -85,11 +85,27 @@ def test_the_times_of_a_host_that_slept_are_corrected(tmp_path, asleep):
     assert [note.partition(",")[0] for note in found.notes] == [
         f"node {node} slept from {begin:.1f} to {end:.1f} s" for node, spans in asleep.items() for begin, end in spans
     ]
-    assert all("more than the clocks' bound" in note for note in found.notes)
     assert json.loads((found.path / "manifest.json").read_text())["started"][:19] in (
         "2023-11-14T22:13:20",
         "2023-11-14T22:13:19",
     )
+
+
+@pytest.mark.parametrize("sleeper", [0, 1, 2])
+@pytest.mark.parametrize("off", [-0.9, 0.02, 0.5])
+def test_datagrams_measure_a_sleep_that_the_wall_clock_has_rounded(tmp_path, sleeper, off):
+    asleep, relayed = {sleeper: [(300, 330)]}, lambda a, b, t: b == 2
+    found = walk(tmp_path, 600, [1] * 3, relayed, asleep, lambda node, t: off * (node == sleeper and t >= 330))
+    assert delays(found) == pytest.approx([DELAY] * len(delays(found)), abs=0.002)
+    assert len(found.notes) == 1 and max(clock.wrong for clock in found.clocks.values()) < 0.02
+
+
+@pytest.mark.parametrize("off", [-0.9, 0.5])
+def test_the_bound_covers_a_sleep_that_no_clock_has_measured(tmp_path, off):
+    asleep = {0: [(300, 390)], 1: [(330, 360)]}
+    found = walk(tmp_path, 600, [1, 1], asleep=asleep, set_by=lambda node, t: off * node * (t >= 360))
+    assert sum(clock.wrong for clock in found.clocks.values()) >= abs(off)
+    assert "known to 2.000 s" in found.notes[0]
 
 
 @pytest.mark.parametrize("seconds", [0.3, 1.9])
