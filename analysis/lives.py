@@ -13,13 +13,13 @@ import pandas as pd
 
 from analysis.ingest import Ingest
 from analysis.run import Run, some
+from topologies.notes.node import MOST_UNCOUNTED
 
 HOLE = 3.0  # of these intervals between two such reports: some are missing, or the host stood still
 WORLD_QUIET = 3.0  # s that a world may be without a record if it tells of its radio each second ...
 MEDIA = ("sim", "netns")  # ... as these do
 QUIET = 2.0  # intervals of its reports on traffic that a living node may be without a record, with some to spare
 AT_THE_END = 2.0  # s before a run's end in which a life may be cut off without a note, however seldom its host reports
-MOST_UNCOUNTED = 0.03  # share of all hosts' time whose traffic such lives may take with them, likewise
 CUT = ["node", "epoch", "t", "back"]
 
 

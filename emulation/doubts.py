@@ -25,6 +25,7 @@ from topologies.workload import Subscribe
 MOST_LOGGED = 1000  # rows of a log that are searched for a match of each filter
 MOST_PAIRS = 1_000_000  # of rows and filters that are held against each other
 ROWS_ENOUGH, EARLY = 20, 0.05  # so many rows within this share of the run are more likely in min
+MANY_VALUES = 5  # of an attribute in a log, from which it may be a measurement
 MOST_DRAWN = 200_000  # events whose times are drawn, to see which of them are due at hosts that are down
 
 
@@ -127,10 +128,10 @@ def texts_of_filters(scenario: Scenario) -> set[str]:
 
 
 def of_bounds(scenario: Scenario) -> Iterator[str]:
-    """Bounds that look like numbers, but are texts."""
+    """Bounds that look like numbers, with or without a unit, but are texts."""
     for k, row in enumerate(scenario.workload.subscribe):
         for part in (part for text in row.all_filters for part in parse(text) if part.op in ORDERINGS):
-            if isinstance(bound := part.values[0], str) and re.fullmatch(r"-?[0-9]+(\.[0-9]+)?", bound):
+            if isinstance(bound := part.values[0], str) and re.fullmatch(r"-?[0-9]+([.,][0-9]+)? ?[^0-9]{0,5}", bound):
                 yield (
                     f'workload.subscribe[{k}]: {part} compares texts letter by letter, so "100" comes before "30"; '
                     "write numbers without quotes, here and in the events"
@@ -138,11 +139,13 @@ def of_bounds(scenario: Scenario) -> Iterator[str]:
 
 
 def of_intervals(scenario: Scenario) -> Iterator[str]:
-    """`in [20, 60]` of an attribute that is drawn from a range: in mathematics, that is an interval."""
+    """`in [20, 60]` of an attribute with many values, drawn or logged: in mathematics, that is an interval."""
     workload = scenario.workload
     events = (workload.event, *(row.event for row in workload.publish))
     ranges = Uniform | Normal | Exponential | Walk
     spread = {name for event in events for name, value in event.items() if isinstance(value, ranges)}
+    logged = {pair for row in publications.of(scenario) for pair in row.event.items()}
+    spread |= {name for name, values in Counter(name for name, _ in logged).items() if values >= MANY_VALUES}
     for k, row in enumerate(workload.subscribe if spread else ()):
         for part in (part for text in row.all_filters for part in parse(text) if part.name in spread):
             if note := like_interval(part):

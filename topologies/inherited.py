@@ -145,7 +145,7 @@ def _radio(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterato
     )
     if "obstacles" in old and "obstacles" not in new:
         yield "radio.model: the new model does not inherit the obstacles, which only log_distance has"
-    reach = set(new) - {"shadowing", "coherence", "fading", "obstacles"}
+    reach = set(new) & {"range", "tx_power", "sensitivity"}
     if not reach and (lost := [key for key in old if key != "obstacles" and key not in new]):
         wanted = "tx_power or sensitivity" if "range" in lost else "range"
         yield (

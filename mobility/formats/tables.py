@@ -19,7 +19,7 @@ from mobility.formats.format import Files, Format, Head, Holds, Match, Source, T
 from mobility.formats.samples import MOST_NAME, MOST_SAMPLES, RECORDED, Samples
 from mobility.formats.sampling import extent, present_at, segments
 from mobility.formats.unread import Unread
-from mobility.formats.values import is_number, number, quoted
+from mobility.formats.values import Thousands, is_number, number, quoted
 from mobility.movement import Movement
 from mobility.options import METERS, SECONDS, Options
 from mobility.textfile import ALWAYS_UNPACKED, MOST_BYTES, MOST_RATIO, NotUnderstood, TraceError, open_bytes, read_lines
@@ -179,6 +179,7 @@ def _read(rows_of: Callable[[Path, Samples, Options], Rows], source: Source) -> 
 def _take(path: Path, rows: Rows, layout: _Layout, host: str, samples: Samples) -> set[str]:
     """Add the rows of one file, and return their hosts."""
     hosts, empty, counted = set(), False, False
+    thousands = Thousands([column for role, column in layout.at.items() if role not in ("node", "date")])
     node, date, clock = layout.at.get("node"), layout.at.get("date"), layout.at["time"]
     samples.time_unit, samples.elevations = layout.time_unit, layout.elevations
     for line, cells in rows:
@@ -187,6 +188,7 @@ def _take(path: Path, rows: Rows, layout: _Layout, host: str, samples: Samples) 
         if node is not None:
             host = cells[node].strip()
         hosts.add(host)
+        thousands.watch(cells)
         when = cells[clock] if date is None else f"{cells[date].replace('/', '-')}T{cells[clock]}"
         time = samples.timestamps.read(path, line, when) if ":" in when else number(path, line, when, layout.time_unit)
         counted = counted or ":" not in when
@@ -205,6 +207,7 @@ def _take(path: Path, rows: Rows, layout: _Layout, host: str, samples: Samples) 
         samples.notes.append(
             f"numbers without a stated unit are read as {' and '.join(units)}; see {' and '.join(units.values())}"
         )
+    samples.notes += thousands.notes()
     if empty:
         samples.notes.append("after a row with empty coordinates, its host is down until its next position")
     return hosts

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
@@ -22,6 +22,7 @@ _UNEVEN = (-9.5, -4.5, -3.5, -2.5, 3.5, 4.5, 5.5, 5.75, 6.5, 8.5, 8.75, 9.5, 10.
 _ZONES = frozenset(timedelta(hours=hours) for hours in (*range(-12, 15), *_UNEVEN))
 _SPANS = "times such as 08:00-09:00 are read as a time and its zone; if they are spans, remove their ends"
 _ODD_ZONE = "time zones that no place has are applied; if they are the end of a span such as 08:00-08:10, remove them"
+_GROUPED = re.compile(r"-?(\d{0,3}|[1-9]\d{0,2}\.\d{3})")
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _PARTS = {1e-3: 1e3, 1e-6: 1e6, 1e-9: 1e9}  # dividing is exact where multiplying is not: 3e10 * 1e-9 > 30
 
@@ -63,6 +64,28 @@ def members(path: Path, pairs: list[tuple[str, Any]]) -> dict[str, Any]:
 def is_nested(value: object) -> bool:
     """An object can hold anything, so it is never harmless, and neither is a list that may hold one."""
     return any(isinstance(one, dict | list) for one in (value if isinstance(value, list) else [value]))
+
+
+class Thousands:
+    """Finds columns such as 990, 1.000, 1.010, in which a point may separate thousands."""
+
+    def __init__(self, columns: Iterable[int]) -> None:
+        self._seen: dict[int, dict[bool, str]] = {column: {} for column in columns}  # a cell with a point, one without
+
+    def watch(self, cells: Sequence[str]) -> None:
+        for column in list(self._seen):
+            if not _GROUPED.fullmatch(cell := cells[column].strip()):
+                del self._seen[column]
+            elif cell:
+                self._seen[column].setdefault("." in cell, cell)
+
+    def notes(self) -> Iterator[str]:
+        for column, seen in self._seen.items():
+            if len(seen) == 2:
+                yield (
+                    f"column {column + 1} has both {seen[False]} and {seen[True]}, whose point is read as a decimal "
+                    "point; if it separates thousands, remove it"
+                )
 
 
 class Timestamps:

@@ -120,6 +120,7 @@ def on(tmp_path, base, text):
         (NUMBERED + CRASH.format(1), "run.seed = 2", None),
         (NUMBERED, "hosts.count = 2", "hosts.count: the hosts do not inherit their names"),
         (PARK + "radio.range = 50", LOG, "radio.model: the new model does not inherit range; give tx_power"),
+        (PARK + "radio.range = 50", LOG + "\nradio.exponent = 3", "radio.model: the new model does not inherit range"),
         (PARK + "radio.range = 50", LOG + "radio.shadowing = 0", "the new model does not inherit range"),
         (PARK + LOG + "radio.fading = 1", "radio.shadowing = 0", None),
         (PARK + "radio.range = 50", LOG + "radio.tx_power = 3", None),

@@ -70,6 +70,11 @@ def remarks(scenario: Scenario) -> Iterator[str]:
         )
     yield from _hosts(scenario, whole)
     start = scenario.mobility.start
+    if start and _is_copy(scenario.mobility):
+        yield (
+            "mobility.start: counts from the start of the run whose saved movement this is; for a time of the "
+            "original trace, use the scenario that names it"
+        )
     if not scenario.run.is_short:
         used = whole.first(len(moved))  # what other hosts do is not replayed
         yield from (f"mobility.trace: {note}" for note in _times(used, start, start + scenario.run.duration))

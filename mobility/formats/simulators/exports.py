@@ -89,6 +89,8 @@ def _read_glomosim(source: Source) -> Movement:
             time = number(path, line, match[2], _UNITS[match[3]])
             samples.add(line, match[1], time, *numbers(path, line, match.group(4, 5, 6)))
             hosts[-1].add(match[1])
+            if time and not match[3] and ".glomo_" not in path.name:
+                samples.note("lines are read as `id time (x, y, z)`, with the id first and the time in s")
             if match[7].strip(" \t0."):
                 samples.note(_ORIENTATION)
         if not hosts[-1]:
