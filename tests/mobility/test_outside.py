@@ -62,6 +62,8 @@ def test_a_model_from_a_file_moves_the_hosts_and_the_run_says_where_it_came_from
     monkeypatch.delenv("ROAMCAST_MOBILITY")
     again = topologies.load(path / "scenario.toml")  # which needs no model
     reseeded = topologies.load(path / "scenario.toml", {"run.seed": 2})
+    later = {"mobility.start": 1, "run.duration": 29}
+    assert "counts from the start of the run" in "".join(runner.notes(topologies.load(path / "scenario.toml", later)))
     assert ["does not change how hosts move" in "".join(runner.notes(one)) for one in (again, reseeded)] == [
         False,
         True,
