@@ -205,7 +205,6 @@ class SubscriptionForwarding(Replaying):
         """Enter these as if the link's far end had told them, before it knows, and as if it had asked for what it may
         have missed. Its UNSUBs of them are older than that knowledge and do not count before `assured`."""
         if link in self.links:
-            self.links[link].spoken_for = True
             self.holding.assume(link, (wanted.hash for wanted in filters), rid)
             since = self._missed_since(link)
             self.replay(link, [wanted for wanted in filters if self.enter(link, wanted, since)], since)
@@ -389,11 +388,9 @@ class SubscriptionForwarding(Replaying):
             self._ask(hop, key, wanted, since)
         if key in own:
             return False
+        # even an honest link can be full: by a REC in its name, or by SUBs that have crossed a change of tables
         full = type(hop) is LinkId and len(own) >= MAX_FILTERS_PER_LINK + spare
-        if full and type(hop) is LinkId and not self.links[hop].spoken_for:
-            self._refuse(hop)
-            return False
-        if hop in self.table.hops_of(key):  # it was retired, and nobody has been told yet
+        if hop in self.table.hops_of(key) and (not full or key == UMBRELLA.hash):  # retired, and nobody told yet
             return self.table.add(hop, wanted)
         if self.table.leaving:  # one out for one in, so that retired entries cannot pile up
             next(self._clearing())

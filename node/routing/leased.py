@@ -159,6 +159,12 @@ class Leased(Replaying):
         self._refuse(link)
         return [wanted for wanted in filters if wanted.hash not in excess]
 
+    def _refuse(self, link: LinkId) -> None:
+        state = self.links[link]
+        if not state.refused:  # once a link, or its far end could fill the log
+            state.refused = True
+            self._env.record("refused", what=f"filters over link {link}", limit=MAX_FILTERS_PER_LINK)
+
     def _make_room(self, link: LinkId, filters: Collection[Filter]) -> None:
         """Entries that only wait for their removal give way. The far end has counted their places as free."""
         held, keys = self.table.filters_of(link), {wanted.hash for wanted in filters}

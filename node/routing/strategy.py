@@ -22,7 +22,7 @@ from node.routing.duplicates import SeenEvents
 from node.routing.effort import Effort
 from node.routing.recent import Recent
 from node.routing.retelling import Retelling
-from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, Hop, SubscriptionTable
+from node.routing.table import FilterHash, Hop, SubscriptionTable
 from node.routing.told import Told
 from node.seams import AcknowledgedChannels, Delivery, Digest, HopMessages, LinkMessages, Neighborhood, Rooted, Sender
 
@@ -103,12 +103,6 @@ class Strategy:
         for link, told in self.links.items():
             if link in outer.links:
                 told.pace = outer.links[link].pace
-
-    def _refuse(self, link: LinkId) -> None:
-        state = self.links[link]
-        if not state.refused:  # once a link, or its far end could fill the log
-            state.refused = True
-            self._env.record("refused", what=f"filters over link {link}", limit=MAX_FILTERS_PER_LINK)
 
     # ---- local clients --------------------------------------------------------------------------
     def subscribe(self, client: str, wanted: Filter) -> None:

@@ -49,7 +49,6 @@ class Told:
         "asked",
         "to_unsub",
         "refused",
-        "spoken_for",
         "cover",
         "bytes",
         "excess",
@@ -72,7 +71,6 @@ class Told:
         self.asked: dict[FilterHash, float] = {}  # from when on (s) the far end was asked for events
         self.to_unsub: dict[FilterHash, None] = {}
         self.refused = False  # its far end went past MAX_FILTERS_PER_LINK
-        self.spoken_for = False  # a REC has entered filters in its name, so it may be full through no fault of its own
         self.cover = Candidates() if covering else None  # of `filters` and `excess`
         self.bytes = 0  # of `filters`
         self.excess: OrderedDict[FilterHash, Filter] = OrderedDict()  # wanted, but without room

@@ -237,7 +237,8 @@ def test_a_neighbor_that_advertises_without_end_is_limited():
     core, (link,) = world.cores[0], world.links.values()
     for part in parts(parse(f"x = {x}") for x in range(MAX_FILTERS_PER_LINK + 100)):
         core.receive(link, wire.Adv(part))
-    assert len(core.routing.advertisements.table) == MAX_FILTERS_PER_LINK and len(core.env.of_kind("refused")) == 1
+    assert len(core.routing.advertisements.table) == MAX_FILTERS_PER_LINK + 1  # and the umbrella
+    assert len(core.env.of_kind("refused")) == 1
     assert {wire.Adv, wire.Unadv, wire.AdvSnapshot} <= allowance.SPREADING
     core.receive(link._replace(nonce=link.nonce + 1), wire.Adv((parse("*"),)))
     assert core.drops == ["dead_link"]

@@ -265,13 +265,16 @@ def test_filters_over_a_link_are_bounded_and_the_refusal_is_recorded_once():
     many = [parse(f"x = {i}") for i in range(MAX_FILTERS_PER_LINK + 10)]
     for part in parts(many):
         core.receive(links[1], wire.Sub(part, None))
-    assert len(core.routing.table.filters_of(links[1])) == MAX_FILTERS_PER_LINK
+    assert len(core.routing.table.filters_of(links[1])) == MAX_FILTERS_PER_LINK + 1  # and the umbrella
     *told, held = core.env.of_kind("refused")
-    assert held == {"what": f"filters over link {links[1]}", "limit": MAX_FILTERS_PER_LINK}
+    assert held == {
+        "what": f"filters over link {links[1]}, which gets all events instead",
+        "limit": MAX_FILTERS_PER_LINK,
+    }
     assert [one["what"].split(",")[0] for one in told] == [f"filters told over link {links[far]}" for far in (2, 3)]
     core.clients.subscribe("c", many[-1])
     core.receive(links[2], wire.Sub((many[-2],), None))
-    assert len(core.routing.table) == MAX_FILTERS_PER_LINK + 2
+    assert len(core.routing.table) == MAX_FILTERS_PER_LINK + 3
 
 
 def test_table_digest_is_that_of_the_set():

@@ -95,7 +95,7 @@ def test_snapshots_that_never_end_fill_twice_the_room_and_the_next_whole_one_fre
     table = victim.broker.routing.table
     for start in (0, 4000, 4300):
         snapshot(victim, MANY[start:][:4000], last=False)
-    assert len(table) == 2 * MAX_FILTERS_PER_LINK
+    assert len(table) == 2 * MAX_FILTERS_PER_LINK + 1  # and the umbrella
     snapshot(victim, MANY[-1:])
     assert table.distinct() == MANY[-1:]
 
