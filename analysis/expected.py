@@ -55,6 +55,11 @@ class Wishes:
                 pairs.append(Pair(node, client, not up))
         return pairs
 
+    def leaving(self, filters: Iterable[str], at: float, end: float) -> set[Client]:
+        """Clients that held one of the filters `at` that moment, but not until `end` (s), although their host lived."""
+        gone = _covering(self._held, filters, at, at) - _covering(self._held, filters, at, end)
+        return {(node, client) for node, client in gone if self.lived(node, at, end)}
+
     def wanting(self, filters: Iterable[str], at: float) -> set[int]:
         """Hosts, up or down, with a client that asked for one of the filters at that moment (s)."""
         return {node for node, _ in _covering(self._wants, filters, at, at)}

@@ -300,7 +300,8 @@ def _odd(tables: dict[str, pd.DataFrame], sums: Counter[str]) -> dict[str, Any]:
     were published at another host than their name says; `doubled`, those that have an attribute twice; `links`, changes
     of tree links whose name is another pair's than the one they are told of; `operators` of constraints that nothing
     satisfies here; `filters` told in two ways under one hash; `misfits`, constraints whose values are not as their
-    operator takes them; `versions` of the nodes; `across_lives`, deliveries that a host's earlier life had made."""
+    operator takes them; `versions` of the nodes; `across_lives`, deliveries that a host's earlier life had made;
+    `left` and `left_served` of judge.Found."""
     told = tables["subscribed"]
     ways = pd.Series(map(repr, told["constraints"]), told["hash"], dtype=object).groupby(level=0).nunique()
     operators = {one["op"] for constraints in told["constraints"] for one in constraints}
@@ -313,6 +314,8 @@ def _odd(tables: dict[str, pd.DataFrame], sums: Counter[str]) -> dict[str, Any]:
     return {
         "twice": sums["twice"],
         "across_lives": sums["across_lives"],
+        "left": sums["left"],
+        "left_served": sums["left_served"],
         "foreign": sums["foreign"],
         "doubled": sums["doubled"],
         "links": others,
@@ -331,6 +334,9 @@ def _notes(whole: Findings) -> list[str]:
     counted = _class(whole.parts, "counted")
     if not counted["expected"]:
         notes.append(remarks.NOTHING_EXPECTED)
+    notes += remarks.left_early(whole.odd["left"], whole.odd["left_served"], counted["expected"], counted["delivered"])
+    if whole.run.world == "field":
+        notes += tree.switched_off(found.tables["link_lost"], whole.lives)
     early = int(counted["early"] + _class(whole.parts, "local")["early"])
     if early:
         notes.append(

@@ -88,7 +88,7 @@ class Found(NamedTuple):
 
     breaches: dict[str, tuple[int, list[Breach]]]  # Safety.found
     # `sent`, `misrouted` messages; `remote`, `local` deliveries; events published `twice`, `foreign`, `doubled`;
-    # Safety.across_lives
+    # Safety.across_lives; remote pairs whose client `left` before the deadline, and those `left_served` by then
     sums: Counter[str]
     lives: dict[tuple[int, int], Numbered]  # by source and epoch
     # row of the attachments -> first event (s, inf for none) and duplicates meanwhile
@@ -135,9 +135,10 @@ class Judge:
         rules, wishes = self._known.rules, self._known.wishes
         start, end = moment(event.at - rules.grace), moment(event.at + rules.deadline)
         pairs = wishes.expected(filters, start, end)
-        if not pairs:
-            return
         source_down, got, kind = not wishes.lived(event.source, event.at, end), deliveries(event), event.kind
+        for client in wishes.leaving(filters, event.at, end):
+            if client[0] != event.source:
+                self._sums.update(left=1, left_served=int(client in got))
         remote = any(pair.node != event.source for pair in pairs)
         arrivals = self._routes.arrivals(event.source, event.at) if remote else np.zeros(0)
         ways: tuple[dict[int, list[Hop]], Signs] | None = None  # looked for when a pair was lost

@@ -51,6 +51,7 @@ class Order(NamedTuple):
     checked: int  # first deliveries
     unchecked: int  # first deliveries whose publication is not on record, or follows its own delivery
     violations: pd.DataFrame  # COLUMNS, in the order of time
+    trivial: bool = False  # FIFO order was asked for, but no client has published twice
 
     @property
     def name(self) -> str:
@@ -79,6 +80,11 @@ class Order(NamedTuple):
             said.append(
                 f"the order of {self.unchecked:,} deliveries was not checked: their publication is not on record, or "
                 "the records contradict each other"
+            )
+        if self.trivial:
+            said.append(
+                f"{self.name} cannot be violated here: no client has published twice, and each connection to a "
+                "node is a client of its own"
             )
         return said
 
@@ -124,7 +130,9 @@ def check(asked: str, history: Iterable[Step]) -> Order:
     for step in _in_causal_order(todo, {event for client, event in seen if client is None}):
         clocks.take(step)
     rows = pd.DataFrame(sorted(clocks.violations), columns=list(COLUMNS)).astype(COLUMNS)
-    return Order(asked, clocks.checked, sum(client is not None for client, _ in seen) - clocks.checked, rows)
+    events = sum(client is None for client, _ in seen)
+    trivial = asked == "fifo" and 1 < events == len(publishers)
+    return Order(asked, clocks.checked, len(seen) - events - clocks.checked, rows, trivial)
 
 
 def _in_causal_order(todo: dict[Client, deque[Step]], unpublished: set[str]) -> Iterator[Step]:

@@ -10,6 +10,7 @@ from analysis.run import Run, some
 if TYPE_CHECKING:
     from analysis.ingest import Ingest
 
+SKEW = 0.005  # of the ratio, from which pairs that do not count get a note
 NOTHING_EXPECTED = (
     "nothing was expected: no event in the measurement window matched a lasting subscription of another host"
 )
@@ -41,6 +42,21 @@ def across_lives(deliveries: int) -> str:
         f"{deliveries:,} deliveries that count as twice came after their host had restarted: a node does not remember "
         "what its earlier life delivered, and a late event can seem newer than it is"
     )
+
+
+def left_early(left: int, served: int, expected: float, delivered: float) -> list[str]:
+    """Pairs whose subscription ended before the deadline, if they would change the ratio. A program that leaves when
+    an event comes, or when none does, picks the pairs that count."""
+    if (
+        not left
+        or not expected
+        or abs((ratio := (delivered + served) / (expected + left)) - delivered / expected) < SKEW
+    ):
+        return []
+    return [
+        f"{left:,} pairs do not count because their subscription ended within run.deadline of the publication; "
+        f"{served:,} of them were delivered, and with them the ratio would be {100 * ratio:.1f} %"
+    ]
 
 
 def about_logs(run: Run, found: Ingest) -> list[str]:

@@ -131,7 +131,7 @@ def of_bounds(scenario: Scenario) -> Iterator[str]:
     """Bounds that look like numbers, with or without a unit, but are texts."""
     for k, row in enumerate(scenario.workload.subscribe):
         for part in (part for text in row.all_filters for part in parse(text) if part.op in ORDERINGS):
-            if isinstance(bound := part.values[0], str) and re.fullmatch(r"-?[0-9]+([.,][0-9]+)? ?[^0-9]{0,5}", bound):
+            if isinstance(bound := part.values[0], str) and re.fullmatch(r"-?[0-9]+([.,:][0-9]+)* ?[^0-9]{0,5}", bound):
                 yield (
                     f'workload.subscribe[{k}]: {part} compares texts letter by letter, so "100" comes before "30"; '
                     "write numbers without quotes, here and in the events"

@@ -12,6 +12,7 @@ import numpy as np
 
 from mobility.formats.marks import MARKS, clock_times
 from mobility.formats.names import is_rounded
+from mobility.formats.values import Thousands
 from topologies.problems import show
 
 _TRUTHS = frozenset(("true", "false"))
@@ -37,7 +38,7 @@ def of_column(name: str, kind: str, cells: Cells, stated: bool) -> str | None:
     if stated:
         return None
     if kind == "number":
-        doubts = _like_an_id(name, cells) or _spelled_twice(name, cells), _no_data(name, cells)
+        doubts = _like_an_id(name, cells) or _spelled_twice(name, cells), _no_data(name, cells), _grouped(name, cells)
         return "; also, ".join(filter(None, doubts)) or None
     if kind != "text":
         return None
@@ -96,6 +97,13 @@ def _no_data(name: str, cells: Cells) -> str | None:
             f"a cell empty, or call the column {name}:number"
         )
     return None
+
+
+def _grouped(name: str, cells: Cells) -> str | None:
+    thousands = Thousands({0: show(name)})
+    for _, cell in cells:
+        thousands.watch([cell])
+    return next(thousands.notes(), None)
 
 
 def _spelled_twice(name: str, cells: Cells) -> str | None:

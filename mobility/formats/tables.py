@@ -179,7 +179,7 @@ def _read(rows_of: Callable[[Path, Samples, Options], Rows], source: Source) -> 
 def _take(path: Path, rows: Rows, layout: _Layout, host: str, samples: Samples) -> set[str]:
     """Add the rows of one file, and return their hosts."""
     hosts, empty, counted = set(), False, False
-    thousands = Thousands([column for role, column in layout.at.items() if role not in ("node", "date")])
+    thousands = Thousands({at: str(at + 1) for role, at in layout.at.items() if role not in ("node", "date")})
     node, date, clock = layout.at.get("node"), layout.at.get("date"), layout.at["time"]
     samples.time_unit, samples.elevations = layout.time_unit, layout.elevations
     for line, cells in rows:

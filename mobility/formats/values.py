@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
@@ -69,7 +69,9 @@ def is_nested(value: object) -> bool:
 class Thousands:
     """Finds columns such as 990, 1.000, 1.010, in which a point may separate thousands."""
 
-    def __init__(self, columns: Iterable[int]) -> None:
+    def __init__(self, columns: Mapping[int, str]) -> None:
+        """`columns`: their names, by their places in a row."""
+        self._names = columns
         self._seen: dict[int, dict[bool, str]] = {column: {} for column in columns}  # a cell with a point, one without
 
     def watch(self, cells: Sequence[str]) -> None:
@@ -83,8 +85,8 @@ class Thousands:
         for column, seen in self._seen.items():
             if len(seen) == 2:
                 yield (
-                    f"column {column + 1} has both {seen[False]} and {seen[True]}, whose point is read as a decimal "
-                    "point; if it separates thousands, remove it"
+                    f"column {self._names[column]} has both {seen[False]} and {seen[True]}, whose point is read as a "
+                    "decimal point; if it separates thousands, remove it"
                 )
 
 

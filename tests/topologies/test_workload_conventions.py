@@ -27,18 +27,34 @@ def test_two_numbers_for_zipf_are_no_parameters(values, doubted):
 
 @pytest.mark.parametrize(
     ("wanted", "doubted"),
-    [('v > "30"', True), ('v > "30 C"', True), ('v > "2026-01"', False), ('v = "40"', False), ('v < "a"', False)],
+    [
+        ('v > "30"', True),
+        ('v > "30 C"', True),
+        ('v > "10:00"', True),
+        ('v > "1.9.0"', True),
+        ('v > "2026-01"', False),
+        ('v = "40"', False),
+        ('v < "a"', False),
+    ],
 )
 def test_a_bound_in_quotes_is_no_number(wanted, doubted):
     assert ("letter by letter" in notes(wanted)) == doubted
 
 
-@pytest.mark.parametrize(("values", "doubted"), [(range(0, 100, 10), True), ([20, 40, 60] * 3, False)])
-def test_two_values_of_a_logged_measurement_are_no_interval(tmp_path, values, doubted):
+@pytest.mark.parametrize(
+    ("values", "note", "doubted"),
+    [
+        (range(0, 100, 10), "only these two", True),
+        ([20, 40, 60] * 3, "only these two", False),
+        ([990, "1.010"], "separates thousands", True),
+        ([1, 1.125, 1.25], "separates thousands", False),
+    ],
+)
+def test_logged_numbers_that_are_easy_to_misread(tmp_path, values, note, doubted):
     (log := tmp_path / "log.csv").write_text("time,host,v\n" + "".join(f"{t},0,{v}\n" for t, v in enumerate(values)))
     workload = {"subscribe": [{"filter": "v in [20, 60]"}], "log": str(log)}
     tables = {"run": {"duration": 60}, "mobility": {"positions": [[0, 0], [50, 0]]}, "workload": workload}
-    assert ("only these two" in "".join(runner.notes(topologies.build(tables)))) == doubted
+    assert (note in "".join(runner.notes(topologies.build(tables)))) == doubted
 
 
 @pytest.mark.parametrize(
