@@ -251,7 +251,7 @@ class Late(_Late, Message):
     """An earlier event, replayed for subscribers that may have missed it while the tree changed."""
 
 class _Resync(NamedTuple):
-    position: int  # channel position of the comparison; the request is void if filters were sent after it
+    position: int  # channel position of the comparison; the request is void if filters were sent after it, unless it is 2^32 - 1
 
 class Resync(_Resync, Message):
     """The digest in a HELLO disagrees with the filters held for this link: answer with SNAPSHOT."""
@@ -364,7 +364,7 @@ class Unadv(_Unadv, Message):
     """Withdraws these advertisements over this link."""
 
 class _AdvResync(NamedTuple):
-    position: int  # channel position of the comparison; the request is void if advertisements were sent after it
+    position: int  # channel position of the comparison; the request is void if advertisements were sent after it, unless it is 2^32 - 1
 
 class AdvResync(_AdvResync, Message):
     """Like RESYNC, for advertisements, whose digest a HELLO lists under the link's inverted nonce."""

@@ -67,12 +67,13 @@ CHANGES: Changes[Phase] = {
 class Holding:
     """A broker that may hold events for this device."""
 
-    __slots__ = ("broker", "had", "key", "path", "session")
+    __slots__ = ("broker", "had", "key", "path", "served", "session")
 
     def __init__(self, broker: NodeId, session: int) -> None:
         self.broker = broker
         self.session = session
         self.key = b""  # that it has of this device
+        self.served = False  # its READY has come
         self.had = 0  # serial of the last event had
         self.path: Route = ()  # towards the root of the brokers' tree, as it told last
 
@@ -415,7 +416,7 @@ class Device:
         at.holding = next(known, Holding(*name_of))
         at.holding.path, at.holding.key = message.path, at.key
         others = [one for one in self._holders if one is not at.holding]
-        self._holders = [*others, at.holding][-HOLDERS:]
+        self._note_holder(at.holding)
         at.enter(Phase.ATTACHED)
         at.since = self.env.now()
         self.links.open(at.link, self.uplink)
@@ -423,6 +424,15 @@ class Device:
         away = None if self._left_at is None else round(at.since - self._left_at, 6)
         self.env.record("moved_in", broker=sender.node, turn=at.turn, holders=[one.broker for one in others], away=away)
         self.uplink.open(at.link)
+
+    def _note_holder(self, latest: Holding) -> None:
+        """A broker has one session for a device, and has taken over what its earlier one held. A stranger can relay
+        mere handshakes, so in a full list the earliest that never served gives way."""
+        latest.served = any(one.served for one in self._holders if one.broker == latest.broker)
+        others = [one for one in self._holders if one.broker != latest.broker]
+        if len(others) >= HOLDERS:
+            others.remove(min(others, key=lambda one: one.served))
+        self._holders = [*others, latest]
 
     def _served(self, sender: Peer, message: wire.Served) -> None:
         at = self._at
@@ -435,6 +445,7 @@ class Device:
             at.mark = self.links.sent_position(at.link)
         elif at.phase is Phase.ATTACHED:
             at.enter(Phase.SERVED)
+            at.holding.served = True
             self.env.record(
                 "let_in",
                 broker=at.broker.node,

@@ -6,6 +6,9 @@ asks with RESYNC on a difference, and is answered by a SNAPSHOT of all filters i
 same FIFO channel as SUB and UNSUB. Both sides are limited in rate, because a difference that a
 limit of the receiver makes (see forwarding.MAX_FILTERS_PER_LINK) does not go away.
 
+A neighbor that keeps changing filters can prevent every comparison. So a link whose digest has not agreed for long
+asks in any case, and only the first request of a series is void after a further change.
+
 A small snapshot takes effect at its last part. A large one is too much for one input, so its filters enter the table as
 they come, as those of a SUB would. Only the last part removes anything.
 """
@@ -27,6 +30,8 @@ from node.seams import Channels, Digest, Host
 MAX_DIGESTS = 16  # in a HELLO
 FIRST_PAUSE = 5.0  # s between two requests over a link, doubling ...
 LAST_PAUSE = 20.0  # s ... up to this; a forger can stretch the pause, and healing then takes two of them
+UNCONFIRMED = 40  # beacon intervals without an equal digest until a link asks anyway; LAST_PAUSE at least
+ANY_POSITION = 0xFFFFFFFF  # in a RESYNC that no change makes void
 ANSWER_PAUSE = 2.0  # s between two snapshots sent over a link
 OVERTAKEN = 5.0  # s for which beacons may lag behind a change, or be ahead of a silent channel; then one is forged
 GATHERED = 2000  # steps; once the filters that wait for the last part weigh more, they enter the table
@@ -45,15 +50,17 @@ class _Snapshot:
 
 
 class _Link:
-    __slots__ = ("position", "ahead", "behind", "ask_after", "pause", "answer_after", "snapshot")
+    __slots__ = ("position", "ahead", "behind", "checked_at", "ask_after", "pause", "answer_after", "sent", "snapshot")
 
-    def __init__(self) -> None:
+    def __init__(self, now: float) -> None:
         self.position = 0  # of the channel, behind the last message about filters received
         self.ahead = 0, 0.0  # the latest position that a beacon lagged behind, and since when (s)
         self.behind = -1, 0.0  # the latest position received that a beacon was ahead of, likewise
+        self.checked_at = now  # when a digest last agreed, or a snapshot was asked for
         self.ask_after = 0.0
         self.pause = FIRST_PAUSE
         self.answer_after = 0.0
+        self.sent = 0  # position of the channel behind the last snapshot sent
         self.snapshot: _Snapshot | None = None
 
 
@@ -81,7 +88,7 @@ class Resync:
         self._table = table
         self._routing = routing
         self._links: dict[LinkId, _Link] = {}
-        self._turn = 0
+        self._turns: list[LinkId] = []  # for a place in a beacon, the longest waiting first
 
     def forget(self, link: LinkId) -> None:
         self._links.pop(link, None)
@@ -89,7 +96,7 @@ class Resync:
     def _state(self, link: LinkId) -> _Link:
         state = self._links.get(link)
         if state is None:
-            state = self._links[link] = _Link()
+            state = self._links[link] = _Link(self._env.now())
         return state
 
     def changed(self, link: LinkId) -> None:
@@ -99,11 +106,20 @@ class Resync:
         state.snapshot = None
 
     def digests(self) -> list[Digest]:
-        links = list(self._routing.links.items())
-        if len(links) > MAX_DIGESTS:  # a beacon has no room for all: take turns
-            self._turn = (self._turn + MAX_DIGESTS) % len(links)
-            links = (links + links)[self._turn : self._turn + MAX_DIGESTS]
-        return [(link.far_end(self._me), link.nonce, state.position, state.digest) for link, state in links]
+        """For the next beacon. Links that have gone unchecked for too long ask for a snapshot now."""
+        told = self._routing.links
+        overdue = self._env.now() - max(UNCONFIRMED * self._station.config.hello_interval, LAST_PAUSE)
+        for link in [link for link in told if self._state(link).checked_at < overdue]:
+            self._ask(link, ANY_POSITION)
+        links = told if len(told) <= MAX_DIGESTS else self._longest_waiting()
+        return [(link.far_end(self._me), link.nonce, told[link].position, told[link].digest) for link in links]
+
+    def _longest_waiting(self) -> list[LinkId]:
+        """New links queue at the back, so those that come and go cannot decide which is passed over."""
+        links = self._routing.links
+        turns = [link for link in dict.fromkeys((*self._turns, *links)) if link in links]
+        self._turns = turns[MAX_DIGESTS:] + turns[:MAX_DIGESTS]
+        return turns[:MAX_DIGESTS]
 
     def digests_received(self, node: NodeId, digests: Sequence[Digest]) -> None:
         me = self._me
@@ -121,12 +137,14 @@ class Resync:
         if self._is_awaited(link, state, position) or self._is_overtaken(state, position):
             return  # not all was received that the beacon speaks of, or more
         if digest == self._table.digest(link):
-            state.pause = FIRST_PAUSE
-            return
-        now = self._env.now()
-        if now < state.ask_after:
-            return
-        state.ask_after = now + state.pause
+            state.pause, state.checked_at = FIRST_PAUSE, self._env.now()
+        elif self._env.now() >= state.ask_after:
+            self._ask(link, position if state.pause == FIRST_PAUSE else ANY_POSITION)
+
+    def _ask(self, link: LinkId, position: int) -> None:
+        state = self._state(link)
+        state.checked_at = self._env.now()
+        state.ask_after = state.checked_at + state.pause
         state.pause = min(2 * state.pause, LAST_PAUSE)
         self._channels.send([link], wire.Resync(position))
 
@@ -151,7 +169,9 @@ class Resync:
     def requested(self, link: LinkId, message: wire.Resync) -> None:
         """The far end's table disagrees with what it was told up to there: tell it all, in order."""
         told = self._routing.links.get(link)
-        if told is not None and message.position == told.position:  # else the next beacon compares anew
+        if told is None or self._channels.acknowledged_position(link) < self._state(link).sent:
+            return  # the last snapshot is still on its way
+        if message.position in (told.position, ANY_POSITION):  # else the next beacon compares anew
             self.asked(link)
 
     def asked(self, link: LinkId) -> None:
@@ -177,7 +197,7 @@ class Resync:
         pieces = list(parts(filters)) or [()]
         for number, piece in enumerate(pieces, 1):
             self._channels.send([link], wire.Snapshot(number - 1, number == len(pieces), piece))
-        told.position = self._channels.sent_position(link)
+        told.position = self._state(link).sent = self._channels.sent_position(link)
 
     def snapshot_received(self, link: LinkId, message: wire.Snapshot) -> None:
         if link not in self._routing.links:

@@ -363,8 +363,8 @@ MUTANTS = [
     _in(
         "device",
         "holders without end",
-        "self._holders = [*others, at.holding][-HOLDERS:]",
-        "self._holders = [*others, at.holding]",
+        "if len(others) >= HOLDERS:",
+        "if False:",
         "any number of holders is named",
     ),
     _in(

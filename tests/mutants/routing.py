@@ -456,8 +456,8 @@ MUTANTS = [
     _in(
         "resync",
         "an old request",
-        " and message.position == told.position:",
-        ":",
+        "if message.position in (told.position, ANY_POSITION):",
+        "if True:",
         "a request about an earlier position is answered",
     ),
     _in(

@@ -12,7 +12,7 @@ import pytest
 from node import wire
 from node.broker import Broker
 from node.roaming import beacons
-from node.roaming.device import Device
+from node.roaming.device import HOLDERS, Device
 from tests.node.radio_world import RadioWorld
 from tests.node.test_aimed_wormhole import Drops, Tunneled
 
@@ -77,6 +77,31 @@ def test_a_device_comes_back_from_each_dead_attachment_and_stays(false, lull, pe
     assert sum(one["broker"] != world.true for one in world.of_kind("moved_in")) >= 2
     assert len(world.got) == 30
     assert world.share_at_true_broker(since) > 0.55
+
+
+@pytest.mark.parametrize("false", [4, 10])
+def test_relayed_handshakes_do_not_make_a_device_forget_who_holds_its_events(false):
+    world = Tunneled(false + 3, false + 2, device=True, client_age=300.0)
+    world.link(*world.brokers)
+    world.subscribe()
+    world.run(20.0)
+    world.unlink(false + 1, world.victim)
+    world.delivered_of(10)
+    heard = world._heard
+
+    def handshakes(sender: int, to: int, drops: Drops, datagram: bytes) -> None:
+        kinds = set(map(type, wire.decode(datagram, True).messages))
+        if wire.Data not in kinds and len(world.of_kind("moved_in")) <= 2 * HOLDERS:
+            heard(sender, to, drops, datagram)
+
+    world._heard = handshakes
+    for far in range(false):
+        world.tunnel(far, lambda kinds, age: False)
+    world.run(120.0)
+    assert len(world.of_kind("moved_in")) > 2 * HOLDERS and not world.got
+    world.link(false, world.victim)
+    world.run(15.0)
+    assert len(world.got) == 10
 
 
 def test_a_true_broker_that_has_never_served_gets_its_turn():

@@ -367,6 +367,8 @@ def test_requests_and_answers_are_bounded_in_rate():
 
     snapshots = ask() + ask() + ask()
     assert [message.part for message in snapshots] == list(range(len(snapshots)))
+    world.settle()
+    assert not ask()
     core.env.time += resync.ANSWER_PAUSE
     assert len(ask()) == len(snapshots)
 
