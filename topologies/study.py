@@ -87,7 +87,7 @@ class Study(NamedTuple):
 
 def is_study(path: Path) -> bool:
     """Whether a file is a study and no scenario. Raises ScenarioError for what is neither."""
-    return any(name in file.read(path) for name in TABLES)
+    return not file.read(path).keys().isdisjoint(TABLES)
 
 
 def load(path: str | Path) -> Study:

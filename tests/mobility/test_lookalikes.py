@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import numpy as np
 import pytest
 
@@ -39,6 +41,7 @@ def test_a_known_format_is_named_and_refused(tmp_path, name, format):
         mobility.read(tmp_path / "x.dat", format)
     assert "looks like" in str(caught.value) and told in str(caught.value)
     assert 'give "bonnmotion" or "ns2"' not in str(caught.value)
+    assert re.search(r"; .*\b(give|convert|write|add|name|rename)\b", str(caught.value))
 
 
 @pytest.mark.parametrize(

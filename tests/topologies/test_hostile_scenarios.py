@@ -11,7 +11,7 @@ import pytest
 import mobility
 import topologies
 from mobility.models import RandomWaypoint
-from topologies import check, faults, motion, netns, node, problems, radio, run, workload
+from topologies import check, faults, motion, netns, node, problems, radio, run, study, workload
 
 VALUES = [
     '"x"', '"\\u0000\\u001b<script>"', '""', "true", "-1", "0", "1e300", "-1e300", "nan", "-inf", "1e-300",
@@ -224,6 +224,12 @@ def test_of_very_many_problems_only_those_are_put_into_words_that_are_read(tmp_p
     """Each takes a search among all known words: 400,000 unknown keys took minutes."""
     (tmp_path / "x.toml").write_text(text)
     assert len(outcome(tmp_path / "x.toml")) <= 2 * problems.MOST_TOLD + check.MOST_FOUND
+
+
+def test_telling_a_study_from_a_scenario_reads_the_file_once(monkeypatch):
+    read = []
+    monkeypatch.setattr(study.file, "read", lambda path: read.append(path) or {})
+    assert not study.is_study("x.toml") and len(read) == 1
 
 
 def test_what_is_twice_is_found_without_a_search_for_each(tmp_path):

@@ -369,7 +369,7 @@ def test_nothing_is_told_of_what_is_plain(tmp_path, tail):
 def test_many_events_at_one_instant_are_told_and_can_be_spread(tmp_path, tail, told):
     assert any(note.startswith(f"workload.publish{told}") and "spread = " in note for note in notes(tmp_path, tail))
     spread = tail.replace("spread = 0\n", "").replace("event = { a = 2 }", "spread = 5\nevent = { a = 2 }")
-    assert not any("at one instant" in note for note in notes(tmp_path, spread)) or tail.count("publish]]") > 1
+    assert not any("at the same time" in note for note in notes(tmp_path, spread)) or tail.count("publish]]") > 1
 
 
 def test_spread_hosts_begin_one_after_the_other_whoever_drives_them(tmp_path):
