@@ -201,7 +201,7 @@ def _pip(venv: Path, scratch: Path) -> list[str]:
         for wheel in sorted(folder.glob("pip-*.whl")):
             return [python, f"{wheel}/pip"]
     if importlib.util.find_spec("pip") is not None:
-        return [sys.executable, "-m", "pip", "--python", python]
+        return [sys.executable, "-P", "-m", "pip", "--python", python]
     if not debian.present():
         raise Failed(f"{sys.executable} has no pip; install it (python3-pip on many systems) and start again")
     _say("downloading pip from Debian.")

@@ -105,13 +105,16 @@ class _NumberedTimers:
 def open_journal(path: str | Path) -> TextIO:
     """Open a journal for appending, line by line to the disk. A last line that a dying node left cut short
     is taken off, so that the next life begins on a line of its own. Only its owner may read a new one."""
-    path = Path(path)
-    if path.exists():
-        with path.open("rb+") as file:
+
+    def private(name: str, flags: int) -> int:
+        return os.open(name, flags | os.O_NOFOLLOW, 0o600)
+
+    if os.path.exists(path):
+        with open(path, "rb+", opener=private) as file:
             start = max(file.seek(0, os.SEEK_END) - LONGEST_LINE, 0)
             file.seek(start)
             file.truncate(start + file.read().rfind(b"\n") + 1)
-    return open(path, "a", encoding="utf-8", buffering=1, opener=partial(os.open, mode=0o600))
+    return open(path, "a", encoding="utf-8", buffering=1, opener=private)
 
 
 class Writable(Protocol):

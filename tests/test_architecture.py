@@ -49,6 +49,7 @@ NODE_EDGES = {
     "node/roaming/client.py",
     *(f"node/shell/{name}.py" for name in ("epoch", "interface", "keyfile", "logs", "thinning", "radio", "signals")),
     "node/shell/descriptors.py",
+    "node/shell/files.py",
     "node/shell/garbage.py",
     "node/shell/outcomes.py",
     "node/shell/ration.py",

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from analysis.errors import AnalysisError
 from emulation.studies import results
+from mobility.wholefile import check_place
 
 
 @contextmanager
@@ -21,6 +22,9 @@ def alone(out: Path, kind: str, name: str, lost: str) -> Iterator[Path]:
         if (out / other).exists():
             raise AnalysisError(f"{out}: holds the results of another command (its file {other}); give another --out")
     try:
+        check_place(out / kind)
+        if folder.is_symlink():
+            check_place(folder)
         folder.mkdir(parents=True, exist_ok=True)
         file = (out / kind).open("a+", encoding="utf-8", errors="replace")
     except OSError as error:

@@ -7,6 +7,7 @@ run paired with its rival's of the same seed; its interval is Student's over the
 from __future__ import annotations
 
 import csv
+import io
 import math
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
@@ -18,6 +19,7 @@ from analysis.summary import UNSAFE
 from emulation.studies import results, simulators, sweep
 from emulation.studies.evaluation import Evaluation, Given, Panel, Result, Series
 from emulation.studies.points import NOTHING, Point, Swept, Tables
+from mobility.wholefile import write_whole
 
 
 def build(evaluation: Evaluation, panels: Iterable[Panel], seeds: int, common: Given, folder: Path) -> Tables:
@@ -159,7 +161,7 @@ def less(pairs: Sequence[tuple[float, float]]) -> Point:
 
 def write(evaluation: Evaluation, panel: Panel, tables: Tables, path: Path) -> None:
     """The panel's points as CSV."""
-    with path.open("w", newline="", encoding="utf-8") as file:
+    with io.StringIO() as file:
         out = csv.writer(file, lineterminator="\n")
         over_time = panel.quantity in evaluation.quantities.over_time
         out.writerow(["series", panel.over if over_time else panel.sweep[0], "mean", "low", "high", "runs"])
@@ -170,3 +172,4 @@ def write(evaluation: Evaluation, panel: Panel, tables: Tables, path: Path) -> N
             out.writerows(
                 [f"{formula.name} (analysis)", f"{x:g}", f"{y:.6g}", "", "", 0] for x, y in panel.computed(formula)
             )
+        write_whole(path, file.getvalue())

@@ -15,6 +15,7 @@ from pathlib import Path
 from node.ids import Epoch, NodeId
 from node.schema.once import once
 from node.shell import DaemonError, say, users_folder
+from node.shell.files import create
 
 BORN = 1_672_531_200  # unix time: 2023; no clock that is right says less
 
@@ -64,8 +65,8 @@ def next_epoch(path: Path, node: NodeId) -> Epoch:
         if epoch >= 2**32:
             raise DaemonError(f"{path}: epoch {last} is the largest possible; give the node another id")
         scratch = path.with_name(path.name + ".new")
-        with scratch.open("w") as file:
-            json.dump({"node": node, "epoch": epoch}, file)
+        with create(scratch) as file:
+            file.write(json.dumps({"node": node, "epoch": epoch}).encode())
             file.flush()
             os.fsync(file.fileno())
         scratch.replace(path)

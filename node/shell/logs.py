@@ -32,6 +32,7 @@ from node.ids import NodeId
 from node.journal import open_journal
 from node.schema import checksum
 from node.shell import DaemonError, say, thinning
+from node.shell.files import check_appending, no_link
 from node.shell.rates import PROVOKED, Rates
 from node.shell.ration import Ration
 from node.shell.thinning import Kept, first_number, give_way, join, thin
@@ -139,7 +140,8 @@ class Records:
         if path is not None:
             try:
                 path.parent.mkdir(parents=True, exist_ok=True)
-                self._file = path.open("ab+", buffering=0)
+                check_appending(path, "a node's records", b'{"t":')
+                self._file = open(path, "ab+", buffering=0, opener=no_link)
                 self._cut_torn_line()
             except OSError as error:
                 raise DaemonError(f"{path}: {error.strerror}; give another path for --records") from None
@@ -407,7 +409,7 @@ class FieldRecords(Records):
         try:
             piece = rotate(self._path)
             try:
-                fresh = self._path.open("ab+", buffering=0)
+                fresh = open(self._path, "ab+", buffering=0, opener=no_link)
             except OSError:
                 piece.rename(self._path)  # and on in the old one
                 raise
@@ -501,6 +503,7 @@ class Journal:
         self._path, self._budget = path, budget
         try:
             path.parent.mkdir(parents=True, exist_ok=True)
+            check_appending(path, "a journal", b'{"journal":', b'{"t":')
             if budget is not None and path.is_file() and path.stat().st_size:
                 rotate(path)
                 shrink(path, budget // 2, 0)  # this life has at least half

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from node.schema import checksum
+from node.shell.files import create
 
 STEP = 1 << 20  # bytes read at a time, so that the next sync does not wait for a whole piece
 # Who wanted what, what was published and delivered, the tree, the clocks, and what is known to be missing.
@@ -120,7 +121,7 @@ def _rewrite(sources: list[Path], scratch: Path, fate: Fate) -> Generator[None, 
     ends: set[bytes] = set()  # the lines that close links of earlier pieces
     last, changed = None, len(sources) > 1
     try:
-        with scratch.open("wb") as kept:
+        with create(scratch) as kept:
             for line, head, in_head in _read(sources):
                 if (size := size + len(line)) >= STEP:
                     size = 0
