@@ -138,7 +138,7 @@ class Judge:
         source_down, got, kind = not wishes.lived(event.source, event.at, end), deliveries(event), event.kind
         for client in wishes.leaving(filters, event.at, end):
             if client[0] != event.source:
-                self._sums.update(left=1, left_served=int(client in got))
+                self._sums.update(left=1, left_served=int(any(t <= end for t, _, _ in got.get(client, ()))))
         remote = any(pair.node != event.source for pair in pairs)
         arrivals = self._routes.arrivals(event.source, event.at) if remote else np.zeros(0)
         ways: tuple[dict[int, list[Hop]], Signs] | None = None  # looked for when a pair was lost

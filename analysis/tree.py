@@ -57,8 +57,13 @@ class LinkChanges(NamedTuple):
         return sum(n for reason, n in self.lost.items() if reason != EXCHANGED)
 
 
+def _first_ends(lost: pd.DataFrame) -> pd.DataFrame:
+    """The first record `link_lost` of each link."""
+    return lost.sort_values(["t", "line"]).drop_duplicates("link")
+
+
 def link_changes(tables: dict[str, pd.DataFrame]) -> LinkChanges:
-    first = tables["link_lost"].sort_values(["t", "line"]).drop_duplicates("link")
+    first = _first_ends(tables["link_lost"])
     lost = first.groupby("reason").size().sort_values(ascending=False, kind="stable")
     return LinkChanges(
         tables["link_gained"]["link"].nunique(),
@@ -69,7 +74,7 @@ def link_changes(tables: dict[str, pd.DataFrame]) -> LinkChanges:
 
 def switched_off(lost: pd.DataFrame, lives: pd.DataFrame) -> list[str]:
     """A note on the records `link_lost` that the end of a walk causes. Other worlds stop all nodes at once."""
-    first = lost.sort_values(["t", "line"]).drop_duplicates("link")
+    first = _first_ends(lost)
     last = lives.groupby("node")["down"].max() - _STOPPING
     late = int(((first["t"] >= first["node"].map(last)) | (first["t"] >= first["neighbor"].map(last))).sum())
     if not late:

@@ -51,3 +51,17 @@ def test_links_that_end_with_a_walk_get_a_note(tmp_path, world, lost, noted):
 def test_an_order_that_cannot_be_violated_gets_a_note(asked, clients, noted):
     steps = [Step(t, (0, 1, client), f"e{t}", True) for t, client in enumerate(clients)]
     assert bool(check(asked, steps).notes()) == noted
+
+
+@pytest.mark.parametrize(("delivered", "ratios"), [(15.0, []), (15.1, ["50.0 %"])])
+def test_a_client_that_left_and_came_back_is_served_only_by_the_deadline(tmp_path, delivered, ratios):
+    log = Log(2, 30.0)
+    log.up(0, 1)
+    log.publish(0, 5.0, "0.1.1", {})
+    for client in "ab":
+        log.subscribe(1, 1.0, client, [], "*")
+    log.deliver(1, 5.1, "0.1.1", 1, 5.0, "a")
+    log.add(1, 6.0, "unsubscribed", client="b", filter="*", hash="*")
+    log.subscribe(1, 14.0, "b", [], "*")
+    log.deliver(1, delivered, "0.1.1", 1, 5.0, "b")
+    assert [note.rpartition(" be ")[2] for note in notes(log, tmp_path, "not count")] == ratios
