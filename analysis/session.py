@@ -217,7 +217,7 @@ def watched(spark: SparkContext, every: float = 5.0) -> Iterator[None]:
 
 @contextmanager
 def reaching(master: str | None) -> Iterator[None]:
-    """Jobs on a master that was asked for, whose workers must reach the files: AnalysisError where one does not."""
+    """Around jobs: AnalysisError if Spark has died, or if a worker of `master` does not reach the files."""
     try:
         yield
     except (Py4JJavaError, PythonException) as error:  # the latter once a SparkSession exists
@@ -235,6 +235,12 @@ def reaching(master: str | None) -> Iterator[None]:
             f"a worker of {master} does not find {missing[1]}: its workers must reach the files under "
             "the same path; share the folder with them, or leave out --master for the embedded "
             "one"
+        ) from None
+    except (ConnectionError, Py4JError) as error:
+        if "Trace:" in str(error):  # Java has answered, to a wrong call
+            raise
+        raise AnalysisError(
+            "Spark no longer answers: its Java was killed, or ran out of memory; free some memory and try again"
         ) from None
 
 

@@ -258,7 +258,7 @@ def _growing(run: Run) -> Iterator[Path]:
                     _take_over(old, new / old.name)
             shutil.rmtree(run.tables)  # of an earlier analysis
         new.rename(run.tables)
-    except AnalysisError:
+    except (AnalysisError, ConnectionError):  # the latter is Spark's: session.reaching
         raise
     except Exception as error:  # Java's and Arrow's words for it differ
         if "No space left on device" in str(error):

@@ -145,6 +145,8 @@ def frames(context: SparkContext, run: Run) -> Frames:
         before.pop("disagreements", None)  # it was of other frames
         before["frame_checksum"] = intact.checksum(run.tables, "frames")
         stored.write_state(run.tables, {**before, "captures": signs, "rows": rows, "malformed": dict(malformed)})
+    except ConnectionError:  # Spark's: session.reaching
+        raise
     except OSError as error:
         raise AnalysisError(f"{run.tables}: cannot be written: {error.strerror}; frames are stored there") from None
     finally:

@@ -56,7 +56,8 @@ def work(
             ended(waiting.pop(future), future.result())
     except BaseException:
         pool.shutdown(wait=False, cancel_futures=True)
-        context.cancelAllJobs()
+        with session.reaching(master):
+            context.cancelAllJobs()
         raise
     finally:
         pool.shutdown()

@@ -10,14 +10,19 @@ import subprocess
 import sys
 import time
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
-from py4j.protocol import Py4JJavaError
+from py4j.protocol import Py4JError, Py4JJavaError, Py4JNetworkError
 from pyspark.errors import PythonException
 
+from analysis import run, stored
 from analysis.errors import AnalysisError
+from analysis.frames import store
 from analysis.session import check_master, reaching, session, watched
 from cli.progress import talking
+from emulation.studies import engine
+from tests.analysis.rundirs import Log
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -142,3 +147,22 @@ def test_a_terminal_shows_how_many_tasks_are_done(spark, capsys, monkeypatch, te
     with talking(argparse.Namespace(quiet=quiet)), watched(spark, every=0.05):
         spark.parallelize([1, 1], 2).foreach(time.sleep)
     assert ("of 2 tasks done" in capsys.readouterr().err) == (terminal and not quiet)
+
+
+@pytest.mark.parametrize("kind", [ConnectionRefusedError, Py4JNetworkError, Py4JError])
+def test_a_dead_spark_is_not_blamed_on_the_folder(tmp_path, monkeypatch, kind):
+    found, error = run.read(Log(2, 30.0).write(tmp_path / "run")), kind("An error occurred while calling o1.run")
+    with pytest.raises(AnalysisError, match="^Spark no longer answers"), reaching(None), stored.growing(found):
+        raise error
+    found.tables.mkdir()
+    monkeypatch.setattr(store, "_written", Mock(side_effect=error))
+    with pytest.raises(AnalysisError, match="^Spark no longer answers"), reaching(None):
+        store.frames(None, found)
+
+
+def test_a_dead_spark_ends_a_sweep_with_a_sentence(monkeypatch):
+    dead = Mock(master="local", defaultParallelism=1)
+    dead.parallelize.side_effect = dead.cancelAllJobs.side_effect = ConnectionRefusedError
+    monkeypatch.setattr("analysis.session.context", lambda master: dead)
+    with pytest.raises(AnalysisError, match="^Spark no longer answers"):
+        engine.work(dict, [{}], print)
