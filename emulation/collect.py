@@ -480,10 +480,11 @@ def _slept(gathered: _Gathered, clocks: dict[LifeId, Clock]) -> Iterator[str]:
     for name, clock in clocks.items():
         for at, step in sleeps.slept.get(name, ())[:NAMED]:
             woke = clock.run_time(sleeps.time(name, at))
+            how = "not measured, but assumed to be right" if (name, at) in sleeps.assumed else "known"
             yield (
                 f"node {name[0]} slept from {woke - step:.1f} to {woke:.1f} s, and its later times are corrected for "
                 "that; it counts as up meanwhile, so the events that it missed count as lost. The length of its "
-                f"sleep is known to {sleeps.wrong[name, at]:.3f} s, which the clocks' bound includes"
+                f"sleep is {how} to {sleeps.wrong[name, at]:.3f} s, which the clocks' bound includes"
             )
         for at, step in sleeps.unknown.get(name, ())[:NAMED]:
             yield (

@@ -66,10 +66,13 @@ class Sleeps:
                 ):
                     self.unknown[name].append(jump)
         self.wrong: dict[tuple[LifeId, float], float] = {}  # s by which each sleep's length may be off, by its `at`
+        self.assumed: set[tuple[LifeId, float]] = set()  # those of them that no datagram measured
         for name, slept in self.slept.items():
             for k, jump in enumerate(slept):
-                measured = (self._length(name, jump, other, lives) for other in lives if other != name)
-                wrong, length = min(filter(None, measured), default=(SLACK, jump.step))
+                lengths = (self._length(name, jump, other, lives) for other in lives if other != name)
+                if not (measured := list(filter(None, lengths))):
+                    self.assumed.add((name, jump.at))
+                wrong, length = min(measured, default=(SLACK, jump.step))
                 if abs(length - jump.step) > wrong:
                     slept[k] = Jump(jump.at, length)
                 self.wrong[name, jump.at] = wrong + abs(length - slept[k].step)

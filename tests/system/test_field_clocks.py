@@ -98,6 +98,7 @@ def test_datagrams_measure_a_sleep_that_the_wall_clock_has_rounded(tmp_path, sle
     found = walk(tmp_path, 600, [1] * 3, relayed, asleep, lambda node, t: off * (node == sleeper and t >= 330))
     assert delays(found) == pytest.approx([DELAY] * len(delays(found)), abs=0.002)
     assert len(found.notes) == 1 and max(clock.wrong for clock in found.clocks.values()) < 0.02
+    assert "known to 0.0" in found.notes[0]
 
 
 @pytest.mark.parametrize("off", [-0.9, 0.5])
@@ -105,7 +106,7 @@ def test_the_bound_covers_a_sleep_that_no_clock_has_measured(tmp_path, off):
     asleep = {0: [(300, 390)], 1: [(330, 360)]}
     found = walk(tmp_path, 600, [1, 1], asleep=asleep, set_by=lambda node, t: off * node * (t >= 360))
     assert sum(clock.wrong for clock in found.clocks.values()) >= abs(off)
-    assert "known to 2.000 s" in found.notes[0]
+    assert "assumed to be right to 2.000 s" in found.notes[0] and "known" not in found.notes[0]
 
 
 @pytest.mark.parametrize("seconds", [0.3, 1.9])
