@@ -184,6 +184,13 @@ def whole(least: int, most: int, what: str = "a whole number") -> Callable[[str]
     return _within(_whole, least, most, what)
 
 
+def one_seed(text: str) -> int:
+    """The type of --seed in a command that also has --seeds."""
+    if re.match(r"[0-9]+ *[-,]", text):
+        raise argparse.ArgumentTypeError(f"found {_shown(text)}; give a whole number, or use --seeds for several")
+    return _whole(text)
+
+
 def _within(read: Callable[[str], Any], least: float, most: float, what: str) -> Callable[[str], Any]:
     span = f"from {least:.15g} to {most:.15g}"
 

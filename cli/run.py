@@ -6,11 +6,12 @@ import argparse
 import json
 import shutil
 import sys
+from collections.abc import Sequence
 from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from cli.arguments import add_master, assignments, whole
+from cli.arguments import add_master, assignments, one_seed, whole
 from cli.batch import batch_help, note, run_batch
 from cli.errors import INTERRUPTED, UserError
 from cli.progress import add_talk, say
@@ -82,7 +83,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="run netns, hwsim or mininet in a guest kernel whose clock waits for the nodes (see `roamcast guest`); "
         "automatic for hwsim and mininet if mac80211_hwsim cannot be loaded",
     )
-    parser.add_argument("--seed", type=int, metavar="N", help="seed of all random streams (default: the scenario's)")
+    parser.add_argument(
+        "--seed", type=one_seed, metavar="N", help="seed of all random streams (default: the scenario's)"
+    )
     parser.add_argument(
         "--seeds",
         metavar="LIST",
@@ -188,7 +191,7 @@ def _measure(args: Arguments, path: Path) -> int:
     """Print the numbers that the run would have printed (analysis/tally.py)."""
     from emulation.studies.measure import Measure, MeasureError, notes, only_sim
 
-    scenario = load(path, _overrides(args))
+    scenario = load(path, _overrides(args), args.values)
     try:
         only_sim(scenario.run.world)
     except MeasureError as error:
@@ -261,7 +264,7 @@ def _run_seeds(args: Arguments, file: Path, seeds: tuple[int, ...]) -> int:
 
     if not args.no_analysis:
         check_analysis(args.master)
-    scenario = load(file, _overrides(args) | {"run.seed": seeds[0]})
+    scenario = load(file, _overrides(args) | {"run.seed": seeds[0]}, args.values)
     if scenario.run.world != "sim":
         raise UserError(
             f"--seeds: found together with world {scenario.run.world}, which needs the machine to itself; start its "
@@ -297,7 +300,7 @@ def _run(args: Arguments, file: Path) -> int:
 
     if not args.no_analysis:
         check_analysis(args.master)
-    scenario = load(file, _overrides(args))
+    scenario = load(file, _overrides(args), args.values)
     if not args.allow_commands and (told := commands(scenario)):
         cure = "read them, and add --allow-commands if you trust them; nothing was started"
         keys = ", ".join(dict.fromkeys(line.partition(":")[0] for line in told))
@@ -352,8 +355,8 @@ def _display(args: Arguments, scenario: Scenario, out: Path) -> AbstractContextM
     return watch.for_terminal(screen, scenario.names) if args.watch else progress.for_terminal(screen)
 
 
-def load(path: Path, overrides: dict[str, object]) -> Scenario:
-    """The checked scenario; UserError tells every problem it has."""
+def load(path: Path, overrides: dict[str, object], sets: Sequence[str] = ()) -> Scenario:
+    """The checked scenario; UserError tells every problem it has. `sets`: the KEY=VALUE of each --set."""
     import topologies
     from emulation import runner
     from emulation.workload import WorkloadError
@@ -365,10 +368,20 @@ def load(path: Path, overrides: dict[str, object]) -> Scenario:
         scenario = topologies.load(path, overrides)
         runner.check(scenario)
     except topologies.ScenarioError as error:
-        raise UserError(str(error)) from None
+        raise UserError("\n".join(_blamed(problem, path, sets) for problem in str(error).split("\n"))) from None
     except WorkloadError as error:
         raise UserError("\n".join(f"{path}: {problem}" for problem in str(error).split("\n")[:MOST_TOLD])) from None
     return scenario
+
+
+def _blamed(problem: str, path: Path, sets: Sequence[str]) -> str:
+    """A problem, with --set in the place of the file if its key comes from there."""
+    said = problem.removeprefix(f"{path}: ")
+    key, _, found = said.partition(": ")
+    for given in (text.partition("=")[0].strip() for text in sets):
+        if given in (key, key.partition("[")[0]) or given.startswith(f"{key}.") and "an unknown key" in found:
+            return f"--set {said}"
+    return problem
 
 
 def commands(scenario: Scenario) -> list[str]:

@@ -46,6 +46,9 @@ def problems(
         if not needed & set(broken)
         for finding in islice(check(scenario), MOST_FOUND)
     ]
+    if "mobility" not in broken and {"hosts", "run"} & set(broken):
+        if isinstance(scenario.mobility, Model) and scenario.mobility.speeds():
+            found += _model(scenario.mobility, 0, 0.0)  # what is wrong for any hosts and duration
     if not {"mobility", "hosts", "run"} & set(broken) and isinstance(scenario.mobility, Trace):
         found += _trace(scenario, read_trace())
     if not found and not broken and isinstance(scenario.mobility, Trace | Outside):
@@ -150,10 +153,14 @@ def _mobility(scenario: Scenario) -> Iterator[Finding]:
     elif isinstance(motion, Outside):
         yield from _outside(scenario, motion)
     elif isinstance(motion, Model):
-        try:
-            motion.check(count, scenario.run.duration)
-        except ParameterError as error:
-            yield f"mobility.{error.key}", error.found, error.cure
+        yield from _model(motion, count, scenario.run.duration)
+
+
+def _model(motion: Model, count: int, duration: float) -> Iterator[Finding]:
+    try:
+        motion.check(count, duration)
+    except ParameterError as error:
+        yield f"mobility.{error.key}", error.found, error.cure
 
 
 def _outside(scenario: Scenario, motion: Outside) -> Iterator[Finding]:

@@ -15,6 +15,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
+from mobility import TraceError
+from mobility.detect import format_of
 from mobility.models import MODELS
 from node.schema import secret
 from topologies import inexact
@@ -64,9 +66,9 @@ def read(path: Path) -> Tables:
     except OSError as error:
         raise ScenarioError([f"{path}: cannot be read: {error.strerror}; give a scenario file"]) from None
     except UnicodeDecodeError:
-        raise ScenarioError([f"{path}: not a text file; give a scenario in TOML"]) from None
+        raise ScenarioError([_as_trace(path) or f"{path}: not a text file; give a scenario in TOML"]) from None
     except tomllib.TOMLDecodeError as error:
-        raise ScenarioError([f"{path}: not TOML: {error}; correct that line"]) from None
+        raise ScenarioError([_as_trace(path) or f"{path}: not TOML: {error}; correct that line"]) from None
     except RecursionError:
         raise ScenarioError([f"{path}: lists or tables nested too deeply; give a scenario"]) from None
     except ValueError as error:  # a number of thousands of digits, a name with a zero byte
@@ -74,6 +76,14 @@ def read(path: Path) -> Tables:
     if path.is_symlink():
         _refuse_namesakes(path, tables)
     return tables
+
+
+def _as_trace(path: Path) -> str | None:
+    """What to say of a trace that was given as a scenario; None for other files."""
+    with suppress(TraceError):
+        if path.suffix != ".toml" and format_of(path):
+            return f"{path}: looks like a trace, not a scenario; `roamcast trace inspect {path}` shows how to use it"
+    return None
 
 
 def _refuse_namesakes(link: Path, tables: Tables) -> None:

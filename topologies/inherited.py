@@ -122,7 +122,7 @@ def _notes(
 
 
 def _model(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterator[str]:
-    """Speeds and pauses that a new model has other keys for, and so takes its defaults."""
+    """Speeds and pauses that a new model has other keys for, and so takes its defaults; pauses that it lacks."""
     old, new = _table(below, "mobility"), _table(merged, "mobility")
     if kind_of(new) == "outside" and "parameters" not in new and kind_of(old) in MODELS and old:
         yield "mobility.model: a model from outside inherits no area, speed or pause; give it parameters"
@@ -135,6 +135,9 @@ def _model(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterato
                 f"mobility.model: the new model does not inherit {', '.join(lost)}; give {' or '.join(wanted)}, or "
                 "it uses its default"
             )
+    pauses = [key for key in ("pause", *PAIRS["pause"], "pauseProb") if old.get(key, 0) not in (0, [0, 0])]
+    if pauses and "speed" in model.model_fields and "pause" not in model.model_fields:
+        yield f"mobility.model: the new model never pauses, so it drops {', '.join(pauses)}"
 
 
 def _radio(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterator[str]:

@@ -67,17 +67,26 @@ def from_validation(
 ) -> tuple[list[str], set[str], int]:
     """Pydantic's findings in our words, each once; the tables in which they are; and how many more there are.
 
-    A table with a wrong name comes first, and keys that are missing only because of it are left out. Only as many as
-    people will read are described: a file of the wrong kind may have hundreds of thousands.
+    A table with a wrong name comes first, and keys that are missing only because of a typo are left out. Only as many
+    as people will read are described: a file of the wrong kind may have hundreds of thousands.
     """
     found = error.errors(include_url=False)
     strange = [
         str(problem["loc"][0]) for problem in found if problem["type"] == "extra_forbidden" and len(problem["loc"]) == 1
     ]
-    meant = {near for word in strange[:MOST_TOLD] for near in _near(word, schema.model_fields)}
+    meant = {
+        near for word in strange[:MOST_TOLD] if not _homes(word, schema) for near in _near(word, schema.model_fields)
+    }
     found.sort(key=lambda problem: len(problem["loc"]) > 1 or problem["type"] != "extra_forbidden")
     broken = meant | {str(problem["loc"][0]) for problem in found}
     found = [problem for problem in found if not (problem["type"] == "missing" and problem["loc"][0] in meant)]
+    unknown = [problem["loc"] for problem in found if problem["type"] == "extra_forbidden"]
+    hints = {(place[:-1], _unknown(place, schema)) for place in unknown[:MOST_TOLD]}
+    found = [
+        problem
+        for problem in found
+        if not (problem["type"] == "missing" and (problem["loc"][:-1], _guess(str(problem["loc"][-1]))) in hints)
+    ]
     holders = {problem["loc"][:-1] for problem in found}  # pydantic counts only the valid items of a list
     found = [problem for problem in found if not (problem["type"] == "too_short" and problem["loc"] in holders)]
     told = dict.fromkeys(_tell(path, problem, schema) for problem in found[: 2 * MOST_TOLD])
@@ -88,6 +97,20 @@ def _near(word: str, known: Iterable[str]) -> list[str]:
     return difflib.get_close_matches(word, known, 1, 0.55) if len(word) <= LONGEST_KEY else []
 
 
+def _guess(*words: str) -> str:
+    return f"did you mean {_or(list(words))}?"
+
+
+def _homes(word: str, schema: type[BaseModel]) -> list[str]:
+    """The dotted keys that a key outside its table may stand for."""
+    return [
+        f"{name}.{word}"
+        for name, field in schema.model_fields.items()
+        if typing.get_origin(field.annotation) is not tuple
+        and any(word in spelling.keys(model.model_fields) for model in _models_in(field.annotation))
+    ]
+
+
 MOST_SHOWN = 32  # known words in one line
 
 
@@ -95,7 +118,7 @@ def nearest(word: str, known: Iterable[str]) -> str:
     """`did you mean "x"?` for the nearest known word, or the list of known words."""
     known = list(known)
     if close := _near(word, known):
-        return f'did you mean "{close[0]}"?'
+        return _guess(close[0])
     shown = known[:MOST_SHOWN]
     more = f" and {len(known) - len(shown)} more, in docs/scenario.md" if len(known) > len(shown) else ""
     return f"known: {', '.join(shown)}{more}"
@@ -163,6 +186,8 @@ def _cure(kind: str, context: Mapping[str, Any]) -> str:
 
 def _unknown(place: tuple[Any, ...], schema: type[BaseModel]) -> str:
     model = _model_at(place[:-1], schema)
+    if len(place) == 1 and (homes := _homes(place[0], schema)):
+        return _guess(*homes)
     if place[-1] == "model" and "<trace>" in place:
         return "give either a trace or a model, not both"
     if place[-1] in ("link", "host") and place[0] == "faults":

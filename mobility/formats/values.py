@@ -49,6 +49,8 @@ def number(path: Path, line: int, word: str, unit: float = 1.0) -> float:
         value = math.nan
     if -FARTHEST <= value <= FARTHEST and word.isascii() and "_" not in word:
         return value
+    if "," in word and is_number(word.replace(",", "")):
+        raise TraceError(path, line, f"found {quoted(word)}; expected a number with a decimal point and no comma")
     raise TraceError(path, line, f"found {quoted(word)}; expected a number within +-{FARTHEST / unit:g}")
 
 

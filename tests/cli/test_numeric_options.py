@@ -94,7 +94,7 @@ def options() -> list[tuple[str, argparse.Action]]:
 NUMERIC = [
     (command, action.option_strings[0])
     for command, action in options()
-    if callable(action.type) and action.type.__name__ in ("int", "float", "convert")
+    if callable(action.type) and action.type.__name__ in ("int", "float", "convert", "one_seed")
     if action.nargs != 2  # --origin, which may be negative: test_trace.py
 ]
 

@@ -368,8 +368,8 @@ def test_several_seeds_have_a_run_directory_each_as_if_run_alone(tmp_path):
         (["--set", "a.b=1", "--set", "a.b=2"], "--set a.b: found its value twice"),
         (["--set", "run.duration=[1"], '--set run.duration: found "[1"; give a value'),
         (["--set", "run.duration=1\nx = 2"], "--set run.duration: found"),
-        (["--set", "node.reconcil=path"], 'base.toml: node.reconcil: found an unknown key; did you mean "reconcile"?'),
-        (["--set", "radio.range=-3"], "base.toml: radio.range: found -3"),
+        (["--set", "node.reconcil=path"], '--set node.reconcil: found an unknown key; did you mean "reconcile"?'),
+        (["--set", "radio.range=-3"], "--set radio.range: found -3"),
     ],
 )
 def test_options_of_run_that_will_not_do_are_one_sentence(tmp_path, options, said):

@@ -408,7 +408,8 @@ def test_not_toml_names_the_line(tmp_path, text, told):
 
 def test_only_the_documented_key_is_taken(tmp_path):
     found = _problems(tmp_path, _text({"tail": "[[radio.links]]\nfrom_ = 0\nto = 1\nloss = 1\n"}))
-    assert [problem.split(": found ")[0] for problem in found] == ["radio.links[0].from", "radio.links[0].from_"]
+    assert [problem.split(": found ")[0] for problem in found] == ["radio.links[0].from_"]
+    assert found[0].endswith('did you mean "from"?')
 
 
 def test_sections_that_are_no_tables(tmp_path):
