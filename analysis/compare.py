@@ -26,8 +26,8 @@ from analysis.metrics import FORMS, METRICS, Metric
 from analysis.sides import REAL_TIME, TRACE, Side, differing, sides
 from analysis.statistics import CONFIDENCE, Difference, Estimate, difference, estimate, holm
 from analysis.summary import SAFETY, UNSAFE, notes_cell
+from mobility.trace import CONTACTS
 from mobility.wholefile import write_whole
-from topologies.motion import CONTACTS
 from topologies.problems import one_line
 
 ALPHA = 1 - CONFIDENCE

@@ -7,7 +7,7 @@ from typing import Any
 
 from analysis.run import LONGEST, Run
 from analysis.sides import flat, moves_by_seed
-from topologies.motion import CONTACTS, MOVEMENTS
+from mobility.trace import CONTACTS, MOVEMENTS
 
 WORLDS = {
     "sim": "simulated (sim)",

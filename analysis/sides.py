@@ -25,9 +25,9 @@ from analysis.run import Run, read, some, version_notes
 from analysis.summary import SAFETY, UNSAFE
 from mobility import outside
 from mobility.models import MODELS
+from mobility.trace import CONTACTS
 from mobility.wholefile import fingerprint, unbroken
 from topologies.mininet import TOPOLOGY
-from topologies.motion import CONTACTS
 from topologies.obstacles import FOOTPRINTS
 
 if TYPE_CHECKING:

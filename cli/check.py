@@ -42,7 +42,7 @@ def _check(path: Path) -> None:
         f"{path}: OK: {len(scenario.names)} hosts, {scenario.run.duration:g} s in {scenario.run.world}, "
         f"{expected(scenario)}"
     )
-    if (trace := scenario.trace()) is not None:
+    if (trace := scenario.trace()) is not None and trace.units:
         print(f"{path}: mobility.trace: {trace.units}")
     for line in promise(scenario):
         print(f"{path}: {line}")

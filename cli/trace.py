@@ -157,8 +157,8 @@ def _write(args: Arguments, movement: Movement, keep: Path | None = None) -> Non
         losses = mobility.write(movement, args.target, args.to, step=args.sample, radius=args.range, keep=keep)
     except mobility.TraceError as error:
         raise UserError(f"{error.path}: {tracetext.with_output_flags(error.problem)}") from None
-    if movement.units:  # the new file may state them as a fact
-        print(f"units: {movement.units}")
+    for line in tracetext.units(movement):  # the new file may state them as a fact
+        print(line)
     for line in (*tracetext.remarks(movement), *(f"loss: {tracetext.with_flags(str(loss))}" for loss in losses)):
         print(line)
     print(f"wrote {args.target}")
@@ -174,7 +174,7 @@ def _contacts(args: Arguments) -> None:
     contacts = movement.contacts(args.range or math.inf, start, end)
     if (start, end) != (0, movement.duration):
         complain(f"note: contacts are listed from {start:.15g} to {end:.15g} s")
-    for line in (f"units: {movement.units}", *tracetext.uncounted(movement), *tracetext.remarks(movement)):
+    for line in (*tracetext.units(movement), *tracetext.uncounted(movement), *tracetext.remarks(movement)):
         complain(line)
     table, names = csv.writer(sys.stdout, lineterminator="\n"), movement.names
     table.writerow(("host1", "host2", "start", "end"))
@@ -192,7 +192,7 @@ def _plot(args: Arguments) -> None:
     if not legs and not (network and network.hosts.any()):
         raise UserError(f"{args.source}: no host is present for any length of time; give another trace")
     paths = traceplot.draw(legs, network, args.out / (Path(base_name(args.source.absolute())).stem or "trace"))
-    for line in (f"units: {movement.units}", *tracetext.uncounted(movement, legs), *tracetext.remarks(movement)):
+    for line in (*tracetext.units(movement), *tracetext.uncounted(movement, legs), *tracetext.remarks(movement)):
         print(line)
     if network is None:
         print("note: give --range to draw degree, partitions and link durations too")

@@ -56,6 +56,11 @@ def say_units(scenarios: Iterable[Scenario]) -> None:
         say(visible(line))
 
 
+def units(movement: Movement) -> list[str]:
+    """A line on the units that are assumed, if any."""
+    return [f"units: {movement.units}"] if movement.units else []
+
+
 def facts(
     movement: Movement, format: str, legs: Legs | None, network: Network | None, radius: float | None
 ) -> list[str]:
@@ -91,7 +96,7 @@ def facts(
             rows["connected"] = f"{100 * connected.mean:.1f} % of the time"
     else:
         rows["contacts"] = "give --range to see contacts, degree and partitions"
-    return [f"{label:<11}{text}" for label, text in rows.items()]
+    return [f"{label:<11}{text}" for label, text in rows.items() if text]
 
 
 def distributions(hosts: int, legs: Legs | None, network: Network | None) -> list[str]:

@@ -25,13 +25,14 @@ from emulation.workload import notes as workload_notes
 from emulation.world import Refusal, Report, Run, Say, World, WorldError
 from mobility import outside
 from mobility.stages import stage
+from mobility.trace import CONTACTS, MOVEMENTS
 from node import trial
 from node.config import NodeConfig
 from node.schema import config
 from topologies import Scenario
 from topologies.churn import churn
 from topologies.mininet import TOPOLOGY
-from topologies.motion import CONTACTS, MOVEMENTS, Outside, Trace
+from topologies.motion import Outside, Trace
 from topologies.notes import few
 from topologies.obstacles import FOOTPRINTS
 from topologies.radio import LINK_EXISTS
@@ -127,7 +128,7 @@ def _about(scenario: Scenario, movement: mobility.Movement) -> dict[str, object]
     found: dict[str, object] = {}
     if isinstance(scenario.mobility, Trace):
         found["trace"] = Path(scenario.mobility.trace).name
-    if (trace := scenario.trace()) is not None:
+    if (trace := scenario.trace()) is not None and trace.units:
         found["trace_units"] = trace.units
     if movement.origin is not None:
         found["origin"] = movement.origin._asdict()

@@ -39,7 +39,7 @@ class Movement:
 
     notes: what the reader of a trace assumed or ignored, one sentence each.
     lasts: where the duration comes from, and how to declare a longer one; "" without a trace.
-    units: the units in which the trace's numbers were read, as a sentence; "" without a trace.
+    units: the units in which the trace's bare numbers were read, as a sentence; "" if none were assumed.
     tail: s at the end of `duration` in which the last legs only run out, if the trace does not say when it ends.
     zero: the time in the file (s) that is 0 here.
     origin: where x = y = 0 is on Earth, if that is known.

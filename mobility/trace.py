@@ -22,6 +22,7 @@ from mobility.textfile import NotUnderstood, TraceError, write_files
 from mobility.trajectory import Trajectory
 
 STEP = 1.0  # s between written samples, by default
+MOVEMENTS, CONTACTS = "trace.movements.gz", "trace.contacts.gz"  # a run directory has one of these copies
 
 
 def read(path: Path | str, format: str | None = None, **options: object) -> Movement:
@@ -59,11 +60,18 @@ def read(path: Path | str, format: str | None = None, **options: object) -> Move
         notes += marks.mercator(movement.trajectories, chosen.takes("coordinates"))
     if chosen.folder:  # the other formats come from one program
         notes += units.notes(movement)
-    movement = _heights(movement.replace(notes=notes, units=chosen.units(checked)), path, checked.dimensions)
+    is_known = is_saved(path) and not (checked.time_unit or checked.length_unit)
+    assumed = "" if is_known else chosen.units(checked, source.stated)
+    movement = _heights(movement.replace(notes=notes, units=assumed), path, checked.dimensions)
     if checked.origin:
         movement = movement.replace(origin=Origin(*checked.origin))
     movement = trouble.resolve(movement, chosen, source)
     return movement.replace(notes=(*movement.notes, *twins(movement)))
+
+
+def is_saved(path: Path) -> bool:
+    """Whether a trace is a run's own copy of its movement, and so in s and m."""
+    return path.name in (MOVEMENTS, CONTACTS) and os.path.isfile(path.with_name("manifest.json"))
 
 
 def _heights(movement: Movement, path: Path, dimensions: int | None) -> Movement:

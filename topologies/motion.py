@@ -14,7 +14,6 @@ from mobility import Movement, TraceError, outside
 from mobility.models import MODELS, Model
 from topologies.section import AsTuple, NotNegative, Section
 
-MOVEMENTS, CONTACTS = "trace.movements.gz", "trace.contacts.gz"  # a run directory has one of these copies
 FARTHEST = 1e9  # m
 Coordinate = Annotated[float, Field(ge=-FARTHEST, le=FARTHEST)]
 Place = Annotated[tuple[Coordinate, ...], AsTuple, Field(min_length=2, max_length=3)]

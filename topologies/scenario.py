@@ -117,10 +117,10 @@ class Scenario(Section):
         return _trace_of(self.mobility.model_dump()) if isinstance(self.mobility, Trace) else None
 
     def units(self) -> str | None:
-        """A sentence on the units in which the trace is read; None without a trace. Raises mobility.TraceError."""
-        if not isinstance(self.mobility, Trace):
+        """A sentence on the units that are assumed for the trace, if any. Raises mobility.TraceError."""
+        if not isinstance(self.mobility, Trace) or not (units := _trace_of(self.mobility.model_dump()).units):
             return None
-        return f"in {Path(self.mobility.trace).name}, {_trace_of(self.mobility.model_dump()).units}"
+        return f"in {Path(self.mobility.trace).name}, {units}"
 
     def movement(self) -> Movement:
         """Where the hosts of this run are from 0 to its duration, from a model, places or a trace.

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from enum import Enum
 from functools import cached_property
@@ -60,13 +60,15 @@ class Head:
 class Source:
     """What a reader gets. `files` is (path,), or the files of the format in the folder `path`.
 
-    The reader tells `unread` all that it neither reads nor knows to be harmless.
+    The reader tells `unread` all that it neither reads nor knows to be harmless. It adds "times" or "lengths" to
+    `stated` if the trace leaves no doubt about the unit of any of them.
     """
 
     path: Path
     files: tuple[Path, ...]
     options: Options
     unread: Unread = field(default_factory=Unread)
+    stated: set[str] = field(default_factory=set)
 
 
 @dataclass(frozen=True)
@@ -128,7 +130,10 @@ class Format:
         of_positions = () if self.holds.motion == "contacts" else ("dimensions", "origin", "teleports", "max_speed")
         return option in ("time_zero", *of_positions, *self.options)
 
-    def units(self, options: Options) -> str:
-        """What a bare number means. Few files say it, and no reader can tell minutes from s, or feet from m."""
-        times = f"times without a unit are read as {options.time_unit or 's'}"
-        return times if self.holds.motion == "contacts" else f"{times}, and lengths as {options.length_unit or 'm'}"
+    def units(self, options: Options, stated: Collection[str] = ()) -> str:
+        """What bare numbers mean, or "" if there are none. No reader can tell minutes from s, or feet from m."""
+        times = "" if "times" in stated else f"times without a unit are read as {options.time_unit or 's'}"
+        if self.holds.motion == "contacts" or "lengths" in stated:
+            return times
+        unit = options.length_unit or "m"
+        return f"{times}, and lengths as {unit}" if times else f"lengths without a unit are read as {unit}"

@@ -115,7 +115,8 @@ class Samples:
         if not table[:, _KIND].any():
             raise NotUnderstood(self._source.path, None, "found no position with a time; give a trace that has some")
         self._check(table, degrees)
-        self.notes += (*self.timestamps.notes(), *self._idle_units(table, degrees))
+        self.notes += self.timestamps.notes()
+        self._idle_units(table, degrees)
         order = self._ordered(table, sort)
         if not jumps:
             order = self._distinct(table, order)
@@ -148,11 +149,16 @@ class Samples:
         paths = [ways[name] for name in names]
         return Movement(names, paths, last, self.notes, lasts, origin=origin, projected=degrees, unplaced=unplaced)
 
-    def _idle_units(self, table: np.ndarray, degrees: bool) -> Iterator[str]:
-        if self._source.options.time_unit and self.timestamps.count >= len(table):
-            yield "time_unit has no effect, because all times are timestamps"
-        if self._source.options.length_unit and degrees and not (table[:, _KIND] == _HIGH).any():
-            yield "length_unit has no effect, because positions are degrees without heights"
+    def _idle_units(self, table: np.ndarray, degrees: bool) -> None:
+        """Timestamps and degrees need no unit."""
+        if self.timestamps.count >= len(table):
+            self._source.stated.add("times")
+            if self._source.options.time_unit:
+                self.note("time_unit has no effect, because all times are timestamps")
+        if degrees and not (table[:, _KIND] == _HIGH).any():
+            self._source.stated.add("lengths")
+            if self._source.options.length_unit:
+                self.note("length_unit has no effect, because positions are degrees without heights")
 
     def _error(self, row: int, found: str, cure: str) -> TraceError:
         path = self._files[bisect_right(self._starts, row) - 1]

@@ -76,7 +76,7 @@ class _Layout:
             raise self._error(f"found {len(first)} columns, but the option names {self.width}; {_NAME_THEM}")
         self.at: dict[str, int] = {}
         self.notes: list[str] = []
-        self.unstated: set[str] = set()  # the roles whose unit nothing states
+        self.unstated: set[str] = set()  # "times" and "lengths", if a heading lacks their unit
         self._stated: dict[str, str | None] = {}
         for column, cell in enumerate(headings):
             role, unit = _heading(cell)
@@ -138,23 +138,25 @@ class _Layout:
         allowed = [option] if option else list(units)
         if stated and stated not in allowed:
             raise self._error(f"found {role} in {quoted(stated)}; expected {' or '.join(allowed)}")
+        if not stated and role in self.at and units is not _DEGREES:
+            self.unstated.add("times" if role == "time" else "lengths")
         if unit := stated or option:
             self._stated[role] = unit
             return units[unit]
-        if role in self.at and units is not _DEGREES:
-            self.unstated.add(role)
         return 1.0
 
 
 def _read(rows_of: Callable[[Path, Samples, Options], Rows], source: Source) -> Movement:
     samples, degrees = Samples(source), set[bool]()
     seen, shared, empty = set[str](), set[str](), list[str]()
+    source.stated.update(("times", "lengths"))
     for path in source.files:
         rows = rows_of(path, samples, source.options)
         first = next(rows, None)
         if first is None:
             raise NotUnderstood(path, None, "found no row; expected a table with one position per row")
         layout = _Layout(path, *first, source.options, source.unread)
+        source.stated.difference_update(layout.unstated)
         degrees.add(layout.degrees)
         if len(degrees) > 1:
             raise TraceError(path, first[0], "found degrees and meters in one folder; use the same in all files")
@@ -178,7 +180,7 @@ def _read(rows_of: Callable[[Path, Samples, Options], Rows], source: Source) -> 
 
 def _take(path: Path, rows: Rows, layout: _Layout, host: str, samples: Samples) -> set[str]:
     """Add the rows of one file, and return their hosts."""
-    hosts, empty, counted = set(), False, False
+    hosts, empty = set(), False
     thousands = Thousands({at: str(at + 1) for role, at in layout.at.items() if role not in ("node", "date")})
     node, date, clock = layout.at.get("node"), layout.at.get("date"), layout.at["time"]
     samples.time_unit, samples.elevations = layout.time_unit, layout.elevations
@@ -191,7 +193,6 @@ def _take(path: Path, rows: Rows, layout: _Layout, host: str, samples: Samples) 
         thousands.watch(cells)
         when = cells[clock] if date is None else f"{cells[date].replace('/', '-')}T{cells[clock]}"
         time = samples.timestamps.read(path, line, when) if ":" in when else number(path, line, when, layout.time_unit)
-        counted = counted or ":" not in when
         x, y, z = cells[layout.x], cells[layout.y], "" if layout.z is None else cells[layout.z]
         if x or y:
             east, north = number(path, line, x, layout.x_unit), number(path, line, y, layout.y_unit)
@@ -201,12 +202,6 @@ def _take(path: Path, rows: Rows, layout: _Layout, host: str, samples: Samples) 
             empty = True
             if z:
                 samples.unread.add(path, line, "height", z)
-    units = {"s": "time_unit"} if counted and "time" in layout.unstated else {}
-    units |= {"m": "length_unit"} if layout.unstated - {"time"} else {}
-    if units:
-        samples.notes.append(
-            f"numbers without a stated unit are read as {' and '.join(units)}; see {' and '.join(units.values())}"
-        )
     samples.notes += thousands.notes()
     if empty:
         samples.notes.append("after a row with empty coordinates, its host is down until its next position")

@@ -291,3 +291,18 @@ def test_so_they_do_between_uneven_fixes(trace, tmp_path, command):
     (tmp_path / "x.csv").write_text("time,id,x,y\n" + rows)
     done = trace(command[0], "x.csv", *command[1:], "--range", "100")
     assert (done.stdout + done.stderr).count("position errors") == 1
+
+
+@pytest.mark.parametrize(("header", "times"), [("time,node,x,y", 1), ("time_s,node,x_m,y_m", 0)])
+def test_units_are_said_once_and_only_if_they_are_assumed(tmp_path, header, times):
+    def said(words: str) -> int:
+        done = here(*words.split(), cwd=tmp_path)
+        assert done.returncode == 0, done.stderr
+        return len(re.findall(r"(?m)^.*(\bunits?\b|[:,] $).*", done.stdout + done.stderr))
+
+    (tmp_path / "u.csv").write_text(f"{header}\n0,a,0,0\n0,b,10,0\n30,a,20,5\n30,b,30,9\n")
+    (tmp_path / "u.toml").write_text('run.duration = 30\nmobility.trace = "u.csv"')
+    assert said("trace inspect u.csv") == said("trace contacts u.csv --range 50") == times
+    assert said("check u.toml") == said("run -q u.toml --no-analysis --out a") == times
+    assert said("check a/scenario.toml") == said("run a/scenario.toml --no-analysis --out b") == 0
+    assert said("trace inspect a/trace.movements.gz") == said("run a/scenario.toml --measure") == 0

@@ -225,7 +225,12 @@ def test_fuzzed_files_give_a_movement_or_a_sentence(example, edits):
 def test_every_format_says_in_which_units_it_reads_bare_numbers(example):
     format = FORMATS[example.options["format"]]
     lengths = ", and lengths as m" * (example.whole.links is None)
-    assert example.whole.units == f"times without a unit are read as s{lengths}"
+    fewer = {  # their examples have headings with units, timestamps or degrees
+        **dict.fromkeys(("csv", "parquet", "gpx", "gpsd"), ""),
+        **dict.fromkeys(("cabspotting", "nmea"), "times without a unit are read as s"),
+        **dict.fromkeys(("kml", "gpsdat"), "lengths without a unit are read as m"),
+    }
+    assert example.whole.units == fewer.get(format.name, f"times without a unit are read as s{lengths}")
     for option, unit in {"time_unit": "min", "length_unit": "ft"}.items():
         assert not format.takes(option) or f" as {unit}" in format.units(mobility.Options(**{option: unit}))
 

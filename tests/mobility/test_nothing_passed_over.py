@@ -302,17 +302,19 @@ def test_a_folder_gets_one_note_that_names_the_first_file(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("table", "notes"),
+    ("table", "said"),
     [
-        (f"id,time,lat,lon\na,{WHEN(1)},50,7\n", []),
-        (f"id,time,x,y\na,{WHEN(1)},50,7\n", ["read as m; see length_unit"]),
-        ("id,time,lat,lon\na,1,50,7\n", ["read as s; see time_unit"]),
-        ("id,time,x,y\na,1,50,7\n", ["read as s and m; see time_unit and length_unit"]),
+        (f"id,time,lat,lon\na,{WHEN(1)},50,7\n", ""),
+        ("id,time_s,x_m,y_m\na,1,50,7\n", ""),
+        ("id,time_s,x_m,y_m,z\na,1,50,7,2\n", "lengths without a unit are read as m"),
+        (f"id,time,x,y\na,{WHEN(1)},50,7\n", "lengths without a unit are read as m"),
+        ("id,time,lat,lon\na,1,50,7\n", "times without a unit are read as s"),
+        ("id,time,x,y\na,1,50,7\n", "times without a unit are read as s, and lengths as m"),
     ],
 )
-def test_only_units_that_are_assumed_get_a_note(tmp_path, table, notes):
-    found = [note for note in _notes(tmp_path, "x.csv", table) if "unit" in note]
-    assert found == [f"numbers without a stated unit are {note}" for note in notes]
+def test_only_units_that_are_assumed_are_said(tmp_path, table, said):
+    assert not [note for note in _notes(tmp_path, "x.csv", table) if "unit" in note]
+    assert mobility.read(tmp_path / "x.csv").units == said
 
 
 def test_what_real_tools_write_and_what_we_ship_is_read_or_harmless():

@@ -17,8 +17,8 @@ import mobility
 from cli.main import main
 from cli.tracetext import flag
 from mobility.geo import Origin
+from mobility.trace import CONTACTS, MOVEMENTS
 from tests.system import runs
-from topologies.motion import CONTACTS, MOVEMENTS
 
 TRACES = Path(__file__).resolve().parents[1] / "data" / "traces"
 FACTS = json.loads((TRACES / "expected.json").read_text())

@@ -16,9 +16,10 @@ from mobility.formats.marks import mercator
 from mobility.formats.sampling import present_at
 from mobility.geo import Origin, axes_doubt
 from mobility.statistics import twins
+from mobility.trace import is_saved
 from mobility.wholefile import fingerprint
 from topologies import publications
-from topologies.motion import CONTACTS, MOVEMENTS, Outside, Trace
+from topologies.motion import Outside, Trace
 from topologies.naming import Naming
 from topologies.problems import one_line, show
 from topologies.run import NAME
@@ -88,7 +89,7 @@ def remarks(scenario: Scenario) -> Iterator[str]:
 def _is_copy(motion: Trace) -> bool:
     """Whether this is a run directory's copy of a movement, by the manifest beside it: any file may have that name."""
     path = Path(motion.trace)
-    if path.name not in (MOVEMENTS, CONTACTS) or not path.with_name("manifest.json").is_file():
+    if not is_saved(path):
         return False
     try:
         manifest = json.loads(path.with_name("manifest.json").read_bytes())

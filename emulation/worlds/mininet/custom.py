@@ -13,7 +13,7 @@ import mobility
 from emulation.realtime.plan import Plan
 from emulation.worlds.mininet.links import Links
 from emulation.worlds.mininet.wmediumd import MOVED
-from topologies.motion import MOVEMENTS
+from mobility.trace import MOVEMENTS
 
 MOST_WAYPOINTS = 2_000_000  # of all stations together
 Places = Sequence[Sequence[float] | None]  # [x, y, z] in m by host
