@@ -11,9 +11,11 @@ from collections.abc import Sequence
 
 from analysis.errors import AnalysisError
 from analysis.run import Run
-from analysis.sides import FREE, clock_of, differing, fixed, must_replay_alike, unchecked, unlike_parts
+from analysis.sides import FREE, clock_of, differing, fixed, must_replay_alike, same_scenario, unchecked, unlike_parts
 
-SEED_ALONE = "a mean needs runs that differ only in their seed; `roamcast compare` compares others"
+SEED_ALONE = "a mean needs runs that differ only in their seed"
+COMPARE = f"{SEED_ALONE}; `roamcast compare` compares these"
+SWEEP = f"{SEED_ALONE}; to compare scenarios, give `roamcast sweep` a study (docs/studies.md)"
 FEW = 5  # runs, below which an interval stands on little
 
 
@@ -22,10 +24,9 @@ def samples(runs: Sequence[Run]) -> tuple[list[Run], list[str]]:
 
     Raises AnalysisError, naming the first key whose value differs, or the file of which they replayed another one.
     """
-    first = runs[0]
     for run in runs[1:]:
-        _must_agree(first, run)
-    must_replay_alike(runs, SEED_ALONE)
+        _must_agree(run, runs)
+    must_replay_alike(runs, SWEEP)
     kept: dict[int, Run] = {}
     notes = []
     for run in runs:
@@ -58,13 +59,22 @@ def unlike(runs: Sequence[Run]) -> list[str]:
     ] + [*unlike_parts(runs), *unchecked(runs)]
 
 
-def _must_agree(first: Run, run: Run) -> None:
+def _must_agree(run: Run, runs: Sequence[Run]) -> None:
+    first = runs[0]
     one, other = fixed(first, FREE), fixed(run, FREE)
     for key in differing(one, other)[:1]:
         found, wanted = (json.dumps(keys[key], default=str) if key in keys else "nothing" for keys in (other, one))
         raise AnalysisError(
-            f"{run.path / 'scenario.toml'}: {key}: found {found[:60]}, and {wanted[:60]} in {first.path}; {SEED_ALONE}"
+            f"{run.path / 'scenario.toml'}: {key}: found {found[:60]}, and {wanted[:60]} in {first.path}; {_cure(runs)}"
         )
+
+
+def _cure(runs: Sequence[Run]) -> str:
+    try:
+        same_scenario(runs)
+    except AnalysisError:
+        return SWEEP
+    return COMPARE
 
 
 def _version(run: Run) -> str:

@@ -109,7 +109,7 @@ def sides(
     if len(left) == 1 and not right and (Path(left[0]) / "runs.parquet").exists():
         return _of_study(Path(left[0]))
     found = [(path, read(path)) for path in (*left, *right)]
-    _same_scenario([run for _, run in found])
+    same_scenario([run for _, run in found])
     parts = (
         [[run for _, run in found[: len(left)]], [run for _, run in found[len(left) :]]]
         if right
@@ -228,7 +228,7 @@ def _orders(table: object, key: str = "") -> dict[str, object]:
     return {k: v for name, inner in table.items() for k, v in _orders(inner, f"{key}.{name}").items()}
 
 
-def _same_scenario(runs: Sequence[Run]) -> None:
+def same_scenario(runs: Sequence[Run]) -> None:
     if len(runs) < 2:
         raise AnalysisError("one run is not enough to compare; give two run directories, or several per side")
     first = runs[0]

@@ -143,6 +143,14 @@ def test_the_order_of_drawn_attributes_is_part_of_the_scenario(tmp_path, where, 
         table = {"event": {name: values[name] for name in names}}
         one.scenario["workload"] = {"publish": [table]} if "publish" in where else table
     said = re.escape(f'{where}, order of draws: found ["b", "a"], and ["a", "b"] in')
-    for check in (samples, sides._same_scenario):
+    for check in (samples, sides.same_scenario):
         with nullcontext() if alike else pytest.raises(AnalysisError, match=said):
             check(runs)
+
+
+@pytest.mark.parametrize(("reach", "command"), [(150.0, "compare"), (200.0, "sweep")])
+def test_a_refusal_names_compare_only_if_that_takes_all_the_runs(tmp_path, reach, command):
+    runs = [made(tmp_path / "a"), made(tmp_path / "b"), made(tmp_path / "c", radio={"range": reach})]
+    runs[1].scenario["node"] = {"reconcile": "path"}
+    with pytest.raises(AnalysisError, match=f"`roamcast {command}`"):
+        samples(runs)
