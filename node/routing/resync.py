@@ -25,7 +25,7 @@ from node.routing.pace import LONG
 from node.routing.retelling import Rate
 from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, SubscriptionTable, parts
 from node.routing.told import UMBRELLA, Told
-from node.seams import Channels, Digest, Host
+from node.seams import AcknowledgedChannels, Digest, Host
 
 MAX_DIGESTS = 16  # in a HELLO
 FIRST_PAUSE = 5.0  # s between two requests over a link, doubling ...
@@ -80,7 +80,9 @@ class Telling(Protocol):
 class Resync:
     """Per link: what is compared, asked and answered."""
 
-    def __init__(self, station: Host, channels: Channels, table: SubscriptionTable, routing: Telling) -> None:
+    def __init__(
+        self, station: Host, channels: AcknowledgedChannels, table: SubscriptionTable, routing: Telling
+    ) -> None:
         self._station = station
         self._env = station.env
         self._me = station.me.node
