@@ -93,7 +93,7 @@ class Comparing:
                 yield from self.review(key)
 
     def review(self, key: FilterHash) -> Job:
-        """Withdraw the filter unless it is needed. It stays until all that it stood for has been told."""
+        """Withdraw the filter unless it is needed."""
         routing, link, state = self._routing, self._link, self._state
         gone = state.filters.get(key) or state.excess.get(key)
         if gone is None or key in state.filters and routing.holding.keeps(key):
@@ -101,6 +101,11 @@ class Comparing:
         yield 8 + len(gone.key) // 4
         if routing.is_wanted(link, key) and (yield from routing.is_offered(link, gone)):
             return
+        yield from self._withdraw(gone)
+
+    def _withdraw(self, gone: Filter) -> Job:
+        """The filter stays until all that it stood for has been told."""
+        routing, state, key = self._routing, self._state, gone.hash
         if state.cover is not None and routing.table.cover is not None:
             state.cover.discard(gone)
             candidates, steps = routing.table.cover.narrower(gone)
@@ -129,7 +134,7 @@ class Comparing:
             if wanted.hash not in state.excess or (yield from self.offer(wanted, None)):
                 continue
             if wanted.hash in state.excess and self._routing.is_wanted(self._link, wanted.hash):  # it is held back
-                state.withdraw(wanted.hash)
+                yield from self._withdraw(wanted)
 
     def ask(self, wanted: Filter, since: float) -> Job:
         """Ask for a replay with each told filter that covers this one."""

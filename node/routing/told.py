@@ -188,8 +188,8 @@ class Told:
         self.filters[key] = wanted
         self.bytes += len(wanted.key)
         self.footprint += wanted.footprint
-        self.excess.pop(key, None)
-        if self.cover is not None:
+        # An excess filter is in the cover already, or a paused job has taken it out to tell what it stood for.
+        if self.excess.pop(key, None) is None and self.cover is not None:
             self.cover.add(wanted)
         return not (self.sheltered and key == UMBRELLA.hash)
 
