@@ -22,10 +22,10 @@ def alone(out: Path, kind: str, name: str, lost: str) -> Iterator[Path]:
         if (out / other).exists():
             raise AnalysisError(f"{out}: holds the results of another command (its file {other}); give another --out")
     try:
-        check_place(out / kind)
         if folder.is_symlink():
             check_place(folder)
         folder.mkdir(parents=True, exist_ok=True)
+        check_place(out / kind)
         file = (out / kind).open("a+", encoding="utf-8", errors="replace")
     except OSError as error:
         raise AnalysisError(f"{error.filename}: cannot be created: {error.strerror}; give another --out") from None
