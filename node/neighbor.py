@@ -33,6 +33,9 @@ PROBES_LEAST, PROBES = 2, len(WAITS)  # tries of the question whether a silent n
 WRONGED = 120.0  # s for which a false suspicion is remembered
 RUN_ODDS = 2e-5  # probability a beacon of a run of losses that ends a living neighbor
 PATIENCE_MOST = 10  # beacons
+# A neighbor must send a beacon, and an attached device an ALIVE, within so many of our intervals. Any host sends other
+# datagrams, so they would keep it for good in a role that a forger has given it.
+ROLE_LAPSES = 4 * PATIENCE_MOST + 1
 PRIOR_LOSS, PRIOR_BEACONS = 0.3, 2  # what is assumed of a link before its first beacon, and how firmly
 LOSS_MEMORY = 64  # beacons over which the loss is averaged
 

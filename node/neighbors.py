@@ -20,7 +20,7 @@ from node.beacon import Listing, Said, rotates
 from node.binding import CONFLICT_PAUSE, STRANGE, Binding
 from node.environment import Timer
 from node.ids import Epoch, NodeId, Peer
-from node.neighbor import BEACONS, LONGEST_STATED, PATIENCE_MOST, PROBES, WRONGED, Neighbor, believed
+from node.neighbor import BEACONS, LONGEST_STATED, PATIENCE_MOST, PROBES, ROLE_LAPSES, WRONGED, Neighbor, believed
 from node.rhythm import Rhythm
 from node.seams import HopMessages, NeighborNotices, Radio
 
@@ -368,12 +368,17 @@ class Neighbors:
     def _watch(self, entry: Neighbor) -> None:
         """Look again when it could be suspected or gone; moving a timer at each datagram would cost more."""
         silence = entry.patience if entry.suspected_at == entry.heard_at else min(entry.suspicion, entry.patience)
-        delay = max(entry.heard_at + silence - self._env.now(), 0.0)
+        delay = max(min(entry.heard_at + silence, self._lapses_at(entry)) - self._env.now(), 0.0)
         entry.timer = self._env.call_later(delay, lambda: self._check(entry))
+
+    def _lapses_at(self, entry: Neighbor) -> float:
+        """When its last beacon is too old. No device keeps a tree link going, so that counts instead."""
+        at = entry.beacon_at + max(ROLE_LAPSES * self._config.hello_interval, entry.patience)
+        return math.inf if self._env.now() + 1e-9 >= at and entry.peer.node in self._notices.linked() else at
 
     def _check(self, entry: Neighbor) -> None:
         silence = self._env.now() - entry.heard_at + 1e-9
-        if silence >= entry.patience:
+        if silence >= entry.patience or self._env.now() + 1e-9 >= self._lapses_at(entry):
             self._down(entry, "silent")
             return
         if silence >= entry.suspicion and entry.suspected_at != entry.heard_at:

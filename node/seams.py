@@ -336,6 +336,9 @@ class NeighborNotices(Protocol):
     def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
         """A beacon arrived from a two-way neighbor."""
 
+    def linked(self) -> list[NodeId]:
+        """The far ends of the tree links."""
+
     def tree_status(self) -> TreeStatus: ...
     def digests(self) -> list[Digest]: ...
 

@@ -75,6 +75,7 @@ class Session:
         self.paths: dict[NodeId, Route] = {}  # of these, towards the root of the tree, as the device heard last
         self.link: LinkId | None = None
         self.heard_at = self.attached_at = self.away_since = self._env.now()  # s
+        self.alive_at = self.attached_at  # of its latest ALIVE or ATTACH
         self.resumed = False  # this attachment continues what was held here
         self.confirmed = False  # this attachment has had its second READY
         self.filters: dict[bytes, Filter] = {}

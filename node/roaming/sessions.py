@@ -14,6 +14,7 @@ from node.filters import Filter
 from node.ids import LinkId, NodeId, Peer
 from node.intake import Intake
 from node.memory import Memory
+from node.neighbor import ROLE_LAPSES
 from node.roaming import audit, proofs
 from node.roaming.buffer import Entry, Pool, most_footprint
 from node.roaming.door import Door
@@ -196,7 +197,7 @@ class Sessions:
         session.signer, session.signature = message.signer, message.signature
         session.tickets = {one[0]: ticket for one, ticket in zip(message.holders, tickets)}
         session.paths = {one[0]: path for one, path in zip(message.holders, message.paths)}
-        session.heard_at = session.attached_at = self._env.now()
+        session.heard_at = session.alive_at = session.attached_at = self._env.now()
         session.enter(Phase.TELLING)
         session.told, session.confirmed = set(), False
         session.audit = audit.Audit()
@@ -323,7 +324,7 @@ class Sessions:
             self._station.acknowledge(sender.node, wire.Reset(message.nonce))
             self._away(session, "digest")
         else:
-            session.heard_at = self._env.now()
+            session.heard_at = session.alive_at = self._env.now()
             self._station.acknowledge(sender.node, wire.Served(message.nonce, self._path()))
             if self._station.keyed:
                 session.confirm()
@@ -374,7 +375,8 @@ class Sessions:
         for session in list(self.of.values()):
             if swept < SWEPT:
                 swept += session.buffer.expire(now) // EVENTS
-            if session.link is not None and now - session.heard_at > silent:
+            lapsed = now - session.alive_at > ROLE_LAPSES * config.hello_interval
+            if session.link is not None and (lapsed or now - session.heard_at > silent):
                 self._away(session, "silent")
             elif session.link is not None and not self._channels.is_open(session.link):
                 self._away(session, "superseded")  # a former owner of the link's id has closed it late

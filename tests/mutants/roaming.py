@@ -70,7 +70,7 @@ MUTANTS = [
     _in(
         "sessions",
         "silence unnoticed",
-        "if session.link is not None and now - session.heard_at > silent:",
+        "if session.link is not None and (lapsed or now - session.heard_at > silent):",
         "if False:",
         "a silent device is attached for ever",
     ),

@@ -174,6 +174,9 @@ class Host:
     def two_way(self) -> dict[NodeId, Peer]:
         return self.neighbors.two_way
 
+    def linked(self) -> list[NodeId]:
+        return [far for far, _ in self.links._channels]
+
     def tree_status(self) -> TreeStatus:
         return TreeStatus(self.me.node, 0, None, False)
 
