@@ -166,7 +166,10 @@ class Broker:
         """config.toml lets a choice exchange links only with a tree and a strategy that can."""
         tree, routing = cast(trees.Exchanging, self.tree), cast(exchange.Routing, self.routing)
         table, intake = self.routing.table, self.links.intake
-        return Exchange(exchange.Surroundings(self.station, self.links, gate, tree, routing, table, self, intake))
+        station = self.station
+        return Exchange(
+            exchange.Surroundings(station, self.links, gate, tree, routing, table, self, intake, station.keyed)
+        )
 
     def _optimizer(self) -> Optimizer | None:
         if self.exchange is None or self.config.optimize == "none":

@@ -53,3 +53,4 @@ class Surroundings(NamedTuple):
     table: SubscriptionTable
     notices: ExchangeNotices
     intake: Intake | None = None  # in a world with devices
+    keyed: bool = False  # the node has a group key

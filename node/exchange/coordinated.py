@@ -6,7 +6,8 @@ each message to the `Course` of the exchange that holds the lock. A core offers 
 
 A fallback makes the ends of the old link repeat all its filters, and two short messages can cause one. So a broker
 whose fallbacks have cost too much refuses to be an old end for a while. A fallback can also keep events off the old
-link for seconds, so a link whose exchanges keep falling back rests for ever longer.
+link for seconds, so a link whose exchanges keep falling back rests for ever longer. With a key, so does a neighbor
+whose new links keep failing: a stranger may be relaying it from afar, and each exchange for it costs a true link.
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ from node.exchange.colors import Place
 from node.exchange.course import FALLBACKS, Course
 from node.ids import LinkId, NodeId
 from node.memory import Memory
+from node.neighbors import PEERS
 from node.routes import Route, place
 from node.trees import Plan
 
@@ -30,6 +32,7 @@ LONGEST = 128  # brokers in a cycle (schema/messages.toml)
 REMEMBERED = 64  # channels that run out, and exchanges that fell back
 WASTED, WASTED_A_SECOND = 65536, 8192  # bytes of filters that fallbacks may repeat
 FORGIVEN, REST, LONGEST_REST = 2, 60.0, 3600.0  # fallbacks of one link; s after the next, doubling, and at most
+PROVEN = 600.0  # s that a new link must last to clear its neighbor's failures
 
 STEPS: dict[type[wire.Message], Callable[[Course, LinkId, Any], bool]] = {
     wire.Lock: Course.lock_returned,
@@ -59,6 +62,8 @@ class Exchange:
         self._wasted = Bucket(WASTED, WASTED_A_SECOND, self._env.now())
         self._at_stake = 0  # bytes that a fallback of `course` would charge to it
         self._rests: dict[LinkId, tuple[int, float]] = {}  # old links -> their fallbacks, and the end of the rest (s)
+        self._failures: Memory[NodeId, tuple[int, float]] = Memory(PEERS)  # likewise, for the far ends of new links
+        self._made: dict[LinkId, float] = {}  # new links -> when (s)
 
     # ---- what others ask ---------------------------------------------------------------------------
     @property
@@ -102,6 +107,8 @@ class Exchange:
 
     def lost(self, link: LinkId) -> None:
         """The tree has lost a link, and the routing knows it."""
+        if link in self._made:
+            self._failed(link.far_end(self._me), self._env.now() - self._made.pop(link))
         course = self.course
         if course is not None and link in (course.place.inward, course.place.outward):
             course.abort("link_lost", begun=True, told_by=link)
@@ -167,6 +174,8 @@ class Exchange:
             return "no_path"
         if plan.is_new_end and (plan.new in self._running_out or not self._tree.may_link(plan.outward)):
             return "refused"
+        if plan.is_new_end and plan.outward in self._failures and self._env.now() < self._failures[plan.outward][1]:
+            return "refused"
         if plan.is_old_end and inward in self._rests and self._env.now() < self._rests[inward][1]:
             return "refused"
         if plan.is_old_end and self._wasted.wait(self._env.now()) or not self._tree.hold(plan):
@@ -191,10 +200,24 @@ class Exchange:
     def _rest(self, old: LinkId) -> None:
         self._rests = {link: rest for link, rest in self._rests.items() if link in self._routing.links}
         before, _ = self._rests.get(old, (0, 0.0))
-        seconds = 0.0 if before < FORGIVEN else min(REST * 2 ** min(before - FORGIVEN, 16), LONGEST_REST)
+        seconds = _rest_after(before)
         self._rests[old] = before + 1, self._env.now() + seconds
         if seconds:
             self._env.record("refused", what=f"exchanges of link {old} that fell back, so it rests", limit=FORGIVEN)
+
+    def _judge(self, new: LinkId, outcome: str) -> None:
+        if outcome == "done":
+            self._made = {link: at for link, at in self._made.items() if link in self._routing.links}
+            self._made[new] = self._env.now()
+        elif outcome in FALLBACKS:
+            self._failed(new.far_end(self._me), 0.0)
+
+    def _failed(self, far: NodeId, lasted: float) -> None:
+        before = self._failures[far][0] if far in self._failures and lasted < PROVEN else 0
+        seconds = _rest_after(before)
+        self._failures.remember(far, (before + 1, self._env.now() + seconds))
+        if seconds:
+            self._env.record("refused", what=f"exchanges for a link to neighbor {far} that failed", limit=FORGIVEN)
 
     def _link_to(self, node: NodeId) -> LinkId | None:
         link = self._tree.link_to(node)
@@ -203,6 +226,8 @@ class Exchange:
     def _ended(self, course: Course, outcome: str) -> None:
         plan, links = course.plan, course.place
         self.course = None
+        if links.is_new_end and self._around.keyed:
+            self._judge(links.new, outcome)
         if links.is_old_end and course.committed:
             self._run_out(links.inward)
         if links.is_new_end and not course.committed:
@@ -231,6 +256,11 @@ class Exchange:
     def _close(self, link: LinkId) -> None:
         self._running_out.pop(link).cancel()
         self._channels.close(link)
+
+
+def _rest_after(earlier: int) -> float:
+    """The rest (s) after a failure that follows so many others."""
+    return 0.0 if earlier < FORGIVEN else min(REST * 2.0 ** min(earlier - FORGIVEN, 16), LONGEST_REST)
 
 
 def is_cycle(cycle: Route, old: int) -> bool:

@@ -153,8 +153,9 @@ def test_what_a_node_did_not_hear_cannot_be_brought_to_it_for_long():
     assert 28 < max(t for t, taken in accepted if taken) <= 32  # the last proof is from the first 2 s
 
 
-def test_a_neighbor_that_left_seems_to_stay_for_less_than_35_s():
+def test_a_neighbor_that_left_seems_to_stay_for_less_than_35_s(monkeypatch):
     """A stranger brings node 2 those broadcasts of node 3 that do not give away that it has left."""
+    monkeypatch.setattr("node.neighbors.ROLE_LAPSES", 1000)  # so that the proof's end alone decides
     world = Walk()
     world.run(7.0)  # just after a renewal
     neighbors, left = world.sim.brokers[2].neighbors, world.clock.now()
