@@ -96,6 +96,8 @@ class Agreement:
         """No part takes this message of a two-way neighbor."""
         if theirs := _OF_TREE.get(type(message)):
             self._compare(neighbor, "tree", self._station.config.tree, theirs)
+        elif type(message) is wire.Once:
+            self._compare(neighbor, "retransmission", "true", "false")
 
     def hello_received(self, neighbor: NodeId, hello: wire.Hello) -> None:
         config = self._station.config

@@ -64,3 +64,16 @@ def test_a_broker_does_not_stay_a_device(secret, seed):
     attach(world.latest[1, wire.Grant].nonce, 2)
     publish_at_both_ends(world, 25)
     assert len(world.of_kind("session_opened")) == 2 and world.is_whole()
+
+
+def test_a_signed_event_in_the_next_brokers_name_still_reaches_that_broker():
+    """ONCE has no number in the channel, so nothing would expose it."""
+    world = Overheard(0, 1, 2, 3, secret="emulated", signatures=True)
+    world.brokers[0].attach("overheard", (events := []).append)
+    world.brokers[0].subscribe("overheard", "x exists")
+    world.brokers[0].publish("c", {"x": 1})
+    world.run(0.0)
+    forge(world, 3, 2, wire.Once(((2, world.brokers[2].tree.links[3].nonce),), events[0]))
+    world.run(1)
+    assert world.got[3] == 1
+    assert [one["setting"] for one in world.of_kind("settings_differ")] == ["retransmission"]
