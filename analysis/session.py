@@ -237,11 +237,17 @@ def reaching(master: str | None) -> Iterator[None]:
             "one"
         ) from None
     except (ConnectionError, Py4JError) as error:
+        if _follows_interrupt(error):  # Py4J then shuts its sockets, and PySpark's next call may fail
+            raise KeyboardInterrupt from None
         if "Trace:" in str(error):  # Java has answered, to a wrong call
             raise
         raise AnalysisError(
             "Spark no longer answers: its Java was killed, or ran out of memory; free some memory and try again"
         ) from None
+
+
+def _follows_interrupt(error: BaseException | None) -> bool:
+    return error is not None and (isinstance(error, KeyboardInterrupt) or _follows_interrupt(error.__context__))
 
 
 def _no_interrupt(record: logging.LogRecord) -> bool:

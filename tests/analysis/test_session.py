@@ -160,6 +160,15 @@ def test_a_dead_spark_is_not_blamed_on_the_folder(tmp_path, monkeypatch, kind):
         store.frames(None, found)
 
 
+@pytest.mark.parametrize("kind", [ConnectionRefusedError, Py4JNetworkError, Py4JError])
+def test_a_call_that_fails_after_ctrl_c_is_no_dead_spark(kind):
+    error = kind("Answer from Java side is empty")
+    error.__context__ = ConnectionResetError()
+    error.__context__.__context__ = KeyboardInterrupt()
+    with pytest.raises(KeyboardInterrupt), reaching(None):
+        raise error
+
+
 def test_a_dead_spark_ends_a_sweep_with_a_sentence(monkeypatch):
     dead = Mock(master="local", defaultParallelism=1)
     dead.parallelize.side_effect = dead.cancelAllJobs.side_effect = ConnectionRefusedError

@@ -106,7 +106,7 @@ def test_while_tasks_read_frames(tmp_path, words):
     java = children(process.pid)
     process.send_signal(signal.SIGINT)
     out, err = process.communicate(timeout=600)
-    assert (process.returncode, out) == (130, "")
+    assert (process.returncode, out) == (130, ""), err
     assert [line for line in err.splitlines() if "(Spark) ..." not in line] == ["roamcast: interrupted"]
     assert sorted(path.name for path in tmp_path.iterdir()) == ["run", "two.toml"]
     assert not list((tmp_path / "run" / "tables").glob("*frames*"))
