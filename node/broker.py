@@ -131,10 +131,8 @@ class Broker:
             **self.sessions.hop_messages,
             **(self.fading.hop_messages if self.fading is not None else {}),
         }
-        if (
-            config.signatures and config.retransmission
-        ):  # no channel would expose a true event that a forger brings first
-            del self._hop[wire.Once]
+        if config.signatures and config.retransmission:
+            del self._hop[wire.Once]  # no channel would expose a true event that a forger brings first
         self._link = {
             **self.routing.link_messages,
             **self.tree.link_messages,
