@@ -13,11 +13,11 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from analysis.errors import AnalysisError
+from roamcast.analysis.errors import AnalysisError
 
 if TYPE_CHECKING:
-    from analysis.run import Run
-    from analysis.summary import Summary
+    from roamcast.analysis.run import Run
+    from roamcast.analysis.summary import Summary
 
 __all__ = ["AnalysisError", "analyse", "prepare"]
 RULES = 9  # of counting, in summary.json: a comparison takes no numbers that were counted by others
@@ -39,16 +39,16 @@ def analyse(
     paths = [run_dirs] if isinstance(run_dirs, str | Path) else list(run_dirs)
     if not paths:
         raise AnalysisError("no run directory given; give one or several, as `roamcast run` writes them")
-    from analysis import run as runs  # Spark and its kin are heavy: only who analyses loads them
-    from analysis.seeds import samples
+    from roamcast.analysis import run as runs  # Spark and its kin are heavy: only who analyses loads them
+    from roamcast.analysis.seeds import samples
 
     read, about = samples([runs.read(path) for path in paths])
     read = [replace(run, notes=(*run.notes, *runs.version_notes(run, version))) for run in read]
     for run in read:
         for name in ("report.html", "summary.json"):
             _may_write(run.path / name)
-    from analysis import machine
-    from analysis.session import begin, check_master, reaching, watched
+    from roamcast.analysis import machine
+    from roamcast.analysis.session import begin, check_master, reaching, watched
 
     check_master(master)
     machine.check()
@@ -57,10 +57,10 @@ def analyse(
             say(note)
     say(f"Analysing {f'{len(paths)} runs ' if len(paths) > 1 else ''}(Spark) ...")
     started = begin(master)
-    from analysis.findings import findings
-    from analysis.report import write
-    from analysis.summary import Summary
-    from mobility.stages import stage
+    from roamcast.analysis.findings import findings
+    from roamcast.analysis.report import write
+    from roamcast.analysis.summary import Summary
+    from roamcast.mobility.stages import stage
 
     with stage("start Spark"):
         spark = started()
@@ -92,7 +92,7 @@ def prepare(master: str | None = None) -> None:
     from threading import Thread
 
     def start() -> None:
-        from analysis.session import begin
+        from roamcast.analysis.session import begin
 
         begin(master)
 
@@ -101,7 +101,7 @@ def prepare(master: str | None = None) -> None:
 
 def _may_write(path: Path) -> None:
     """Before the work begins. Raises AnalysisError."""
-    from mobility.wholefile import check_place
+    from roamcast.mobility.wholefile import check_place
 
     try:
         check_place(path)
@@ -111,7 +111,7 @@ def _may_write(path: Path) -> None:
 
 def title(run: Run) -> str:
     """One line that identifies the run and its measurement settings."""
-    from analysis.setting import hosts, lasted
+    from roamcast.analysis.setting import hosts, lasted
 
     return (
         f"{run.name}: {hosts(run)}, {lasted(run)}, seed {run.seed}; events published "
@@ -120,8 +120,8 @@ def title(run: Run) -> str:
 
 
 def _save(path: Path, run: Run, summary: Summary) -> None:
-    from analysis.sides import captures, inputs
-    from mobility.wholefile import sealed, write_whole
+    from roamcast.analysis.sides import captures, inputs
+    from roamcast.mobility.wholefile import sealed, write_whole
 
     numbers = {k: None if math.isnan(v) else v for k, v in summary.numbers[0].items()}
     content = sealed(

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from analysis.timeline import Timeline, moment
+from roamcast.analysis.timeline import Timeline, moment
 
 if TYPE_CHECKING:
     import pandas as pd

@@ -1,4 +1,4 @@
-"""`python -m analysis.classes FILE`: let Java write down the classes that an analysis loads, for a quicker start.
+"""`python -m roamcast.analysis.classes FILE`: let Java write down the classes that an analysis loads, for a quicker start.
 
 A part of the set-up (cli/java.py). Java looks into the file by itself, and passes over one that another Java wrote.
 """
@@ -8,7 +8,7 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from analysis import session
+from roamcast.analysis import session
 
 PATIENCE = 300.0  # s for Java to write the file
 

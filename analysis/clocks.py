@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
-from analysis.errors import AnalysisError
+from roamcast.analysis.errors import AnalysisError
 
 
 def notes(path: Path, manifest: dict[str, Any]) -> list[str]:

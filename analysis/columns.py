@@ -1,5 +1,5 @@
 """What the columns of a run's tables mean, with types and units: docs/analysis.md has it from here
-(`python -m analysis.columns`).
+(`python -m roamcast.analysis.columns`).
 
 The tables of records follow from node/schema/records.toml: there a float is in s, and what is called `bytes` in B.
 tests/analysis/test_columns.py compares all of this with the tables that runs get.
@@ -13,8 +13,8 @@ from typing import NamedTuple
 
 import pyarrow as pa
 
-import node.schema as schema
-from analysis.records import schemas
+from roamcast.analysis.records import schemas
+from roamcast.node import schema
 
 
 class Column(NamedTuple):
@@ -187,7 +187,7 @@ HEAD = (
 )
 UNITS = {("clock", "wall"): "s since 1970"}  # of fields that the rule does not tell
 PAGE = Path(__file__).resolve().parent.parent / "docs" / "analysis.md"  # of a checkout
-BEGIN, END = "<!-- columns: written by `python -m analysis.columns` -->\n", "<!-- end -->\n"
+BEGIN, END = "<!-- columns: written by `python -m roamcast.analysis.columns` -->\n", "<!-- end -->\n"
 
 
 def unit(kind: str, name: str, of: pa.DataType) -> str:

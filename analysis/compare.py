@@ -19,16 +19,16 @@ from typing import NamedTuple
 
 import numpy as np
 
-from analysis.errors import AnalysisError
-from analysis.facts import Families
-from analysis.means import check_name
-from analysis.metrics import FORMS, METRICS, Metric
-from analysis.sides import REAL_TIME, TRACE, Side, differing, sides
-from analysis.statistics import CONFIDENCE, Difference, Estimate, difference, estimate, holm
-from analysis.summary import SAFETY, UNSAFE, notes_cell
-from mobility.trace import CONTACTS
-from mobility.wholefile import write_whole
-from topologies.problems import one_line
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.facts import Families
+from roamcast.analysis.means import check_name
+from roamcast.analysis.metrics import FORMS, METRICS, Metric
+from roamcast.analysis.sides import REAL_TIME, TRACE, Side, differing, sides
+from roamcast.analysis.statistics import CONFIDENCE, Difference, Estimate, difference, estimate, holm
+from roamcast.analysis.summary import SAFETY, UNSAFE, notes_cell
+from roamcast.mobility.trace import CONTACTS
+from roamcast.mobility.wholefile import write_whole
+from roamcast.topologies.problems import one_line
 
 ALPHA = 1 - CONFIDENCE
 DIFFERS, UNCLEAR, NOISE = "differs", "unclear", "noise"

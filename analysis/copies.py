@@ -11,9 +11,9 @@ from collections.abc import Sequence
 import numpy as np
 import pyarrow as pa
 
-from analysis import records
-from analysis.portion import Piece, blocks
-from node.schema.copies import FAULTY, Copies
+from roamcast.analysis import records
+from roamcast.analysis.portion import Piece, blocks
+from roamcast.node.schema.copies import FAULTY, Copies
 
 COUNTS = pa.schema([("owner", pa.int64()), ("copies", pa.int64()), ("doubtful", pa.int64())])
 

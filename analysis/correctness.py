@@ -11,9 +11,9 @@ from collections.abc import Collection, Iterable
 from itertools import pairwise
 from typing import NamedTuple
 
-from analysis.delivery import deliveries
-from analysis.event import Event
-from analysis.expected import Wishes
+from roamcast.analysis.delivery import deliveries
+from roamcast.analysis.event import Event
+from roamcast.analysis.expected import Wishes
 
 EXAMPLES = 5
 Breach = tuple[float, int, str, str]  # a delivery that breaks a rule: t (s), node, client, event

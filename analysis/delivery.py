@@ -5,10 +5,10 @@ from __future__ import annotations
 import math
 from typing import NamedTuple
 
-from analysis.event import Event, Published
-from analysis.expected import Client, Pair
-from analysis.run import Rules
-from analysis.timeline import moment
+from roamcast.analysis.event import Event, Published
+from roamcast.analysis.expected import Client, Pair
+from roamcast.analysis.run import Rules
+from roamcast.analysis.timeline import moment
 
 
 class Outcome(NamedTuple):

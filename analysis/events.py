@@ -12,11 +12,11 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from analysis import breakdown
-from analysis.event import TOLD, events, named
-from analysis.judge import Found, Judge, Known
-from analysis.local import Context
-from analysis.unrecorded import Numbered
+from roamcast.analysis import breakdown
+from roamcast.analysis.event import TOLD, events, named
+from roamcast.analysis.judge import Found, Judge, Known
+from roamcast.analysis.local import Context
+from roamcast.analysis.unrecorded import Numbered
 
 TOGETHER = 200_000  # records that name events, for a task that judges; it holds them in memory
 ROWS = 50_000  # of a table that are read at once

@@ -9,12 +9,12 @@ from typing import Any
 
 import pandas as pd
 
-from analysis import lives
-from analysis.ingest import Ingest
-from analysis.intervals import Intervals
-from analysis.losses import Evidence, Passed, Rejections, Span
-from analysis.run import Run
-from topologies.corruption import floods
+from roamcast.analysis import lives
+from roamcast.analysis.ingest import Ingest
+from roamcast.analysis.intervals import Intervals
+from roamcast.analysis.losses import Evidence, Passed, Rejections, Span
+from roamcast.analysis.run import Run
+from roamcast.topologies.corruption import floods
 
 
 def evidence(run: Run, found: Ingest, spans: Intervals, cut: pd.DataFrame) -> Evidence:

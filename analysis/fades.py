@@ -10,8 +10,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-import mobility
-from analysis.run import Run
+from roamcast import mobility
+from roamcast.analysis.run import Run
 
 LARGEST = 1e6  # of a number in the manifest's path_loss
 

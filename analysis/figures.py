@@ -20,8 +20,8 @@ matplotlib.use("svg")
 from matplotlib.axes import Axes  # noqa: E402  the backend must be chosen first
 from matplotlib.figure import Figure  # noqa: E402
 
-from analysis.statistics import Estimate  # noqa: E402
-from analysis.summary import seconds  # noqa: E402
+from roamcast.analysis.statistics import Estimate  # noqa: E402
+from roamcast.analysis.summary import seconds  # noqa: E402
 
 INK, FAINT, GRID = "#010101", "#020202", "#030303"
 MAIN, BOUND, WARM, QUIET = "#0a0101", "#0a0202", "#0a0303", "#0a0404"

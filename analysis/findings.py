@@ -13,7 +13,7 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from analysis import (
+from roamcast.analysis import (
     correctness,
     events,
     evidence,
@@ -34,13 +34,13 @@ from analysis import (
     tree,
     unrecorded,
 )
-from analysis.bound import ContactGraph
-from analysis.breakdown import Breakdown
-from analysis.constraints import OPERATORS, Filters, fits
-from analysis.correctness import Ends
-from analysis.devices import Attached
-from analysis.expected import Wishes
-from analysis.facts import (
+from roamcast.analysis.bound import ContactGraph
+from roamcast.analysis.breakdown import Breakdown
+from roamcast.analysis.constraints import OPERATORS, Filters, fits
+from roamcast.analysis.correctness import Ends
+from roamcast.analysis.devices import Attached
+from roamcast.analysis.expected import Wishes
+from roamcast.analysis.facts import (
     Beside,
     Breaches,
     Cost,
@@ -59,14 +59,14 @@ from analysis.facts import (
     Tree,
     Waits,
 )
-from analysis.fragments import Forest, Standings
-from analysis.ingest import Ingest
-from analysis.judge import Known
-from analysis.local import Context
-from analysis.losses import WITHOUT_RADIO
-from analysis.outsiders import Outsiders, outsiders
-from analysis.run import Run, some, with_end
-from mobility.stages import stage
+from roamcast.analysis.fragments import Forest, Standings
+from roamcast.analysis.ingest import Ingest
+from roamcast.analysis.judge import Known
+from roamcast.analysis.local import Context
+from roamcast.analysis.losses import WITHOUT_RADIO
+from roamcast.analysis.outsiders import Outsiders, outsiders
+from roamcast.analysis.run import Run, some, with_end
+from roamcast.mobility.stages import stage
 
 # kinds of facts that a run may lack; their metrics are nan then
 MAY_LACK = (Exchanges, Ordered, Signals, Fades, Roaming, Recovery, Healing, Repairs, Tree, Waits, Shape)

@@ -14,13 +14,13 @@ from itertools import groupby
 from operator import or_
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from analysis.routing import Place, Right, Routing
-from node.schema.bounds import TABLE_POLL
+from roamcast.analysis.routing import Place, Right, Routing
+from roamcast.node.schema.bounds import TABLE_POLL
 
 if TYPE_CHECKING:
     import pandas as pd
 
-    from analysis.intervals import Intervals
+    from roamcast.analysis.intervals import Intervals
 
 # Tables can look right while a change's last messages are still in transit, or not yet sampled.
 IN_TRANSIT = 2 * TABLE_POLL  # s

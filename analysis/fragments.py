@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
-from analysis.timeline import Timeline
+from roamcast.analysis.timeline import Timeline
 
 if TYPE_CHECKING:
     import pandas as pd

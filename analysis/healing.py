@@ -12,17 +12,17 @@ from typing import Any, NamedTuple
 
 import pandas as pd
 
-from analysis import probes
-from analysis.facts import Healing
-from analysis.flaws import Flaw, Gaps, flaws
-from analysis.ingest import Ingest
-from analysis.intervals import Intervals
-from analysis.losses import SPREAD
-from analysis.routing import Routing
-from analysis.run import Run, some
-from node.schema import config, stabilization
-from node.schema.bounds import TABLE_POLL
-from topologies import corruption
+from roamcast.analysis import probes
+from roamcast.analysis.facts import Healing
+from roamcast.analysis.flaws import Flaw, Gaps, flaws
+from roamcast.analysis.ingest import Ingest
+from roamcast.analysis.intervals import Intervals
+from roamcast.analysis.losses import SPREAD
+from roamcast.analysis.routing import Routing
+from roamcast.analysis.run import Run, some
+from roamcast.node.schema import config, stabilization
+from roamcast.node.schema.bounds import TABLE_POLL
+from roamcast.topologies import corruption
 
 TOGETHER = 1.0  # s; faults that follow each other this closely are judged as one
 MOST_FILTERS = 2000  # distinct ones in a run; comparing them takes quadratic time

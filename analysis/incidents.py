@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 
 import pandas as pd
 
-from node.schema.words import FLOOD_RATE, REJECTIONS
+from roamcast.node.schema.words import FLOOD_RATE, REJECTIONS
 
 SHOWN = 5  # names in a line
 UNREADABLE = ("authenticated", "unauthenticated", "key", "forged", "version")  # of codes.DROPPED

@@ -12,10 +12,10 @@ from typing import Any, NamedTuple
 import pandas as pd
 import pyarrow as pa
 
-from analysis import copies, records
-from analysis.errors import AnalysisError
-from analysis.local import Context
-from analysis.portion import COUNTED, KEPT, STEP, Piece, gather
+from roamcast.analysis import copies, records
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.local import Context
+from roamcast.analysis.portion import COUNTED, KEPT, STEP, Piece, gather
 
 LEAST, MOST = 1 << 20, 32 << 20  # bytes of logs for a task
 

@@ -12,7 +12,7 @@ from typing import NamedTuple
 import numpy as np
 import pandas as pd
 
-from analysis.timeline import overlapping
+from roamcast.analysis.timeline import overlapping
 
 _KEY = ["family", "a", "b", "name", "hash"]
 

@@ -22,10 +22,10 @@ import pyarrow as pa
 import pyarrow.compute as pc
 import pyarrow.parquet as pq
 
-from analysis import roaming
-from analysis.findings import Findings
-from analysis.fragments import Forest
-from analysis.losses import REASONS, WITHOUT_RADIO
+from roamcast.analysis import roaming
+from roamcast.analysis.findings import Findings
+from roamcast.analysis.fragments import Forest
+from roamcast.analysis.losses import REASONS, WITHOUT_RADIO
 
 MAX_LOSSES = 3_000
 MAX_EVENTS = 3_000

@@ -12,21 +12,21 @@ from typing import NamedTuple
 import numpy as np
 import pyarrow as pa
 
-from analysis import misrouted
-from analysis.bound import ContactGraph
-from analysis.constraints import Filters
-from analysis.correctness import Breach, Ends, Safety
-from analysis.delivery import Outcome, deliveries, outcome
-from analysis.devices import Attached
-from analysis.event import Event, Published
-from analysis.expected import Pair, Wishes
-from analysis.flaws import Gaps
-from analysis.fragments import Forest, Hop, Pieces, Standings
-from analysis.losses import Evidence, Loss, Losses, Signs, blamed
-from analysis.routes import Routes
-from analysis.run import Rules
-from analysis.timeline import moment
-from analysis.unrecorded import Numbered
+from roamcast.analysis import misrouted
+from roamcast.analysis.bound import ContactGraph
+from roamcast.analysis.constraints import Filters
+from roamcast.analysis.correctness import Breach, Ends, Safety
+from roamcast.analysis.delivery import Outcome, deliveries, outcome
+from roamcast.analysis.devices import Attached
+from roamcast.analysis.event import Event, Published
+from roamcast.analysis.expected import Pair, Wishes
+from roamcast.analysis.flaws import Gaps
+from roamcast.analysis.fragments import Forest, Hop, Pieces, Standings
+from roamcast.analysis.losses import Evidence, Loss, Losses, Signs, blamed
+from roamcast.analysis.routes import Routes
+from roamcast.analysis.run import Rules
+from roamcast.analysis.timeline import moment
+from roamcast.analysis.unrecorded import Numbered
 
 _TEXT, _WHOLE, _REAL, _FLAG = pa.string(), pa.int64(), pa.float64(), pa.bool_()
 OUTCOMES = pa.schema(

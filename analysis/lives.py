@@ -11,9 +11,9 @@ import math
 
 import pandas as pd
 
-from analysis.ingest import Ingest
-from analysis.run import Run, some
-from topologies.notes.node import MOST_UNCOUNTED
+from roamcast.analysis.ingest import Ingest
+from roamcast.analysis.run import Run, some
+from roamcast.topologies.notes.node import MOST_UNCOUNTED
 
 HOLE = 3.0  # of these intervals between two such reports: some are missing, or the host stood still
 WORLD_QUIET = 3.0  # s that a world may be without a record if it tells of its radio each second ...

@@ -13,15 +13,15 @@ from bisect import bisect_left
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
-from analysis.delivery import Outcome
-from analysis.devices import Attached
-from analysis.event import SIGNS, TOLD, Event, Published
-from analysis.expected import Pair
-from analysis.flaws import Gaps
-from analysis.fragments import Hop, Pieces
-from analysis.routing import Place
-from analysis.run import Rules
-from node.schema import messages
+from roamcast.analysis.delivery import Outcome
+from roamcast.analysis.devices import Attached
+from roamcast.analysis.event import SIGNS, TOLD, Event, Published
+from roamcast.analysis.expected import Pair
+from roamcast.analysis.flaws import Gaps
+from roamcast.analysis.fragments import Hop, Pieces
+from roamcast.analysis.routing import Place
+from roamcast.analysis.run import Rules
+from roamcast.node.schema import messages
 
 REASONS = {  # what each says; docs/analysis.md has the rules
     "partitioned": "no path over space and time led from publisher to subscriber before the deadline",

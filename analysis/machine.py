@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import socket
 
-from analysis.errors import AnalysisError
+from roamcast.analysis.errors import AnalysisError
 
 
 def check() -> None:

@@ -9,11 +9,11 @@ import math
 from collections.abc import Sequence
 from pathlib import Path
 
-from analysis.errors import AnalysisError
-from analysis.metrics import METRICS, Metric
-from analysis.statistics import CONFIDENCE
-from analysis.summary import UNSAFE, Summary, notes_cell
-from mobility.wholefile import check_place, write_whole
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.metrics import METRICS, Metric
+from roamcast.analysis.statistics import CONFIDENCE
+from roamcast.analysis.summary import UNSAFE, Summary, notes_cell
+from roamcast.mobility.wholefile import check_place, write_whole
 
 FORMATS = (".json", ".csv")
 PAGE = ".html"  # several.py writes it

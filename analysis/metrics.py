@@ -1,7 +1,7 @@
 """Every metric, in one table: its name, unit and meaning, which direction is better, and how it is computed.
 
 `roamcast analyse`, `compare` and `run --measure`, the report, the files of `--out` and the table of
-docs/analysis.md (`python -m analysis.metrics` writes it) all read it. To add a metric, add a row here
+docs/analysis.md (`python -m roamcast.analysis.metrics` writes it) all read it. To add a metric, add a row here
 (docs/extending.md).
 """
 
@@ -15,7 +15,7 @@ from typing import Any, Literal, NamedTuple, TypeVar
 
 import numpy as np
 
-from analysis.facts import (
+from roamcast.analysis.facts import (
     Beside,
     Breaches,
     Cost,
@@ -37,9 +37,9 @@ from analysis.facts import (
     percentile,
     share,
 )
-from analysis.losses import REASONS
-from mobility import outside
-from node.schema import messages
+from roamcast.analysis.losses import REASONS
+from roamcast.mobility import outside
+from roamcast.node.schema import messages
 
 F = TypeVar("F")
 Better = Literal["higher", "lower", ""]  # "": neither
@@ -410,7 +410,7 @@ def _from_outside() -> list[Metric]:
 METRICS += _from_outside()
 BY_KEY = {metric.key: metric for metric in METRICS}
 PAGE = Path(__file__).resolve().parent.parent / "docs" / "analysis.md"  # of a checkout
-BEGIN, END = "<!-- metrics: written by `python -m analysis.metrics` -->\n", "<!-- end -->\n"
+BEGIN, END = "<!-- metrics: written by `python -m roamcast.analysis.metrics` -->\n", "<!-- end -->\n"
 UNITS = {
     "count": "",
     "number": "",

@@ -12,8 +12,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from functools import lru_cache
 
-from analysis.devices import Attached
-from analysis.event import Event
+from roamcast.analysis.devices import Attached
+from roamcast.analysis.event import Event
 
 Step = tuple[int, str | None, str]  # host, link, end: see count
 _ARRIVED = ("came", "again")

@@ -18,8 +18,8 @@ import pandas as pd
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from analysis.correctness import EXAMPLES
-from analysis.facts import Ordered
+from roamcast.analysis.correctness import EXAMPLES
+from roamcast.analysis.facts import Ordered
 
 NAMES = {"fifo": "FIFO-publisher order", "causal": "causal order"}
 COLUMNS = {

@@ -14,9 +14,9 @@ from typing import NamedTuple
 import numpy as np
 import pandas as pd
 
-from analysis.facts import Waits
-from analysis.intervals import meet
-from analysis.timeline import overlapping
+from roamcast.analysis.facts import Waits
+from roamcast.analysis.intervals import meet
+from roamcast.analysis.timeline import overlapping
 
 WAITED = ["joined", "parted", "ended"]  # outcomes of outages whose ends the radio still connected
 PROMPT = 2.0  # s within which a repair is meant to be over

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import pandas as pd
 
-from analysis.run import Run, some
+from roamcast.analysis.run import Run, some
 
 
 class Outsiders(NamedTuple):

@@ -18,15 +18,15 @@ import pandas as pd
 from scipy.sparse import coo_array
 from scipy.sparse.csgraph import shortest_path
 
-import mobility
-from analysis import metrics, outsiders, plot
-from analysis.errors import AnalysisError
-from analysis.facts import Delivered
-from analysis.metrics import BY_KEY
-from analysis.roaming import SPEEDS
-from analysis.run import Run, read
-from analysis.seeds import samples, unlike
-from analysis.sides import SETTINGS, caveats, check_outcomes, differing, flat, settings_of, sides
+from roamcast import mobility
+from roamcast.analysis import metrics, outsiders, plot
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.facts import Delivered
+from roamcast.analysis.metrics import BY_KEY
+from roamcast.analysis.roaming import SPEEDS
+from roamcast.analysis.run import Run, read
+from roamcast.analysis.seeds import samples, unlike
+from roamcast.analysis.sides import SETTINGS, caveats, check_outcomes, differing, flat, settings_of, sides
 
 MOST_BINS = 12  # of the window: fewer than in the report, so that each has pairs enough for an interval
 SINCE = (0.0, 0.5, 1.0, 2.0, 5.0, 10.0, 30.0, math.inf)  # s since the last reconfiguration

@@ -9,10 +9,10 @@ from __future__ import annotations
 import numpy as np
 import pandas as pd
 
-from analysis.run import some
-from analysis.weights import weights
-from node.schema import messages
-from node.schema import records as record_kinds
+from roamcast.analysis.run import some
+from roamcast.analysis.weights import weights
+from roamcast.node.schema import messages
+from roamcast.node.schema import records as record_kinds
 
 FRAGMENT = "FRAGMENT"
 

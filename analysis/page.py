@@ -9,9 +9,9 @@ from pathlib import Path
 
 import jinja2
 
-from analysis.errors import AnalysisError
-from analysis.summary import seconds
-from mobility.wholefile import write_whole
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.summary import seconds
+from roamcast.mobility.wholefile import write_whole
 
 _TEMPLATES = Path(__file__).parent / "templates"
 

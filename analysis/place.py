@@ -8,10 +8,10 @@ from collections.abc import Iterator
 import numpy as np
 from matplotlib.ticker import MaxNLocator
 
-from analysis.run import Run
-from mobility import TraceError
-from mobility.geo import Origin
-from topologies.obstacles import FOOTPRINTS, Obstacles
+from roamcast.analysis.run import Run
+from roamcast.mobility import TraceError
+from roamcast.mobility.geo import Origin
+from roamcast.topologies.obstacles import FOOTPRINTS, Obstacles
 
 MAX_CORNERS = 200_000  # that the page holds
 

@@ -10,12 +10,12 @@ from __future__ import annotations
 import numpy as np
 import pandas as pd
 
-import mobility
-from analysis import figures
-from analysis.findings import Findings
-from analysis.journeys import journeys, left_out
-from analysis.place import place
-from analysis.setting import script
+from roamcast import mobility
+from roamcast.analysis import figures
+from roamcast.analysis.findings import Findings
+from roamcast.analysis.journeys import journeys, left_out
+from roamcast.analysis.place import place
+from roamcast.analysis.setting import script
 
 MAX_LINKS = 300_000  # intervals of one sort that the page holds
 MAX_WAYPOINTS = 1_000_000

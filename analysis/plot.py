@@ -22,12 +22,12 @@ matplotlib.use("agg")
 from matplotlib.axes import Axes  # noqa: E402  the backend must be chosen first
 from matplotlib.figure import Figure  # noqa: E402
 
-from analysis.errors import AnalysisError  # noqa: E402
-from analysis.metrics import BY_KEY, FORMS, Metric  # noqa: E402
-from analysis.statistics import difference, estimate  # noqa: E402
-from analysis.summary import SAFETY, notes_cell  # noqa: E402
-from analysis.table import EDITED, Table  # noqa: E402
-from mobility.wholefile import check_place, write_whole  # noqa: E402
+from roamcast.analysis.errors import AnalysisError  # noqa: E402
+from roamcast.analysis.metrics import BY_KEY, FORMS, Metric  # noqa: E402
+from roamcast.analysis.statistics import difference, estimate  # noqa: E402
+from roamcast.analysis.summary import SAFETY, notes_cell  # noqa: E402
+from roamcast.analysis.table import EDITED, Table  # noqa: E402
+from roamcast.mobility.wholefile import check_place, write_whole  # noqa: E402
 
 COLUMN = 3.5  # inches: a column of a paper with two
 MOST_LINES, MOST_SETTINGS, MOST_TICKS = 8, 30, 8  # that can be told apart in a figure

@@ -19,9 +19,9 @@ import pyarrow as pa
 import pyarrow.compute as pc
 import pyarrow.parquet as pq
 
-from analysis import records
-from analysis.records import Lines, Parsed
-from node.schema.copies import FAULTY, ONCE
+from roamcast.analysis import records
+from roamcast.analysis.records import Lines, Parsed
+from roamcast.node.schema.copies import FAULTY, ONCE
 
 BLOCK = 8 << 20  # bytes of lines that are parsed at once
 LONGEST = 16 << 20  # bytes of a line; what goes on for longer is no record

@@ -10,7 +10,7 @@ import math
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from analysis.constraints import Filters, matches
+from roamcast.analysis.constraints import Filters, matches
 
 BORROWED = 32  # values of other filters that are tried for each attribute of a filter, roughly
 

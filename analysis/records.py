@@ -21,9 +21,9 @@ import pyarrow as pa
 import pyarrow.compute as pc
 import pyarrow.json
 
-from node.schema import RecordType, faults, parse_record_type, words
-from node.schema import records as record_kinds
-from node.schema.bounds import FORMS, HOSTS, LIFE, OF_THE_WORLD, bounds
+from roamcast.node.schema import RecordType, faults, parse_record_type, words
+from roamcast.node.schema import records as record_kinds
+from roamcast.node.schema.bounds import FORMS, HOSTS, LIFE, OF_THE_WORLD, bounds
 
 WORLD = "world.jsonl"
 # ways in which the fields of a kind are not its own, in a block of lines; characters of a name

@@ -9,7 +9,7 @@ from typing import Any
 
 import pandas as pd
 
-from analysis.facts import Recovery
+from roamcast.analysis.facts import Recovery
 
 FAMILY = "recovery"  # of gossip, requests, answers and counters (node/schema/messages.toml); tags count to the events
 

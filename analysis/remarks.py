@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from analysis import portion
-from analysis.run import Run, some
+from roamcast.analysis import portion
+from roamcast.analysis.run import Run, some
 
 if TYPE_CHECKING:
-    from analysis.ingest import Ingest
+    from roamcast.analysis.ingest import Ingest
 
 SKEW = 0.005  # of the ratio, from which pairs that do not count get a note
 NOTHING_EXPECTED = (

@@ -9,14 +9,14 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from analysis import figures, page, recovery, roaming, setting
-from analysis.facts import Sent, share
-from analysis.findings import Findings, delivered
-from analysis.metrics import METRICS, numbers
-from analysis.outages import WAITED, survival
-from analysis.playback import playback
-from analysis.summary import Summary, one
-from node.schema import codes
+from roamcast.analysis import figures, page, recovery, roaming, setting
+from roamcast.analysis.facts import Sent, share
+from roamcast.analysis.findings import Findings, delivered
+from roamcast.analysis.metrics import METRICS, numbers
+from roamcast.analysis.outages import WAITED, survival
+from roamcast.analysis.playback import playback
+from roamcast.analysis.summary import Summary, one
+from roamcast.node.schema import codes
 
 _SCRIPTS = ("player.js", "map.js", "losses.js", "charts.js")
 _OUTCOMES = {

@@ -12,10 +12,10 @@ from typing import Any
 
 import pandas as pd
 
-import mobility
-from analysis.facts import Roaming
-from analysis.run import Run
-from node.schema import messages
+from roamcast import mobility
+from roamcast.analysis.facts import Roaming
+from roamcast.analysis.run import Run
+from roamcast.node.schema import messages
 
 # Messages of a move: not signs of life, nor events, nor what they cost the routing (SUB, UNSUB).
 CONTROL = tuple(

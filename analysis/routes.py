@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import numpy as np
 
-from analysis.bound import ContactGraph
-from analysis.fragments import Forest, Hop
+from roamcast.analysis.bound import ContactGraph
+from roamcast.analysis.fragments import Forest, Hop
 
 SLICE = 1.0  # s of publications that share one choice of contacts
 

@@ -20,10 +20,10 @@ from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from analysis import clocks, intact
-from analysis.errors import AnalysisError
-from analysis.timeline import moment
-from node.schema.once import Twice, once
+from roamcast.analysis import clocks, intact
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.timeline import moment
+from roamcast.node.schema.once import Twice, once
 
 SECTIONS = ("run", "hosts", "mobility", "radio", "node", "workload")
 UNFINISHED = {"running": "the run is still in progress, or was killed", "killed": "the run was killed"}  # by outcome

@@ -9,9 +9,18 @@ from __future__ import annotations
 import json
 from collections.abc import Sequence
 
-from analysis.errors import AnalysisError
-from analysis.run import Run
-from analysis.sides import FREE, clock_of, differing, fixed, must_replay_alike, same_scenario, unchecked, unlike_parts
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.run import Run
+from roamcast.analysis.sides import (
+    FREE,
+    clock_of,
+    differing,
+    fixed,
+    must_replay_alike,
+    same_scenario,
+    unchecked,
+    unlike_parts,
+)
 
 SEED_ALONE = "a mean needs runs that differ only in their seed"
 COMPARE = f"{SEED_ALONE}; `roamcast compare` compares these"

@@ -22,9 +22,9 @@ from socketserver import TCPServer, ThreadingMixIn
 from typing import Any, BinaryIO, NamedTuple
 from urllib.parse import quote, unquote_to_bytes
 
-from analysis import RULES, page
-from analysis.errors import AnalysisError
-from mobility.wholefile import SEAL
+from roamcast.analysis import RULES, page
+from roamcast.analysis.errors import AnalysisError
+from roamcast.mobility.wholefile import SEAL
 
 HOST = "127.0.0.1"
 PATIENCE = 10.0  # s that a browser may take to ask
@@ -231,7 +231,7 @@ def _listed(folder: Path, name: str) -> Listed:
 
 def _doubt(path: Path, summary: dict[str, Any]) -> str:
     """Why a summary may not be that of the run as it is now; empty if it is."""
-    from analysis import run, sides
+    from roamcast.analysis import run, sides
 
     if SEAL not in summary:
         return "its summary has no checksum, as after an edit or from an older version"

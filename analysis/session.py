@@ -29,9 +29,9 @@ from pyspark import SparkConf, SparkContext
 from pyspark.errors import PythonException
 from pyspark.java_gateway import launch_gateway
 
-from analysis import machine
-from analysis.errors import AnalysisError
-from mobility.stages import PROGRESS
+from roamcast.analysis import machine
+from roamcast.analysis.errors import AnalysisError
+from roamcast.mobility.stages import PROGRESS
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -124,7 +124,7 @@ def context(master: str | None = None) -> SparkContext:
 
 def _load(_: int) -> None:
     """On a worker: what the tasks of an analysis need."""
-    from analysis import judge, portion  # noqa: F401
+    from roamcast.analysis import judge, portion  # noqa: F401
 
 
 def begin(master: str | None = None, load: Callable[[int], None] = _load) -> Callable[[], SparkContext]:
@@ -277,8 +277,8 @@ def _java(conf: SparkConf, said: BinaryIO) -> JavaGateway:
 def child_environment() -> dict[str, str]:
     """What every Python that we start needs beside our own environment: it finds these rooms wherever it starts, and
     takes no module from the folder it starts in, which may be anybody's run directory."""
-    # the checkout, or where `roamcast` is installed
-    root = str(Path(__file__).resolve().parents[1 + str(__package__).count(".")])
+    # The folder that holds `roamcast`. Not resolved: in a checkout, the subpackages are symlinks that lead out of it.
+    root = str(Path(__file__).absolute().parents[2])
     # an empty part, as a trailing colon leaves it, means the folder it starts in
     paths = [path for path in os.environ.get("PYTHONPATH", "").split(os.pathsep) if path and path != root]
     found = {"PYTHONPATH": os.pathsep.join([root, *paths]), "PYTHONSAFEPATH": "1"}

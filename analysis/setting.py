@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from analysis.run import LONGEST, Run
-from analysis.sides import flat, moves_by_seed
-from mobility.trace import CONTACTS, MOVEMENTS
+from roamcast.analysis.run import LONGEST, Run
+from roamcast.analysis.sides import flat, moves_by_seed
+from roamcast.mobility.trace import CONTACTS, MOVEMENTS
 
 WORLDS = {
     "sim": "simulated (sim)",

@@ -15,12 +15,12 @@ from urllib.parse import quote
 
 import pyarrow.parquet as pq
 
-from analysis import breakdown, compare, figures, means, page
-from analysis.errors import AnalysisError
-from analysis.metrics import METRICS, Metric
-from analysis.sides import Side, check_outcomes
-from analysis.statistics import estimate
-from analysis.summary import SAFETY, Summary, one, show
+from roamcast.analysis import breakdown, compare, figures, means, page
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.metrics import METRICS, Metric
+from roamcast.analysis.sides import Side, check_outcomes
+from roamcast.analysis.statistics import estimate
+from roamcast.analysis.summary import SAFETY, Summary, one, show
 
 # of the table of runs
 COLUMNS = ("ratio", "bound", "ratio_to_bound", "latency_median", "latency_p99", "hops_mean", "bytes_per_delivery")

@@ -17,21 +17,21 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from analysis import RULES, intact, metrics
-from analysis.errors import AnalysisError
-from analysis.facts import Families, Sent
-from analysis.metrics import FAMILIES
-from analysis.run import Run, read, some, version_notes
-from analysis.summary import SAFETY, UNSAFE
-from mobility import outside
-from mobility.models import MODELS
-from mobility.trace import CONTACTS
-from mobility.wholefile import fingerprint, unbroken
-from topologies.mininet import TOPOLOGY
-from topologies.obstacles import FOOTPRINTS
+from roamcast.analysis import RULES, intact, metrics
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.facts import Families, Sent
+from roamcast.analysis.metrics import FAMILIES
+from roamcast.analysis.run import Run, read, some, version_notes
+from roamcast.analysis.summary import SAFETY, UNSAFE
+from roamcast.mobility import outside
+from roamcast.mobility.models import MODELS
+from roamcast.mobility.trace import CONTACTS
+from roamcast.mobility.wholefile import fingerprint, unbroken
+from roamcast.topologies.mininet import TOPOLOGY
+from roamcast.topologies.obstacles import FOOTPRINTS
 
 if TYPE_CHECKING:
-    from analysis.table import Table
+    from roamcast.analysis.table import Table
 
 SETTINGS = ("run.world", "node.", "netns.")  # keys that a comparison may be about
 # Keys by which runs of one setting may differ: they say what is drawn, what is kept or when a run is valid, and change
@@ -134,7 +134,7 @@ def sides(
 
 def _of_study(folder: Path) -> list[Side]:
     """A side for each setting of a study; failed runs are left out, with a note."""
-    from analysis import table
+    from roamcast.analysis import table
 
     found = table.read(folder)
     parted: dict[str, list[Member]] = {setting: [] for setting in found.settings}
@@ -426,7 +426,7 @@ def clock_of(run: Run) -> str:
 
 def _summary_of(run: Run, needed: Sequence[str], say: Callable[[str], None]) -> dict[str, Any]:
     """What an analysis wrote, which is made where it is not there, after `say` was told."""
-    from analysis import analyse
+    from roamcast.analysis import analyse
 
     found = _summary(run, needed)
     if found is None:
@@ -535,7 +535,7 @@ def families_sent(run: Run, deliveries: float) -> Families:
     from pyarrow import Table, compute, parquet
     from pyarrow.fs import LocalFileSystem
 
-    from analysis.overhead import families
+    from roamcast.analysis.overhead import families
 
     known = families()
     path = run.tables / "traffic.parquet"

@@ -18,11 +18,11 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from analysis import fades, stored
-from analysis.facts import Fades, Signals
-from analysis.frames import capture, datagrams, layers, pcapng
-from analysis.local import Context
-from analysis.run import Run, some
+from roamcast.analysis import fades, stored
+from roamcast.analysis.facts import Fades, Signals
+from roamcast.analysis.frames import capture, datagrams, layers, pcapng
+from roamcast.analysis.local import Context
+from roamcast.analysis.run import Run, some
 
 CAPTURED = pa.schema(
     [

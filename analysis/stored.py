@@ -22,14 +22,14 @@ from typing import Any
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-import node.schema as schema
-from analysis import ingest, intact, lives
-from analysis.columns import DERIVED
-from analysis.errors import AnalysisError
-from analysis.frames import capture
-from analysis.local import Context
-from analysis.run import Run, some
-from mobility.wholefile import SCRATCH, sealed, unbroken, write_whole
+from roamcast.analysis import ingest, intact, lives
+from roamcast.analysis.columns import DERIVED
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.frames import capture
+from roamcast.analysis.local import Context
+from roamcast.analysis.run import Run, some
+from roamcast.mobility.wholefile import SCRATCH, sealed, unbroken, write_whole
+from roamcast.node import schema
 
 FORM = 23  # of what is stored
 STATE, HANDED, FRAMES = "ingested.json", "ingested.parquet", "frames.parquet"

@@ -8,9 +8,9 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Mapping, Sequence
 
-from analysis.metrics import FORMS, METRICS, Metric
-from analysis.statistics import Estimate, estimate
-from topologies.problems import one_line
+from roamcast.analysis.metrics import FORMS, METRICS, Metric
+from roamcast.analysis.statistics import Estimate, estimate
+from roamcast.topologies.problems import one_line
 
 SAFETY = [metric.key for metric in METRICS if metric.section == "Correctness"]
 UNSAFE = "safety (nothing twice, unpublished, unsubscribed) is VIOLATED"

@@ -21,9 +21,9 @@ from typing import Any, NamedTuple
 import pyarrow as pa
 import pyarrow.parquet as pq
 
-from analysis.errors import AnalysisError
-from analysis.metrics import METRICS, UNITS
-from mobility.wholefile import write_whole
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.metrics import METRICS, UNITS
+from roamcast.mobility.wholefile import write_whole
 
 NAME = "runs.parquet"
 SETTING, SEED, FAILED, NOTES = "setting", "seed", "failed", "notes"

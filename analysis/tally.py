@@ -18,21 +18,21 @@ import numpy as np
 import pandas as pd
 import pyarrow as pa
 
-from analysis import incidents, metrics, misrouted, overhead, portion, remarks, roaming
-from analysis.bound import ContactGraph
-from analysis.breakdown import PERCENTS, RECORDED
-from analysis.constraints import matches
-from analysis.devices import Attached
-from analysis.expected import Wishes
-from analysis.facts import Breaches, Cost, Delivered, Repairs, Sent
-from analysis.intervals import Intervals, put_together
-from analysis.routes import SLICE
-from analysis.summary import SAFETY, UNSAFE
-from analysis.timeline import moment
-from analysis.tree import EXCHANGED
+from roamcast.analysis import incidents, metrics, misrouted, overhead, portion, remarks, roaming
+from roamcast.analysis.bound import ContactGraph
+from roamcast.analysis.breakdown import PERCENTS, RECORDED
+from roamcast.analysis.constraints import matches
+from roamcast.analysis.devices import Attached
+from roamcast.analysis.expected import Wishes
+from roamcast.analysis.facts import Breaches, Cost, Delivered, Repairs, Sent
+from roamcast.analysis.intervals import Intervals, put_together
+from roamcast.analysis.routes import SLICE
+from roamcast.analysis.summary import SAFETY, UNSAFE
+from roamcast.analysis.timeline import moment
+from roamcast.analysis.tree import EXCHANGED
 
 if TYPE_CHECKING:
-    from topologies.scenario import Scenario
+    from roamcast.topologies.scenario import Scenario
 
 # kind -> (family, field of a, field of b, field of the name, field of the hash, whether it rises); "": the record's
 # node

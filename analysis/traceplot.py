@@ -10,8 +10,8 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.ticker import MaxNLocator
 
-from analysis.plot import COLUMN, LOOKS, STYLE, rendered, write
-from mobility.statistics import Legs, Network
+from roamcast.analysis.plot import COLUMN, LOOKS, STYLE, rendered, write
+from roamcast.mobility.statistics import Legs, Network
 
 MOST_VECTORS = 20_000  # legs; more are drawn as an image, so that SVG and PDF files stay small
 _CHUNKS = {"agg.path.chunksize": 2_000}  # Agg cannot draw a very long line in one go

@@ -13,7 +13,7 @@ import pandas as pd
 from scipy.sparse import coo_array
 from scipy.sparse.csgraph import connected_components
 
-from analysis.facts import Exchanges
+from roamcast.analysis.facts import Exchanges
 
 MAX_SAMPLES = 1200
 EXCHANGED = "exchanged"  # the reason of a link that closed on purpose, and so was not lost

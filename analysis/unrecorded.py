@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 import pandas as pd
 
-from analysis.run import some
+from roamcast.analysis.run import some
 
 SPARSEST = 1000  # numbers past a life's own records that one event seen there vouches for
 

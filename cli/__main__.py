@@ -1,4 +1,4 @@
-"""`python -m cli`: the command `roamcast`, as the launcher starts it and as it is installed.
+"""`python -m roamcast.cli`: the command `roamcast`, as the launcher starts it and as it is installed.
 
 A Ctrl-C while libraries are being loaded comes out of them as whatever they make of it, a failed import or worse. It
 is reported as what it was.
@@ -8,13 +8,13 @@ from __future__ import annotations
 
 import sys
 
-from cli import interrupts
+from roamcast.cli import interrupts
 
 
 def main() -> int:
     try:
         interrupts.heed()
-        from cli import main as command
+        from roamcast.cli import main as command
 
         return command.main()
     except SystemExit:

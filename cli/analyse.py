@@ -5,8 +5,8 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from cli.arguments import add_master
-from cli.progress import add_talk
+from roamcast.cli.arguments import add_master
+from roamcast.cli.progress import add_talk
 
 HELP = "analyse recorded runs: tables, report, delivery table"
 
@@ -43,6 +43,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     """0: done; 2: not runs to analyse; 3: a run was not valid (see `roamcast run`)."""
-    from cli.run import INVALID, analyse
+    from roamcast.cli.run import INVALID, analyse
 
     return 0 if analyse(args.runs, args.master, args.out) else INVALID

@@ -15,7 +15,7 @@ from difflib import get_close_matches
 from pathlib import Path
 from typing import Any, NoReturn, TypeVar, overload
 
-from cli.errors import UserError
+from roamcast.cli.errors import UserError
 
 N = TypeVar("N")
 LONGEST_SHOWN = 60  # characters of what was typed
@@ -144,9 +144,9 @@ def add_master(parser: argparse.ArgumentParser, of: str = "") -> None:
 
 def assignments(texts: Iterable[str], example: str, given: Mapping[str, object] = {}) -> dict[str, object]:
     """The values of `--set KEY=VALUE` by key, added to those `given` by other options. Raises UserError."""
-    from node.schema.secret import STAND_IN
-    from topologies import ScenarioError
-    from topologies.file import has_secret, names_of, value_of
+    from roamcast.node.schema.secret import STAND_IN
+    from roamcast.topologies import ScenarioError
+    from roamcast.topologies.file import has_secret, names_of, value_of
 
     found = dict(given)
     for text in texts:

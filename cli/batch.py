@@ -7,8 +7,8 @@ import os
 import sys
 from pathlib import Path
 
-from cli.errors import UserError, visible
-from cli.progress import say
+from roamcast.cli.errors import UserError, visible
+from roamcast.cli.progress import say
 
 FAILED = 1  # exit code: some runs of the batch failed
 
@@ -23,9 +23,9 @@ def batch_help(example: str) -> str:
 def run_batch(file: str, out: Path, name: str, at_once: int | None = None) -> int:
     """The lines of `file` ("-": standard input) through the simulator of that name, into `out`. 0, or FAILED; UserError
     for what cannot be read or written."""
-    from analysis import AnalysisError
-    from emulation.studies.batch import batch
-    from emulation.studies.overlay import OverlayError
+    from roamcast.analysis import AnalysisError
+    from roamcast.emulation.studies.batch import batch
+    from roamcast.emulation.studies.overlay import OverlayError
 
     try:
         given = file if file != "-" else sys.stdin.fileno() if sys.stdin else os.devnull

@@ -22,7 +22,7 @@ import threading
 import time
 from pathlib import Path
 
-from cli import debian, interrupts, java
+from roamcast.cli import debian, interrupts, java
 
 ROOT = Path(__file__).resolve().parent.parent
 LOCK = ROOT / "requirements.lock"

@@ -6,7 +6,7 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from cli.arguments import number
+from roamcast.cli.arguments import number
 
 HELP = "write the frames that an interface sees to a pcap file"
 
@@ -38,9 +38,9 @@ def run(args: Arguments) -> int:
     import signal
     from contextlib import nullcontext
 
-    from cli.errors import FAILED, UserError
-    from emulation.linux.sniffer import Monitor, Sniffer, SnifferError, going_until
-    from emulation.records import DiskFull
+    from roamcast.cli.errors import FAILED, UserError
+    from roamcast.emulation.linux.sniffer import Monitor, Sniffer, SnifferError, going_until
+    from roamcast.emulation.records import DiskFull
 
     stop: list[object] = []
     for sign in (signal.SIGINT, signal.SIGTERM):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from cli.errors import UserError
+from roamcast.cli.errors import UserError
 
 HELP = "check scenarios without running them"
 
@@ -31,11 +31,11 @@ def run(args: Arguments) -> int:
 
 
 def _check(path: Path) -> None:
-    from cli.run import commands, load
-    from emulation import runner
-    from emulation.studies import savings
-    from emulation.workload import expected
-    from topologies.leases import promise
+    from roamcast.cli.run import commands, load
+    from roamcast.emulation import runner
+    from roamcast.emulation.studies import savings
+    from roamcast.emulation.workload import expected
+    from roamcast.topologies.leases import promise
 
     scenario = load(path, {})
     print(

@@ -7,11 +7,11 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from cli.batch import note
-from cli.progress import add_talk, hint
+from roamcast.cli.batch import note
+from roamcast.cli.progress import add_talk, hint
 
 if TYPE_CHECKING:
-    from emulation.collect import Collected
+    from roamcast.emulation.collect import Collected
 
 HELP = "merge the records of field nodes into a run directory"
 
@@ -50,12 +50,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    from cli.errors import UserError
-    from emulation.collect import CollectError, collect
-    from emulation.records import DiskFull
-    from emulation.rundir import RunDirError
-    from node.schema.secret import STAND_IN
-    from node.settings import SettingsError, read
+    from roamcast.cli.errors import UserError
+    from roamcast.emulation.collect import CollectError, collect
+    from roamcast.emulation.records import DiskFull
+    from roamcast.emulation.rundir import RunDirError
+    from roamcast.node.schema.secret import STAND_IN
+    from roamcast.node.settings import SettingsError, read
 
     try:
         file = None if args.config is None else read(args.config)

@@ -5,9 +5,9 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from cli.errors import UserError, visible
-from cli.progress import say
-from cli.run import INVALID
+from roamcast.cli.errors import UserError, visible
+from roamcast.cli.progress import say
+from roamcast.cli.run import INVALID
 
 HELP = "compare runs of one scenario and separate real differences from noise"
 
@@ -46,8 +46,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     """0: done; 2: not runs to compare; 3: a run was not valid (see `roamcast run`), and so is the comparison."""
-    from analysis import AnalysisError, compare, means
-    from node import __version__
+    from roamcast.analysis import AnalysisError, compare, means
+    from roamcast.node import __version__
 
     try:
         if args.out is not None:
@@ -55,7 +55,7 @@ def run(args: Arguments) -> int:
         found = compare.compare(args.runs, args.right, say, __version__)
         print(visible("\n\n".join(map(compare.table, found))))
         if args.out is not None and args.out.suffix == means.PAGE:
-            from analysis import several
+            from roamcast.analysis import several
 
             several.write_sides(found, args.out)
         elif args.out is not None:

@@ -35,7 +35,7 @@ def whole() -> argparse.ArgumentParser:
     """One parser with all commands, which otherwise have one each; what is a file or a folder completes as such."""
     import importlib
 
-    from cli.main import commands
+    from roamcast.cli.main import commands
 
     parser = argparse.ArgumentParser(prog="roamcast")
     parser.add_argument("-V", "--version", action="store_true", help="print the version")

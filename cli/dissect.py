@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from cli.progress import say
+from roamcast.cli.progress import say
 
 HELP = "print a capture, or write the dissector for Wireshark"
 
@@ -27,12 +27,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    from cli.dissecttext import lines
-    from cli.errors import UserError
-    from cli.hosts import whose
-    from cli.output import print_lines
-    from emulation import dissect
-    from mobility.wholefile import write_whole
+    from roamcast.cli.dissecttext import lines
+    from roamcast.cli.errors import UserError
+    from roamcast.cli.hosts import whose
+    from roamcast.cli.output import print_lines
+    from roamcast.emulation import dissect
+    from roamcast.mobility.wholefile import write_whole
 
     try:
         if args.out is not None:

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from analysis.frames.packet import Packet
+    from roamcast.analysis.frames.packet import Packet
 
 
 def lines(path: Path) -> Iterator[str]:
@@ -19,7 +19,7 @@ def lines(path: Path) -> Iterator[str]:
     Raises OSError. Raises ValueError for a file that is not a capture, has no frames, or is cut or damaged, after
     yielding the frames before that point.
     """
-    from analysis.frames import capture, pcapng
+    from roamcast.analysis.frames import capture, pcapng
 
     whole = capture.parts(path, sys.maxsize)[0]
     if whole.form not in ("pcap", "pcapng"):
@@ -43,10 +43,10 @@ def lines(path: Path) -> Iterator[str]:
 
 
 def _line(packet: Packet, link: int) -> str:
-    from analysis.frames import datagrams, layers
-    from analysis.frames.table import datagram_of
-    from emulation import dissect
-    from topologies.problems import one_line
+    from roamcast.analysis.frames import datagrams, layers
+    from roamcast.analysis.frames.table import datagram_of
+    from roamcast.emulation import dissect
+    from roamcast.topologies.problems import one_line
 
     when = "(no time)"
     if packet.time is not None:

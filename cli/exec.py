@@ -30,11 +30,11 @@ def run(args: Arguments) -> int:
     """The command's exit code; 2 when there is no such run or host."""
     import os
 
-    from cli.errors import UserError
-    from cli.hosts import host_of
-    from emulation import addresses
-    from emulation.guest import session
-    from emulation.realtime.live import LiveRun, NotLive, environment
+    from roamcast.cli.errors import UserError
+    from roamcast.cli.hosts import host_of
+    from roamcast.emulation import addresses
+    from roamcast.emulation.guest import session
+    from roamcast.emulation.realtime.live import LiveRun, NotLive, environment
 
     command = args.command[1:] if args.command[:1] == ["--"] else args.command
     command = command or [os.environ.get("SHELL", "/bin/sh")]

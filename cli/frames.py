@@ -5,8 +5,8 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from cli.arguments import add_master
-from cli.progress import add_talk, say
+from roamcast.cli.arguments import add_master
+from roamcast.cli.progress import add_talk, say
 
 HELP = "show who heard whom, losses and airtime, from captures alone"
 
@@ -36,10 +36,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     """0: done; 2: nothing to read."""
-    from analysis import AnalysisError
-    from analysis import frames as captured
-    from cli.errors import UserError
-    from node import __version__
+    from roamcast.analysis import AnalysisError
+    from roamcast.analysis import frames as captured
+    from roamcast.cli.errors import UserError
+    from roamcast.node import __version__
 
     try:
         for text in captured.tell(args.what, __version__, args.out, args.master, say):

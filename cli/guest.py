@@ -5,8 +5,8 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from cli.errors import UserError
-from cli.progress import say
+from roamcast.cli.errors import UserError
+from roamcast.cli.progress import say
 
 HELP = "build the kernel for 802.11 in virtual time, or run a command in it"
 
@@ -40,7 +40,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     """0 or the command's exit code; 2 if the guest cannot be built or started."""
-    from emulation.guest import GuestError, cache, machine
+    from roamcast.emulation.guest import GuestError, cache, machine
 
     if args.verb == "build":
         print(f"The guest is ready in {build('qemu' if args.qemu else 'uml')}")
@@ -58,7 +58,7 @@ def run(args: Arguments) -> int:
 
 def build(name: str) -> Path:
     """Build that kind of guest unless it exists; returns its folder. Raises UserError."""
-    from emulation.guest import GuestError, cache
+    from roamcast.emulation.guest import GuestError, cache
 
     shown: set[str] = set()
 

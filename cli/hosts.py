@@ -7,10 +7,10 @@ import os
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from cli.progress import say
+from roamcast.cli.progress import say
 
 if TYPE_CHECKING:
-    from topologies.naming import Naming
+    from roamcast.topologies.naming import Naming
 
 
 # where a node of this host is, unless said otherwise
@@ -23,8 +23,8 @@ def host_of(run: Path, text: str) -> int:
 
     Where names are numbers that are not their ids, a person is told which host it is.
     """
-    from cli.errors import UserError
-    from topologies.naming import NoHost
+    from roamcast.cli.errors import UserError
+    from roamcast.topologies.naming import NoHost
 
     naming = _naming(run)
     if naming is None:
@@ -47,7 +47,7 @@ def whose(file: Path) -> str:
     naming = _naming(place.parent.parent) if place.parent.name in ("captures", "journals") else None
     if naming is None or not naming.muddled:
         return ""
-    from analysis.frames.capture import name_of  # a host that has the node alone has no runs, and lacks this
+    from roamcast.analysis.frames.capture import name_of  # a host that has the node alone has no runs, and lacks this
 
     number = name_of(place) if place.parent.name == "captures" else place.name.partition(".journal")[0]
     if not number.isdecimal() or int(number) >= naming.count:
@@ -63,7 +63,7 @@ def _naming(run: Path) -> Naming | None:
         hosts = tomllib.loads((run / "scenario.toml").read_text(encoding="utf-8"))["hosts"]
     except (OSError, ValueError, KeyError, RecursionError):
         return None
-    from topologies.fill import naming_of  # a host that has the node alone has no runs, and lacks this
+    from roamcast.topologies.fill import naming_of  # a host that has the node alone has no runs, and lacks this
 
     naming = naming_of(hosts if isinstance(hosts, dict) else {})
     return naming if naming.count else None
@@ -108,7 +108,7 @@ def control_of(args: AtNode) -> Path:
 
     A socket's path is short, and a run directory's may be long, so the process moves there.
     """
-    from cli.errors import UserError
+    from roamcast.cli.errors import UserError
 
     if args.control is not None:
         if args.host is not None:
@@ -122,8 +122,8 @@ def control_of(args: AtNode) -> Path:
             os.chdir(control.parent)
             return Path(control.name)
         return control
-    from emulation.guest import session  # a host that has the node alone lacks these
-    from emulation.realtime.live import LiveRun, NotLive, control_socket
+    from roamcast.emulation.guest import session  # a host that has the node alone lacks these
+    from roamcast.emulation.realtime.live import LiveRun, NotLive, control_socket
 
     if args.host is None:
         raise UserError("--run needs --host, the host's id or name")

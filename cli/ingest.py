@@ -5,8 +5,8 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from cli.arguments import add_master
-from cli.progress import add_talk, say
+from roamcast.cli.arguments import add_master
+from roamcast.cli.progress import add_talk, say
 
 HELP = "read the records and captures of runs into tables, once"
 
@@ -30,10 +30,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     """0: done; 2: not runs to ingest, and none was."""
-    from analysis import AnalysisError
-    from analysis import frames as captured
-    from cli.errors import UserError
-    from node import __version__
+    from roamcast.analysis import AnalysisError
+    from roamcast.analysis import frames as captured
+    from roamcast.cli.errors import UserError
+    from roamcast.node import __version__
 
     try:
         for told in captured.ingest(args.runs, __version__, args.master, say):

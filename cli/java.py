@@ -15,7 +15,7 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
-from cli import debian
+from roamcast.cli import debian
 
 OLDEST = 17
 PACKAGES = ["openjdk-17-jre-headless", "openjdk-21-jre-headless"]  # Debian 12 has the first, 13 the second
@@ -50,11 +50,11 @@ def keep_classes(venv: Path, root: Path) -> None:
     """Let Java save Spark's classes, which halves its start time. Analyses work without them, so this never fails.
     `root`: the checkout."""
     kept, growing = venv / CLASSES, venv / f"{CLASSES}.part"
-    environment = {**os.environ, "PYTHONPATH": str(root), "JAVA_HOME": str(venv / "java")}
+    environment = {**os.environ, "PYTHONPATH": str(root / "src"), "JAVA_HOME": str(venv / "java")}
     kept.unlink(missing_ok=True)  # of another Java, which this one would not read
     try:
         subprocess.run(
-            [venv / "bin/python", "-P", "-m", "analysis.classes", growing],
+            [venv / "bin/python", "-P", "-m", "roamcast.analysis.classes", growing],
             env=environment,
             cwd=root,
             stdin=subprocess.DEVNULL,

@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from cli.errors import UserError
+from roamcast.cli.errors import UserError
 
 HELP = "make a group key, which keeps strangers out, or a key for signed events"
 
@@ -31,7 +31,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    from node.shell import keyfile
+    from roamcast.node.shell import keyfile
 
     try:
         (_new if args.verb == "new" else _sign)(args)
@@ -41,8 +41,8 @@ def run(args: Arguments) -> int:
 
 
 def _sign(args: Arguments) -> None:
-    from node.settings import fault
-    from node.shell import roster
+    from roamcast.node.settings import fault
+    from roamcast.node.shell import roster
 
     if (wrong := fault({"id": args.id})) is not None:
         raise UserError(f"--id {wrong[1]}: it takes {wrong[2]}")
@@ -62,7 +62,7 @@ def _sign(args: Arguments) -> None:
 
 
 def _new(args: Arguments) -> None:
-    from node.shell import keyfile
+    from roamcast.node.shell import keyfile
 
     number, keys = keyfile.add(args.file)
     if number == keys.sending:

@@ -15,12 +15,12 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Protocol, cast
 
-from cli import interrupts, variables
-from cli.arguments import Parser
-from cli.errors import FAILED, INTERRUPTED, USAGE_ERROR, UserError
-from cli.output import OutputError, checked, complain
-from cli.progress import talking
-from cli.terminal import guard
+from roamcast.cli import interrupts, variables
+from roamcast.cli.arguments import Parser
+from roamcast.cli.errors import FAILED, INTERRUPTED, USAGE_ERROR, UserError
+from roamcast.cli.output import OutputError, checked, complain
+from roamcast.cli.progress import talking
+from roamcast.cli.terminal import guard
 
 GROUPS = {  # of commands, as the help lists them
     "Run and compare": ("run", "check", "sweep", "ingest", "analyse", "compare", "plot", "serve", "runs"),
@@ -145,7 +145,7 @@ def _dispatch(arguments: list[str]) -> int:
         _print_help()
         return 0
     if arguments[0] in ("-V", "--version"):
-        from node import __version__
+        from roamcast.node import __version__
 
         print(f"roamcast {__version__}")
         return 0

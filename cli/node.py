@@ -10,9 +10,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from node.keyring import Keyring
-    from node.settings import File, Settings
-    from node.signing import Signing
+    from roamcast.node.keyring import Keyring
+    from roamcast.node.settings import File, Settings
+    from roamcast.node.signing import Signing
 
 HELP = "run the node of this host on a real interface"
 STATE, RUNTIME = Path("/var/lib/roamcast"), Path("/run/roamcast")  # systemd makes them for the unit
@@ -91,8 +91,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    from cli.errors import UserError
-    from node import settings
+    from roamcast.cli.errors import UserError
+    from roamcast.node import settings
 
     try:
         file = None if args.config is None else settings.read(args.config)
@@ -102,8 +102,8 @@ def run(args: Arguments) -> int:
         chosen = _settings(args, file)
     except settings.SettingsError as error:
         raise UserError(str(error)) from None
-    from node import daemon
-    from node.shell import DaemonError, say
+    from roamcast.node import daemon
+    from roamcast.node.shell import DaemonError, say
 
     for key, told in chosen.config.doubts(file.given if file else ()):
         say(f"node.{key}: {told}")
@@ -116,12 +116,12 @@ def run(args: Arguments) -> int:
 
 def _settings(args: Arguments, file: File | None) -> Settings:
     """The file's settings, and over them the flags'."""
-    from cli.errors import UserError
-    from cli.hosts import VARIABLE
-    from node.config import NodeConfig
-    from node.schema.bounds import LIFE
-    from node.settings import PATHS, Settings, clash, fault
-    from node.shell import say
+    from roamcast.cli.errors import UserError
+    from roamcast.cli.hosts import VARIABLE
+    from roamcast.node.config import NodeConfig
+    from roamcast.node.schema.bounds import LIFE
+    from roamcast.node.settings import PATHS, Settings, clash, fault
+    from roamcast.node.shell import say
 
     flags = {"node": args.id, "address": args.bind} | {
         key: getattr(args, key)
@@ -187,8 +187,8 @@ def _settings(args: Arguments, file: File | None) -> Settings:
 
 def _signing(chosen: Settings, where: Path | str) -> Signing | None:
     """The node's signing key and roster, if it signs. Raises UserError."""
-    from cli.errors import UserError
-    from node.shell import keyfile, roster
+    from roamcast.cli.errors import UserError
+    from roamcast.node.shell import keyfile, roster
 
     keyed = chosen.keyed or chosen.key_file is not None
     if wrong := roster.fault(chosen.config.signatures, keyed, chosen.signing_key, chosen.roster):
@@ -203,10 +203,10 @@ def _signing(chosen: Settings, where: Path | str) -> Signing | None:
 
 def _keys(chosen: Settings, config: Path | None) -> Keyring | None:
     """The node's group keys, from its key file or its passphrase. Raises UserError."""
-    from cli.errors import UserError
-    from node.keyring import Keyring
-    from node.schema.secret import STAND_IN
-    from node.shell import keyfile, say
+    from roamcast.cli.errors import UserError
+    from roamcast.node.keyring import Keyring
+    from roamcast.node.schema.secret import STAND_IN
+    from roamcast.node.shell import keyfile, say
 
     secret = chosen.config.secret
     if secret and chosen.key_file is not None:
@@ -225,7 +225,7 @@ def _keys(chosen: Settings, config: Path | None) -> Keyring | None:
 
 def _refuse_flags(args: Arguments) -> None:
     """A unit starts the node with its file alone."""
-    from cli.errors import UserError
+    from roamcast.cli.errors import UserError
 
     for key in Arguments.__annotations__:
         if key not in ("config", "unit") and getattr(args, key) is not None:
@@ -239,16 +239,16 @@ def _print_unit(config: Path | None, file: File | None) -> int:
     from importlib import resources
     from string import Template
 
-    import node
-    from cli.errors import UserError
-    from node.settings import WRITTEN
+    from roamcast import node
+    from roamcast.cli.errors import UserError
+    from roamcast.node.settings import WRITTEN
 
     if config is None or file is None:
         raise UserError(
             "--unit: a unit needs the node's file; give it, as in roamcast node --config /etc/roamcast/node.toml --unit"
         )
     unit = Template(resources.files(node).joinpath("roamcast.service").read_text(encoding="utf-8"))
-    installed, checkout = Path(sys.executable).parent / "roamcast", Path(__file__).parent.parent / "roamcast"
+    installed, checkout = Path(sys.executable).parent / "roamcast", Path(__file__).resolve().parent.parent / "roamcast"
     command = installed if installed.is_file() else checkout
     written = [file.keys[key] for key in WRITTEN if key in file.keys]
     folders = {STATE, *((STATE / str(path)).parent for path in written)} - {RUNTIME}
@@ -265,7 +265,7 @@ def _print_unit(config: Path | None, file: File | None) -> int:
 
 def _quoted(path: Path) -> str:
     """The path as one word of a unit file, in which `%` begins a specifier. Raises UserError."""
-    from cli.errors import UserError
+    from roamcast.cli.errors import UserError
 
     text = str(path)
     if not text.isprintable() or any(sign in text for sign in "\\\"'"):

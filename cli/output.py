@@ -12,7 +12,7 @@ import sys
 from collections.abc import Iterable, Iterator
 from typing import TextIO
 
-from cli.errors import UserError
+from roamcast.cli.errors import UserError
 
 
 class OutputError(Exception):

@@ -6,7 +6,7 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from cli.errors import UserError
+from roamcast.cli.errors import UserError
 
 HELP = "plot a study, or runs by time, speed or distance: means with 95 % intervals"
 OVER = ("time", "speed", "distance", "change")
@@ -60,7 +60,7 @@ def run(args: Arguments) -> int:
 
 def _over(args: Arguments, what: str) -> int:
     """What runs delivered over something, a line for each setting."""
-    from analysis import AnalysisError, over, plot
+    from roamcast.analysis import AnalysisError, over, plot
 
     for option, given in (("--x", args.x), ("--against", args.against)):
         if given is not None:
@@ -91,7 +91,7 @@ def _over(args: Arguments, what: str) -> int:
 
 
 def _study(args: Arguments, study: Path) -> int:
-    from analysis import AnalysisError, plot, table
+    from roamcast.analysis import AnalysisError, plot, table
 
     folder = args.out or study
     try:

@@ -15,7 +15,7 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import TYPE_CHECKING, TextIO
 
 if TYPE_CHECKING:
-    from emulation.world import Progress, Report
+    from roamcast.emulation.world import Progress, Report
 
 LINES = 10  # of a run whose output is no terminal
 STAGES = logging.getLogger("roamcast.stages")  # mobility/stages.py

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from emulation.world import Progress, Report
+    from roamcast.emulation.world import Progress, Report
 
 
 @contextmanager
@@ -33,11 +33,11 @@ def for_run(path: Path) -> Iterator[Report]:
 
 
 def _session(path: Path) -> None:
-    from emulation.worlds.mininet import prompt
+    from roamcast.emulation.worlds.mininet import prompt
 
     python = [sys.executable, "-P"]
     settings = termios.tcgetattr(0) if os.isatty(0) else None
-    subprocess.run([*python, "-m", str(__package__), "exec", str(path), "0", "--", *python, prompt.__file__])
+    subprocess.run([*python, "-m", "roamcast.cli", "exec", str(path), "0", "--", *python, prompt.__file__])
     if settings is not None:
         termios.tcsetattr(0, termios.TCSAFLUSH, settings)
     print()

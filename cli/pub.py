@@ -8,12 +8,12 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, TextIO
 
-from cli.hosts import AtNode, add_node, control_of, unreachable
-from cli.progress import say
-from cli.variables import unexpanded
+from roamcast.cli.hosts import AtNode, add_node, control_of, unreachable
+from roamcast.cli.progress import say
+from roamcast.cli.variables import unexpanded
 
 if TYPE_CHECKING:
-    from node.client import Client
+    from roamcast.node.client import Client
 
 LONGEST_SHOWN = 60  # characters of what was typed
 MOST_DOUBTS = 100  # names in the lines of standard input that get a note
@@ -80,8 +80,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: Arguments) -> int:
     import sys
 
-    from cli.errors import UserError
-    from node.client import Client, ClientError
+    from roamcast.cli.errors import UserError
+    from roamcast.node.client import Client, ClientError
 
     common = parse_attributes(args.attributes)
     if not common and not args.lines:
@@ -117,7 +117,7 @@ def _publish(client: Client, attributes: Attributes, args: Arguments) -> None:
 
 def events(common: Attributes, lines: TextIO) -> Iterator[Attributes]:
     """The event of each line, as it comes; blank lines are none. Raises UserError, which names the line."""
-    from cli.errors import UserError
+    from roamcast.cli.errors import UserError
 
     told: set[str] = set()
     try:
@@ -167,7 +167,7 @@ def _new_doubts(line: str, own: Attributes, told: set[str]) -> Iterator[str]:
 def _words(line: str) -> list[str]:
     import shlex
 
-    from cli.errors import UserError
+    from roamcast.cli.errors import UserError
 
     if "\r" in _QUOTED.sub("", line).strip():  # shlex would take it for a space, and join two events
         raise UserError("found a carriage return without a line feed; end each line with a line feed")
@@ -182,8 +182,8 @@ def _object(line: str) -> Attributes:
     import json
     import math
 
-    from cli.errors import UserError
-    from node.schema.once import Twice, once
+    from roamcast.cli.errors import UserError
+    from roamcast.node.schema.once import Twice, once
 
     try:
         found = json.loads(line, parse_float=lambda number: _held(line.strip(), number), object_pairs_hook=once)
@@ -264,8 +264,8 @@ def _is_typed(text: str) -> bool:
 
 def _held(word: str, number: str) -> float:
     """A number with a fraction, unless it would become another one. Raises UserError."""
-    from cli.errors import UserError
-    from node.schema.numbers import beyond_doubles
+    from roamcast.cli.errors import UserError
+    from roamcast.node.schema.numbers import beyond_doubles
 
     if beyond_doubles(number):
         raise UserError(
@@ -280,7 +280,7 @@ def _shown(text: str) -> str:
 
 def parse_attributes(words: list[str]) -> Attributes:
     """`name=text` and `name:=value` with a JSON number, true or false. Raises UserError."""
-    from cli.errors import UserError
+    from roamcast.cli.errors import UserError
 
     attributes: Attributes = {}
     for word in words:
@@ -301,7 +301,7 @@ def _value(word: str, name: str, text: str) -> int | float | bool:
     import json
     import math
 
-    from cli.errors import UserError
+    from roamcast.cli.errors import UserError
 
     value: object = None
     try:

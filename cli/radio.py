@@ -12,10 +12,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from node.settings import File
-    from node.wireless import Interface, Network, Step
+    from roamcast.node.settings import File
+    from roamcast.node.wireless import Interface, Network, Step
 
-from cli.arguments import number, whole
+from roamcast.cli.arguments import number, whole
 
 HELP = "put a radio into an ad hoc or mesh network, or restore it"
 PATIENCE = 10.0  # s that one command may take
@@ -69,8 +69,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    from cli.errors import UserError
-    from node.wireless import WirelessError
+    from roamcast.cli.errors import UserError
+    from roamcast.node.wireless import WirelessError
 
     try:
         name, network = _wanted(args)
@@ -88,8 +88,8 @@ def _wanted(args: Arguments) -> tuple[str, Network | None]:
     """The interface and, where one is given, the network."""
     from dataclasses import replace
 
-    from cli.errors import UserError
-    from node import wireless
+    from roamcast.cli.errors import UserError
+    from roamcast.node import wireless
 
     file = None if args.config is None else _read(args.config)
     name = args.interface or (str(file.keys.get("interface", "")) if file else "")
@@ -127,8 +127,8 @@ def _wanted(args: Arguments) -> tuple[str, Network | None]:
 
 
 def _read(path: Path) -> File:
-    from cli.errors import UserError
-    from node import settings
+    from roamcast.cli.errors import UserError
+    from roamcast.node import settings
 
     try:
         return settings.read(path)
@@ -137,7 +137,7 @@ def _read(path: Path) -> File:
 
 
 def _up(args: Arguments, name: str, network: Network) -> int:
-    from node import wireless
+    from roamcast.node import wireless
 
     interface = _interface(args, name)
     country = wireless.country_steps(network)
@@ -157,7 +157,7 @@ def _up(args: Arguments, name: str, network: Network) -> int:
 
 
 def _down(args: Arguments, name: str) -> int:
-    from node import wireless
+    from roamcast.node import wireless
 
     steps = wireless.down(_interface(args, name))
     _tell(steps)
@@ -175,8 +175,8 @@ def _interface(args: Arguments, name: str) -> Interface:
     import shutil
     import socket
 
-    from cli.errors import UserError
-    from node import wireless
+    from roamcast.cli.errors import UserError
+    from roamcast.node import wireless
 
     for program in ("iw", "ip"):
         if shutil.which(program) is None:
@@ -221,8 +221,8 @@ def _tell(steps: Sequence[Step]) -> None:
 
 
 def _do(steps: Sequence[Step]) -> None:
-    from cli.errors import UserError
-    from node import wireless
+    from roamcast.cli.errors import UserError
+    from roamcast.node import wireless
 
     for step in steps:
         code, said = _ask(*step.command)
@@ -236,8 +236,8 @@ def _join(name: str, network: Network, wait: float) -> None:
     """Wait until the radio is in its network. Raises UserError."""
     import time
 
-    from cli.errors import UserError
-    from node import wireless
+    from roamcast.cli.errors import UserError
+    from roamcast.node import wireless
 
     end = time.monotonic() + wait
     while not wireless.joined(network.mode, *(_ask("iw", "dev", name, what)[1] for what in ("link", "info"))):
@@ -256,7 +256,7 @@ def _ask(*command: str) -> tuple[int, str]:
     """Run a command: its exit code and what it said."""
     import subprocess
 
-    from cli.errors import UserError
+    from roamcast.cli.errors import UserError
 
     try:
         done = subprocess.run(

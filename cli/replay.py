@@ -11,11 +11,11 @@ from itertools import zip_longest
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from cli.errors import UserError
-from cli.progress import say
+from roamcast.cli.errors import UserError
+from roamcast.cli.progress import say
 
 if TYPE_CHECKING:
-    from node.keyring import Keyring
+    from roamcast.node.keyring import Keyring
 
 Record = Mapping[str, Any]
 HELP = "run one node again from its journal"
@@ -53,10 +53,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     """0: done, or the records are the same; 1: they differ."""
-    from cli.hosts import whose
-    from cli.output import print_lines
-    from node.journal import JournalError, NoJournal, replay
-    from node.shell.logs import pieces
+    from roamcast.cli.hosts import whose
+    from roamcast.cli.output import print_lines
+    from roamcast.node.journal import JournalError, NoJournal, replay
+    from roamcast.node.shell.logs import pieces
 
     if told := whose(args.journal):
         say(told)
@@ -86,9 +86,9 @@ def run(args: Arguments) -> int:
 
 
 def _keys(path: Path) -> Keyring:
-    from node import settings
-    from node.keyring import Keyring
-    from node.shell import keyfile
+    from roamcast.node import settings
+    from roamcast.node.keyring import Keyring
+    from roamcast.node.shell import keyfile
 
     try:
         return keyfile.read(path)
@@ -101,7 +101,7 @@ def _keys(path: Path) -> Keyring:
 
 def _passed_over(journal: Path, until: float) -> str | None:
     """Where the first life begins that has inputs up to `until` s, behind one with later ones: as in a field."""
-    from node.journal import JournalError, read_lines
+    from roamcast.node.journal import JournalError, read_lines
 
     header, past = None, False
     with contextlib.suppress(JournalError):  # the replay says it, if it gets there
@@ -131,8 +131,8 @@ class _Originals:
         self.records = self._read()
 
     def _read(self) -> Iterator[Record]:
-        from node.journal import JournalError, read_lines
-        from node.shell.kinds import of_the_shell
+        from roamcast.node.journal import JournalError, read_lines
+        from roamcast.node.shell.kinds import of_the_shell
 
         for self.where, record in read_lines(self.path, "a record", say):
             if not isinstance(record.get("t"), int | float):
@@ -144,7 +144,7 @@ class _Originals:
 
 
 def _check(replayed: Iterator[Record], originals: _Originals, until: float) -> int:
-    from node.journal import JournalError
+    from roamcast.node.journal import JournalError
 
     count = 0
     for again, original in zip_longest(replayed, _until(originals.records, until)):

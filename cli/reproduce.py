@@ -9,14 +9,14 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from cli import overlay_run
-from cli.errors import UserError
-from cli.progress import add_talk, for_runs
-from cli.terminal import raw
+from roamcast.cli import overlay_run
+from roamcast.cli.errors import UserError
+from roamcast.cli.progress import add_talk, for_runs
+from roamcast.cli.terminal import raw
 
 if TYPE_CHECKING:
-    from emulation.studies.evaluation import Evaluation
-    from emulation.studies.reproduce import Outcome
+    from roamcast.emulation.studies.evaluation import Evaluation
+    from roamcast.emulation.studies.reproduce import Outcome
 
 HELP = "repeat a paper's evaluation, or one run of the papers' simulator"
 SHORT = 1  # exit code: some runs are missing
@@ -131,8 +131,8 @@ def run(args: Arguments) -> int:
 
 
 def _repeat(paper: str, out: Path, figures: list[str], seeds: int, readings: dict[str, str]) -> int:
-    from analysis import AnalysisError
-    from emulation.studies.reproduce import reproduce
+    from roamcast.analysis import AnalysisError
+    from roamcast.emulation.studies.reproduce import reproduce
 
     evaluation = _evaluation(paper)
     began = time.monotonic()
@@ -149,30 +149,30 @@ def _repeat(paper: str, out: Path, figures: list[str], seeds: int, readings: dic
 
 def _evaluation(paper: str) -> Evaluation:
     if paper == "dynamic-topology":
-        from emulation.studies.dynamic_topology import DYNAMIC_TOPOLOGY
+        from roamcast.emulation.studies.dynamic_topology import DYNAMIC_TOPOLOGY
 
         return DYNAMIC_TOPOLOGY
     if paper == "epidemic":
-        from emulation.studies.epidemic import EPIDEMIC
+        from roamcast.emulation.studies.epidemic import EPIDEMIC
 
         return EPIDEMIC
     if paper == "layered":
-        from emulation.studies.layered import LAYERED
+        from roamcast.emulation.studies.layered import LAYERED
 
         return LAYERED
     if paper == "planned":
-        from emulation.studies.planned import PLANNED
+        from roamcast.emulation.studies.planned import PLANNED
 
         return PLANNED
     if paper == "self-optimizing":
-        from emulation.studies.self_optimizing import SELF_OPTIMIZING
+        from roamcast.emulation.studies.self_optimizing import SELF_OPTIMIZING
 
         return SELF_OPTIMIZING
     if paper == "self-stabilizing":
-        from emulation.studies.self_stabilizing import SELF_STABILIZING
+        from roamcast.emulation.studies.self_stabilizing import SELF_STABILIZING
 
         return SELF_STABILIZING
-    from emulation.studies.mobile import MOBILE
+    from roamcast.emulation.studies.mobile import MOBILE
 
     return MOBILE
 

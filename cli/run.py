@@ -11,16 +11,16 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from cli.arguments import add_master, assignments, one_seed, whole
-from cli.batch import batch_help, note, run_batch
-from cli.errors import INTERRUPTED, UserError
-from cli.progress import add_talk, say
-from cli.terminal import raw
-from cli.tracetext import say_units
+from roamcast.cli.arguments import add_master, assignments, one_seed, whole
+from roamcast.cli.batch import batch_help, note, run_batch
+from roamcast.cli.errors import INTERRUPTED, UserError
+from roamcast.cli.progress import add_talk, say
+from roamcast.cli.terminal import raw
+from roamcast.cli.tracetext import say_units
 
 if TYPE_CHECKING:
-    from emulation.world import Report
-    from topologies.scenario import Scenario
+    from roamcast.emulation.world import Report
+    from roamcast.topologies.scenario import Scenario
 
 Manifest = dict[str, Any]  # manifest.json of a run (docs/worlds.md)
 HELP = "run a scenario, analyse it and print the delivery table"
@@ -189,7 +189,7 @@ def _refuse_beside(
 
 def _measure(args: Arguments, path: Path) -> int:
     """Print the numbers that the run would have printed (analysis/tally.py)."""
-    from emulation.studies.measure import Measure, MeasureError, notes, only_sim
+    from roamcast.emulation.studies.measure import Measure, MeasureError, notes, only_sim
 
     scenario = load(path, _overrides(args), args.values)
     try:
@@ -207,7 +207,7 @@ def _measure(args: Arguments, path: Path) -> int:
 
 
 def _overrides(args: Arguments) -> dict[str, object]:
-    from topologies.file import twice
+    from roamcast.topologies.file import twice
 
     given = {
         "run.world": args.world,
@@ -229,7 +229,7 @@ def _refuse_namesakes(values: dict[str, object], scenario: Path) -> None:
     """Paths are relative to the scenario, but a shell completes them in the current folder. Raises UserError."""
     from os.path import abspath, exists, samefile
 
-    from topologies.file import PATHS, flat
+    from roamcast.topologies.file import PATHS, flat
 
     for key, value in flat(values):
         if key in PATHS and isinstance(value, str) and exists(value):
@@ -241,7 +241,7 @@ def _refuse_namesakes(values: dict[str, object], scenario: Path) -> None:
 
 
 def _seeds(args: Arguments) -> tuple[int, ...]:
-    from topologies.seeds import doubt, seeds
+    from roamcast.topologies.seeds import doubt, seeds
 
     if args.seed is not None:
         raise UserError("--seeds: found together with --seed; use one of the two")
@@ -257,10 +257,10 @@ def _seeds(args: Arguments) -> tuple[int, ...]:
 
 def _run_seeds(args: Arguments, file: Path, seeds: tuple[int, ...]) -> int:
     """A run directory for each seed, side by side in sim, and their means. 1: a run failed or was cut short."""
-    from analysis import AnalysisError
-    from cli.progress import for_runs
-    from emulation import runner
-    from emulation.studies import seeds as several
+    from roamcast.analysis import AnalysisError
+    from roamcast.cli.progress import for_runs
+    from roamcast.emulation import runner
+    from roamcast.emulation.studies import seeds as several
 
     if not args.no_analysis:
         check_analysis(args.master)
@@ -295,8 +295,8 @@ def _run_seeds(args: Arguments, file: Path, seeds: tuple[int, ...]) -> int:
 
 
 def _run(args: Arguments, file: Path) -> int:
-    from emulation import rundir, runner
-    from emulation.realtime import virtual
+    from roamcast.emulation import rundir, runner
+    from roamcast.emulation.realtime import virtual
 
     if not args.no_analysis:
         check_analysis(args.master)
@@ -314,7 +314,7 @@ def _run(args: Arguments, file: Path) -> int:
     for sentence in (*_allowed_in_vain(args, scenario), *runner.notes(scenario)):
         note(sentence)
     if not args.no_analysis and scenario.run.world == "sim":  # in real time the machine is for the nodes
-        import analysis
+        from roamcast import analysis
 
         analysis.prepare(args.master)
     out = args.out or rundir.default_path(scenario.run.name, scenario.run.seed)
@@ -346,7 +346,7 @@ def _allowed_in_vain(args: Arguments, scenario: Scenario) -> list[str]:
 
 def _display(args: Arguments, scenario: Scenario, out: Path) -> AbstractContextManager[Report]:
     """What the terminal shows during the run: Mininet-WiFi's prompt, a line per host, or the progress."""
-    from cli import progress, prompt, watch
+    from roamcast.cli import progress, prompt, watch
 
     if scenario.mininet and scenario.mininet.cli:
         _refuse_beside("--cli", args, only=("watch",))
@@ -357,10 +357,10 @@ def _display(args: Arguments, scenario: Scenario, out: Path) -> AbstractContextM
 
 def load(path: Path, overrides: dict[str, object], sets: Sequence[str] = ()) -> Scenario:
     """The checked scenario; UserError tells every problem it has. `sets`: the KEY=VALUE of each --set."""
-    import topologies
-    from emulation import runner
-    from emulation.workload import WorkloadError
-    from topologies import study
+    from roamcast import topologies
+    from roamcast.emulation import runner
+    from roamcast.emulation.workload import WorkloadError
+    from roamcast.topologies import study
 
     try:
         if path.is_file() and study.is_study(path):
@@ -389,7 +389,7 @@ def commands(scenario: Scenario) -> list[str]:
     scenarios."""
     import shlex
 
-    from topologies.problems import one_line
+    from roamcast.topologies.problems import one_line
 
     sentences = []
     if scenario.topology is not None:
@@ -424,14 +424,14 @@ def _record(
 ) -> tuple[Path, Manifest]:
     from errno import ELOOP
 
-    import mobility
-    from emulation import runner
-    from emulation.rundir import RunDirError
-    from emulation.world import WorldError
+    from roamcast import mobility
+    from roamcast.emulation import runner
+    from roamcast.emulation.rundir import RunDirError
+    from roamcast.emulation.world import WorldError
 
     world = None
     if scenario.run.world != "sim":  # the others need Linux
-        from emulation.guest.world import choose
+        from roamcast.emulation.guest.world import choose
 
         world = choose(scenario.run.world, virtual_time)
     try:
@@ -478,12 +478,12 @@ def _judged(manifest: Manifest) -> str:
 
 def check_analysis(master: str | None) -> None:
     """Before hours of a run: whether the analysis after it could begin. UserError if not."""
-    from analysis import AnalysisError, machine
+    from roamcast.analysis import AnalysisError, machine
 
     try:
         machine.check()
         if master is not None:
-            from analysis.session import check_master
+            from roamcast.analysis.session import check_master
 
             check_master(master)
     except AnalysisError as error:
@@ -493,16 +493,16 @@ def check_analysis(master: str | None) -> None:
 def analyse(paths: list[Path], master: str | None, out: Path | None = None) -> bool:
     """Analyse run directories, print the table and where the reports lie, write `out` if asked; whether all were valid.
     UserError if that cannot be."""
-    import analysis
-    from analysis import means
-    from node import __version__
+    from roamcast import analysis
+    from roamcast.analysis import means
+    from roamcast.node import __version__
 
     try:
         if out is not None:
             means.check_name(out, (*means.FORMATS, means.PAGE))
         summary = analysis.analyse(paths, master, say, __version__)
         if out is not None and out.suffix == means.PAGE:
-            from analysis import several
+            from roamcast.analysis import several
 
             several.write_runs(summary, out)
         elif out is not None:

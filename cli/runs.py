@@ -14,8 +14,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from cli.arguments import number, whole
-from cli.progress import say
+from roamcast.cli.arguments import number, whole
+from roamcast.cli.progress import say
 
 HELP = "list, show and remove run directories"
 FOLDER = Path("runs")
@@ -62,7 +62,7 @@ class Found:
     @property
     def notes(self) -> list[str]:
         """Why it is not valid, and the notes from before the run and from in it."""
-        from analysis.intact import edits
+        from roamcast.analysis.intact import edits
 
         said = (self.fidelity.get("invalid_because"), self.manifest.get("notes"), self.fidelity.get("notes"))
         return edits(self.manifest) + [note for some in said for note in _texts(some)]
@@ -105,7 +105,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     """0: done; 1: not confirmed, or something is still there."""
-    from cli.errors import UserError
+    from roamcast.cli.errors import UserError
 
     if args.runs and args.folder != FOLDER:
         raise UserError("--folder: found together with RUN; leave it out, and give the path of each run")
@@ -168,7 +168,7 @@ def size_of(path: Path) -> int:
 
 def _chosen(args: Arguments) -> list[Found]:
     """The runs that are meant, oldest first. Raises UserError for a path that is none."""
-    from cli.errors import UserError
+    from roamcast.cli.errors import UserError
 
     if args.runs:
         found = []
@@ -206,7 +206,7 @@ def _chosen(args: Arguments) -> list[Found]:
 
 
 def _remove(args: Arguments) -> int:
-    from cli.errors import FAILED, UserError
+    from roamcast.cli.errors import FAILED, UserError
 
     if not args.runs and args.older is None and not args.invalid and args.keep is None:
         raise UserError("no runs selected for removal; give runs, --older DAYS, --invalid or --keep N")
@@ -237,7 +237,7 @@ def _remove(args: Arguments) -> int:
 
 def _refuse_inner(folders: Sequence[Path]) -> None:
     """Raises UserError if a run that was not selected would be removed with these folders."""
-    from cli.errors import UserError
+    from roamcast.cli.errors import UserError
 
     selected = {folder.resolve() for folder in folders}
     for folder in folders:

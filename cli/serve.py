@@ -5,9 +5,9 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from cli import interrupts
-from cli.arguments import whole
-from cli.errors import UserError
+from roamcast.cli import interrupts
+from roamcast.cli.arguments import whole
+from roamcast.cli.errors import UserError
 
 HELP = "show a folder of runs in a local browser"
 PORT = 8470
@@ -39,8 +39,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     """0: ended by Ctrl-C or SIGTERM; 2: nothing to serve, or nowhere."""
-    from analysis import AnalysisError
-    from analysis.serve import HOST, listed, server
+    from roamcast.analysis import AnalysisError
+    from roamcast.analysis.serve import HOST, listed, server
 
     try:
         serving = server(args.folder, args.port)

@@ -7,15 +7,15 @@ import re
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from cli import interrupts
-from cli.arguments import number, whole
-from cli.hosts import AtNode, add_node, control_of, unreachable
-from cli.output import is_read
-from cli.progress import say
-from cli.variables import unexpanded
+from roamcast.cli import interrupts
+from roamcast.cli.arguments import number, whole
+from roamcast.cli.hosts import AtNode, add_node, control_of, unreachable
+from roamcast.cli.output import is_read
+from roamcast.cli.progress import say
+from roamcast.cli.variables import unexpanded
 
 if TYPE_CHECKING:
-    from node.client import Client, Received
+    from roamcast.node.client import Client, Received
 
 MOST_BYTES = 4  # that somebody may have meant for a number
 _TYPED = re.compile(r"-?(0|[1-9][0-9]*)(\.[0-9]+)?|true|false")
@@ -61,8 +61,8 @@ def run(args: Arguments) -> int:
     import sys
     import time
 
-    from cli.errors import FAILED, UserError
-    from node.client import Client, ClientError
+    from roamcast.cli.errors import FAILED, UserError
+    from roamcast.node.client import Client, ClientError
 
     lost, expired = 0, False
 
@@ -113,7 +113,7 @@ def _unread(client: Client, filters: list[str]) -> int:
 def _line(event: Received) -> str:
     import json
 
-    from node.lines import attributes_out
+    from roamcast.node.lines import attributes_out
 
     return json.dumps(
         {
@@ -131,7 +131,7 @@ def _line(event: Received) -> str:
 def doubts(text: str) -> Iterator[str]:
     """What somebody may have meant otherwise: a filter that no event satisfies, bytes or a text for a number, a
     wildcard, an interval."""
-    from node.filters import like_interval, never, parse
+    from roamcast.node.filters import like_interval, never, parse
 
     wanted = parse(text)
     if why := never(wanted):

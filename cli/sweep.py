@@ -8,15 +8,15 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from cli.arguments import add_master, whole
-from cli.errors import UserError, visible
-from cli.progress import add_talk, for_runs, hint, say
-from cli.terminal import raw
-from cli.tracetext import say_units
+from roamcast.cli.arguments import add_master, whole
+from roamcast.cli.errors import UserError, visible
+from roamcast.cli.progress import add_talk, for_runs, hint, say
+from roamcast.cli.terminal import raw
+from roamcast.cli.tracetext import say_units
 
 if TYPE_CHECKING:
-    from emulation.studies.study import Outcome
-    from topologies.study import Study
+    from roamcast.emulation.studies.study import Outcome
+    from roamcast.topologies.study import Study
 
 HELP = "run a study: every setting with every seed, into one table of metrics"
 SHORT = 1  # exit code: some runs failed
@@ -69,9 +69,9 @@ def add_engine(parser: argparse.ArgumentParser) -> None:
 def run(args: Arguments) -> int:
     """0: done; 1: some runs failed or violated safety; 2: nothing was started; 130: Ctrl-C, and what is done is
     kept."""
-    from analysis import AnalysisError
-    from cli.run import check_analysis
-    from emulation.studies.study import sweep
+    from roamcast.analysis import AnalysisError
+    from roamcast.cli.run import check_analysis
+    from roamcast.emulation.studies.study import sweep
 
     study = load(args.study)
     check_analysis(args.master)
@@ -87,10 +87,10 @@ def run(args: Arguments) -> int:
 
 def load(path: Path) -> Study:
     """The checked study, the units of its traces and its notes told. Raises UserError with every problem."""
-    import topologies
-    from emulation.studies.study import StudyError, notes
-    from emulation.workload import WorkloadError
-    from topologies import study
+    from roamcast import topologies
+    from roamcast.emulation.studies.study import StudyError, notes
+    from roamcast.emulation.workload import WorkloadError
+    from roamcast.topologies import study
 
     try:
         found = study.load(path)
@@ -113,8 +113,8 @@ def counted(study: Study) -> str:
 
 
 def _tell(study: Study, found: Outcome, out: Path) -> int:
-    from analysis.summary import SAFETY
-    from emulation.studies.study import alike
+    from roamcast.analysis.summary import SAFETY
+    from roamcast.emulation.studies.study import alike
 
     failed = [row for row in found.table.rows if row.failed]
     other = f", {found.other_code} of them because the code has changed" if found.other_code else ""

@@ -13,7 +13,7 @@ import sys
 from collections.abc import Iterable
 from typing import TextIO
 
-from cli.errors import visible
+from roamcast.cli.errors import visible
 
 
 class Visible:

@@ -13,7 +13,7 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from cli.arguments import whole
+from roamcast.cli.arguments import whole
 
 HELP = "run the test suite; other arguments go to pytest"
 ROOT = Path(__file__).resolve().parent.parent
@@ -96,7 +96,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     """Becomes pytest; returns only when it cannot start. The exit code is pytest's."""
-    from cli.errors import UserError
+    from roamcast.cli.errors import UserError
 
     if not (ROOT / "tests").is_dir():
         raise UserError(f"{ROOT} has no tests folder; run this in a checkout of the source")
@@ -140,8 +140,8 @@ def fast(others: Sequence[str]) -> list[str]:
 
 def _guest(kind: str) -> None:
     """Build that kind of guest if needed, and make the tests use it. Raises UserError."""
-    from cli import guest
-    from emulation.guest import cache
+    from roamcast.cli import guest
+    from roamcast.emulation.guest import cache
 
     if kind == "uml":
         _programs(WIFI_PROGRAMS)
@@ -151,7 +151,7 @@ def _guest(kind: str) -> None:
 
 def _programs(wanted: dict[str, str]) -> None:
     """Get the programs that tests start; as an ordinary user, say what to type instead."""
-    from cli import debian
+    from roamcast.cli import debian
 
     missing = {program: package for program, package in wanted.items() if shutil.which(program) is None}
     if not missing:

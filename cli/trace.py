@@ -9,14 +9,14 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from cli import tracemodel, tracetext
-from cli.arguments import number
-from cli.errors import UserError
-from cli.output import complain
+from roamcast.cli import tracemodel, tracetext
+from roamcast.cli.arguments import number
+from roamcast.cli.errors import UserError
+from roamcast.cli.output import complain
 
 if TYPE_CHECKING:
-    from mobility import Movement
-    from mobility.statistics import Legs, Network
+    from roamcast.mobility import Movement
+    from roamcast.mobility.statistics import Legs, Network
 
 HELP = "generate, inspect, convert or plot a mobility trace, or list its contacts"
 ACTIONS = {
@@ -61,7 +61,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def _add_target(parser: argparse.ArgumentParser) -> None:
-    from mobility import FORMATS
+    from roamcast.mobility import FORMATS
 
     parser.add_argument("target", type=Path, metavar="OUTPUT", help="file to write; .gz or .xz compresses it")
     parser.add_argument(
@@ -85,8 +85,8 @@ def _add_range(parser: argparse.ArgumentParser) -> None:
 
 
 def _add_source(parser: argparse.ArgumentParser) -> None:
-    from mobility import FORMATS
-    from mobility.options import flags
+    from roamcast.mobility import FORMATS
+    from roamcast.mobility.options import flags
 
     parser.add_argument("source", type=Path, metavar="FILE", help="trace file, or a folder with a file per host")
     _add_range(parser)
@@ -107,8 +107,8 @@ def _add_source(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     """0: done, even if `inspect` or `plot` found trouble; 2: the trace cannot be read or written."""
-    from analysis import AnalysisError
-    from mobility import TooDense, TraceError
+    from roamcast.analysis import AnalysisError
+    from roamcast.mobility import TooDense, TraceError
 
     actions = {"inspect": _inspect, "convert": _convert, "contacts": _contacts, "plot": _plot, "generate": _generate}
     try:
@@ -121,7 +121,7 @@ def run(args: Arguments) -> int:
 
 
 def _inspect(args: Arguments) -> None:
-    from mobility import format_of
+    from roamcast.mobility import format_of
 
     movement = _read(args)
     format = args.format or format_of(args.source)
@@ -136,7 +136,7 @@ def _inspect(args: Arguments) -> None:
 
 
 def _convert(args: Arguments) -> None:
-    from mobility.geo import axes_doubt
+    from roamcast.mobility.geo import axes_doubt
 
     movement = _resolved(args)
     if movement.origin and not movement.projected:
@@ -151,7 +151,7 @@ def _generate(args: Arguments) -> None:
 
 
 def _write(args: Arguments, movement: Movement, keep: Path | None = None) -> None:
-    import mobility
+    from roamcast import mobility
 
     try:
         losses = mobility.write(movement, args.target, args.to, step=args.sample, radius=args.range, keep=keep)
@@ -165,7 +165,7 @@ def _write(args: Arguments, movement: Movement, keep: Path | None = None) -> Non
 
 
 def _contacts(args: Arguments) -> None:
-    from mobility.statistics import period
+    from roamcast.mobility.statistics import period
 
     movement = _resolved(args)
     if movement.links is None and args.range is None:
@@ -182,8 +182,8 @@ def _contacts(args: Arguments) -> None:
 
 
 def _plot(args: Arguments) -> None:
-    from analysis import traceplot
-    from mobility.textfile import base_name
+    from roamcast.analysis import traceplot
+    from roamcast.mobility.textfile import base_name
 
     if not args.out.is_dir():
         raise UserError(f"--out: found {args.out}, which is not a folder; create it, or give another")
@@ -202,13 +202,13 @@ def _plot(args: Arguments) -> None:
 
 def _options(args: Arguments) -> dict[str, object]:
     """The format and the reader options that were given."""
-    from mobility import Options
+    from roamcast.mobility import Options
 
     return {name: value for name in ("format", *Options.model_fields) if (value := vars(args).get(name)) is not None}
 
 
 def _read(args: Arguments) -> Movement:
-    import mobility
+    from roamcast import mobility
 
     options = _options(args)
     options.pop("format", None)
@@ -230,7 +230,7 @@ def _resolved(args: Arguments) -> Movement:
 
 def _statistics(args: Arguments, movement: Movement) -> tuple[Legs | None, Network | None]:
     """Legs need positions, and the network needs a range or a contact trace."""
-    from mobility import statistics
+    from roamcast.mobility import statistics
 
     period = statistics.period(movement)
     if movement.links is not None:

@@ -6,11 +6,11 @@ import argparse
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from cli.arguments import assignments, number, whole
-from cli.errors import UserError
+from roamcast.cli.arguments import assignments, number, whole
+from roamcast.cli.errors import UserError
 
 if TYPE_CHECKING:
-    from mobility import Movement
+    from roamcast.mobility import Movement
 
 
 class Arguments(argparse.Namespace):
@@ -23,9 +23,9 @@ class Arguments(argparse.Namespace):
 
 
 def add_model(parser: argparse.ArgumentParser) -> None:
-    from mobility.models import MODELS
-    from topologies.run import MOST_HOSTS
-    from topologies.seeds import LARGEST
+    from roamcast.mobility.models import MODELS
+    from roamcast.topologies.run import MOST_HOSTS
+    from roamcast.topologies.seeds import LARGEST
 
     parser.add_argument("model", choices=list(MODELS), metavar="MODEL", help="%(choices)s")
     parser.add_argument(
@@ -52,10 +52,10 @@ def add_model(parser: argparse.ArgumentParser) -> None:
 
 def generate(args: Arguments) -> Movement:
     """The model's movement, with notes on doubtful parameters. Raises UserError."""
-    from mobility.geo import Origin
-    from mobility.models import MODELS
-    from topologies import ScenarioError, build
-    from topologies.notes.places import model_notes
+    from roamcast.mobility.geo import Origin
+    from roamcast.mobility.models import MODELS
+    from roamcast.topologies import ScenarioError, build
+    from roamcast.topologies.notes.places import model_notes
 
     parameters = assignments(args.parameters, "x=600")
     for key, cure in {"model": "give it as MODEL only", "trace": "use `roamcast trace convert` for a file"}.items():

@@ -7,13 +7,13 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING
 
-from cli.errors import visible
-from cli.progress import say
+from roamcast.cli.errors import visible
+from roamcast.cli.progress import say
 
 if TYPE_CHECKING:
-    from mobility import Movement
-    from mobility.statistics import Legs, Network
-    from topologies import Scenario
+    from roamcast.mobility import Movement
+    from roamcast.mobility.statistics import Legs, Network
+    from roamcast.topologies import Scenario
 
 NAMES_SHOWN = 5
 BRIEF = 0.001  # s; hosts with a shorter contact only touched the edge of the range
@@ -34,7 +34,7 @@ def flag(option: str) -> str:
 
 def with_flags(sentence: str) -> str:
     """Rewrite the reader options in a message as flags: `max_gap = 5` becomes `--max-gap 5`."""
-    from mobility import Options
+    from roamcast.mobility import Options
 
     names = "|".join(("format", *Options.model_fields))
     sentence = re.sub(r"\borigin = \[(\S+), (\S+)\]", r"origin = \1 \2", sentence)
@@ -65,7 +65,7 @@ def facts(
     movement: Movement, format: str, legs: Legs | None, network: Network | None, radius: float | None
 ) -> list[str]:
     """Labeled lines about the trace as a whole."""
-    from mobility.statistics import period
+    from roamcast.mobility.statistics import period
 
     names = ", ".join(movement.names[:NAMES_SHOWN]) + (", ..." if len(movement) > NAMES_SHOWN else "")
     rows = {
@@ -101,7 +101,7 @@ def facts(
 
 def distributions(hosts: int, legs: Legs | None, network: Network | None) -> list[str]:
     """A table with a row per quantity; dashes if it has no values."""
-    from mobility.statistics import spread
+    from roamcast.mobility.statistics import spread
 
     rows = {"speed (m/s)": legs.speeds()} if legs else {}
     if network:
@@ -127,9 +127,9 @@ def _number(value: float) -> str:
 
 def remarks(movement: Movement, speeds_told: bool = False) -> list[str]:
     """A line for each note and each trouble. `speeds_told`: the caller prints `outliers` itself."""
-    from mobility import tail
-    from mobility.statistics import legs, period
-    from topologies.notes.trace import misplaced, spikes
+    from roamcast.mobility import tail
+    from roamcast.mobility.statistics import legs, period
+    from roamcast.topologies.notes.trace import misplaced, spikes
 
     notes = (*movement.notes, *tail.notes(movement, *period(movement)), *misplaced(movement))
     speeds = []
@@ -143,7 +143,7 @@ def remarks(movement: Movement, speeds_told: bool = False) -> list[str]:
 
 def uncounted(movement: Movement, legs: Legs | None = None) -> list[str]:
     """Notes on what statistics and contacts leave out: the time before 0, and with `legs`, jumps."""
-    from mobility.statistics import before_zero, jumped, period
+    from roamcast.mobility.statistics import before_zero, jumped, period
 
     lines = []
     if early := before_zero(movement):
@@ -176,9 +176,9 @@ def outliers(legs: Legs | None, network: Network | None) -> list[str]:
 
 def scenario(movement: Movement, keys: Mapping[str, object], radius: float | None) -> list[str]:
     """A scenario with `keys` in [mobility], and a commented-out line for each choice that is still open."""
-    from mobility import tail
-    from mobility.options import flags
-    from mobility.statistics import period
+    from roamcast.mobility import tail
+    from roamcast.mobility.options import flags
+    from roamcast.mobility.statistics import period
 
     choices = {one.name: [f'"{choice}"' for choice in one.choices or ()] for one in flags()}
     lines = [f"{key} = {json.dumps(value, ensure_ascii=False)}" for key, value in keys.items()]

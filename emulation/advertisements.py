@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 
-from node.filters import Constraint, Filter, FilterError
-from topologies.draws import Choice, Draw, Scalar, Zipf
-from topologies.publications import Publication
+from roamcast.node.filters import Constraint, Filter, FilterError
+from roamcast.topologies.draws import Choice, Draw, Scalar, Zipf
+from roamcast.topologies.publications import Publication
 
 
 def of_table(event: Mapping[str, Scalar | Draw]) -> Filter:

@@ -16,7 +16,7 @@ from math import inf
 from statistics import median_high
 from typing import NamedTuple
 
-from emulation.clockbounds import DRIFT, Bound
+from roamcast.emulation.clockbounds import DRIFT, Bound
 
 WINDOWS = (300.0, 60.0)  # s in which bounds are compared, with those of the window before and behind
 SUPPORT = 1.0  # s within which the surest bound of one direction alone needs a second one ...

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 
-from node.schema.air import ACK_BYTES, CW_MAX, CW_MIN, PREAMBLE, SERVICE_AND_TAIL, SIFS, SYMBOL
+from roamcast.node.schema.air import ACK_BYTES, CW_MAX, CW_MIN, PREAMBLE, SERVICE_AND_TAIL, SIFS, SYMBOL
 
 
 def frame_time(size: int, rate: float) -> float:

@@ -34,11 +34,11 @@ from typing import NamedTuple
 
 import numpy as np
 
-from emulation import clockbounds
-from emulation.agreeing import SLACK, Delays, agreeing, first_and_last, telling
-from emulation.clockbounds import DRIFT as DRIFT
-from emulation.clockbounds import WANDER, Bound, Corridor, Pair
-from emulation.clockbounds import LifeId as LifeId
+from roamcast.emulation import clockbounds
+from roamcast.emulation.agreeing import SLACK, Delays, agreeing, first_and_last, telling
+from roamcast.emulation.clockbounds import DRIFT as DRIFT
+from roamcast.emulation.clockbounds import WANDER, Bound, Corridor, Pair
+from roamcast.emulation.clockbounds import LifeId as LifeId
 
 MINUTE = 60.0  # s of one estimate
 APART = 1.0  # s by which the wall clock of two lives of a node may let them overlap

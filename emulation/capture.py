@@ -15,9 +15,9 @@ from collections.abc import Callable, Iterator
 from functools import lru_cache
 from pathlib import Path
 
-from emulation import addresses
-from emulation.medium import Frame
-from emulation.records import AppendOnly, flush_all
+from roamcast.emulation import addresses
+from roamcast.emulation.medium import Frame
+from roamcast.emulation.records import AppendOnly, flush_all
 
 MAGIC = 0xA1B23C4D  # time stamps in nanoseconds
 ETHERNET, RADIOTAP = 1, 127  # link types

@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterator, Mapping
 from itertools import groupby, pairwise
 
-from emulation.alignment import APART, DRIFT, MINUTE, Aligned, Clock, Life, LifeId, datagrams
+from roamcast.emulation.alignment import APART, DRIFT, MINUTE, Aligned, Clock, Life, LifeId, datagrams
 
 LONGEST = 1.0  # s that a datagram takes, and by which an estimate may move
 SLEW = 10 * DRIFT  # by which a time daemon may make two clocks part

@@ -18,21 +18,30 @@ from pathlib import Path
 
 import tomli_w
 
-from emulation import clockdoubts, fieldlog, fieldsettings
-from emulation.alignment import BORN, ROUNDING, WALL, Aligned, Clock, Life, LifeId, NoSuchWalk, Walk, align
-from emulation.fieldlog import MIXED, Record, Survey, publisher
-from emulation.fieldnotes import NAMED, checksum_notes, counted, file_notes, hole_notes, hop_notes, of_nodes, several
-from emulation.namesakes import Namesakes, is_timed
-from emulation.records import AppendOnly
-from emulation.rundir import COMPLETE, RunDirectory
-from emulation.sleep import STEP, Jump, Sleeps
-from mobility.stages import stage
-from node.config import NodeConfig
-from node.ids import NodeId
-from node.schema.secret import STAND_IN
-from node.shell.locks import LOCK
-from node.shell.logs import pieces
-from topologies.run import Run
+from roamcast.emulation import clockdoubts, fieldlog, fieldsettings
+from roamcast.emulation.alignment import BORN, ROUNDING, WALL, Aligned, Clock, Life, LifeId, NoSuchWalk, Walk, align
+from roamcast.emulation.fieldlog import MIXED, Record, Survey, publisher
+from roamcast.emulation.fieldnotes import (
+    NAMED,
+    checksum_notes,
+    counted,
+    file_notes,
+    hole_notes,
+    hop_notes,
+    of_nodes,
+    several,
+)
+from roamcast.emulation.namesakes import Namesakes, is_timed
+from roamcast.emulation.records import AppendOnly
+from roamcast.emulation.rundir import COMPLETE, RunDirectory
+from roamcast.emulation.sleep import STEP, Jump, Sleeps
+from roamcast.mobility.stages import stage
+from roamcast.node.config import NodeConfig
+from roamcast.node.ids import NodeId
+from roamcast.node.schema.secret import STAND_IN
+from roamcast.node.shell.locks import LOCK
+from roamcast.node.shell.logs import pieces
+from roamcast.topologies.run import Run
 
 MOST_ID = 9_999  # the analysis has tables that grow with the highest id
 CONFIRMED = 5.0  # s within which a wall clock confirms another

@@ -11,14 +11,14 @@ from collections.abc import Callable, Collection, Iterator
 from functools import partial
 from pathlib import Path
 
-from emulation import chance
-from emulation.clock import Clock
-from node.broker import Broker
-from node.injection import Injection, Saved, save
-from topologies import Scenario
-from topologies.faults import Corruption, HostFault, damaging
-from topologies.leases import brokers
-from topologies.notes.workload import down
+from roamcast.emulation import chance
+from roamcast.emulation.clock import Clock
+from roamcast.node.broker import Broker
+from roamcast.node.injection import Injection, Saved, save
+from roamcast.topologies import Scenario
+from roamcast.topologies.faults import Corruption, HostFault, damaging
+from roamcast.topologies.leases import brokers
+from roamcast.topologies.notes.workload import down
 
 LEAD = 1.0  # s before the first fault at which brokers start recording their tables
 

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from emulation import chance
-from node import wire
-from node.broker import Broker
-from node.config import NodeConfig
-from node.environment import Environment
-from node.roaming.device import Device
-from node.station import Decode
+from roamcast.emulation import chance
+from roamcast.node import wire
+from roamcast.node.broker import Broker
+from roamcast.node.config import NodeConfig
+from roamcast.node.environment import Environment
+from roamcast.node.roaming.device import Device
+from roamcast.node.station import Decode
 
 
 def key(seed: int, host: int) -> bytes:

@@ -36,10 +36,10 @@ from scapy.layers import dot11  # noqa: F401  # registers the link types of 802.
 from scapy.layers.inet import UDP
 from scapy.packet import Packet, bind_layers
 
-from node import schema
-from node.filters import Filter, FilterError
-from node.filters.language import value_text
-from topologies.problems import one_line
+from roamcast.node import schema
+from roamcast.node.filters import Filter, FilterError
+from roamcast.node.filters.language import value_text
+from roamcast.topologies.problems import one_line
 
 _HEADER = schema.header()
 _DEFAULTS = {

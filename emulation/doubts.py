@@ -11,16 +11,16 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import islice
 
-from emulation import chance, timing
-from node.filters import Filter, like_interval, parse
-from node.filters.language import ORDERINGS, Value, value_text
-from topologies import Scenario, publications
-from topologies.churn import Spans
-from topologies.draws import Choice, Draw, Exponential, Normal, Uniform, Walk, Zipf
-from topologies.notes.words import named
-from topologies.notes.workload import MANY_AT_ONCE, down, why_down
-from topologies.publications import Publication
-from topologies.workload import Subscribe
+from roamcast.emulation import chance, timing
+from roamcast.node.filters import Filter, like_interval, parse
+from roamcast.node.filters.language import ORDERINGS, Value, value_text
+from roamcast.topologies import Scenario, publications
+from roamcast.topologies.churn import Spans
+from roamcast.topologies.draws import Choice, Draw, Exponential, Normal, Uniform, Walk, Zipf
+from roamcast.topologies.notes.words import named
+from roamcast.topologies.notes.workload import MANY_AT_ONCE, down, why_down
+from roamcast.topologies.publications import Publication
+from roamcast.topologies.workload import Subscribe
 
 MOST_LOGGED = 1000  # rows of a log that are searched for a match of each filter
 MOST_PAIRS = 1_000_000  # of rows and filters that are held against each other

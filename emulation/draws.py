@@ -6,7 +6,7 @@ import random
 from bisect import bisect_right
 from collections.abc import Callable, Mapping
 
-from topologies.draws import Choice, Draw, Exponential, Normal, Scalar, Uniform, Walk, Zipf
+from roamcast.topologies.draws import Choice, Draw, Exponential, Normal, Scalar, Uniform, Walk, Zipf
 
 Source = Callable[[random.Random], Scalar]
 

@@ -21,19 +21,19 @@ from pathlib import Path
 from statistics import median, median_low
 from typing import NamedTuple
 
-from emulation.fieldorder import disorder
-from emulation.fieldrecord import Record as Record
-from emulation.fieldrecord import contradicts_itself
-from node import schema
-from node.control import PROGRAM
-from node.ids import NodeId
-from node.schema import checksum, words
-from node.schema.bounds import EPOCH, FORMS, ID, LIFE, LINK, OF_THE_WORLD, TOLD, bounds
-from node.schema.copies import FAULTY, Copies
-from node.schema.copies import OF_THE_SHELL as OF_THE_SHELL
-from node.schema.once import once
-from node.shell.logs import ENDS, STANDING, distinct_pieces, pieces
-from node.shell.thinning import PRECIOUS
+from roamcast.emulation.fieldorder import disorder
+from roamcast.emulation.fieldrecord import Record as Record
+from roamcast.emulation.fieldrecord import contradicts_itself
+from roamcast.node import schema
+from roamcast.node.control import PROGRAM
+from roamcast.node.ids import NodeId
+from roamcast.node.schema import checksum, words
+from roamcast.node.schema.bounds import EPOCH, FORMS, ID, LIFE, LINK, OF_THE_WORLD, TOLD, bounds
+from roamcast.node.schema.copies import FAULTY, Copies
+from roamcast.node.schema.copies import OF_THE_SHELL as OF_THE_SHELL
+from roamcast.node.schema.once import once
+from roamcast.node.shell.logs import ENDS, STANDING, distinct_pieces, pieces
+from roamcast.node.shell.thinning import PRECIOUS
 
 LONGEST_LINE = 1 << 20  # bytes
 HOLE = 3.0  # intervals of its reports on traffic without any record: some are missing

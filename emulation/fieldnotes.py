@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 
-from emulation.alignment import Clock, LifeId
-from emulation.fieldlog import Life, Survey
-from emulation.sleep import Sleeps
-from node.ids import NodeId
+from roamcast.emulation.alignment import Clock, LifeId
+from roamcast.emulation.fieldlog import Life, Survey
+from roamcast.emulation.sleep import Sleeps
+from roamcast.node.ids import NodeId
 
 NAMED = 6  # kinds, lives or files that a sentence names
 UNKNOWN = "its activity in that time is unknown, and counts as lost or as never sent"

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from node import schema
-from node.filters import FilterError, parse
+from roamcast.node import schema
+from roamcast.node.filters import FilterError, parse
 
 LARGEST_DATAGRAM = schema.header().max_datagram  # bytes
 

@@ -10,11 +10,11 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import pairwise
 from statistics import median
 
-from emulation.fieldlog import FEW, HOLE, Life
-from node.config import NodeConfig
-from node.ids import NodeId
-from node.schema.config import as_text, keys
-from node.schema.secret import STAND_IN
+from roamcast.emulation.fieldlog import FEW, HOLE, Life
+from roamcast.node.config import NodeConfig
+from roamcast.node.ids import NodeId
+from roamcast.node.schema.config import as_text, keys
+from roamcast.node.schema.secret import STAND_IN
 
 # factors between a recorded interval and that of the settings, from which on they are of other nodes
 REPORTS, BEACONS = 1.5, 1.2

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from emulation.workload import MOST_COUNTED, by_publisher
-from node.bucket import Bucket
-from node.routing.repeats import REPEATS
-from topologies import Scenario
-from topologies.workload import planned_events
+from roamcast.emulation.workload import MOST_COUNTED, by_publisher
+from roamcast.node.bucket import Bucket
+from roamcast.node.routing.repeats import REPEATS
+from roamcast.topologies import Scenario
+from roamcast.topologies.workload import planned_events
 
 
 def notes(scenario: Scenario) -> Iterator[str]:

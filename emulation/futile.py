@@ -9,14 +9,14 @@ import math
 import re
 from collections.abc import Iterator, Sequence
 
-from emulation import timing
-from emulation.workload import by_publisher
-from node.filters import parse
-from topologies import Scenario, publications
-from topologies.churn import Spans
-from topologies.notes import few
-from topologies.notes.workload import down
-from topologies.workload import Publish, Subscribe, planned_events
+from roamcast.emulation import timing
+from roamcast.emulation.workload import by_publisher
+from roamcast.node.filters import parse
+from roamcast.topologies import Scenario, publications
+from roamcast.topologies.churn import Spans
+from roamcast.topologies.notes import few
+from roamcast.topologies.notes.workload import down
+from roamcast.topologies.workload import Publish, Subscribe, planned_events
 
 MOST_EVENTS = 50_000  # larger workloads take too long to draw, and are left to the other notes
 MOST_TRIES = 500_000  # pairs of a subscription and an event, for all tables together

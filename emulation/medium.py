@@ -20,14 +20,14 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import Protocol
 
-from emulation import chance
-from emulation.airtime import ack_time, backoff_window, frame_time
-from emulation.neighborhood import Neighborhood
-from emulation.propagation import Locator, LogDistance, UnitDisk
-from emulation.scheduler import Scheduler
-from mobility import Movement
-from node.schema.air import DIFS, OVERHEAD_BYTES, SLOT
-from topologies.radio import LogDistanceRadio, UnitDiskRadio
+from roamcast.emulation import chance
+from roamcast.emulation.airtime import ack_time, backoff_window, frame_time
+from roamcast.emulation.neighborhood import Neighborhood
+from roamcast.emulation.propagation import Locator, LogDistance, UnitDisk
+from roamcast.emulation.scheduler import Scheduler
+from roamcast.mobility import Movement
+from roamcast.node.schema.air import DIFS, OVERHEAD_BYTES, SLOT
+from roamcast.topologies.radio import LogDistanceRadio, UnitDiskRadio
 
 ROUNDING = 1e-8  # s: sums of slots that differ by less are the same instant, in runs of up to 100 days
 

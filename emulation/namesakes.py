@@ -11,9 +11,9 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from itertools import groupby
 
-from emulation.alignment import ROUNDING
-from emulation.fieldlog import LifeId, Record
-from node import schema
+from roamcast.emulation.alignment import ROUNDING
+from roamcast.emulation.fieldlog import LifeId, Record
+from roamcast.node import schema
 
 _OWN = ("published", "publication_dropped")  # kinds that a node writes only of its own events
 _REFUSED = re.compile(r"event (\d+\.\d+\.\d+) ")  # in `what`

@@ -12,10 +12,10 @@ from heapq import heappop, heappush
 
 import numpy as np
 
-from emulation.propagation import TRUTH_INTERVAL, LogDistance, UnitDisk
-from emulation.scheduler import Scheduler
-from mobility import Movement
-from topologies.radio import link_exists
+from roamcast.emulation.propagation import TRUTH_INTERVAL, LogDistance, UnitDisk
+from roamcast.emulation.scheduler import Scheduler
+from roamcast.mobility import Movement
+from roamcast.topologies.radio import link_exists
 
 
 class Neighborhood:

@@ -15,12 +15,12 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
-from emulation import chance
-from mobility import Trajectory
-from topologies.radio import TAIL
+from roamcast.emulation import chance
+from roamcast.mobility import Trajectory
+from roamcast.topologies.radio import TAIL
 
 if TYPE_CHECKING:
-    from mobility.footprints.shadows import Shadows
+    from roamcast.mobility.footprints.shadows import Shadows
 
 TRUTH_INTERVAL = 0.5  # s between two looks at links whose quality varies
 NOMINAL = -50.0  # dBm: what mac80211_hwsim itself shows of any frame

@@ -23,10 +23,10 @@ from datetime import UTC, datetime
 from importlib import metadata
 from pathlib import Path
 
-from emulation.capture import Captures, datagrams
-from emulation.records import CUT, AppendOnly, DiskFull, RecordWriter, flush_all, is_full
-from mobility.wholefile import fingerprint, sealed
-from node import __version__
+from roamcast.emulation.capture import Captures, datagrams
+from roamcast.emulation.records import CUT, AppendOnly, DiskFull, RecordWriter, flush_all, is_full
+from roamcast.mobility.wholefile import fingerprint, sealed
+from roamcast.node import __version__
 
 MANIFEST_BYTES = 1 << 14  # reserved when the run starts, so that a full disk cannot hinder the last word
 MOST_NOTES, LONGEST_NOTE = 20, 300  # on the scenario, in the manifest; bytes of each
@@ -81,7 +81,7 @@ class RunDirectory:
             raise _cannot_be_made(path, error) from None
         self.manifest: dict[str, object] = {
             "roamcast": __version__,
-            "commit": _commit(Path(__file__).parent.parent / ".git"),
+            "commit": _commit(Path(__file__).resolve().parent.parent / ".git"),
             "world": world,
             "outcome": RUNNING,
             "reason": None,

@@ -14,28 +14,27 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Any
 
-import mobility
-import topologies
-from emulation import corruption, floodrate, futile, killed, rundir, worlds
-from emulation.propagation import TRUTH_INTERVAL
-from emulation.records import DiskFull, is_full
-from emulation.rundir import RunDirectory
-from emulation.workload import check_advertisements, check_log, check_workload
-from emulation.workload import notes as workload_notes
-from emulation.world import Refusal, Report, Run, Say, World, WorldError
-from mobility import outside
-from mobility.stages import stage
-from mobility.trace import CONTACTS, MOVEMENTS
-from node import trial
-from node.config import NodeConfig
-from node.schema import config
-from topologies import Scenario
-from topologies.churn import churn
-from topologies.mininet import TOPOLOGY
-from topologies.motion import Outside, Trace
-from topologies.notes import few
-from topologies.obstacles import FOOTPRINTS
-from topologies.radio import LINK_EXISTS
+from roamcast import mobility, topologies
+from roamcast.emulation import corruption, floodrate, futile, killed, rundir, worlds
+from roamcast.emulation.propagation import TRUTH_INTERVAL
+from roamcast.emulation.records import DiskFull, is_full
+from roamcast.emulation.rundir import RunDirectory
+from roamcast.emulation.workload import check_advertisements, check_log, check_workload
+from roamcast.emulation.workload import notes as workload_notes
+from roamcast.emulation.world import Refusal, Report, Run, Say, World, WorldError
+from roamcast.mobility import outside
+from roamcast.mobility.stages import stage
+from roamcast.mobility.trace import CONTACTS, MOVEMENTS
+from roamcast.node import trial
+from roamcast.node.config import NodeConfig
+from roamcast.node.schema import config
+from roamcast.topologies import Scenario
+from roamcast.topologies.churn import churn
+from roamcast.topologies.mininet import TOPOLOGY
+from roamcast.topologies.motion import Outside, Trace
+from roamcast.topologies.notes import few
+from roamcast.topologies.obstacles import FOOTPRINTS
+from roamcast.topologies.radio import LINK_EXISTS
 
 LOG = "publications.csv"  # in a run directory: the log that is replayed
 

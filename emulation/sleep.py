@@ -14,8 +14,8 @@ from itertools import combinations
 from statistics import median_low
 from typing import NamedTuple
 
-from emulation.alignment import BORN, DATAGRAMS, DRIFT, MINUTE, ONE_WAY, Clock, Life, LifeId, delays
-from emulation.clockbounds import Bound
+from roamcast.emulation.alignment import BORN, DATAGRAMS, DRIFT, MINUTE, ONE_WAY, Clock, Life, LifeId, delays
+from roamcast.emulation.clockbounds import Bound
 
 STEP = 0.1  # s by which a wall clock jumps ahead; no sleep is shorter
 SLACK = 2.0  # s by which the delays on the two sides of a jump may differ

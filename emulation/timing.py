@@ -12,9 +12,9 @@ import random
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from emulation import chance, draws
-from topologies.draws import Amount, Exponential, Normal, Walk, bounds
-from topologies.workload import MOST_PAYLOAD, SHORTEST, Publish, Subscribe, instant
+from roamcast.emulation import chance, draws
+from roamcast.topologies.draws import Amount, Exponential, Normal, Walk, bounds
+from roamcast.topologies.workload import MOST_PAYLOAD, SHORTEST, Publish, Subscribe, instant
 
 LOOKS = 60  # halvings of a span of time, until nothing is left of it
 MOST_CYCLES = 10_000  # that are drawn to find the one under way

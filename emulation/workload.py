@@ -16,25 +16,25 @@ from functools import lru_cache, partial
 from itertools import chain, islice, pairwise
 from typing import Any, Protocol
 
-from emulation import advertisements, chance, doubts, draws, timing
-from emulation.scheduler import Scheduler
-from node import wire
-from node.advertising import MAX_ADVERTISEMENTS
-from node.event import size_of
-from node.filters import Filter, FilterError, never, parse
-from node.filters.language import check_attributes
-from node.routing.flooding import MAX_EVENT
-from node.signatures import SIGNATURE_BYTES
-from topologies import Scenario
-from topologies import publications as logged
-from topologies.churn import Spans
-from topologies.draws import Choice, Draw, Scalar, Zipf, bounds
-from topologies.notes import few
-from topologies.notes.workload import down
-from topologies.problems import one_line
-from topologies.publications import Publication
-from topologies.workload import MOST_PAYLOAD, Publish, Subscribe, planned_events
-from topologies.workload import Workload as Plan
+from roamcast.emulation import advertisements, chance, doubts, draws, timing
+from roamcast.emulation.scheduler import Scheduler
+from roamcast.node import wire
+from roamcast.node.advertising import MAX_ADVERTISEMENTS
+from roamcast.node.event import size_of
+from roamcast.node.filters import Filter, FilterError, never, parse
+from roamcast.node.filters.language import check_attributes
+from roamcast.node.routing.flooding import MAX_EVENT
+from roamcast.node.signatures import SIGNATURE_BYTES
+from roamcast.topologies import Scenario
+from roamcast.topologies import publications as logged
+from roamcast.topologies.churn import Spans
+from roamcast.topologies.draws import Choice, Draw, Scalar, Zipf, bounds
+from roamcast.topologies.notes import few
+from roamcast.topologies.notes.workload import down
+from roamcast.topologies.problems import one_line
+from roamcast.topologies.publications import Publication
+from roamcast.topologies.workload import MOST_PAYLOAD, Publish, Subscribe, planned_events
+from roamcast.topologies.workload import Workload as Plan
 
 CLIENT = "app"
 MOST_PAIRS = 1_000_000  # of filters and events that are held against each other before a run

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import NamedTuple, Protocol
 
-from emulation.rundir import RunDirectory
-from mobility import Movement
-from topologies import Scenario
+from roamcast.emulation.rundir import RunDirectory
+from roamcast.mobility import Movement
+from roamcast.topologies import Scenario
 
 
 class Progress(NamedTuple):

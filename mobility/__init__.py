@@ -1,15 +1,15 @@
 """Host movement: mobility models, trace files, positions and contacts."""
 
-from mobility.contacts import CONTACT, TooDense
-from mobility.detect import files_of, format_of
-from mobility.formats.registry import FORMATS
-from mobility.losses import Loss
-from mobility.models.waypoint import random_waypoint
-from mobility.movement import Movement, Trouble
-from mobility.options import Options
-from mobility.textfile import TraceError
-from mobility.trace import read, write
-from mobility.trajectory import Trajectory
+from roamcast.mobility.contacts import CONTACT, TooDense
+from roamcast.mobility.detect import files_of, format_of
+from roamcast.mobility.formats.registry import FORMATS
+from roamcast.mobility.losses import Loss
+from roamcast.mobility.models.waypoint import random_waypoint
+from roamcast.mobility.movement import Movement, Trouble
+from roamcast.mobility.options import Options
+from roamcast.mobility.textfile import TraceError
+from roamcast.mobility.trace import read, write
+from roamcast.mobility.trajectory import Trajectory
 
 __all__ = [
     "CONTACT",

@@ -12,10 +12,10 @@ from contextlib import suppress
 from itertools import islice
 from pathlib import Path
 
-from mobility.formats import lookalikes
-from mobility.formats.format import Format, Head, Match
-from mobility.formats.registry import FORMATS
-from mobility.textfile import MOST_NODES, TraceError, base_name, natural
+from roamcast.mobility.formats import lookalikes
+from roamcast.mobility.formats.format import Format, Head, Match
+from roamcast.mobility.formats.registry import FORMATS
+from roamcast.mobility.textfile import MOST_NODES, TraceError, base_name, natural
 
 _VAGUE = (".txt", ".dat", ".log", ".xml", ".json")  # endings that say nothing unless the content fits
 _PROBED = 20  # files of a folder that decide its format

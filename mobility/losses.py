@@ -9,13 +9,13 @@ from typing import Literal
 
 import numpy as np
 
-from mobility.formats.format import Format, Holds, Target
-from mobility.formats.samples import in_order
-from mobility.formats.sampling import extent, instants, outset, points_at, present_at
-from mobility.movement import Movement
-from mobility.statistics import SNAPSHOT, before_zero
-from mobility.textfile import TraceError, base_name, natural
-from mobility.trajectory import Trajectory
+from roamcast.mobility.formats.format import Format, Holds, Target
+from roamcast.mobility.formats.samples import in_order
+from roamcast.mobility.formats.sampling import extent, instants, outset, points_at, present_at
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.statistics import SNAPSHOT, before_zero
+from roamcast.mobility.textfile import TraceError, base_name, natural
+from roamcast.mobility.trajectory import Trajectory
 
 JUMP = 1e-3  # s that a jump takes in a format without jumps
 _ANTIPODE = 1.99e7  # m: a little less than half way around the Earth

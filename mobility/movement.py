@@ -10,10 +10,10 @@ from typing import Any
 import numpy as np
 from scipy.spatial import cKDTree
 
-from mobility.contacts import TooDense, clipped, effort, find_contacts, united
-from mobility.geo import Origin
-from mobility.pieces import Pieces, pieces
-from mobility.trajectory import Trajectory, shifted
+from roamcast.mobility.contacts import TooDense, clipped, effort, find_contacts, united
+from roamcast.mobility.geo import Origin
+from roamcast.mobility.pieces import Pieces, pieces
+from roamcast.mobility.trajectory import Trajectory, shifted
 
 GLANCES = 4  # instants
 

@@ -5,7 +5,7 @@ node/schema/outside.py finds them by entry point or by file, just as it finds no
 
 from __future__ import annotations
 
-from node.schema.outside import Kind, OutsideError, Part, code, loaded, parts
+from roamcast.node.schema.outside import Kind, OutsideError, Part, code, loaded, parts
 
 __all__ = ["METRICS", "MODELS", "OutsideError", "Part", "code", "loaded", "models", "parts"]
 

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from mobility.trajectory import Trajectory
+from roamcast.mobility.trajectory import Trajectory
 
 
 @dataclass(frozen=True, eq=False)

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from mobility.movement import Movement
+from roamcast.mobility.movement import Movement
 
 INSTANT = 1e-6  # s; a shorter leg comes from rounding, or is the instant of a host's last record
 SNAPSHOT = 1.0  # s that a trace without a duration counts as

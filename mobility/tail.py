@@ -10,8 +10,8 @@ from collections.abc import Iterator, Sequence
 
 import numpy as np
 
-from mobility.movement import Movement
-from mobility.trajectory import Trajectory
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.trajectory import Trajectory
 
 _GENERATED = 20  # legs; a script with fewer may be meant to end in rest
 _OVERDUE = 0.1  # share of the hosts that have stood for longer than any pause when the tail begins

@@ -18,7 +18,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from mobility.wholefile import SCRATCH, check_place, write_whole
+from roamcast.mobility.wholefile import SCRATCH, check_place, write_whole
 
 if TYPE_CHECKING:
     from _typeshed import WriteableBuffer as Buffer

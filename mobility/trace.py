@@ -9,17 +9,17 @@ from pathlib import Path
 
 from pydantic import ValidationError
 
-from mobility import detect, losses, trouble
-from mobility.formats import marks, names, units
-from mobility.formats.format import Files, Format, Source, Target
-from mobility.formats.registry import FORMATS
-from mobility.formats.values import quoted
-from mobility.geo import Origin
-from mobility.movement import Movement
-from mobility.options import Options
-from mobility.statistics import twins
-from mobility.textfile import NotUnderstood, TraceError, write_files
-from mobility.trajectory import Trajectory
+from roamcast.mobility import detect, losses, trouble
+from roamcast.mobility.formats import marks, names, units
+from roamcast.mobility.formats.format import Files, Format, Source, Target
+from roamcast.mobility.formats.registry import FORMATS
+from roamcast.mobility.formats.values import quoted
+from roamcast.mobility.geo import Origin
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.options import Options
+from roamcast.mobility.statistics import twins
+from roamcast.mobility.textfile import NotUnderstood, TraceError, write_files
+from roamcast.mobility.trajectory import Trajectory
 
 STEP = 1.0  # s between written samples, by default
 MOVEMENTS, CONTACTS = "trace.movements.gz", "trace.contacts.gz"  # a run directory has one of these copies

@@ -10,13 +10,13 @@ from collections.abc import Iterator, Sequence
 
 import numpy as np
 
-from mobility.formats.format import Format, Source
-from mobility.formats.samples import after, in_order
-from mobility.formats.sampling import present_at
-from mobility.movement import Movement, Trouble
-from mobility.options import GAP_STEPS, MAX_SPEED, SHORTEST_GAP, Options
-from mobility.textfile import TraceError
-from mobility.trajectory import ALWAYS, Trajectory, shifted
+from roamcast.mobility.formats.format import Format, Source
+from roamcast.mobility.formats.samples import after, in_order
+from roamcast.mobility.formats.sampling import present_at
+from roamcast.mobility.movement import Movement, Trouble
+from roamcast.mobility.options import GAP_STEPS, MAX_SPEED, SHORTEST_GAP, Options
+from roamcast.mobility.textfile import TraceError
+from roamcast.mobility.trajectory import ALWAYS, Trajectory, shifted
 
 _NEAR = 1.0  # m: a shorter move is rounding or noise, however fast
 _ABSURD = 1e50  # m/s: computing contacts at far higher speeds overflows

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection
 
-from node.filters import Filter
-from node.seams import PUBLISHERS, Advertiser, Host, Watcher
+from roamcast.node.filters import Filter
+from roamcast.node.seams import PUBLISHERS, Advertiser, Host, Watcher
 
 MAX_ADVERTISEMENTS = 256  # distinct filters of one node, including those that linger
 

@@ -10,12 +10,12 @@ Nodes with different trees or roots form no link. Their beacons, and the message
 
 from __future__ import annotations
 
-from node import wire
-from node.config import NodeConfig
-from node.ids import LinkId, NodeId
-from node.memory import Once
-from node.schema.config import defaults
-from node.seams import AcknowledgedChannels, Host, LinkMessages
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.ids import LinkId, NodeId
+from roamcast.node.memory import Once
+from roamcast.node.schema.config import defaults
+from roamcast.node.seams import AcknowledgedChannels, Host, LinkMessages
 
 REMEMBERED = 256  # links, and reported differences
 LONGEST = 32  # bytes of a value, as in schema/messages.toml

@@ -7,7 +7,7 @@ too; what the rule makes of them need not be exact, because it only compares.
 
 from __future__ import annotations
 
-from node.schema.air import ACK_BYTES, CW_MIN, DIFS, OVERHEAD_BYTES, PREAMBLE, SIFS, SLOT
+from roamcast.node.schema.air import ACK_BYTES, CW_MIN, DIFS, OVERHEAD_BYTES, PREAMBLE, SIFS, SLOT
 
 CONTENTION = DIFS + CW_MIN / 2 * SLOT  # s, before a frame: DIFS and the mean first back-off
 RECEPTION = 100e-6  # s of a bystander's processor for a datagram it did not need

@@ -19,11 +19,11 @@ from __future__ import annotations
 
 import math
 
-from node import wire
-from node.bucket import Bucket
-from node.filters import Filter, weight
-from node.schema.bounds import FILTERS_A_SECOND as FILTERS_A_SECOND
-from node.schema.bounds import PASSED_ON_A_SECOND as PASSED_ON_A_SECOND
+from roamcast.node import wire
+from roamcast.node.bucket import Bucket
+from roamcast.node.filters import Filter, weight
+from roamcast.node.schema.bounds import FILTERS_A_SECOND as FILTERS_A_SECOND
+from roamcast.node.schema.bounds import PASSED_ON_A_SECOND as PASSED_ON_A_SECOND
 
 FILTERS = 4096  # a burst of messages that change tables; a device has half the burst and half the rate
 PASSED_ON = 64  # a burst of messages that are passed on unchanged

@@ -13,8 +13,8 @@ from __future__ import annotations
 
 from hashlib import blake2s
 
-from node import wire
-from node.ids import Epoch, NodeId
+from roamcast.node import wire
+from roamcast.node.ids import Epoch, NodeId
 
 TURN = 16  # short beacons are numbered modulo this
 TOLD = 3  # beacons on end that say a list that lacks who was in it

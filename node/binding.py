@@ -9,10 +9,10 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 
-from node.ids import Epoch, NodeId, Peer
-from node.memory import Memory
-from node.neighbor import PATIENCE_MOST, REPLAY_WINDOW, Neighbor
-from node.seams import Radio
+from roamcast.node.ids import Epoch, NodeId, Peer
+from roamcast.node.memory import Memory
+from roamcast.node.neighbor import PATIENCE_MOST, REPLAY_WINDOW, Neighbor
+from roamcast.node.seams import Radio
 
 STRANGE = 4  # datagrams of a superseded life that make a second living node of the same id
 CONFLICTS = 256  # ids whose latest conflict is remembered

@@ -13,46 +13,46 @@ from dataclasses import asdict
 from functools import partial
 from typing import cast
 
-from node import exchange, fading, optimize, reconcile, recovery, trees, wire
-from node.agreement import Agreement
-from node.clients import Clients, Deliver
-from node.config import NodeConfig, parts
-from node.courier import Courier
-from node.environment import Environment
-from node.event import AnyEvent, id_of, plain
-from node.exchange.coordinated import Exchange
-from node.exchange.gate import Gate
-from node.filters import Filter
-from node.ids import Epoch, EventId, LinkId, NodeId, Peer
-from node.injection import Injection, Injector
-from node.keyring import Keyring
-from node.links import Links
-from node.neighbors import Neighbors
-from node.optimize import Optimizer
-from node.optimize.radio import RadioCosts
-from node.optimize.tap import Tap
-from node.passing import Passing
-from node.quality import Qualities
-from node.reconcile import Reconciler, Routing
-from node.reconcile.strawman import Strawman
-from node.recovery import Recovery
-from node.relay import Relay
-from node.rhythm import Periodic
-from node.roaming import proofs
-from node.roaming.sessions import Sessions
-from node.routes import Route
-from node.routing.advertised import AdvertisedForwarding
-from node.routing.duplicates import SeenEvents
-from node.routing.retelling import Retelling
-from node.routing.strategy import Strategy, Surroundings
-from node.routing.table import SubscriptionTable
-from node.schema.config import keys as config_keys
-from node.schema.config import supplied
-from node.seams import Digest, FencedRouter, HopMessages, TreeStatus
-from node.signatures import STRANGER, Signatures
-from node.signing import Signing
-from node.station import Decode, Station
-from node.trees import Tree
+from roamcast.node import exchange, fading, optimize, reconcile, recovery, trees, wire
+from roamcast.node.agreement import Agreement
+from roamcast.node.clients import Clients, Deliver
+from roamcast.node.config import NodeConfig, parts
+from roamcast.node.courier import Courier
+from roamcast.node.environment import Environment
+from roamcast.node.event import AnyEvent, id_of, plain
+from roamcast.node.exchange.coordinated import Exchange
+from roamcast.node.exchange.gate import Gate
+from roamcast.node.filters import Filter
+from roamcast.node.ids import Epoch, EventId, LinkId, NodeId, Peer
+from roamcast.node.injection import Injection, Injector
+from roamcast.node.keyring import Keyring
+from roamcast.node.links import Links
+from roamcast.node.neighbors import Neighbors
+from roamcast.node.optimize import Optimizer
+from roamcast.node.optimize.radio import RadioCosts
+from roamcast.node.optimize.tap import Tap
+from roamcast.node.passing import Passing
+from roamcast.node.quality import Qualities
+from roamcast.node.reconcile import Reconciler, Routing
+from roamcast.node.reconcile.strawman import Strawman
+from roamcast.node.recovery import Recovery
+from roamcast.node.relay import Relay
+from roamcast.node.rhythm import Periodic
+from roamcast.node.roaming import proofs
+from roamcast.node.roaming.sessions import Sessions
+from roamcast.node.routes import Route
+from roamcast.node.routing.advertised import AdvertisedForwarding
+from roamcast.node.routing.duplicates import SeenEvents
+from roamcast.node.routing.retelling import Retelling
+from roamcast.node.routing.strategy import Strategy, Surroundings
+from roamcast.node.routing.table import SubscriptionTable
+from roamcast.node.schema.config import keys as config_keys
+from roamcast.node.schema.config import supplied
+from roamcast.node.seams import Digest, FencedRouter, HopMessages, TreeStatus
+from roamcast.node.signatures import STRANGER, Signatures
+from roamcast.node.signing import Signing
+from roamcast.node.station import Decode, Station
+from roamcast.node.trees import Tree
 
 # By the names that a configuration has for them (schema/config.toml).
 TREES: dict[str, Callable[[trees.Surroundings], Tree]] = parts("tree")

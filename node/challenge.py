@@ -29,13 +29,13 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from hashlib import blake2s
 
-from node import wire
-from node.bucket import Bucket
-from node.ids import Epoch, NodeId, Peer
-from node.keyring import Key
-from node.memory import Memory, Once
-from node.seams import Radio
-from node.window import slid
+from roamcast.node import wire
+from roamcast.node.bucket import Bucket
+from roamcast.node.ids import Epoch, NodeId, Peer
+from roamcast.node.keyring import Key
+from roamcast.node.memory import Memory, Once
+from roamcast.node.seams import Radio
+from roamcast.node.window import slid
 
 REMEMBERED = 1024  # entries of each table; more than a node has partners
 WINDOW = 64  # counters behind the newest that are still told apart

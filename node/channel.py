@@ -15,14 +15,14 @@ from enum import auto
 from hashlib import blake2s
 from typing import Any, TypeAlias
 
-from node import wire
-from node.allowance import CLOGGED, CLOGGED_FOR
-from node.config import NodeConfig
-from node.environment import Timer
-from node.footprint import footprint_of
-from node.ids import LinkId, NodeId
-from node.seams import Feeder
-from node.state import Changes, State, changed
+from roamcast.node import wire
+from roamcast.node.allowance import CLOGGED, CLOGGED_FOR
+from roamcast.node.config import NodeConfig
+from roamcast.node.environment import Timer
+from roamcast.node.footprint import footprint_of
+from roamcast.node.ids import LinkId, NodeId
+from roamcast.node.seams import Feeder
+from roamcast.node.state import Changes, State, changed
 
 SPAN = 64  # sequence numbers in flight at most: what `beyond` of an ACK can name
 PIECE = 1024  # bytes of encoded message that one DATA or FRAGMENT carries at most

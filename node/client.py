@@ -19,7 +19,7 @@ from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple, Self
 
-from node import lines
+from roamcast.node import lines
 
 RETRY = 0.02  # s
 LOOK = 1.0  # s that a wait lasts at most before it begins anew: what a signal calls is called in between

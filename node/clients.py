@@ -11,13 +11,13 @@ from collections.abc import Callable, Mapping
 from textwrap import shorten
 from typing import cast
 
-from node import wire
-from node.advertising import MAX_ADVERTISEMENTS, Advertising
-from node.event import id_of, named
-from node.filters import Attributes, Filter, Index, attributes_as_record, check_attributes, never, parse
-from node.filters.meter import Meter
-from node.ids import PREFIX, EventId
-from node.seams import Advertiser, Host, Router, Signer
+from roamcast.node import wire
+from roamcast.node.advertising import MAX_ADVERTISEMENTS, Advertising
+from roamcast.node.event import id_of, named
+from roamcast.node.filters import Attributes, Filter, Index, attributes_as_record, check_attributes, never, parse
+from roamcast.node.filters.meter import Meter
+from roamcast.node.ids import PREFIX, EventId
+from roamcast.node.seams import Advertiser, Host, Router, Signer
 
 MAX_CLIENTS = 256
 LAST_EVENT = 2**32 - 1  # the highest number that fits an event's id

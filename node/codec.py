@@ -20,8 +20,8 @@ from typing import Any
 
 import cbor2
 
-from node import schema
-from node.filters.language import MAX_ATTRIBUTES, Attributes, FilterError, check_attributes
+from roamcast.node import schema
+from roamcast.node.filters.language import MAX_ATTRIBUTES, Attributes, FilterError, check_attributes
 
 # reads one message from its place in the bytes, given the items of its array; gives it and the place behind it
 Reader = Callable[[bytes, int, int], tuple[Any, int]]

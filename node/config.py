@@ -11,10 +11,10 @@ from dataclasses import asdict, dataclass
 from importlib import import_module
 from typing import Any
 
-from node.schema import config, doubts, stabilization
-from node.schema.air import SLOW_RATE
-from node.schema.config import Finding
-from node.schema.keys import Keys
+from roamcast.node.schema import config, doubts, stabilization
+from roamcast.node.schema.air import SLOW_RATE
+from roamcast.node.schema.config import Finding
+from roamcast.node.schema.keys import Keys
 
 LONG = 30.0  # s, beyond which hardly anybody waits on purpose
 

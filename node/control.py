@@ -24,23 +24,23 @@ from typing import Any, TypeVar, cast
 
 import trio
 
-from node import lines, wire
-from node.broker import Broker
-from node.clients import ClientError
-from node.config import NodeConfig
-from node.event import id_of
-from node.filters import Filter, FilterError, parse
-from node.filters.language import Attributes, attributes_as_record, check_attributes
-from node.ids import LinkId, Peer
-from node.roaming.device import Device
-from node.routing import flooding
-from node.shell import descriptors
-from node.shell.kinds import PUBLISHING, RECORDS_OF
-from node.shell.locks import Held, Lock
-from node.shell.logs import Records
-from node.shell.radio import TURN
-from node.shell.ration import FRAME, Ration
-from node.signatures import SIGNATURE_BYTES
+from roamcast.node import lines, wire
+from roamcast.node.broker import Broker
+from roamcast.node.clients import ClientError
+from roamcast.node.config import NodeConfig
+from roamcast.node.event import id_of
+from roamcast.node.filters import Filter, FilterError, parse
+from roamcast.node.filters.language import Attributes, attributes_as_record, check_attributes
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.roaming.device import Device
+from roamcast.node.routing import flooding
+from roamcast.node.shell import descriptors
+from roamcast.node.shell.kinds import PUBLISHING, RECORDS_OF
+from roamcast.node.shell.locks import Held, Lock
+from roamcast.node.shell.logs import Records
+from roamcast.node.shell.radio import TURN
+from roamcast.node.shell.ration import FRAME, Ration
+from roamcast.node.signatures import SIGNATURE_BYTES
 
 PROGRAM = "local-"  # and a number: the name of a connected program as a client
 MAX_CONNECTIONS = 128

@@ -28,12 +28,12 @@ import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from node import wire
-from node.bucket import Bucket
-from node.challenge import WINDOW
-from node.environment import Runtime
-from node.ids import NodeId
-from node.memory import Memory
+from roamcast.node import wire
+from roamcast.node.bucket import Bucket
+from roamcast.node.challenge import WINDOW
+from roamcast.node.environment import Runtime
+from roamcast.node.ids import NodeId
+from roamcast.node.memory import Memory
 
 REMEMBERED = 1024  # neighbors
 LASTS = 2.5  # s of copies after requests, and of requests after a missing unicast; a device asks its broker more often

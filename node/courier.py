@@ -13,11 +13,11 @@ import math
 from collections import Counter, deque
 from functools import partial
 
-from node import wire
-from node.ids import NodeId, Peer
-from node.parts import Parts
-from node.routes import Route, place
-from node.seams import CourierNotices, HopMessages, Host, PacedHop
+from roamcast.node import wire
+from roamcast.node.ids import NodeId, Peer
+from roamcast.node.parts import Parts
+from roamcast.node.routes import Route, place
+from roamcast.node.seams import CourierNotices, HopMessages, Host, PacedHop
 
 PACE = 0.002  # s between two looks at whether a part may leave
 WAITING = 512  # parts for all neighbors together

@@ -20,22 +20,22 @@ from typing import Any, TypeVar
 
 import trio
 
-from node import trial
-from node.broker import Broker
-from node.control import Control, ControlError
-from node.ids import Epoch
-from node.journal import JournaledBroker
-from node.roaming.device import Device
-from node.routing.flooding import TOO_LARGE
-from node.schema.config import shared
-from node.settings import MEGABYTE, Settings
-from node.shell import DaemonError, garbage, keyfile, roster, say
-from node.shell.epoch import default_state, machine_clock, next_epoch, random_epoch
-from node.shell.kinds import PUBLISHING
-from node.shell.locks import Held, Lock
-from node.shell.logs import FieldRecords, Journal, Records
-from node.shell.radio import TURN, Radio
-from node.station import DATAGRAMS
+from roamcast.node import trial
+from roamcast.node.broker import Broker
+from roamcast.node.control import Control, ControlError
+from roamcast.node.ids import Epoch
+from roamcast.node.journal import JournaledBroker
+from roamcast.node.roaming.device import Device
+from roamcast.node.routing.flooding import TOO_LARGE
+from roamcast.node.schema.config import shared
+from roamcast.node.settings import MEGABYTE, Settings
+from roamcast.node.shell import DaemonError, garbage, keyfile, roster, say
+from roamcast.node.shell.epoch import default_state, machine_clock, next_epoch, random_epoch
+from roamcast.node.shell.kinds import PUBLISHING
+from roamcast.node.shell.locks import Held, Lock
+from roamcast.node.shell.logs import FieldRecords, Journal, Records
+from roamcast.node.shell.radio import TURN, Radio
+from roamcast.node.station import DATAGRAMS
 
 FLUSH = 0.5  # s between two writes of the records
 CLOCK = 60.0  # s between two records of the wall clock

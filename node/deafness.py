@@ -17,10 +17,10 @@ from collections import deque
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from node.bucket import Bucket
-from node.environment import Runtime
-from node.ids import NodeId
-from node.memory import Memory
+from roamcast.node.bucket import Bucket
+from roamcast.node.environment import Runtime
+from roamcast.node.ids import NodeId
+from roamcast.node.memory import Memory
 
 DEAF = 10.0  # s without an acknowledgement by its radio; on a weak link, most unicasts that arrive seem to have failed
 # What a node puts up with, at once and per second, of all neighbors together. Busy honest nodes on fading links stay

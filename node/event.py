@@ -5,8 +5,8 @@ from __future__ import annotations
 import struct
 from typing import NamedTuple, TypeAlias
 
-from node import wire
-from node.ids import EventId
+from roamcast.node import wire
+from roamcast.node.ids import EventId
 
 ENTRY = 200  # bytes that what holds an event takes for it, counted in
 OLDEST = (1 << 32) - 1  # ms

@@ -18,14 +18,14 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from node import wire
-from node.bucket import Bucket
-from node.ids import LinkId, NodeId, Peer
-from node.memory import Lately
-from node.quality import Qualities, Quality
-from node.rhythm import Periodic
-from node.routes import Route, between, has_come
-from node.seams import Exchanger, HopMessages, Neighborhood, OffTree, Placed, Rooted, RoutedMessages, Sender
+from roamcast.node import wire
+from roamcast.node.bucket import Bucket
+from roamcast.node.ids import LinkId, NodeId, Peer
+from roamcast.node.memory import Lately
+from roamcast.node.quality import Qualities, Quality
+from roamcast.node.rhythm import Periodic
+from roamcast.node.routes import Route, between, has_come
+from roamcast.node.seams import Exchanger, HopMessages, Neighborhood, OffTree, Placed, Rooted, RoutedMessages, Sender
 
 BETTER = 0.3  # quality by which a spare link must exceed the weak one: 3 dB
 USABLE = -0.3  # quality that a spare link needs in any case

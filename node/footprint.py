@@ -5,7 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from node.filters import Filter
+from roamcast.node.filters import Filter
 
 _SCALARS = frozenset({int, float, bool, type(None)})
 

@@ -18,12 +18,12 @@ from collections.abc import Callable
 from functools import partial
 from itertools import islice
 
-from node import wire
-from node.bucket import Bucket
-from node.channel import MOST_TRIES, Channel
-from node.ids import NodeId
-from node.memory import Memory
-from node.seams import Radio
+from roamcast.node import wire
+from roamcast.node.bucket import Bucket
+from roamcast.node.channel import MOST_TRIES, Channel
+from roamcast.node.ids import NodeId
+from roamcast.node.memory import Memory
+from roamcast.node.seams import Radio
 
 CLAIMS = 10  # sent after the latest doubt, one per beacon interval
 AFTER_PROOF = 120  # beacon intervals for which a neighbor stays suspect; a mere doubt lasts as long as its CLAIMs

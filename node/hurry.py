@@ -15,10 +15,10 @@ from __future__ import annotations
 
 from functools import partial
 
-from node import wire
-from node.channel import Channel
-from node.copies import LATE
-from node.seams import Radio
+from roamcast.node import wire
+from roamcast.node.channel import Channel
+from roamcast.node.copies import LATE
+from roamcast.node.seams import Radio
 
 WAIT = 0.05  # s for which the oldest message may be unacknowledged while others wait for the window
 

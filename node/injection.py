@@ -12,14 +12,14 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
-from node import wire
-from node.filters import Filter, parse
-from node.ids import LinkId
-from node.routing.damage import Damage, Entries
-from node.routing.strategy import Strategy
-from node.routing.table import FilterHash, Hop
-from node.schema.bounds import TABLE_POLL
-from node.seams import Host, Source
+from roamcast.node import wire
+from roamcast.node.filters import Filter, parse
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.damage import Damage, Entries
+from roamcast.node.routing.strategy import Strategy
+from roamcast.node.routing.table import FilterHash, Hop
+from roamcast.node.schema.bounds import TABLE_POLL
+from roamcast.node.seams import Host, Source
 
 REJOIN = 10.0  # s after a restart during which a link to a former neighbor inherits that neighbor's old entries
 CARRYING_EVENTS = (*wire.EVENTS, wire.Late, wire.InColor)

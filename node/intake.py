@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 
-from node.allowance import BREATH, STEPS
-from node.environment import Runtime
+from roamcast.node.allowance import BREATH, STEPS
+from roamcast.node.environment import Runtime
 
 DELIVERY = 40  # steps for one event and one device
 LINK, FEW_LINKS = 4, 16  # steps for one event and one link; so many links cost too little to count

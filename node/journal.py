@@ -42,26 +42,26 @@ from itertools import count
 from pathlib import Path
 from typing import Any, Protocol, TextIO
 
-from node import __version__, wire
-from node.broker import Broker
-from node.clients import ClientError, Deliver
-from node.config import NodeConfig
-from node.environment import Environment, Timer
-from node.event import id_of
-from node.filters import Filter, FilterError, parse
-from node.ids import Epoch, EventId, NodeId
-from node.injection import ORDERS, Injection
-from node.journaldoubts import Doubts, code_digest
-from node.keyring import Key, Keyring
-from node.lines import binary_in, binary_out
-from node.replayed import Replayed, ReplayedBroker
-from node.schema import secret
-from node.schema.config import defaults as config_defaults
-from node.schema.config import from_outside
-from node.schema.once import once
-from node.schema.outside import PARTS, Part, code
-from node.signing import Signing, as_json, from_json
-from node.station import ONLY_COUNTED, Decode
+from roamcast.node import __version__, wire
+from roamcast.node.broker import Broker
+from roamcast.node.clients import ClientError, Deliver
+from roamcast.node.config import NodeConfig
+from roamcast.node.environment import Environment, Timer
+from roamcast.node.event import id_of
+from roamcast.node.filters import Filter, FilterError, parse
+from roamcast.node.ids import Epoch, EventId, NodeId
+from roamcast.node.injection import ORDERS, Injection
+from roamcast.node.journaldoubts import Doubts, code_digest
+from roamcast.node.keyring import Key, Keyring
+from roamcast.node.lines import binary_in, binary_out
+from roamcast.node.replayed import Replayed, ReplayedBroker
+from roamcast.node.schema import secret
+from roamcast.node.schema.config import defaults as config_defaults
+from roamcast.node.schema.config import from_outside
+from roamcast.node.schema.once import once
+from roamcast.node.schema.outside import PARTS, Part, code
+from roamcast.node.signing import Signing, as_json, from_json
+from roamcast.node.station import ONLY_COUNTED, Decode
 
 FORMAT = 1
 LONGEST_LINE = 1 << 20  # bytes; the longest is that of an event with all its bounds used up

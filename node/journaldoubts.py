@@ -8,10 +8,10 @@ from dataclasses import fields
 from functools import cache
 from pathlib import Path
 
-from node import __version__
-from node.config import NodeConfig
-from node.injection import Injection
-from node.schema.outside import Part, code
+from roamcast.node import __version__
+from roamcast.node.config import NodeConfig
+from roamcast.node.injection import Injection
+from roamcast.node.schema.outside import Part, code
 
 KEYS = {
     "start": (),

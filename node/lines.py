@@ -38,8 +38,8 @@ from functools import partial
 from itertools import count
 from typing import Any
 
-from node.schema.numbers import beyond_doubles
-from node.schema.once import Twice, once
+from roamcast.node.schema.numbers import beyond_doubles
+from roamcast.node.schema.once import Twice, once
 
 PROTOCOL = 1
 LONGEST_WAIT = 60.0  # s

@@ -22,20 +22,20 @@ from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import TypeVar
 
-from node import wire
-from node.airtime import broadcast_is_cheaper
-from node.allowance import CHARGED, CLOGGED, LONG, STEPS, Allowance, seconds_of
-from node.channel import PIECE, SEQUENCES, SPAN, Carrier, Channel, Flight, Footprints, Parcel, take_ready
-from node.event import event_in
-from node.forgery import Forgeries
-from node.hurry import Hurry
-from node.ids import LinkId, NodeId, Peer
-from node.intake import Intake
-from node.memory import Memory
-from node.quota import SharedQuota
-from node.seams import Feeder, HopMessages, LinkNotices, Neighborhood, Radio
-from node.spool import Spool
-from node.turnstile import Turnstile
+from roamcast.node import wire
+from roamcast.node.airtime import broadcast_is_cheaper
+from roamcast.node.allowance import CHARGED, CLOGGED, LONG, STEPS, Allowance, seconds_of
+from roamcast.node.channel import PIECE, SEQUENCES, SPAN, Carrier, Channel, Flight, Footprints, Parcel, take_ready
+from roamcast.node.event import event_in
+from roamcast.node.forgery import Forgeries
+from roamcast.node.hurry import Hurry
+from roamcast.node.ids import LinkId, NodeId, Peer
+from roamcast.node.intake import Intake
+from roamcast.node.memory import Memory
+from roamcast.node.quota import SharedQuota
+from roamcast.node.seams import Feeder, HopMessages, LinkNotices, Neighborhood, Radio
+from roamcast.node.spool import Spool
+from roamcast.node.turnstile import Turnstile
 
 # bytes of messages in one datagram; more than 23 of them take two bytes to count
 BODY = wire.MAX_DATAGRAM - wire.overhead(tagged=True) - 2

@@ -2,7 +2,7 @@
 
 A class is a NamedTuple of the table's fields and a Message; its name is the table's in camel case (RELAY_ACK:
 RelayAck). messages.pyi writes the same classes out with their types, for readers, editors and type checkers;
-`python -m node.schema.typed` writes that file again. Who sends or receives messages takes the classes from `wire`.
+`python -m roamcast.node.schema.typed` writes that file again. Who sends or receives messages takes the classes from `wire`.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections import namedtuple
 from typing import ClassVar
 
-from node import schema
+from roamcast.node import schema
 
 
 class Message:

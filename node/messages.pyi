@@ -1,10 +1,10 @@
-"""Written by `python -m node.schema.typed` from schema/messages.toml: change it there, and write this again."""
+"""Written by `python -m roamcast.node.schema.typed` from schema/messages.toml: change it there, and write this again."""
 
 from collections.abc import Mapping
 from typing import Any, ClassVar, NamedTuple
 
-from node.filters.language import Filter, Value
-from node.ids import Epoch, NodeId
+from roamcast.node.filters.language import Filter, Value
+from roamcast.node.ids import Epoch, NodeId
 
 __all__ = [
     "Message",

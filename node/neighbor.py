@@ -19,11 +19,11 @@ from __future__ import annotations
 import math
 from typing import NamedTuple
 
-from node.beacon import TURN, Known
-from node.environment import Timer
-from node.ids import Epoch, Peer
-from node.relay import WAITS
-from node.window import slid
+from roamcast.node.beacon import TURN, Known
+from roamcast.node.environment import Timer
+from roamcast.node.ids import Epoch, Peer
+from roamcast.node.relay import WAITS
+from roamcast.node.window import slid
 
 REPLAY_WINDOW = 64  # counters behind the newest that are still told apart
 BEACONS = 16  # beacons remembered a neighbor

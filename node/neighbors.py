@@ -15,14 +15,23 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 
-from node import wire
-from node.beacon import Listing, Said, rotates
-from node.binding import CONFLICT_PAUSE, STRANGE, Binding
-from node.environment import Timer
-from node.ids import Epoch, NodeId, Peer
-from node.neighbor import BEACONS, LONGEST_STATED, PATIENCE_MOST, PROBES, ROLE_LAPSES, WRONGED, Neighbor, believed
-from node.rhythm import Rhythm
-from node.seams import HopMessages, NeighborNotices, Radio
+from roamcast.node import wire
+from roamcast.node.beacon import Listing, Said, rotates
+from roamcast.node.binding import CONFLICT_PAUSE, STRANGE, Binding
+from roamcast.node.environment import Timer
+from roamcast.node.ids import Epoch, NodeId, Peer
+from roamcast.node.neighbor import (
+    BEACONS,
+    LONGEST_STATED,
+    PATIENCE_MOST,
+    PROBES,
+    ROLE_LAPSES,
+    WRONGED,
+    Neighbor,
+    believed,
+)
+from roamcast.node.rhythm import Rhythm
+from roamcast.node.seams import HopMessages, NeighborNotices, Radio
 
 PEERS = 256  # lives of nodes remembered, besides attached devices; one more takes the place of another
 LISTED = 64  # of them named by one beacon

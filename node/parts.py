@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Callable, Iterator
 
-from node import wire
-from node.ids import NodeId
+from roamcast.node import wire
+from roamcast.node.ids import NodeId
 
 PIECE = 750  # bytes of a part (schema/messages.toml), which fits a datagram with the longest route
 MOST = -(-wire.MAX_MESSAGE // PIECE)  # parts of one message

@@ -13,10 +13,10 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from itertools import islice
 
-from node import wire
-from node.ids import NodeId
-from node.quota import Quota, crowds
-from node.seams import Host, Neighborhood
+from roamcast.node import wire
+from roamcast.node.ids import NodeId
+from roamcast.node.quota import Quota, crowds
+from roamcast.node.seams import Host, Neighborhood
 
 UNIT = 256  # bytes; a message counts once, and once more for so many
 OLDEST = 8  # neighbors, and tree links, that have rates of their own

@@ -11,9 +11,9 @@ from __future__ import annotations
 import math
 from typing import NamedTuple
 
-from node.ids import LinkId, NodeId
-from node.memory import Memory
-from node.seams import BeaconHistory, Host, Transmissions
+from roamcast.node.ids import LinkId, NodeId
+from roamcast.node.memory import Memory
+from roamcast.node.seams import BeaconHistory, Host, Transmissions
 
 SIGNAL_AHEAD, LOSS_AHEAD = 3.0, 0.5  # s that a trend is followed; a few collisions look like a trend of losses
 SIGNAL_MEMORY, LOSS_MEMORY = 2.0, 4.0  # s in which a sample's weight falls to 1/e

@@ -5,10 +5,10 @@ from __future__ import annotations
 import math
 from collections import OrderedDict
 
-from node.bucket import Bucket
-from node.environment import Runtime
-from node.ids import NodeId
-from node.memory import Memory
+from roamcast.node.bucket import Bucket
+from roamcast.node.environment import Runtime
+from roamcast.node.ids import NodeId
+from roamcast.node.memory import Memory
 
 NODES = 256  # whose buckets are remembered
 PAUSE = 60.0  # s between two records

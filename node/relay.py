@@ -14,12 +14,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable
 
-from node import wire
-from node.bucket import Bucket
-from node.environment import Timer
-from node.ids import Epoch, NodeId, Peer
-from node.memory import Lately, Memory
-from node.seams import HopMessages, Neighborhood, Radio
+from roamcast.node import wire
+from roamcast.node.bucket import Bucket
+from roamcast.node.environment import Timer
+from roamcast.node.ids import Epoch, NodeId, Peer
+from roamcast.node.memory import Lately, Memory
+from roamcast.node.seams import HopMessages, Neighborhood, Radio
 
 Misplaced = Callable[[Peer, wire.Message], None]
 MayPass = Callable[[NodeId, NodeId, wire.Message], bool]

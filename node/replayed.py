@@ -7,12 +7,12 @@ from collections.abc import Callable, Mapping
 from itertools import count
 from typing import Any
 
-from node.broker import Broker
-from node.config import NodeConfig
-from node.environment import Timer
-from node.ids import Epoch, NodeId
-from node.keyring import Keyring
-from node.signing import Signing
+from roamcast.node.broker import Broker
+from roamcast.node.config import NodeConfig
+from roamcast.node.environment import Timer
+from roamcast.node.ids import Epoch, NodeId
+from roamcast.node.keyring import Keyring
+from roamcast.node.signing import Signing
 
 
 class Replayed:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from node.environment import Runtime, Timer
+from roamcast.node.environment import Runtime, Timer
 
 
 class Rhythm:

@@ -19,13 +19,13 @@ import random
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple, Protocol
 
-from node import wire
-from node.config import NodeConfig
-from node.environment import Runtime
-from node.event import AnyEvent
-from node.filters import Filter
-from node.ids import LinkId, NodeId, Peer
-from node.routes import Route
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.environment import Runtime
+from roamcast.node.event import AnyEvent
+from roamcast.node.filters import Filter
+from roamcast.node.ids import LinkId, NodeId, Peer
+from roamcast.node.routes import Route
 
 Digest = tuple[NodeId, int, int, bytes]  # neighbor, nonce, channel position, digest of the filters told up to there
 

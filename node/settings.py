@@ -18,12 +18,12 @@ from difflib import get_close_matches
 from pathlib import Path
 from typing import Any
 
-from node import schema, wireless
-from node.config import NodeConfig
-from node.ids import NodeId
-from node.keyring import Keyring
-from node.schema.config import keys as known_keys
-from node.signing import Signing
+from roamcast.node import schema, wireless
+from roamcast.node.config import NodeConfig
+from roamcast.node.ids import NodeId
+from roamcast.node.keyring import Keyring
+from roamcast.node.schema.config import keys as known_keys
+from roamcast.node.signing import Signing
 
 MEGABYTE = 10**6
 MOST_BYTES = 12 << 20  # of the file, which may be a scenario

@@ -11,15 +11,15 @@ from __future__ import annotations
 from collections.abc import Hashable
 from hashlib import blake2s
 
-from node import schema, signing, wire
-from node.bucket import Bucket
-from node.event import AnyEvent, named, plain
-from node.ids import NodeId
-from node.keyring import Key
-from node.memory import Memory, Once
-from node.messages import CLASSES
-from node.signing import Signing
-from node.station import Station
+from roamcast.node import schema, signing, wire
+from roamcast.node.bucket import Bucket
+from roamcast.node.event import AnyEvent, named, plain
+from roamcast.node.ids import NodeId
+from roamcast.node.keyring import Key
+from roamcast.node.memory import Memory, Once
+from roamcast.node.messages import CLASSES
+from roamcast.node.signing import Signing
+from roamcast.node.station import Station
 
 HEAD, SIGNATURE_BYTES = 2, 66
 BAD = 16, 4.0  # bad signatures of one giver that are checked: at once, and per second

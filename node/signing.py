@@ -11,8 +11,8 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from hashlib import blake2s
 
-from node.ids import NodeId
-from node.schema.outside import OutsideError
+from roamcast.node.ids import NodeId
+from roamcast.node.schema.outside import OutsideError
 
 KEY_BYTES = 32  # of a private key, and of a public one
 MOST_KEYS = 4096  # in a roster

@@ -11,8 +11,8 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from typing import Generic, TypeVar
 
-from node.allowance import BREATH
-from node.environment import Runtime
+from roamcast.node.allowance import BREATH
+from roamcast.node.environment import Runtime
 
 AT_ONCE = 256  # records per instant
 WAITING = 1 << 16  # events; more are recorded at once

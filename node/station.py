@@ -9,17 +9,17 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Sequence
 
-from node import __version__, wire
-from node.bucket import Bucket
-from node.challenge import Challenges
-from node.config import NodeConfig
-from node.copies import Copies
-from node.deafness import Deafness
-from node.environment import Environment
-from node.ids import Epoch, NodeId, Peer
-from node.keyring import Keyring
-from node.quota import Quota
-from node.traffic import Traffic
+from roamcast.node import __version__, wire
+from roamcast.node.bucket import Bucket
+from roamcast.node.challenge import Challenges
+from roamcast.node.config import NodeConfig
+from roamcast.node.copies import Copies
+from roamcast.node.deafness import Deafness
+from roamcast.node.environment import Environment
+from roamcast.node.ids import Epoch, NodeId, Peer
+from roamcast.node.keyring import Keyring
+from roamcast.node.quota import Quota
+from roamcast.node.traffic import Traffic
 
 DATAGRAMS = "datagrams of one life"  # as a record `refused` names it
 ONLY_COUNTED = (*wire.REASONS, "own", "stale", "unproven")  # what `only_counts` may say

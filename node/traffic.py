@@ -8,10 +8,10 @@ bytes handed to UDP.
 
 from __future__ import annotations
 
-from node import wire
-from node.config import NodeConfig
-from node.environment import Runtime
-from node.rhythm import Rhythm
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.environment import Runtime
+from roamcast.node.rhythm import Rhythm
 
 Counters = dict[type[wire.Message], list[int]]  # type -> [messages, bytes], and filters for those of _FILTERS
 

@@ -14,15 +14,15 @@ from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
-from node import signing
-from node.broker import Broker
-from node.config import NodeConfig
-from node.environment import Timer
-from node.ids import NodeId
-from node.reconcile import Links, Reconciler, Routing
-from node.routing.strategy import Strategy
-from node.schema.config import from_outside, keys
-from node.schema.outside import OutsideError, Part
+from roamcast.node import signing
+from roamcast.node.broker import Broker
+from roamcast.node.config import NodeConfig
+from roamcast.node.environment import Timer
+from roamcast.node.ids import NodeId
+from roamcast.node.reconcile import Links, Reconciler, Routing
+from roamcast.node.routing.strategy import Strategy
+from roamcast.node.schema.config import from_outside, keys
+from roamcast.node.schema.outside import OutsideError, Part
 
 _PLACES: dict[str, type] = {"strategy": Strategy, "reconcile": Reconciler}
 _MESSAGES = {"strategy": ("link_messages", "hop_messages"), "reconcile": ("link_messages", "routed_messages")}

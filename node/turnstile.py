@@ -13,7 +13,7 @@ from collections import deque
 from collections.abc import Callable
 from functools import partial
 
-from node.environment import Runtime, Timer
+from roamcast.node.environment import Runtime, Timer
 
 
 class Turnstile:

@@ -28,13 +28,13 @@ from typing import Any, NamedTuple
 
 import cbor2
 
-from node import codec, schema
-from node.filters.language import Attributes, Filter, FilterError, Value, check_attributes
-from node.ids import NodeId, Peer
-from node.keyring import Key, Keyring
-from node.messages import *  # noqa: F403  wire.Hello and all the others
-from node.messages import CLASSES, Event, Message, TaggedEvent
-from node.schema import canonical
+from roamcast.node import codec, schema
+from roamcast.node.filters.language import Attributes, Filter, FilterError, Value, check_attributes
+from roamcast.node.ids import NodeId, Peer
+from roamcast.node.keyring import Key, Keyring
+from roamcast.node.messages import *  # noqa: F403  wire.Hello and all the others
+from roamcast.node.messages import CLASSES, Event, Message, TaggedEvent
+from roamcast.node.schema import canonical
 
 _HEADER = schema.header()
 _LAYOUT = _HEADER.layout

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import NamedTuple
 
-from node import schema
+from roamcast.node import schema
 
 MODES = {"ibss": "IBSS", "mesh": "mesh point"}  # what is asked for, as `iw phy` names it
 TYPES = {"ibss": "ibss", "mesh": "mp"}  # and as `iw dev ... set type` does

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from emulation.linux import kernel
+from roamcast.emulation.linux import kernel
 
 ROOT = Path(__file__).resolve().parents[1]
 

@@ -50,12 +50,12 @@ def test_the_recipes_hold(tmp_path):
     # the copy's rooms, also where the launcher or a Spark of another test has set these for the checkout's
     own = {**{key: value for key, value in os.environ.items() if key != "PYTHONSAFEPATH"}, "PYTHONPATH": str(tmp_path)}
     written = subprocess.run(
-        [sys.executable, "-m", "node.schema.typed"], cwd=tmp_path, env=own, capture_output=True, text=True
+        [sys.executable, "-m", "roamcast.node.schema.typed"], cwd=tmp_path, env=own, capture_output=True, text=True
     )
     names = ["keys.py", "messages.pyi", "protocols.md", "scenario.md"]
     assert sorted(Path(name).name for name in written.stdout.split()) == names, written.stderr
     written = subprocess.run(
-        [sys.executable, "-m", "analysis.metrics"], cwd=tmp_path, env=own, capture_output=True, text=True
+        [sys.executable, "-m", "roamcast.analysis.metrics"], cwd=tmp_path, env=own, capture_output=True, text=True
     )
     assert Path(written.stdout.strip()) == tmp_path / "docs" / "analysis.md", written.stderr
     done = subprocess.run(
@@ -100,7 +100,7 @@ def folder(tmp_path):
 
 def roamcast(folder: Path, *arguments: object, parts: str = "near.py:hasty.py") -> subprocess.CompletedProcess:
     return subprocess.run(
-        [sys.executable, "-P", "-m", "cli", *map(str, arguments)],
+        [sys.executable, "-P", "-m", "roamcast.cli", *map(str, arguments)],
         cwd=folder,
         capture_output=True,
         text=True,
@@ -218,7 +218,10 @@ def test_parts_from_outside_run_and_run_again_from_the_very_same_text(folder):
             'node.reconcile: found "hasty" with node.forwarding = "identity", which hides no pattern',
         ),
         (
-            ("from node.routing.forwarding", "from node.broker import Broker\nfrom node.routing.forwarding"),
+            (
+                "from roamcast.node.routing.forwarding",
+                "from roamcast.node.broker import Broker\nfrom roamcast.node.routing.forwarding",
+            ),
             "near.py",
             "imports a module that is itself built from the parts",
         ),
@@ -228,7 +231,7 @@ def test_what_is_wrong_with_a_part_is_one_sentence(folder, change, file, told):
     if change is not None:
         text = (folder / file).read_text()
         assert text.count(change[0]) == 1 or "Forwarding" in change[0]
-        head = "from node.routing.strategy import Strategy\n" if "Strategy" in change[1] else ""
+        head = "from roamcast.node.routing.strategy import Strategy\n" if "Strategy" in change[1] else ""
         (folder / file).write_text(head + text.replace(change[0], change[1]))
     assert told in refused(roamcast(folder, "check", "near.toml", parts="near.py:hasty.py" if change else file))
 
@@ -262,7 +265,7 @@ def test_a_field_node_has_parts_from_outside_or_says_what_is_wrong(folder):
     assert not (folder / "1.journal").exists()
     (folder / "near.py").write_text(text)
     process = subprocess.Popen(
-        [sys.executable, "-P", "-m", "cli", "node", "--config", "node.toml"],
+        [sys.executable, "-P", "-m", "roamcast.cli", "node", "--config", "node.toml"],
         cwd=folder,
         text=True,
         stderr=subprocess.PIPE,
@@ -279,9 +282,9 @@ def test_a_field_node_has_parts_from_outside_or_says_what_is_wrong(folder):
 
 SWEEP_KEY = """
 import pathlib, topologies
-from emulation import runner
-from emulation.studies import study
-from node.schema import outside
+from roamcast.emulation import runner
+from roamcast.emulation.studies import study
+from roamcast.node.schema import outside
 scenario = topologies.load("near.toml", {"run.duration": 2, "run.deadline": 1, "run.grace": 0, "hosts.count": 2})
 for number in "12":
     pathlib.Path("helper.py").write_text(f"A = {number}")
@@ -295,7 +298,7 @@ def test_sweeps_and_manifests_see_a_change_in_a_module_that_a_strategy_imports(f
     """In a process of its own, because a process finds the node's parts only once."""
     (folder / "helper.py").touch()
     (folder / "near.py").write_text((folder / "near.py").read_text() + "import helper\n")
-    env = command.ENVIRONMENT | {"ROAMCAST_PARTS": "near.py:hasty.py", "PYTHONPATH": f"{ROOT}:{folder}"}
+    env = command.ENVIRONMENT | {"ROAMCAST_PARTS": "near.py:hasty.py", "PYTHONPATH": f"{ROOT}/src:{folder}"}
     done = subprocess.run([sys.executable, "-c", SWEEP_KEY], cwd=folder, env=env, capture_output=True, text=True)
     assert len(set(done.stdout.split())) == 2, done.stderr
     manifests = [json.loads((folder / number / "manifest.json").read_text()) for number in "12"]
@@ -305,8 +308,8 @@ def test_sweeps_and_manifests_see_a_change_in_a_module_that_a_strategy_imports(f
 
 REPLAYS = """
 import pathlib
-from node import journal
-from node.schema import outside
+from roamcast.node import journal
+from roamcast.node.schema import outside
 from tests.node.radio_world import RadioWorld
 file = journal.open_journal("0.journal")
 RadioWorld(1, strategy="near", make=lambda *given: journal.JournaledBroker(file, *given)).stop(0)
@@ -322,6 +325,6 @@ def test_a_replay_says_that_a_module_of_a_part_has_changed(folder):
     (folder / "helper.py").write_text("FARTHEST = 3\n")
     part = (folder / "near.py").read_text().replace("FARTHEST = 3", "from helper import FARTHEST")
     (folder / "near.py").write_text(part)
-    env = command.ENVIRONMENT | {"ROAMCAST_PARTS": "near.py:hasty.py", "PYTHONPATH": f"{ROOT}:{folder}"}
+    env = command.ENVIRONMENT | {"ROAMCAST_PARTS": "near.py:hasty.py", "PYTHONPATH": f"{ROOT}/src:{folder}"}
     done = subprocess.run([sys.executable, "-B", "-c", REPLAYS], cwd=folder, env=env, capture_output=True, text=True)
     assert done.stdout.count("strategy 'near' had other modules") == 1 and done.stdout.startswith("same\n"), done.stderr

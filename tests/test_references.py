@@ -143,7 +143,7 @@ def test_the_first_page_is_short():
 
 
 def test_every_command_of_a_page_exists():
-    from cli.main import commands
+    from roamcast.cli.main import commands
 
     # in code: at the start of a line or of a span
     used = {

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from node.schema import typed
+from roamcast.node.schema import typed
 
 ROOT = Path(__file__).resolve().parent.parent
 SETTINGS = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["tool"]["mypy"]
@@ -40,4 +40,4 @@ def test_nothing_is_excused_from_types():
 
 def test_what_is_written_from_the_contracts_is_current():
     old = [path.relative_to(ROOT) for path, text in typed.files().items() if path.read_text(encoding="utf-8") != text]
-    assert not old, f"run `python -m node.schema.typed` for {', '.join(map(str, old))}"
+    assert not old, f"run `python -m roamcast.node.schema.typed` for {', '.join(map(str, old))}"

@@ -6,12 +6,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
-from topologies import publications
-from topologies.draws import bounds, mean
-from topologies.workload import MOST_PAYLOAD, SHORTEST, Publish, Subscribe, planned_events
+from roamcast.topologies import publications
+from roamcast.topologies.draws import bounds, mean
+from roamcast.topologies.workload import MOST_PAYLOAD, SHORTEST, Publish, Subscribe, planned_events
 
 if TYPE_CHECKING:
-    from topologies.scenario import Scenario
+    from roamcast.topologies.scenario import Scenario
 
 MOST_EVENTS = 100_000_000  # published in a run; each takes some hundred bytes of records
 MOST_CHANGES = 10_000_000  # subscriptions and their ends in a run

@@ -9,22 +9,22 @@ from itertools import islice
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
-import mobility
-from mobility import outside
-from mobility.models import Model, ParameterError
-from mobility.trace import misplaced
-from node.schema import config
-from node.schema.outside import PARTS
-from topologies import amount, corruption, leases, mininet
-from topologies.faults import Corruption, LinkFault
-from topologies.motion import Outside, Static, Trace
-from topologies.problems import line, nearest, show
-from topologies.radio import UnitDiskRadio
-from topologies.run import HostPrograms, Hosts
-from topologies.workload import MOST_FILTERS, Publish, Subscribe
+from roamcast import mobility
+from roamcast.mobility import outside
+from roamcast.mobility.models import Model, ParameterError
+from roamcast.mobility.trace import misplaced
+from roamcast.node.schema import config
+from roamcast.node.schema.outside import PARTS
+from roamcast.topologies import amount, corruption, leases, mininet
+from roamcast.topologies.faults import Corruption, LinkFault
+from roamcast.topologies.motion import Outside, Static, Trace
+from roamcast.topologies.problems import line, nearest, show
+from roamcast.topologies.radio import UnitDiskRadio
+from roamcast.topologies.run import HostPrograms, Hosts
+from roamcast.topologies.workload import MOST_FILTERS, Publish, Subscribe
 
 if TYPE_CHECKING:
-    from topologies.scenario import Scenario
+    from roamcast.topologies.scenario import Scenario
 
 MOST_FOUND = 1000  # by one check: more would only take time and memory, twenty are told
 MOST_PLANNED = 2_000_000  # by all hosts together, to bound memory

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
-from node.schema import stabilization
-from topologies.faults import Corruption, HostFault, damaging, hosts_of
-from topologies.leases import brokers
+from roamcast.node.schema import stabilization
+from roamcast.topologies.faults import Corruption, HostFault, damaging, hosts_of
+from roamcast.topologies.leases import brokers
 
 if TYPE_CHECKING:
-    from topologies.scenario import Scenario
+    from roamcast.topologies.scenario import Scenario
 
 MOST = 1000  # corruptions and restarts with old state in one scenario
 

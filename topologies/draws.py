@@ -14,7 +14,7 @@ from typing import Annotated, Any
 from pydantic import BeforeValidator, Field, ValidationError
 from pydantic_core import PydanticCustomError
 
-from topologies.section import AsTuple, Section
+from roamcast.topologies.section import AsTuple, Section
 
 MOST_RANKS = 100_000  # of a Zipf distribution
 LARGEST = 1e100  # of a parameter: sums and draws stay finite

@@ -7,7 +7,7 @@ from typing import Annotated, Literal
 
 from pydantic import Discriminator, Field, Tag
 
-from topologies.section import AsTuple, Host, Hosts, NotNegative, Positive, Section
+from roamcast.topologies.section import AsTuple, Host, Hosts, NotNegative, Positive, Section
 
 
 class HostFault(Section):

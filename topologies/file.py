@@ -15,15 +15,15 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from mobility import TraceError
-from mobility.detect import format_of
-from mobility.models import MODELS
-from node.schema import secret
-from topologies import inexact
-from topologies.motion import kind_of
-from topologies.problems import ScenarioError, line, show
-from topologies.radio import AnyRadio
-from topologies.spelling import PAIRS
+from roamcast.mobility import TraceError
+from roamcast.mobility.detect import format_of
+from roamcast.mobility.models import MODELS
+from roamcast.node.schema import secret
+from roamcast.topologies import inexact
+from roamcast.topologies.motion import kind_of
+from roamcast.topologies.problems import ScenarioError, line, show
+from roamcast.topologies.radio import AnyRadio
+from roamcast.topologies.spelling import PAIRS
 
 Tables = dict[str, Any]
 MOST_BYTES = 12 << 20  # of a scenario; 100,000 places, as a run directory has them, take ten of these twelve MiB

@@ -12,12 +12,12 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-import mobility
-from mobility.detect import by_name, side_files
-from topologies.inexact import Inexact
-from topologies.naming import Naming, NoHost
-from topologies.problems import HOST_LISTS, MOST_TOLD, key_text, line, one_line, show
-from topologies.run import NAME
+from roamcast import mobility
+from roamcast.mobility.detect import by_name, side_files
+from roamcast.topologies.inexact import Inexact
+from roamcast.topologies.naming import Naming, NoHost
+from roamcast.topologies.problems import HOST_LISTS, MOST_TOLD, key_text, line, one_line, show
+from roamcast.topologies.run import NAME
 
 Tables = dict[str, Any]
 MOST = 1e15  # of what is calculated with here; a whole number of TOML can be larger than any float

@@ -6,13 +6,13 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from mobility import TraceError
-from node.schema import config
-from topologies.leases import brokers
-from topologies.radio import LogDistanceRadio
+from roamcast.mobility import TraceError
+from roamcast.node.schema import config
+from roamcast.topologies.leases import brokers
+from roamcast.topologies.radio import LogDistanceRadio
 
 if TYPE_CHECKING:
-    from topologies.scenario import Scenario
+    from roamcast.topologies.scenario import Scenario
 
 
 class Idle(NamedTuple):

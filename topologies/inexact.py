@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from node.schema.numbers import beyond_doubles
+from roamcast.node.schema.numbers import beyond_doubles
 
 
 class Inexact(float):

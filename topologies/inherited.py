@@ -10,13 +10,13 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from mobility.models import MODELS
-from node.schema.config import spells_out
-from topologies import file, fill
-from topologies.motion import Trace, kind_of
-from topologies.radio import AnyRadio, LogDistanceRadio
-from topologies.run import Run
-from topologies.spelling import PAIRS
+from roamcast.mobility.models import MODELS
+from roamcast.node.schema.config import spells_out
+from roamcast.topologies import file, fill
+from roamcast.topologies.motion import Trace, kind_of
+from roamcast.topologies.radio import AnyRadio, LogDistanceRadio
+from roamcast.topologies.run import Run
+from roamcast.topologies.spelling import PAIRS
 
 FILES = ("trace", "file")  # keys whose values are paths
 # key -> the keys beside it that describe its value

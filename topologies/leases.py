@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from node.schema import config, stabilization
-from topologies.motion import Static
-from topologies.radio import UnitDiskRadio
+from roamcast.node.schema import config, stabilization
+from roamcast.topologies.motion import Static
+from roamcast.topologies.radio import UnitDiskRadio
 
 if TYPE_CHECKING:
-    from topologies.scenario import Scenario
+    from roamcast.topologies.scenario import Scenario
 
 MOST_PLACES = 2000  # beyond this, a stated diameter is not compared with the positions
 

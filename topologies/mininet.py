@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pydantic import Field
 
-from topologies.section import Section
+from roamcast.topologies.section import Section
 
 TOPOLOGY = "topology.py"  # its copy in a run directory
 MOST_BYTES = 1 << 20  # of a topology script

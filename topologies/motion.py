@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Annotated, Any, Literal, Union
 from pydantic import AfterValidator, Discriminator, Field, Tag, ValidationError
 from pydantic_core import PydanticCustomError
 
-import mobility
-from mobility import Movement, TraceError, outside
-from mobility.models import MODELS, Model
-from topologies.section import AsTuple, NotNegative, Section
+from roamcast import mobility
+from roamcast.mobility import Movement, TraceError, outside
+from roamcast.mobility.models import MODELS, Model
+from roamcast.topologies.section import AsTuple, NotNegative, Section
 
 FARTHEST = 1e9  # m
 Coordinate = Annotated[float, Field(ge=-FARTHEST, le=FARTHEST)]

@@ -6,7 +6,7 @@ from typing import Literal
 
 from pydantic import Field
 
-from topologies.section import NotNegative, Positive, Section, Share
+from roamcast.topologies.section import NotNegative, Positive, Section, Share
 
 
 class Netns(Section):

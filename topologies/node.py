@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from pydantic import Field, create_model
 
-from node.schema import config
-from node.schema.keys import Keys
-from topologies.section import Section
+from roamcast.node.schema import config
+from roamcast.node.schema.keys import Keys
+from roamcast.topologies.section import Section
 
 
 def _field(key: config.Key) -> tuple[Any, Any]:

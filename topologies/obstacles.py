@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING, Annotated
 import numpy as np
 from pydantic import Field
 
-from mobility import Movement, TraceError
-from mobility.geo import Origin
-from mobility.options import Degrees
-from topologies.problems import show
-from topologies.section import AsTuple, Section
+from roamcast.mobility import Movement, TraceError
+from roamcast.mobility.geo import Origin
+from roamcast.mobility.options import Degrees
+from roamcast.topologies.problems import show
+from roamcast.topologies.section import AsTuple, Section
 
 if TYPE_CHECKING:
-    from mobility.footprints.site import Site
+    from roamcast.mobility.footprints.site import Site
 
 FOOTPRINTS = "footprints"  # the copy of the file in a run directory, whatever its format
 NEAR = 1000.0  # m: a map with no footprint this close to the hosts shows another place
@@ -112,7 +112,7 @@ def _points(movement: Movement) -> np.ndarray:
 
 @lru_cache(maxsize=2)
 def _read(table: Obstacles, origin: Origin, stamp: object) -> Site:
-    from mobility.footprints import site  # most scenarios do not need shapely
+    from roamcast.mobility.footprints import site  # most scenarios do not need shapely
 
     kinds = [(kind.tag, (kind.wall_loss, kind.depth_loss)) for kind in table.kinds]
     return site.read(Path(table.file), origin, (table.wall_loss, table.depth_loss), kinds)

@@ -12,10 +12,10 @@ from typing import Any
 
 from pydantic import BaseModel, ValidationError
 
-from mobility.models import Model
-from node.schema import config
-from topologies import spelling
-from topologies.run import NAME
+from roamcast.mobility.models import Model
+from roamcast.node.schema import config
+from roamcast.topologies import spelling
+from roamcast.topologies.run import NAME
 
 OPEN_KEYS = tuple(f"node.{key}" for key in config.OPEN)
 MOST_TOLD = 20

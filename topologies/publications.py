@@ -20,13 +20,13 @@ from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from node.schema.numbers import beyond_doubles
-from topologies import logdoubts
-from topologies.naming import Naming, NoHost
-from topologies.problems import show
+from roamcast.node.schema.numbers import beyond_doubles
+from roamcast.topologies import logdoubts
+from roamcast.topologies.naming import Naming, NoHost
+from roamcast.topologies.problems import show
 
 if TYPE_CHECKING:
-    from topologies.scenario import Scenario
+    from roamcast.topologies.scenario import Scenario
 
 MOST_BYTES = 256 << 20
 MOST_ROWS = 2_000_000

@@ -6,8 +6,8 @@ from typing import Annotated, Literal
 
 from pydantic import Discriminator, Field, Tag
 
-from topologies.obstacles import Obstacles
-from topologies.section import AsTuple, Host, NotNegative, Section, Share
+from roamcast.topologies.obstacles import Obstacles
+from roamcast.topologies.section import AsTuple, Host, NotNegative, Section, Share
 
 LINK_EXISTS = 0.1  # a radio link "exists" while a base-rate frame is received with this probability
 TAIL = 3.0  # standard deviations of shadowing and fading beyond which the medium does not look at a frame

@@ -6,8 +6,8 @@ from typing import Annotated, Literal
 
 from pydantic import Field
 
-from topologies.netns import Fidelity
-from topologies.section import AsTuple, NotNegative, Section
+from roamcast.topologies.netns import Fidelity
+from roamcast.topologies.section import AsTuple, NotNegative, Section
 
 MOST_HOSTS = 100_000
 NAME = r"^[A-Za-z0-9_.-]{1,32}$"

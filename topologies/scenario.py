@@ -15,25 +15,25 @@ import numpy as np
 import tomli_w
 from pydantic import Field, PrivateAttr, TypeAdapter, ValidationError
 
-import mobility
-from mobility import Movement
-from mobility.models import RandomWaypoint
-from node.schema import config, secret
-from topologies import check, file, fill
-from topologies.faults import Fault, Faults, HostFault, LinkFault
-from topologies.inherited import Inherited, inherited
-from topologies.mininet import Mininet
-from topologies.motion import Mobility, Outside, Static, Trace, reader_options
-from topologies.naming import Naming
-from topologies.netns import Fidelity, Netns
-from topologies.node import Node
-from topologies.obstacles import Obstacles
-from topologies.problems import ScenarioError, from_validation, line
-from topologies.radio import LogDistanceRadio, Radio, RadioLink, UnitDiskRadio
-from topologies.run import Hosts, Run
-from topologies.section import Section
-from topologies.spelling import Spelling
-from topologies.workload import Publish, Subscribe, Workload
+from roamcast import mobility
+from roamcast.mobility import Movement
+from roamcast.mobility.models import RandomWaypoint
+from roamcast.node.schema import config, secret
+from roamcast.topologies import check, file, fill
+from roamcast.topologies.faults import Fault, Faults, HostFault, LinkFault
+from roamcast.topologies.inherited import Inherited, inherited
+from roamcast.topologies.mininet import Mininet
+from roamcast.topologies.motion import Mobility, Outside, Static, Trace, reader_options
+from roamcast.topologies.naming import Naming
+from roamcast.topologies.netns import Fidelity, Netns
+from roamcast.topologies.node import Node
+from roamcast.topologies.obstacles import Obstacles
+from roamcast.topologies.problems import ScenarioError, from_validation, line
+from roamcast.topologies.radio import LogDistanceRadio, Radio, RadioLink, UnitDiskRadio
+from roamcast.topologies.run import Hosts, Run
+from roamcast.topologies.section import Section
+from roamcast.topologies.spelling import Spelling
+from roamcast.topologies.workload import Publish, Subscribe, Workload
 
 __all__ = [
     "Fault",

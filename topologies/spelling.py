@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from typing import Any
 
-from mobility.models import MODELS
-from topologies.motion import kind_of
+from roamcast.mobility.models import MODELS
+from roamcast.topologies.motion import kind_of
 
 PAIRS = {"area": ("x", "y"), "speed": ("minspeed", "maxspeed"), "pause": ("minpause", "maxpause")}
 PAIR_OF = {name: pair for pair, names in PAIRS.items() for name in names}

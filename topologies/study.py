@@ -23,12 +23,12 @@ from typing import Any, NamedTuple
 
 from pydantic import Field, ValidationError
 
-from node.schema import secret
-from topologies import file
-from topologies.problems import ScenarioError, from_validation, line, show
-from topologies.scenario import Scenario, extend
-from topologies.section import Section
-from topologies.seeds import FORM, LARGEST, seeds
+from roamcast.node.schema import secret
+from roamcast.topologies import file
+from roamcast.topologies.problems import ScenarioError, from_validation, line, show
+from roamcast.topologies.scenario import Scenario, extend
+from roamcast.topologies.section import Section
+from roamcast.topologies.seeds import FORM, LARGEST, seeds
 
 MOST_SETTINGS = 1_000  # each is checked before the first run
 MOST_RUNS = 100_000

@@ -12,11 +12,11 @@ from typing import TYPE_CHECKING, Annotated, Literal
 
 from pydantic import AfterValidator, Field
 
-from topologies.draws import Amount, Draw, Value, mean
-from topologies.section import AsTuple, Host, Hosts, NotNegative, Positive, Section, Share
+from roamcast.topologies.draws import Amount, Draw, Value, mean
+from roamcast.topologies.section import AsTuple, Host, Hosts, NotNegative, Positive, Section, Share
 
 if TYPE_CHECKING:
-    from topologies.scenario import Scenario
+    from roamcast.topologies.scenario import Scenario
 
 MOST_FILTERS = 1024  # that a node holds for one client
 MOST_PAYLOAD = 32_768  # bytes

@@ -13,18 +13,18 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from mobility.stages import stage
+from roamcast.mobility.stages import stage
 
 if TYPE_CHECKING:
-    from analysis.run import Run
+    from roamcast.analysis.run import Run
 
 Say = Callable[[str], None]
 
 
 def _load(_: int) -> None:
     """On a worker: what the tasks need."""
-    from analysis import portion  # noqa: F401
-    from analysis.frames import job  # noqa: F401
+    from roamcast.analysis import portion  # noqa: F401
+    from roamcast.analysis.frames import job  # noqa: F401
 
 
 def ingest(
@@ -34,10 +34,10 @@ def ingest(
 
     `version` is this Roamcast's version. Raises AnalysisError.
     """
-    from analysis import machine
-    from analysis import run as runs
-    from analysis.frames import store
-    from analysis.session import begin, check_master, reaching, watched
+    from roamcast.analysis import machine
+    from roamcast.analysis import run as runs
+    from roamcast.analysis.frames import store
+    from roamcast.analysis.session import begin, check_master, reaching, watched
 
     check_master(master)
     read = [runs.read(path) for path in paths]
@@ -70,9 +70,9 @@ def tell(
 
     `out` is a new folder for the tables. Raises AnalysisError.
     """
-    from analysis import machine
-    from analysis.frames import show, store
-    from analysis.session import begin, check_master, reaching, watched
+    from roamcast.analysis import machine
+    from roamcast.analysis.frames import show, store
+    from roamcast.analysis.session import begin, check_master, reaching, watched
 
     check_master(master)
     runs, captures = show.divided(paths)

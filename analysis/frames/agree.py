@@ -11,9 +11,9 @@ from collections.abc import Iterator, Mapping
 
 import pyarrow as pa
 
-from analysis.frames.flat import Asked
-from analysis.frames.walk import hiding
-from analysis.run import Run, some
+from roamcast.analysis.frames.flat import Asked
+from roamcast.analysis.frames.walk import hiding
+from roamcast.analysis.run import Run, some
 
 SCHEMA = pa.schema([("node", pa.int64()), ("what", pa.string()), ("records", pa.int64()), ("frames", pa.int64())])
 MOST = 8  # notes; the table has all

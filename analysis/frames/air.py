@@ -11,7 +11,7 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from node.schema.air import AROUND, DSSS, DSSS_PREAMBLE, HT_PREAMBLE, OFDM, PREAMBLE, SERVICE_AND_TAIL, SYMBOL
+from roamcast.node.schema.air import AROUND, DSSS, DSSS_PREAMBLE, HT_PREAMBLE, OFDM, PREAMBLE, SERVICE_AND_TAIL, SYMBOL
 
 BASE_RATE, DATA_RATE = 6e6, 24e6  # bit/s, of broadcasts and unicasts where neither the capture nor a scenario tells
 

@@ -29,8 +29,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-from analysis.frames import pcapng
-from analysis.frames.packet import LARGEST, Interface, Packet, Part, nanoseconds
+from roamcast.analysis.frames import pcapng
+from roamcast.analysis.frames.packet import LARGEST, Interface, Packet, Part, nanoseconds
 
 SPLIT = 32 << 20  # bytes of a file for a part
 READ = 1 << 22  # bytes read at once

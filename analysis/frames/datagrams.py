@@ -15,8 +15,8 @@ from typing import Any, NamedTuple
 
 import cbor2
 
-import node.schema as schema
-from node.schema import canonical
+from roamcast.node import schema
+from roamcast.node.schema import canonical
 
 HEADER = schema.header()
 PORT = HEADER.port

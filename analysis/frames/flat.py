@@ -16,8 +16,8 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-import node.schema as schema
-from analysis.frames.air import airtimes, to_all
+from roamcast.analysis.frames.air import airtimes, to_all
+from roamcast.node import schema
 
 BEACON, HEARD, SEQUENCE, ACK, EXPECTED = "HELLO", "heard", "sequence", "ACK", "expected"
 INTERVAL, HEARING, BEYOND = "interval", "hearing", "beyond"

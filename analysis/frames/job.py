@@ -18,9 +18,9 @@ import pyarrow.compute as pc
 import pyarrow.parquet as pq
 from pyspark import SparkContext
 
-from analysis.frames import flat, reached, senders, table
-from analysis.frames.capture import Captured
-from analysis.frames.flat import Asked
+from roamcast.analysis.frames import flat, reached, senders, table
+from roamcast.analysis.frames.capture import Captured
+from roamcast.analysis.frames.flat import Asked
 
 TOGETHER = 100_000  # frames for a task that has senders; it holds them in memory
 FEW = {"frames": 50_000, "capture": 10_000}  # that one task reads and judges by itself: packets of captures take longer

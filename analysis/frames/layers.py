@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from ipaddress import IPv6Address
 
-from analysis.frames import modulation
+from roamcast.analysis.frames import modulation
 
 ETHERNET, IEEE802_11, RADIOTAP = 1, 105, 127
 LINKS = {ETHERNET: "ethernet", IEEE802_11: "802.11", RADIOTAP: "radiotap"}

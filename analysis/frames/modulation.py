@@ -9,7 +9,7 @@ import math
 from functools import lru_cache
 from typing import NamedTuple
 
-from node.schema import air
+from roamcast.node.schema import air
 
 DELIMITER = 4  # bytes before each frame of an aggregate, which is also padded to a multiple of 4
 _SHORT_PREAMBLE, _BSD_SHORT_GUARD = 0x02, 0x80  # of the field Flags

@@ -6,8 +6,8 @@ import mmap
 import struct
 from collections import Counter
 
-from analysis.frames import options
-from analysis.frames.packet import LARGEST, Interface, Packet, Part, nanoseconds
+from roamcast.analysis.frames import options
+from roamcast.analysis.frames.packet import LARGEST, Interface, Packet, Part, nanoseconds
 
 LARGEST_BLOCK = 1 << 20  # bytes of a block of pcapng; larger ones are no blocks
 SECTION, INTERFACE, OLD_PACKET, SIMPLE, STATISTICS, PACKET = 0x0A0D0D0A, 1, 2, 3, 5, 6  # types of blocks of pcapng

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from analysis.frames.senders import source_of
+from roamcast.analysis.frames.senders import source_of
 
 HOW = ("received", "acknowledged", "forwarded")
 SCHEMA = pa.schema(

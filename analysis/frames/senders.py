@@ -13,8 +13,8 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from analysis.frames import gaps
-from analysis.frames.flat import Asked
+from roamcast.analysis.frames import gaps
+from roamcast.analysis.frames.flat import Asked
 
 LIFE = ["sender", "epoch", "counter"]
 SENT = [*LIFE, "copy"]  # one transmission, with the radio's retries

@@ -16,17 +16,17 @@ import pyarrow.compute as pc
 import pyarrow.parquet as pq
 from pyspark import SparkContext
 
-from analysis import run as runs
-from analysis import stored
-from analysis.errors import AnalysisError
-from analysis.frames import capture, job, store
-from analysis.frames.air import BASE_RATE, DATA_RATE
-from analysis.frames.flat import Asked
-from analysis.frames.packet import Part
-from analysis.frames.walk import doubled, doubts, notes, walk
-from analysis.run import Run
-from analysis.signals import ASTRAY, LEAST_AGAIN
-from topologies.problems import one_line
+from roamcast.analysis import run as runs
+from roamcast.analysis import stored
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.frames import capture, job, store
+from roamcast.analysis.frames.air import BASE_RATE, DATA_RATE
+from roamcast.analysis.frames.flat import Asked
+from roamcast.analysis.frames.packet import Part
+from roamcast.analysis.frames.walk import doubled, doubts, notes, walk
+from roamcast.analysis.run import Run
+from roamcast.analysis.signals import ASTRAY, LEAST_AGAIN
+from roamcast.topologies.problems import one_line
 
 NOTES = "notes.txt"  # beside the tables that --out writes
 MOST = job.FIRST - 1  # rows of a table that are printed

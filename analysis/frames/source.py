@@ -1,7 +1,7 @@
 """The Spark data source `pcap`: captures as a DataFrame with the columns of analysis/frames/table.py.
 
-    from analysis.frames import source
-    from analysis.session import session
+    from roamcast.analysis.frames import source
+    from roamcast.analysis.session import session
     spark = session()
     source.register(spark)
     frames = spark.read.format("pcap").load("captures")  # a file, or all captures in a folder
@@ -22,8 +22,8 @@ from pyspark.sql.datasource import DataSource, DataSourceReader, InputPartition
 from pyspark.sql.pandas.types import from_arrow_schema
 from pyspark.sql.types import StructType
 
-from analysis.frames import table
-from analysis.frames.capture import Captured, cut, files, name_of
+from roamcast.analysis.frames import table
+from roamcast.analysis.frames.capture import Captured, cut, files, name_of
 
 
 class _Partition(InputPartition):

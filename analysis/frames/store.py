@@ -18,13 +18,13 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 from pyspark import SparkContext
 
-from analysis import intact, remarks, stored
-from analysis.errors import AnalysisError
-from analysis.frames import agree, capture, job, table
-from analysis.frames.air import BASE_RATE, DATA_RATE
-from analysis.frames.flat import Asked
-from analysis.frames.walk import HOST
-from analysis.run import Run, version_notes
+from roamcast.analysis import intact, remarks, stored
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.frames import agree, capture, job, table
+from roamcast.analysis.frames.air import BASE_RATE, DATA_RATE
+from roamcast.analysis.frames.flat import Asked
+from roamcast.analysis.frames.walk import HOST
+from roamcast.analysis.run import Run, version_notes
 
 
 class Frames(NamedTuple):

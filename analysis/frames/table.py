@@ -1,4 +1,4 @@
-"""The table `frames`: its columns, and the rows of a part of a capture. `python -m analysis.frames.table` writes the
+"""The table `frames`: its columns, and the rows of a part of a capture. `python -m roamcast.analysis.frames.table` writes the
 columns into docs/captures.md.
 """
 
@@ -12,13 +12,13 @@ from typing import Any, NamedTuple
 
 import pyarrow as pa
 
-from analysis.frames import datagrams, layers, modulation
-from analysis.frames.capture import packets
-from analysis.frames.packet import Packet, Part
+from roamcast.analysis.frames import datagrams, layers, modulation
+from roamcast.analysis.frames.capture import packets
+from roamcast.analysis.frames.packet import Packet, Part
 
 BATCH = 5000  # rows
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "captures.md"
-BEGIN, END = "<!-- frames: written by `python -m analysis.frames.table` -->\n", "<!-- end -->\n"
+BEGIN, END = "<!-- frames: written by `python -m roamcast.analysis.frames.table` -->\n", "<!-- end -->\n"
 _OURS = datagrams.HEADER.magic + bytes([datagrams.HEADER.version])  # how a datagram begins
 _UDP = re.compile(re.escape(datagrams.PORT.to_bytes(2, "big")) + b".{4}" + re.escape(_OURS), re.DOTALL)
 CHANNEL = pa.struct([("node", pa.int64()), ("nonce", pa.int64()), ("sequence", pa.int64())])

@@ -19,13 +19,13 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-import node.schema as schema
-from analysis.frames import gaps, job
-from analysis.frames.flat import BEACON, HEARD, SEQUENCE, Asked, has
-from analysis.frames.layers import ENCRYPTED, PLACEHOLDER, RELAYED, is_placeholder
-from analysis.frames.reached import seconds
-from analysis.frames.senders import APART
-from analysis.run import some
+from roamcast.analysis.frames import gaps, job
+from roamcast.analysis.frames.flat import BEACON, HEARD, SEQUENCE, Asked, has
+from roamcast.analysis.frames.layers import ENCRYPTED, PLACEHOLDER, RELAYED, is_placeholder
+from roamcast.analysis.frames.reached import seconds
+from roamcast.analysis.frames.senders import APART
+from roamcast.analysis.run import some
+from roamcast.node import schema
 
 HOST = re.compile("0|[1-9][0-9]*")  # a capture so named is of that host of the run; 03 is a sniffer's
 UNSEEN = {"cut", "dropped", "filtered", "unread"}  # words of `malformed` for frames that were sound on the air

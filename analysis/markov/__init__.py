@@ -7,7 +7,7 @@ each event matches exactly one filter class. A message is one event or one filte
     recursive.py    any tree, with rates per broker and class, equations (3.35) to (3.57)
 """
 
-from analysis.markov.closed import CompleteTree
-from analysis.markov.recursive import Traffic, Tree
+from roamcast.analysis.markov.closed import CompleteTree
+from roamcast.analysis.markov.recursive import Traffic, Tree
 
 __all__ = ["CompleteTree", "Traffic", "Tree"]

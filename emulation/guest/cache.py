@@ -17,9 +17,9 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Protocol
 
-from emulation.guest import GuestError, packages, qemu, uml
-from emulation.guest.packages import Package, Step
-from node.shell import users_folder
+from roamcast.emulation.guest import GuestError, packages, qemu, uml
+from roamcast.emulation.guest.packages import Package, Step
+from roamcast.node.shell import users_folder
 
 CHOICE = "ROAMCAST_GUEST"  # environment variable: the kind to use if both are built
 ELSEWHERE = "set XDG_CACHE_HOME to another folder"

@@ -22,10 +22,10 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from emulation.guest import relay, session
-from emulation.guest.relay import Mailbox
-from emulation.linux import kernel
-from emulation.realtime import virtual
+from roamcast.emulation.guest import relay, session
+from roamcast.emulation.guest.relay import Mailbox
+from roamcast.emulation.linux import kernel
+from roamcast.emulation.realtime import virtual
 
 TICK = 0.05  # s
 CLOCK = struct.Struct("d")

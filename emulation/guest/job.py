@@ -14,15 +14,15 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from emulation import runner, worlds
-from emulation.guest.relay import Mailbox
-from emulation.linux import kernel
-from emulation.realtime import virtual
-from emulation.realtime.caller import RealTimeWorld
-from emulation.records import DiskFull
-from emulation.world import Progress, Refusal, WorldError
-from mobility import Movement
-from topologies import Scenario
+from roamcast.emulation import runner, worlds
+from roamcast.emulation.guest.relay import Mailbox
+from roamcast.emulation.linux import kernel
+from roamcast.emulation.realtime import virtual
+from roamcast.emulation.realtime.caller import RealTimeWorld
+from roamcast.emulation.records import DiskFull
+from roamcast.emulation.world import Progress, Refusal, WorldError
+from roamcast.mobility import Movement
+from roamcast.topologies import Scenario
 
 
 class Order(NamedTuple):

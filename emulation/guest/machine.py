@@ -20,10 +20,10 @@ from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from emulation.guest import GuestError, cache, init, relay, session
-from emulation.guest.cache import Kind
-from emulation.guest.relay import Mailbox
-from emulation.linux import kernel
+from roamcast.emulation.guest import GuestError, cache, init, relay, session
+from roamcast.emulation.guest.cache import Kind
+from roamcast.emulation.guest.relay import Mailbox
+from roamcast.emulation.linux import kernel
 
 MEMORY = 2048  # MiB; only what the guest touches is allocated
 STUCK = 600.0  # s that the guest's clock may stand still

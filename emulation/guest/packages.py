@@ -13,8 +13,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import IO, NamedTuple
 
-from emulation.guest import GuestError
-from emulation.records import is_full
+from roamcast.emulation.guest import GuestError
+from roamcast.emulation.records import is_full
 
 TIMEOUT = 30.0  # s without data
 AR_MAGIC, AR_HEADER = 8, 60  # bytes

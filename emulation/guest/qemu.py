@@ -14,8 +14,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from datetime import UTC, datetime
 from pathlib import Path
 
-from emulation.guest import packages
-from emulation.guest.packages import Step
+from roamcast.emulation.guest import packages
+from roamcast.emulation.guest.packages import Step
 
 NAME = "qemu"
 KERNEL = packages.Package(

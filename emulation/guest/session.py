@@ -20,8 +20,8 @@ from multiprocessing.connection import Connection
 from pathlib import Path
 from typing import NamedTuple, NoReturn
 
-from emulation.guest import relay
-from emulation.realtime.live import LiveRun, NotLive
+from roamcast.emulation.guest import relay
+from roamcast.emulation.realtime.live import LiveRun, NotLive
 
 DOOR = "control/guest.sock"  # in the directory of a live run in a guest
 KILLED = 128 + signal.SIGKILL  # exit code of a command that ended with its guest

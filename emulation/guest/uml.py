@@ -15,8 +15,8 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from emulation.guest import GuestError, packages
-from emulation.guest.packages import Step
+from roamcast.emulation.guest import GuestError, packages
+from roamcast.emulation.guest.packages import Step
 
 NAME = "uml"
 SOURCE = packages.Package(

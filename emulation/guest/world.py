@@ -10,20 +10,20 @@ import shutil
 import sys
 from pathlib import Path
 
-from emulation import worlds
-from emulation.guest import GuestError, cache, job, machine, session
-from emulation.guest.cache import Kind
-from emulation.guest.relay import Mailbox
-from emulation.linux import kernel
-from emulation.realtime import caller, virtual
-from emulation.records import DiskFull
-from emulation.rundir import RunDirectory
-from emulation.world import Progress, Refusal, Report, Say, World, WorldError
-from emulation.worlds.hwsim import radio
-from emulation.worlds.mininet import network
-from emulation.worlds.sim.world import EPOCH
-from mobility import Movement
-from topologies import Scenario
+from roamcast.emulation import worlds
+from roamcast.emulation.guest import GuestError, cache, job, machine, session
+from roamcast.emulation.guest.cache import Kind
+from roamcast.emulation.guest.relay import Mailbox
+from roamcast.emulation.linux import kernel
+from roamcast.emulation.realtime import caller, virtual
+from roamcast.emulation.records import DiskFull
+from roamcast.emulation.rundir import RunDirectory
+from roamcast.emulation.world import Progress, Refusal, Report, Say, World, WorldError
+from roamcast.emulation.worlds.hwsim import radio
+from roamcast.emulation.worlds.mininet import network
+from roamcast.emulation.worlds.sim.world import EPOCH
+from roamcast.mobility import Movement
+from roamcast.topologies import Scenario
 
 NEED_RADIOS = ("hwsim", "mininet")
 MEMORY_PER_HOST = 32  # MiB

@@ -11,9 +11,9 @@ import socket
 import struct
 import sys
 
-from emulation.linux.netlink import ACKNOWLEDGE
-from node.shell import netlink
-from node.shell.netlink import HEADER, NLMSG_ERROR, REQUEST, attribute
+from roamcast.emulation.linux.netlink import ACKNOWLEDGE
+from roamcast.node.shell import netlink
+from roamcast.node.shell.netlink import HEADER, NLMSG_ERROR, REQUEST, attribute
 
 NETLINK_GENERIC = 16
 SOL_NETLINK, NETLINK_CAP_ACK = 270, 10

@@ -9,7 +9,7 @@ from __future__ import annotations
 import socket
 import struct
 
-from emulation.linux.kernel import Unsupported
+from roamcast.emulation.linux.kernel import Unsupported
 
 SOL_PACKET, PACKET_ADD_MEMBERSHIP, PACKET_IGNORE_OUTGOING, PROMISCUOUS = 263, 1, 23, 1
 ALL_PROTOCOLS = 0x0003

@@ -19,10 +19,10 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from emulation.capture import ETHERNET, RADIOTAP, file_header
-from emulation.linux import genetlink
-from emulation.records import AppendOnly
-from node.shell.netlink import attribute
+from roamcast.emulation.capture import ETHERNET, RADIOTAP, file_header
+from roamcast.emulation.linux import genetlink
+from roamcast.emulation.records import AppendOnly
+from roamcast.node.shell.netlink import attribute
 
 SOL_PACKET, PACKET_RX_RING, PACKET_STATISTICS, PACKET_VERSION, TPACKET_V3 = 263, 5, 6, 10, 2
 ALL_PROTOCOLS = 0x0003

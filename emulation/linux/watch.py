@@ -9,9 +9,9 @@ import sys
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from emulation import addresses
-from emulation.linux import netlink
-from node.shell.netlink import NLMSG_DONE, NLMSG_ERROR, attributes, messages
+from roamcast.emulation import addresses
+from roamcast.emulation.linux import netlink
+from roamcast.node.shell.netlink import NLMSG_DONE, NLMSG_ERROR, attributes, messages
 
 GROUPS = netlink.LINKS | netlink.QDISCS | netlink.IPV4 | netlink.IPV6
 BUFFER = 1 << 20  # bytes of changes that nobody has read yet

@@ -14,19 +14,19 @@ import traceback
 from pathlib import Path
 from typing import Any
 
-from emulation import addresses
-from emulation.linux import kernel, netlink, port
-from emulation.realtime import virtual
-from emulation.realtime.channel import Channel, release_all_but
-from emulation.realtime.forecast import Forecast, forecast
-from emulation.realtime.plan import Fabric, Plan
-from emulation.realtime.processes import Failed, Refused
-from emulation.realtime.supervisor import Supervisor
-from emulation.records import DiskFull
-from emulation.rundir import RunDirectory
-from emulation.world import Progress, Refusal, Report, Say, WorldError
-from mobility import Movement
-from topologies import Scenario
+from roamcast.emulation import addresses
+from roamcast.emulation.linux import kernel, netlink, port
+from roamcast.emulation.realtime import virtual
+from roamcast.emulation.realtime.channel import Channel, release_all_but
+from roamcast.emulation.realtime.forecast import Forecast, forecast
+from roamcast.emulation.realtime.plan import Fabric, Plan
+from roamcast.emulation.realtime.processes import Failed, Refused
+from roamcast.emulation.realtime.supervisor import Supervisor
+from roamcast.emulation.records import DiskFull
+from roamcast.emulation.rundir import RunDirectory
+from roamcast.emulation.world import Progress, Refusal, Report, Say, WorldError
+from roamcast.mobility import Movement
+from roamcast.topologies import Scenario
 
 FILES_PER_HOST, FILES = 4, 64  # descriptors that the supervisor has open: for each host, besides
 ARP_ENTRIES = 8  # of a host among its neighbors, broadcast and multicast included

@@ -13,13 +13,13 @@ from os import read
 from pathlib import Path
 from typing import Protocol
 
-from emulation.medium import Capture, Frame, Medium
-from emulation.realtime import probe
-from emulation.realtime.clock import RealTime
-from emulation.realtime.decisions import Decisions
-from emulation.realtime.fidelity import Tally
-from emulation.realtime.plan import Setting
-from emulation.records import AppendOnly
+from roamcast.emulation.medium import Capture, Frame, Medium
+from roamcast.emulation.realtime import probe
+from roamcast.emulation.realtime.clock import RealTime
+from roamcast.emulation.realtime.decisions import Decisions
+from roamcast.emulation.realtime.fidelity import Tally
+from roamcast.emulation.realtime.plan import Setting
+from roamcast.emulation.records import AppendOnly
 
 LONGEST = 4096  # bytes; longer than any frame of an interface with 1500, with what comes around it
 BATCH = 16  # frames read from one host before the others have their turn

@@ -12,8 +12,8 @@ import json
 from collections.abc import Sequence
 from pathlib import Path
 
-from emulation.medium import Transmission
-from emulation.records import AppendOnly
+from roamcast.emulation.medium import Transmission
+from roamcast.emulation.records import AppendOnly
 
 
 class Decisions:

@@ -13,9 +13,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from emulation.medium import propagation_of
-from mobility import Movement
-from topologies import Scenario, publications
+from roamcast.emulation.medium import propagation_of
+from roamcast.mobility import Movement
+from roamcast.topologies import Scenario, publications
 
 LEADER_SHARE = 2.5  # datagrams of a host for each beacon of its leader, acknowledgements and repairs included
 EVENT_SHARE = 0.3  # datagrams of a host for each event of the network, retransmissions included

@@ -5,10 +5,10 @@ from __future__ import annotations
 import os
 import signal
 
-from emulation.linux import kernel, watch
-from emulation.realtime import live, node, probe
-from emulation.realtime.channel import Channel
-from emulation.realtime.plan import Plan
+from roamcast.emulation.linux import kernel, watch
+from roamcast.emulation.realtime import live, node, probe
+from roamcast.emulation.realtime.channel import Channel
+from roamcast.emulation.realtime.plan import Plan
 
 SELF = "/proc/self/ns/net"
 

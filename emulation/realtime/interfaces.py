@@ -11,11 +11,11 @@ import os
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from emulation import addresses
-from emulation.linux import netlink, port
-from emulation.linux.watch import Link, Watch
-from emulation.realtime.fidelity import few
-from emulation.realtime.plan import Plan
+from roamcast.emulation import addresses
+from roamcast.emulation.linux import netlink, port
+from roamcast.emulation.linux.watch import Link, Watch
+from roamcast.emulation.realtime.fidelity import few
+from roamcast.emulation.realtime.plan import Plan
 
 MTU = 1500
 SETTLES = 0.1  # s that an address may be away without a word: the kernel tells its loss before that of the link

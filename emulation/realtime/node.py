@@ -16,12 +16,12 @@ from pathlib import Path
 
 import trio
 
-from emulation import chance, devices
-from emulation.clock import Clock
-from emulation.corruption import Corrupter
-from emulation.linux import kernel
-from emulation.realtime.channel import Channel
-from emulation.realtime.fidelity import (
+from roamcast.emulation import chance, devices
+from roamcast.emulation.clock import Clock
+from roamcast.emulation.corruption import Corrupter
+from roamcast.emulation.linux import kernel
+from roamcast.emulation.realtime.channel import Channel
+from roamcast.emulation.realtime.fidelity import (
     CALLED,
     DELIVERED,
     HEARD,
@@ -33,18 +33,18 @@ from emulation.realtime.fidelity import (
     UNSENT,
     Tally,
 )
-from emulation.realtime.live import control_socket
-from emulation.realtime.plan import Plan
-from emulation.workload import Workload
-from node import daemon
-from node.broker import Broker
-from node.config import NodeConfig
-from node.control import Control
-from node.roaming.device import Device
-from node.settings import Settings
-from node.shell.logs import Journal, Records
-from node.shell.radio import Radio
-from topologies import publications
+from roamcast.emulation.realtime.live import control_socket
+from roamcast.emulation.realtime.plan import Plan
+from roamcast.emulation.workload import Workload
+from roamcast.node import daemon
+from roamcast.node.broker import Broker
+from roamcast.node.config import NodeConfig
+from roamcast.node.control import Control
+from roamcast.node.roaming.device import Device
+from roamcast.node.settings import Settings
+from roamcast.node.shell.logs import Journal, Records
+from roamcast.node.shell.radio import Radio
+from roamcast.topologies import publications
 
 ENDS = signal.SIGUSR1  # tells a node that the run is over
 COUNT = 0.5  # s between two looks at what was lost

@@ -8,15 +8,15 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import NamedTuple, Protocol
 
-from emulation import addresses
-from emulation.realtime.channel import Channel
-from emulation.realtime.clock import RealTime
-from emulation.realtime.fidelity import Tally, tallies
-from emulation.realtime.stations import Stations
-from emulation.records import AppendOnly
-from mobility import Movement
-from topologies import Scenario
-from topologies.churn import Churn, churn
+from roamcast.emulation import addresses
+from roamcast.emulation.realtime.channel import Channel
+from roamcast.emulation.realtime.clock import RealTime
+from roamcast.emulation.realtime.fidelity import Tally, tallies
+from roamcast.emulation.realtime.stations import Stations
+from roamcast.emulation.records import AppendOnly
+from roamcast.mobility import Movement
+from roamcast.topologies import Scenario
+from roamcast.topologies.churn import Churn, churn
 
 
 class Interface(NamedTuple):

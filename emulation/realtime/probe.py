@@ -14,11 +14,11 @@ from collections.abc import Sequence
 
 import numpy as np
 
-import mobility
-from emulation import addresses
-from emulation.propagation import LogDistance, UnitDisk
-from emulation.realtime.channel import select_one
-from topologies.radio import LogDistanceRadio, UnitDiskRadio
+from roamcast import mobility
+from roamcast.emulation import addresses
+from roamcast.emulation.propagation import LogDistance, UnitDisk
+from roamcast.emulation.realtime.channel import select_one
+from roamcast.topologies.radio import LogDistanceRadio, UnitDiskRadio
 
 PORT = 4711  # UDP; nothing else runs yet
 MAGIC = b"roamcast probe "

@@ -14,12 +14,12 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
-from emulation.linux import kernel, port
-from emulation.realtime import host as host_process
-from emulation.realtime.channel import Channel, close_all_but
-from emulation.realtime.fidelity import SEEN, THAWED, few
-from emulation.realtime.node import COUNT, ENDS
-from emulation.realtime.plan import Plan
+from roamcast.emulation.linux import kernel, port
+from roamcast.emulation.realtime import host as host_process
+from roamcast.emulation.realtime.channel import Channel, close_all_but
+from roamcast.emulation.realtime.fidelity import SEEN, THAWED, few
+from roamcast.emulation.realtime.node import COUNT, ENDS
+from roamcast.emulation.realtime.plan import Plan
 
 PATIENCE = 60.0  # s for any answer before the run
 MOST_TOLD = 20  # disturbances that are told one by one

@@ -6,7 +6,7 @@ that a port last heard is that host's on the air.
 
 from __future__ import annotations
 
-from emulation import addresses
+from roamcast.emulation import addresses
 
 
 class Stations:

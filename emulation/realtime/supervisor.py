@@ -18,12 +18,12 @@ from functools import partial
 from heapq import heappop, heappush
 from typing import Any
 
-from emulation.linux import kernel
-from emulation.linux.watch import Watch
-from emulation.medium import propagation_of
-from emulation.realtime import fidelity, medium, probe
-from emulation.realtime.channel import Channel, HasFileno
-from emulation.realtime.fidelity import (
+from roamcast.emulation.linux import kernel
+from roamcast.emulation.linux.watch import Watch
+from roamcast.emulation.medium import propagation_of
+from roamcast.emulation.realtime import fidelity, medium, probe
+from roamcast.emulation.realtime.channel import Channel, HasFileno
+from roamcast.emulation.realtime.fidelity import (
     DELIVERED,
     NEIGHBORS,
     PUBLISHED,
@@ -33,10 +33,10 @@ from emulation.realtime.fidelity import (
     UNSENT,
     Part,
 )
-from emulation.realtime.interfaces import Interfaces
-from emulation.realtime.plan import Plan
-from emulation.realtime.processes import Failed, Hosts, fork, reaped, wait_for
-from node.keyring import Keyring
+from roamcast.emulation.realtime.interfaces import Interfaces
+from roamcast.emulation.realtime.plan import Plan
+from roamcast.emulation.realtime.processes import Failed, Hosts, fork, reaped, wait_for
+from roamcast.node.keyring import Keyring
 
 LEAD = 0.05, 0.002  # s from the word to the begin of the run: for all, and for each host besides
 PROBE_LEAD = 0.05, 0.0002  # the same of the self-check, for which nothing is to be prepared

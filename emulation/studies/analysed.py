@@ -13,12 +13,12 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
-import topologies
-from analysis import metrics, run, sides
-from analysis.findings import findings
-from analysis.local import Local
-from analysis.metrics import METRICS
-from emulation import rundir, runner
+from roamcast import topologies
+from roamcast.analysis import metrics, run, sides
+from roamcast.analysis.findings import findings
+from roamcast.analysis.local import Local
+from roamcast.analysis.metrics import METRICS
+from roamcast.emulation import rundir, runner
 
 _SCRATCH = "roamcast-run-"  # and the process that works there
 

@@ -14,9 +14,9 @@ matplotlib.use("agg")
 from matplotlib.axes import Axes  # noqa: E402  the backend must be chosen first
 from matplotlib.figure import Figure  # noqa: E402
 
-from emulation.studies.evaluation import Evaluation, Look, Panel  # noqa: E402
-from emulation.studies.points import Point, Tables  # noqa: E402
-from mobility.wholefile import write_whole  # noqa: E402
+from roamcast.emulation.studies.evaluation import Evaluation, Look, Panel  # noqa: E402
+from roamcast.emulation.studies.points import Point, Tables  # noqa: E402
+from roamcast.mobility.wholefile import write_whole  # noqa: E402
 
 
 def _style() -> AbstractContextManager[None]:

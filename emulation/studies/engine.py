@@ -12,7 +12,7 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor, as_completed
 from typing import TYPE_CHECKING, Any
 
-from analysis.errors import AnalysisError
+from roamcast.analysis.errors import AnalysisError
 
 if TYPE_CHECKING:
     from pyspark import SparkContext
@@ -39,7 +39,7 @@ def work(
     """
     if not todo:
         return
-    from analysis import session
+    from roamcast.analysis import session
 
     # a Spark that runs in this process already is of others, too, and stays
     embedded = at_once and master is None and not session.runs()
@@ -64,7 +64,7 @@ def work(
 
 
 def _one(context: SparkContext, run: Callable[[Given], Result], given: Given) -> Result:
-    from analysis.session import reaching
+    from roamcast.analysis.session import reaching
 
     try:
         with reaching(context.master):

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from emulation.studies.points import Swept, Tables
+from roamcast.emulation.studies.points import Swept, Tables
 
 Given = dict[str, Any]  # the parameters of a run, as JSON holds them
 Result = dict[str, Any]  # of one run, as the command that does it writes it

@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from analysis.errors import AnalysisError
-from emulation.studies import results
-from mobility.wholefile import check_place
+from roamcast.analysis.errors import AnalysisError
+from roamcast.emulation.studies import results
+from roamcast.mobility.wholefile import check_place
 
 
 @contextmanager

@@ -11,13 +11,13 @@ import time
 from collections.abc import Sequence
 from typing import Any
 
-import topologies
-from analysis.tally import Known, Tally
-from emulation import runner
-from emulation.worlds.sim.involvement import Involvement
-from emulation.worlds.sim.observe import observe
-from topologies import Scenario
-from topologies.file import names_of
+from roamcast import topologies
+from roamcast.analysis.tally import Known, Tally
+from roamcast.emulation import runner
+from roamcast.emulation.worlds.sim.involvement import Involvement
+from roamcast.emulation.worlds.sim.observe import observe
+from roamcast.topologies import Scenario
+from roamcast.topologies.file import names_of
 
 
 class MeasureError(Exception):

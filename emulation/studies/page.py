@@ -8,11 +8,11 @@ from pathlib import Path
 
 import jinja2
 
-import analysis
-from emulation.studies.evaluation import Evaluation, Given, Panel
-from emulation.studies.points import Tables
-from emulation.studies.verdicts import Verdict
-from mobility.wholefile import write_whole
+from roamcast import analysis
+from roamcast.emulation.studies.evaluation import Evaluation, Given, Panel
+from roamcast.emulation.studies.points import Tables
+from roamcast.emulation.studies.verdicts import Verdict
+from roamcast.mobility.wholefile import write_whole
 
 _TEMPLATES = Path(__file__).resolve().parent / "templates"
 _STYLE = Path(analysis.__file__).resolve().parent / "templates" / "report.css"  # that of the report of a run

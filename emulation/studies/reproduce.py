@@ -13,14 +13,14 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from analysis.errors import AnalysisError
-from emulation.studies import draw, page, results, sweep, tables, verdicts
-from emulation.studies.evaluation import Evaluation, Figure, Given
-from emulation.studies.folder import alone
-from emulation.studies.points import Tables
-from emulation.studies.sweep import Report
-from mobility.stages import stage
-from mobility.wholefile import write_whole
+from roamcast.analysis.errors import AnalysisError
+from roamcast.emulation.studies import draw, page, results, sweep, tables, verdicts
+from roamcast.emulation.studies.evaluation import Evaluation, Figure, Given
+from roamcast.emulation.studies.folder import alone
+from roamcast.emulation.studies.points import Tables
+from roamcast.emulation.studies.sweep import Report
+from roamcast.mobility.stages import stage
+from roamcast.mobility.wholefile import write_whole
 
 MOST_SEEDS = 1000  # a point; all runs are listed before the first
 

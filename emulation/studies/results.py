@@ -14,8 +14,8 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
-from analysis.errors import AnalysisError
-from mobility.wholefile import SCRATCH, write_whole
+from roamcast.analysis.errors import AnalysisError
+from roamcast.mobility.wholefile import SCRATCH, write_whole
 
 # in front of the digest: the form of these files, whichever simulator did the run, and its version
 FORMAT = "roamcast-overlay 1"

@@ -15,15 +15,15 @@ import numpy as np
 from scipy.sparse import csr_array
 from scipy.sparse.csgraph import breadth_first_order
 
-from analysis.markov.recursive import Array, Traffic, Tree
-from emulation import chance, timing, workload
-from mobility import Movement, TraceError
-from mobility.models import Model, ParameterError
-from node.filters import Attributes, Filter, Index, parse
-from topologies import Scenario
-from topologies.notes.radio import half_range
-from topologies.radio import LogDistanceRadio
-from topologies.workload import planned_events
+from roamcast.analysis.markov.recursive import Array, Traffic, Tree
+from roamcast.emulation import chance, timing, workload
+from roamcast.mobility import Movement, TraceError
+from roamcast.mobility.models import Model, ParameterError
+from roamcast.node.filters import Attributes, Filter, Index, parse
+from roamcast.topologies import Scenario
+from roamcast.topologies.notes.radio import half_range
+from roamcast.topologies.radio import LogDistanceRadio
+from roamcast.topologies.workload import planned_events
 
 COVERED = {  # by the model; covering and merging route events as identity does
     "strategy": ("subscription", "hierarchical", "leased"),

@@ -7,13 +7,13 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
-import topologies
-from analysis.errors import AnalysisError
-from emulation import rundir, runner
-from emulation.studies import engine
-from emulation.studies.analysed import outcome
-from emulation.studies.inputs import Inputs
-from topologies import Scenario
+from roamcast import topologies
+from roamcast.analysis.errors import AnalysisError
+from roamcast.emulation import rundir, runner
+from roamcast.emulation.studies import engine
+from roamcast.emulation.studies.analysed import outcome
+from roamcast.emulation.studies.inputs import Inputs
+from roamcast.topologies import Scenario
 
 MOST = 1000  # run directories
 

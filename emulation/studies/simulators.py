@@ -55,43 +55,40 @@ def command(given: dict[str, Any]) -> str:
 @cache
 def simulator(name: str) -> Simulator:
     """A simulator by its name, one a process: runs with the same movement share what is computed of it."""
-    import node
+    from roamcast import node
 
     if name == "overlay":
-        from emulation.studies import overlay
+        from roamcast.emulation.studies import overlay
 
         return Simulator(lambda given: overlay.run(overlay.Parameters.of(given)), code(node, overlay))
     if name == "exchanges":
-        from emulation.studies import overlay
-        from emulation.studies.overlay import exchanges
+        from roamcast.emulation.studies import overlay
+        from roamcast.emulation.studies.overlay import exchanges
 
         return Simulator(exchanges.run, code(node, overlay))
     if name == "optimizing":
-        from emulation.studies import overlay
-        from emulation.studies.overlay import optimizing
+        from roamcast.emulation.studies import overlay
+        from roamcast.emulation.studies.overlay import optimizing
 
         return Simulator(optimizing.run, code(node, overlay))
     if name == "layered":
-        from emulation.studies import layered, overlay
-        from emulation.studies.layered import runs
+        from roamcast.emulation.studies import layered, overlay
+        from roamcast.emulation.studies.layered import runs
 
         return Simulator(runs.run, code(node, overlay, layered))
     if name == "hierarchy":
-        from emulation.studies import overlay
-        from emulation.studies.overlay import hierarchy
+        from roamcast.emulation.studies import overlay
+        from roamcast.emulation.studies.overlay import hierarchy
 
         return Simulator(hierarchy.run, code(node, overlay))
-    import analysis
-    import emulation
-    import mobility
-    import topologies
+    from roamcast import analysis, emulation, mobility, topologies
 
     whole = code(node, mobility, topologies, emulation, analysis)
     if name == "analyse":
-        from emulation.studies.analysed import analysed
+        from roamcast.emulation.studies.analysed import analysed
 
         return Simulator(analysed, whole)
-    from emulation.studies.measure import Measure
+    from roamcast.emulation.studies.measure import Measure
 
     return Simulator(Measure(), whole)
 

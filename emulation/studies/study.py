@@ -17,26 +17,26 @@ from functools import cache
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from analysis import table
-from analysis.errors import AnalysisError
-from analysis.metrics import BY_KEY
-from analysis.statistics import estimate
-from emulation import runner
-from emulation.studies import engine, measure, results, simulators
-from emulation.studies.folder import alone
-from emulation.studies.inputs import Inputs, files_in
-from emulation.studies.sweep import Report
-from mobility import outside
-from mobility.detect import files_of
-from mobility.stages import stage
-from mobility.wholefile import check_place
-from node.schema import config
-from topologies.file import names_of
-from topologies.problems import about, one_line, show
-from topologies.scenario import Scenario
-from topologies.seeds import doubt as seeds_doubt
-from topologies.spelling import PAIRS
-from topologies.study import Setting, Stop, Study
+from roamcast.analysis import table
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.metrics import BY_KEY
+from roamcast.analysis.statistics import estimate
+from roamcast.emulation import runner
+from roamcast.emulation.studies import engine, measure, results, simulators
+from roamcast.emulation.studies.folder import alone
+from roamcast.emulation.studies.inputs import Inputs, files_in
+from roamcast.emulation.studies.sweep import Report
+from roamcast.mobility import outside
+from roamcast.mobility.detect import files_of
+from roamcast.mobility.stages import stage
+from roamcast.mobility.wholefile import check_place
+from roamcast.node.schema import config
+from roamcast.topologies.file import names_of
+from roamcast.topologies.problems import about, one_line, show
+from roamcast.topologies.scenario import Scenario
+from roamcast.topologies.seeds import doubt as seeds_doubt
+from roamcast.topologies.spelling import PAIRS
+from roamcast.topologies.study import Setting, Stop, Study
 
 WIDEST = 0.25  # half of an interval, as a share of all that a metric can be: wider ones say nothing
 OTHER_CODE = "other code made this run: its worker has another checkout, or the code changed during the sweep"

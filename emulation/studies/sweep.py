@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
-from analysis.errors import AnalysisError
-from emulation.studies import engine, results, simulators
-from emulation.studies.evaluation import Evaluation, Given, Panel, Series
-from emulation.studies.points import Swept
+from roamcast.analysis.errors import AnalysisError
+from roamcast.emulation.studies import engine, results, simulators
+from roamcast.emulation.studies.evaluation import Evaluation, Given, Panel, Series
+from roamcast.emulation.studies.points import Swept
 
 Report = Callable[[int, int, int], None]  # runs that ended, of how many, failed ones among them
 

@@ -14,12 +14,12 @@ from pathlib import Path
 
 import numpy as np
 
-from analysis.statistics import estimate
-from analysis.summary import UNSAFE
-from emulation.studies import results, simulators, sweep
-from emulation.studies.evaluation import Evaluation, Given, Panel, Result, Series
-from emulation.studies.points import NOTHING, Point, Swept, Tables
-from mobility.wholefile import write_whole
+from roamcast.analysis.statistics import estimate
+from roamcast.analysis.summary import UNSAFE
+from roamcast.emulation.studies import results, simulators, sweep
+from roamcast.emulation.studies.evaluation import Evaluation, Given, Panel, Result, Series
+from roamcast.emulation.studies.points import NOTHING, Point, Swept, Tables
+from roamcast.mobility.wholefile import write_whole
 
 
 def build(evaluation: Evaluation, panels: Iterable[Panel], seeds: int, common: Given, folder: Path) -> Tables:

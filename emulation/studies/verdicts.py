@@ -15,8 +15,8 @@ import math
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from emulation.studies.evaluation import Claim
-from emulation.studies.points import Point, Swept, Tables
+from roamcast.emulation.studies.evaluation import Claim
+from roamcast.emulation.studies.points import Point, Swept, Tables
 
 
 class Verdict(NamedTuple):

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from emulation.world import World
+from roamcast.emulation.world import World
 
 
 def named(name: str) -> World:
@@ -16,25 +16,25 @@ def named(name: str) -> World:
 
 
 def _sim() -> World:
-    from emulation.worlds.sim.world import WORLD
+    from roamcast.emulation.worlds.sim.world import WORLD
 
     return WORLD
 
 
 def _netns() -> World:
-    from emulation.worlds.netns.world import WORLD
+    from roamcast.emulation.worlds.netns.world import WORLD
 
     return WORLD
 
 
 def _hwsim() -> World:
-    from emulation.worlds.hwsim.world import WORLD
+    from roamcast.emulation.worlds.hwsim.world import WORLD
 
     return WORLD
 
 
 def _mininet() -> World:
-    from emulation.worlds.mininet.world import WORLD
+    from roamcast.emulation.worlds.mininet.world import WORLD
 
     return WORLD
 

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 import shapely
 
-from mobility.formats.marks import NO_DATA
+from roamcast.mobility.formats.marks import NO_DATA
 
 MOST_CORNERS = 500_000  # in one file: a town
 SMALLER = "export only the area in which the hosts move"

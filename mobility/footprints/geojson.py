@@ -12,11 +12,11 @@ from typing import Any
 
 import shapely
 
-from mobility.footprints.feature import LIKE_A_LOSS, NO_SHAPE, SMALLER, Feature, on_earth
-from mobility.footprints.unread import Unread
-from mobility.formats.values import is_nested, members, quoted
-from mobility.geo import crs_problem, within_bounds
-from mobility.textfile import TraceError, open_bytes
+from roamcast.mobility.footprints.feature import LIKE_A_LOSS, NO_SHAPE, SMALLER, Feature, on_earth
+from roamcast.mobility.footprints.unread import Unread
+from roamcast.mobility.formats.values import is_nested, members, quoted
+from roamcast.mobility.geo import crs_problem, within_bounds
+from roamcast.mobility.textfile import TraceError, open_bytes
 
 MOST_TEXT = 1 << 24  # bytes; JSON is parsed as a whole
 _PACKED = re.compile(r'"((?:[^"\\]|\\.){1,255})"=>"((?:[^"\\]|\\.){0,255})"(?:, ?|\Z)')

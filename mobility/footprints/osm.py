@@ -12,7 +12,7 @@ from pathlib import Path
 import numpy as np
 import shapely
 
-from mobility.footprints.feature import (
+from roamcast.mobility.footprints.feature import (
     CROSSES,
     LOSSES,
     MOST_CORNERS,
@@ -28,11 +28,11 @@ from mobility.footprints.feature import (
     is_line,
     on_earth,
 )
-from mobility.footprints.unread import Unread
-from mobility.formats import values
-from mobility.formats.values import quoted
-from mobility.formats.xmlfile import Element, elements
-from mobility.textfile import TraceError
+from roamcast.mobility.footprints.unread import Unread
+from roamcast.mobility.formats import values
+from roamcast.mobility.formats.values import quoted
+from roamcast.mobility.formats.xmlfile import Element, elements
+from roamcast.mobility.textfile import TraceError
 
 MOST_ELEMENTS = 3 * MOST_CORNERS  # a corner takes a node and a reference to it
 MOST_BOUNDS = 1000  # JOSM writes one for each download

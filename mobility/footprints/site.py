@@ -14,8 +14,8 @@ from pathlib import Path
 import numpy as np
 import shapely
 
-from mobility.footprints import geojson, osm, overlaps
-from mobility.footprints.feature import (
+from roamcast.mobility.footprints import geojson, osm, overlaps
+from roamcast.mobility.footprints.feature import (
     CROSSES,
     LIKE_A_LOSS,
     LOSSES,
@@ -31,11 +31,11 @@ from mobility.footprints.feature import (
     is_line,
     is_usual_building,
 )
-from mobility.footprints.shadows import Footprint, Shadows
-from mobility.footprints.unread import Unread
-from mobility.formats.values import is_number, quoted
-from mobility.geo import Origin
-from mobility.textfile import TraceError, open_bytes
+from roamcast.mobility.footprints.shadows import Footprint, Shadows
+from roamcast.mobility.footprints.unread import Unread
+from roamcast.mobility.formats.values import is_number, quoted
+from roamcast.mobility.geo import Origin
+from roamcast.mobility.textfile import TraceError, open_bytes
 
 FARTHEST = 1e6  # m from the origin; the plane distorts shapes beyond
 MOST_LOSS = 1000.0  # dB, or dB/m

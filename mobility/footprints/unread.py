@@ -6,8 +6,8 @@ import re
 from collections import Counter
 from collections.abc import Collection, Iterator
 
-from mobility.footprints.feature import LOSSES, Feature, has, is_filled, is_usual_building
-from mobility.formats.values import is_nested, is_number, quoted
+from roamcast.mobility.footprints.feature import LOSSES, Feature, has, is_filled, is_usual_building
+from roamcast.mobility.formats.values import is_nested, is_number, quoted
 
 NAMED = 6  # different things in the note
 _READ_KEYS = (*LOSSES, "building", "barrier", "landuse", "natural", "man_made", "parking")

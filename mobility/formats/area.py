@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 
 import numpy as np
 
-from mobility.trajectory import Trajectory
+from roamcast.mobility.trajectory import Trajectory
 
 _ROUNDING = 0.01  # m and m/s
 BEYOND = 0.1  # of the side; groups and maps may go a little beyond it

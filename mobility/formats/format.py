@@ -10,11 +10,11 @@ from functools import cached_property
 from pathlib import Path
 from typing import Literal
 
-from mobility.formats.unread import Unread
-from mobility.formats.values import is_number
-from mobility.movement import Movement
-from mobility.options import Options
-from mobility.textfile import open_bytes
+from roamcast.mobility.formats.unread import Unread
+from roamcast.mobility.formats.values import is_number
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.options import Options
+from roamcast.mobility.textfile import open_bytes
 
 HEAD_BYTES, HEAD_LINES = 1 << 16, 40
 Files = Mapping[Path, str | bytes]

@@ -10,7 +10,7 @@ import re
 from collections.abc import Collection, Iterable, Sequence
 from pathlib import Path
 
-from mobility.textfile import TraceError, read_lines
+from roamcast.mobility.textfile import TraceError, read_lines
 
 ENOUGH = 40  # lines that say something, from the begin of a file
 _WIDEST = 4096  # characters of a line that are looked at

@@ -8,9 +8,9 @@ from collections.abc import Iterator, Mapping, Sequence
 
 import numpy as np
 
-from mobility.formats.values import quoted
-from mobility.options import METERS
-from mobility.trajectory import Trajectory
+from roamcast.mobility.formats.values import quoted
+from roamcast.mobility.options import METERS
+from roamcast.mobility.trajectory import Trajectory
 
 _ENOUGH = 5  # legs whose height is their speed
 _LIKE = 0.1  # share by which a speed that a device measured may differ from that of its leg

@@ -9,9 +9,9 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from mobility.formats.values import quoted
-from mobility.movement import Movement
-from mobility.textfile import TraceError
+from roamcast.mobility.formats.values import quoted
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.textfile import TraceError
 
 _NOBODY = re.compile(  # 02:00:00:00:00:00 is what Android tells of every phone; the last: only punctuation
     r"-\d+|[<(\[]?(n/?a|nan|null|nil|none|unknown|undefined|missing|empty|blank|nobody)[>)\]]?|\\n|f{12}|20{10}|[?*/]*"

@@ -6,7 +6,7 @@ import json
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from mobility.formats.values import quoted
+from roamcast.mobility.formats.values import quoted
 
 # their metadata repeat the types of columns; _PL_ is Polars
 _WRITERS = (b"ARROW:", b"PARQUET:", b"pandas", b"org.apache.spark.", b"_PL_CATEGORICAL", b"_PL_ENUM_VALUES")

@@ -1,14 +1,14 @@
 """All trace formats, by name."""
 
-from mobility.formats import (
+from roamcast.mobility.formats import (
     bonnmotion,
     contacts,
     ns2,
     tables,
 )
-from mobility.formats.format import Format
-from mobility.formats.gps import crawdad, geojson, gpsd, gpsdat, gpx, kml, nmea
-from mobility.formats.simulators import core, emane, exports, mininet, ns3, one, sumo
+from roamcast.mobility.formats.format import Format
+from roamcast.mobility.formats.gps import crawdad, geojson, gpsd, gpsdat, gpx, kml, nmea
+from roamcast.mobility.formats.simulators import core, emane, exports, mininet, ns3, one, sumo
 
 FORMATS: dict[str, Format] = {
     format.name: format

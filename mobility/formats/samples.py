@@ -10,14 +10,14 @@ from pathlib import Path
 
 import numpy as np
 
-from mobility.formats import marks
-from mobility.formats.format import Source
-from mobility.formats.values import Timestamps, quoted
-from mobility.geo import Origin, origin_of
-from mobility.movement import Movement
-from mobility.options import SECONDS
-from mobility.textfile import FARTHEST, MOST_NODES, NotUnderstood, TraceError, base_name
-from mobility.trajectory import Trajectory
+from roamcast.mobility.formats import marks
+from roamcast.mobility.formats.format import Source
+from roamcast.mobility.formats.values import Timestamps, quoted
+from roamcast.mobility.geo import Origin, origin_of
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.options import SECONDS
+from roamcast.mobility.textfile import FARTHEST, MOST_NODES, NotUnderstood, TraceError, base_name
+from roamcast.mobility.trajectory import Trajectory
 
 OPTIONS = ("unsorted", "duplicates", "absent", "unplaced")  # of every format that uses `Samples`
 RECORDED = (*OPTIONS, "gaps", "max_gap")  # of those in which a long time between records is a gap, not a leg

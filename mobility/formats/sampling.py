@@ -6,11 +6,11 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from mobility.formats.format import Target
-from mobility.formats.samples import MOST_SAMPLES
-from mobility.movement import Movement
-from mobility.textfile import TraceError
-from mobility.trajectory import Trajectory
+from roamcast.mobility.formats.format import Target
+from roamcast.mobility.formats.samples import MOST_SAMPLES
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.textfile import TraceError
+from roamcast.mobility.trajectory import Trajectory
 
 
 def extent(movement: Movement) -> tuple[float, float]:

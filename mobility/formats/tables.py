@@ -14,15 +14,23 @@ from typing import Any
 
 import numpy as np
 
-from mobility.formats import marks, parquetfooter, parquetpages
-from mobility.formats.format import Files, Format, Head, Holds, Match, Source, Target
-from mobility.formats.samples import MOST_NAME, MOST_SAMPLES, RECORDED, Samples
-from mobility.formats.sampling import extent, present_at, segments
-from mobility.formats.unread import Unread
-from mobility.formats.values import Thousands, is_number, number, quoted
-from mobility.movement import Movement
-from mobility.options import METERS, SECONDS, Options
-from mobility.textfile import ALWAYS_UNPACKED, MOST_BYTES, MOST_RATIO, NotUnderstood, TraceError, open_bytes, read_lines
+from roamcast.mobility.formats import marks, parquetfooter, parquetpages
+from roamcast.mobility.formats.format import Files, Format, Head, Holds, Match, Source, Target
+from roamcast.mobility.formats.samples import MOST_NAME, MOST_SAMPLES, RECORDED, Samples
+from roamcast.mobility.formats.sampling import extent, present_at, segments
+from roamcast.mobility.formats.unread import Unread
+from roamcast.mobility.formats.values import Thousands, is_number, number, quoted
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.options import METERS, SECONDS, Options
+from roamcast.mobility.textfile import (
+    ALWAYS_UNPACKED,
+    MOST_BYTES,
+    MOST_RATIO,
+    NotUnderstood,
+    TraceError,
+    open_bytes,
+    read_lines,
+)
 
 _HEADINGS = {
     "time": "time t timestamp datetime",

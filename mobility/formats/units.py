@@ -10,10 +10,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from mobility.formats.values import quoted
-from mobility.movement import Movement
-from mobility.options import METERS
-from mobility.trajectory import Trajectory
+from roamcast.mobility.formats.values import quoted
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.options import METERS
+from roamcast.mobility.trajectory import Trajectory
 
 _MOVES = 5  # of a host, at least, to judge it
 _MUCH = 20.0  # times; less than the 60 of minutes and the 100 of cm, by what hosts differ anyway

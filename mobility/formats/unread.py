@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterable
 from pathlib import Path
 
-from mobility.formats.values import quoted
+from roamcast.mobility.formats.values import quoted
 
 _SHOWN = 6  # names in the note
 _LONGEST = 200  # characters of a comment that may be harmless

@@ -9,7 +9,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
-from mobility.textfile import FARTHEST, TraceError
+from roamcast.mobility.textfile import FARTHEST, TraceError
 
 NO_ZONE = "timestamps without a time zone are read as UTC"
 # Python takes more: it reads 10:30.5, which may be mm:ss.f, as 10:30:00.5, and the zone +05.5 likewise, and

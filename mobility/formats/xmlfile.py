@@ -14,9 +14,9 @@ from functools import partial
 from pathlib import Path
 from xml.parsers import expat
 
-from mobility.formats import values
-from mobility.formats.unread import Unread
-from mobility.textfile import MOST_LINE, NotUnderstood, TraceError, Truncated, open_bytes
+from roamcast.mobility.formats import values
+from roamcast.mobility.formats.unread import Unread
+from roamcast.mobility.textfile import MOST_LINE, NotUnderstood, TraceError, Truncated, open_bytes
 
 MOST_DEPTH, MOST_NAMES, MOST_TAG = 32, 10_000, 1 << 19  # elements; distinct tags and attributes; bytes
 _CHUNK = 1 << 16

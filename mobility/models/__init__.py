@@ -3,14 +3,14 @@
 To add a model, subclass `Model` and list it in `MODELS`. Scenarios and `roamcast trace generate` both use that table.
 """
 
-from mobility.models.direction import RandomDirection
-from mobility.models.gauss_markov import GaussMarkov
-from mobility.models.group import ReferencePointGroup
-from mobility.models.manhattan import ManhattanGrid
-from mobility.models.model import Model, ParameterError
-from mobility.models.static import StaticGrid, StaticRandom
-from mobility.models.walk import RandomWalk
-from mobility.models.waypoint import RandomWaypoint
+from roamcast.mobility.models.direction import RandomDirection
+from roamcast.mobility.models.gauss_markov import GaussMarkov
+from roamcast.mobility.models.group import ReferencePointGroup
+from roamcast.mobility.models.manhattan import ManhattanGrid
+from roamcast.mobility.models.model import Model, ParameterError
+from roamcast.mobility.models.static import StaticGrid, StaticRandom
+from roamcast.mobility.models.walk import RandomWalk
+from roamcast.mobility.models.waypoint import RandomWaypoint
 
 __all__ = [
     "MODELS",

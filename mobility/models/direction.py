@@ -13,7 +13,7 @@ from typing import Literal
 
 from pydantic import Field
 
-from mobility.models.model import (
+from roamcast.mobility.models.model import (
     Ignore,
     Pauses,
     SpeedRangeModel,
@@ -23,8 +23,8 @@ from mobility.models.model import (
     long_pauses,
     short_ignore,
 )
-from mobility.models.paths import Waypoint, advance, anywhere, collect, mean_pace, steady_speed, streams
-from mobility.trajectory import Trajectory
+from roamcast.mobility.models.paths import Waypoint, advance, anywhere, collect, mean_pace, steady_speed, streams
+from roamcast.mobility.trajectory import Trajectory
 
 
 class RandomDirection(SpeedRangeModel):

@@ -15,9 +15,9 @@ from typing import Literal
 
 from pydantic import Field
 
-from mobility.models.model import Ignore, Speed, SpeedRangeModel, Speeds, check_speed, check_work, short_ignore
-from mobility.models.paths import Waypoint, anywhere, bounce_rate, bouncing, collect, streams
-from mobility.trajectory import Trajectory
+from roamcast.mobility.models.model import Ignore, Speed, SpeedRangeModel, Speeds, check_speed, check_work, short_ignore
+from roamcast.mobility.models.paths import Waypoint, anywhere, bounce_rate, bouncing, collect, streams
+from roamcast.mobility.trajectory import Trajectory
 
 
 class GaussMarkov(SpeedRangeModel):

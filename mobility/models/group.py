@@ -17,8 +17,8 @@ from typing import ClassVar, Literal
 
 from pydantic import Field
 
-from mobility.models import waypoint
-from mobility.models.model import (
+from roamcast.mobility.models import waypoint
+from roamcast.mobility.models.model import (
     Ignore,
     Length,
     ParameterError,
@@ -30,8 +30,8 @@ from mobility.models.model import (
     check_work,
     long_pauses,
 )
-from mobility.models.paths import Pair, Waypoint, collect, mean_pace, streams
-from mobility.trajectory import Trajectory
+from roamcast.mobility.models.paths import Pair, Waypoint, collect, mean_pace, streams
+from roamcast.mobility.trajectory import Trajectory
 
 TRIES = 20  # to find a new offset that a host can reach within the speed limits
 

@@ -15,7 +15,7 @@ from typing import Literal
 
 from pydantic import Field
 
-from mobility.models.model import (
+from roamcast.mobility.models.model import (
     SLOWEST,
     Length,
     Model,
@@ -26,8 +26,8 @@ from mobility.models.model import (
     check_work,
     long_pauses,
 )
-from mobility.models.paths import Pair, Waypoint, collect, streams
-from mobility.trajectory import Trajectory
+from roamcast.mobility.models.paths import Pair, Waypoint, collect, streams
+from roamcast.mobility.trajectory import Trajectory
 
 
 class ManhattanGrid(Model):

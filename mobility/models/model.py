@@ -9,9 +9,9 @@ from typing import Annotated, ClassVar
 
 from pydantic import BaseModel, ConfigDict, Field, Strict
 
-from mobility.models.paths import Pair
-from mobility.movement import Movement
-from mobility.trajectory import Trajectory
+from roamcast.mobility.models.paths import Pair
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.trajectory import Trajectory
 
 SLOWEST = 1e-6  # m/s; slower legs last too long for floating-point times
 MOST_STEPS = 20_000_000  # expected, for all hosts together, to bound time and memory

@@ -9,7 +9,7 @@ from random import Random
 
 import numpy as np
 
-from mobility.trajectory import Trajectory
+from roamcast.mobility.trajectory import Trajectory
 
 Pair = tuple[float, float]
 Waypoint = tuple[float, float, float]  # t, x, y

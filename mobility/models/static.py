@@ -12,9 +12,9 @@ from typing import ClassVar, Literal
 
 from pydantic import Field
 
-from mobility.models.model import Model, ParameterError
-from mobility.models.paths import anywhere, collect, streams
-from mobility.trajectory import Trajectory
+from roamcast.mobility.models.model import Model, ParameterError
+from roamcast.mobility.models.paths import anywhere, collect, streams
+from roamcast.mobility.trajectory import Trajectory
 
 
 class StaticGrid(Model):

@@ -14,9 +14,18 @@ from typing import Literal
 
 from pydantic import Field
 
-from mobility.models.model import Length, SpeedRangeModel, Speeds, check_speed, check_work
-from mobility.models.paths import Waypoint, anywhere, bounce_rate, bouncing, collect, mean_pace, steady_speed, streams
-from mobility.trajectory import Trajectory
+from roamcast.mobility.models.model import Length, SpeedRangeModel, Speeds, check_speed, check_work
+from roamcast.mobility.models.paths import (
+    Waypoint,
+    anywhere,
+    bounce_rate,
+    bouncing,
+    collect,
+    mean_pace,
+    steady_speed,
+    streams,
+)
+from roamcast.mobility.trajectory import Trajectory
 
 
 class RandomWalk(SpeedRangeModel):

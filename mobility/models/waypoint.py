@@ -16,7 +16,7 @@ from typing import Literal
 import numpy as np
 from pydantic import Field
 
-from mobility.models.model import (
+from roamcast.mobility.models.model import (
     ParameterError,
     Pauses,
     SpeedRangeModel,
@@ -26,9 +26,9 @@ from mobility.models.model import (
     check_speed,
     long_pauses,
 )
-from mobility.models.paths import Pair, anywhere, mean_pace, steady_speed, streams
-from mobility.movement import Movement
-from mobility.trajectory import Trajectory
+from roamcast.mobility.models.paths import Pair, anywhere, mean_pace, steady_speed, streams
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.trajectory import Trajectory
 
 STARTS = ("steady", "classic")
 MOST_WAYPOINTS = 50_000_000  # of all hosts together, to bound memory

@@ -14,13 +14,13 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import NamedTuple, Protocol
 
-from node import wire
-from node.exchange.gate import Gate
-from node.ids import LinkId
-from node.intake import Intake
-from node.routing.table import FilterHash, SubscriptionTable
-from node.seams import ExchangeNotices, Host, LinkMessages, OpeningChannels
-from node.trees import Exchanging
+from roamcast.node import wire
+from roamcast.node.exchange.gate import Gate
+from roamcast.node.ids import LinkId
+from roamcast.node.intake import Intake
+from roamcast.node.routing.table import FilterHash, SubscriptionTable
+from roamcast.node.seams import ExchangeNotices, Host, LinkMessages, OpeningChannels
+from roamcast.node.trees import Exchanging
 
 
 class Routing(Protocol):

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from node.environment import Runtime
+from roamcast.node.environment import Runtime
 
 ATTEMPTS = 4
 FIRST_PAUSE = 1 / 8  # of exchange_wait, at most; it doubles with each attempt

@@ -16,11 +16,11 @@ from collections import deque
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from node import wire
-from node.event import size_of
-from node.exchange import Surroundings
-from node.ids import LinkId
-from node.routing.backlog import PAUSE, one_slice
+from roamcast.node import wire
+from roamcast.node.event import size_of
+from roamcast.node.exchange import Surroundings
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.backlog import PAUSE, one_slice
 
 
 class Place(NamedTuple):

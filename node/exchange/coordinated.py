@@ -15,18 +15,18 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from node import wire
-from node.bucket import Bucket
-from node.environment import Timer
-from node.exchange import Surroundings
-from node.exchange.attempts import Attempts
-from node.exchange.colors import Place
-from node.exchange.course import FALLBACKS, Course
-from node.ids import LinkId, NodeId
-from node.memory import Memory
-from node.neighbors import PEERS
-from node.routes import Route, place
-from node.trees import Plan
+from roamcast.node import wire
+from roamcast.node.bucket import Bucket
+from roamcast.node.environment import Timer
+from roamcast.node.exchange import Surroundings
+from roamcast.node.exchange.attempts import Attempts
+from roamcast.node.exchange.colors import Place
+from roamcast.node.exchange.course import FALLBACKS, Course
+from roamcast.node.ids import LinkId, NodeId
+from roamcast.node.memory import Memory
+from roamcast.node.neighbors import PEERS
+from roamcast.node.routes import Route, place
+from roamcast.node.trees import Plan
 
 LONGEST = 128  # brokers in a cycle (schema/messages.toml)
 REMEMBERED = 64  # channels that run out, and exchanges that fell back

@@ -29,15 +29,15 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from enum import auto
 
-from node import wire
-from node.allowance import work_of
-from node.exchange import Surroundings
-from node.exchange.colors import Colors, Place
-from node.ids import LinkId
-from node.routing.backlog import LARGE, PAUSE, Budget
-from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
-from node.state import Changes, State, changed
-from node.trees import Plan
+from roamcast.node import wire
+from roamcast.node.allowance import work_of
+from roamcast.node.exchange import Surroundings
+from roamcast.node.exchange.colors import Colors, Place
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.backlog import LARGE, PAUSE, Budget
+from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
+from roamcast.node.state import Changes, State, changed
+from roamcast.node.trees import Plan
 
 FILTERS = frozenset({wire.Sub, wire.Unsub, wire.Snapshot, wire.Owned})  # what changes the table of a link
 REPLAY = wire.Sub((), 0)  # relayed to a new end: ask for a replay over the new link

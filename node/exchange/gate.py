@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from node import wire
-from node.ids import LinkId
-from node.seams import AcknowledgedChannels
+from roamcast.node import wire
+from roamcast.node.ids import LinkId
+from roamcast.node.seams import AcknowledgedChannels
 
 Send = Callable[[Sequence[LinkId], wire.Message], None]
 

@@ -1,8 +1,8 @@
 """The filter language, matching, covering and merging of filters."""
 
-from node.filters.covering import cost, covers, like_interval, merge, never, overlap_cost, overlaps, weight
-from node.filters.index import Index
-from node.filters.language import (
+from roamcast.node.filters.covering import cost, covers, like_interval, merge, never, overlap_cost, overlaps, weight
+from roamcast.node.filters.index import Index
+from roamcast.node.filters.language import (
     Attributes,
     Constraint,
     Filter,
@@ -11,8 +11,8 @@ from node.filters.language import (
     attributes_as_record,
     check_attributes,
 )
-from node.filters.merging import mergers
-from node.filters.parser import parse
+from roamcast.node.filters.merging import mergers
+from roamcast.node.filters.parser import parse
 
 __all__ = [
     "Attributes",

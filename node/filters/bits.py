@@ -13,9 +13,9 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Hashable, Iterable, Iterator
 from typing import Any
 
-from node.filters.language import ORDERINGS, Attributes, Constraint, Filter, Value, type_of
-from node.filters.meter import Meter, satisfied, searching
-from node.filters.shrinking import take
+from roamcast.node.filters.language import ORDERINGS, Attributes, Constraint, Filter, Value, type_of
+from roamcast.node.filters.meter import Meter, satisfied, searching
+from roamcast.node.filters.shrinking import take
 
 MOST = 16384  # filters in a block: memory for the bits of a filter grows with it
 PIECE = 64  # bounds that stand together; what an event costs and the memory for a bound balance there

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Generic, TypeVar
 
-from node.filters.language import Filter
+from roamcast.node.filters.language import Filter
 
 R = TypeVar("R")
 

@@ -15,10 +15,10 @@ from collections.abc import Hashable, Iterable
 from itertools import count
 from typing import NamedTuple, cast
 
-from node.filters.caching import cached
-from node.filters.covering import is_unusual
-from node.filters.language import Filter, type_of
-from node.filters.shrinking import take
+from roamcast.node.filters.caching import cached
+from roamcast.node.filters.covering import is_unusual
+from roamcast.node.filters.language import Filter, type_of
+from roamcast.node.filters.shrinking import take
 
 Bounds = tuple[float, float]
 Shelves = dict[Hashable, dict[int, Bounds]]  # by attribute, or by attribute and value: the filters' serial numbers

@@ -20,9 +20,9 @@ from functools import lru_cache
 from itertools import combinations, groupby, permutations
 from typing import Any, AnyStr, NamedTuple
 
-from node.filters.caching import cached
-from node.filters.language import MAX_CHOICES, Constraint, Filter, FilterError, Value, type_of
-from node.filters.meter import searching
+from roamcast.node.filters.caching import cached
+from roamcast.node.filters.language import MAX_CHOICES, Constraint, Filter, FilterError, Value, type_of
+from roamcast.node.filters.meter import searching
 
 WIDE = 5  # two values of `in` that are closer are more likely two rooms or levels than the ends of an interval
 _TYPES = ("text", "number", "bool", "bytes")

@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 
-from node.filters.language import is_plain_name, quoted
+from roamcast.node.filters.language import is_plain_name, quoted
 
 LONGEST = 200  # characters of a text that is looked at; longer ones get the plain error
 

@@ -12,10 +12,10 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterable
 
-from node.filters.bits import MOST, Block, Entry, key_of
-from node.filters.language import Attributes, Constraint, Filter
-from node.filters.meter import UNLIMITED, Exhausted, Meter, satisfied
-from node.filters.shrinking import take
+from roamcast.node.filters.bits import MOST, Block, Entry, key_of
+from roamcast.node.filters.language import Attributes, Constraint, Filter
+from roamcast.node.filters.meter import UNLIMITED, Exhausted, Meter, satisfied
+from roamcast.node.filters.shrinking import take
 
 _FEW = 8  # filters up to which each is tested by itself, for speed and memory
 

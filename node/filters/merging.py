@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Generator, Hashable, Iterable, Iterator
 
-from node.filters.covering import cost, merge
-from node.filters.language import HASH_BYTES, MAX_CHOICES, Filter
+from roamcast.node.filters.covering import cost, merge
+from roamcast.node.filters.language import HASH_BYTES, MAX_CHOICES, Filter
 
 Group = tuple[Filter, ...]
 Merged = tuple[tuple[Filter, Group], ...]  # (merger, members)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable
 
-from node.filters.language import Attributes, Constraint, Filter
+from roamcast.node.filters.language import Attributes, Constraint, Filter
 
 
 class Exhausted(Exception):

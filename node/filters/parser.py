@@ -17,8 +17,8 @@ from __future__ import annotations
 import re
 from typing import NamedTuple, NoReturn
 
-from node.filters import dialects
-from node.filters.language import (
+from roamcast.node.filters import dialects
+from roamcast.node.filters.language import (
     ESCAPES,
     OPERATORS,
     WORDS,
@@ -27,7 +27,7 @@ from node.filters.language import (
     FilterError,
     Value,
 )
-from node.schema.numbers import beyond_doubles
+from roamcast.node.schema.numbers import beyond_doubles
 
 MAX_TEXT = 65536  # characters read
 

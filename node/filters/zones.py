@@ -18,10 +18,10 @@ from collections import defaultdict
 from collections.abc import Generator, Iterable, Iterator, Sequence
 from itertools import pairwise
 
-from node.filters.caching import Cached
-from node.filters.covering import overlap_cost, overlaps
-from node.filters.language import Constraint, Filter, Value
-from node.filters.meter import searching
+from roamcast.node.filters.caching import Cached
+from roamcast.node.filters.covering import overlap_cost, overlaps
+from roamcast.node.filters.language import Constraint, Filter, Value
+from roamcast.node.filters.meter import searching
 
 Zone = frozenset[Filter]
 # Of the event space, by a set of filters as bits. The bits are kept as bytes, whose hash is salted. That of an integer

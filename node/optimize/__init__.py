@@ -12,9 +12,9 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import NamedTuple, Protocol
 
-from node.ids import EventId, LinkId, NodeId
-from node.routing.table import SubscriptionTable
-from node.seams import Channels, Exchanger, Host, LinkMessages
+from roamcast.node.ids import EventId, LinkId, NodeId
+from roamcast.node.routing.table import SubscriptionTable
+from roamcast.node.seams import Channels, Exchanger, Host, LinkMessages
 
 
 class Costs(Protocol):

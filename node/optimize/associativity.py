@@ -24,20 +24,20 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, NamedTuple
 
-from node import wire
-from node.bucket import Bucket
-from node.environment import Timer
-from node.filters import Filter
-from node.filters.zones import NOWHERE, Size, Zone, ZoneError, measuring, overlapping
-from node.footprint import footprint_of
-from node.ids import EventId, LinkId, NodeId
-from node.memory import Memory
-from node.optimize import Surroundings
-from node.rhythm import Periodic
-from node.routes import Route
-from node.routing.backlog import PAUSE, Backlog, Budget, Job
-from node.routing.table import digest_of
-from node.seams import LinkMessages
+from roamcast.node import wire
+from roamcast.node.bucket import Bucket
+from roamcast.node.environment import Timer
+from roamcast.node.filters import Filter
+from roamcast.node.filters.zones import NOWHERE, Size, Zone, ZoneError, measuring, overlapping
+from roamcast.node.footprint import footprint_of
+from roamcast.node.ids import EventId, LinkId, NodeId
+from roamcast.node.memory import Memory
+from roamcast.node.optimize import Surroundings
+from roamcast.node.rhythm import Periodic
+from roamcast.node.routes import Route
+from roamcast.node.routing.backlog import PAUSE, Backlog, Budget, Job
+from roamcast.node.routing.table import digest_of
+from roamcast.node.seams import LinkMessages
 
 MAX_ZONE = 64  # filters of a zone in a message (schema/messages.toml)
 MAX_ZONE_BYTES = 8192

@@ -15,17 +15,17 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 
-from node import wire
-from node.bucket import Bucket
-from node.ids import EventId, LinkId, NodeId
-from node.optimize import Surroundings
-from node.optimize.bloom import Cache, Sample
-from node.optimize.cycle import Cycle, Heuristic
-from node.optimize.environment import BROKERS, Environment
-from node.quota import Quota
-from node.rhythm import Periodic
-from node.routes import Route, has_come, place
-from node.seams import LinkMessages
+from roamcast.node import wire
+from roamcast.node.bucket import Bucket
+from roamcast.node.ids import EventId, LinkId, NodeId
+from roamcast.node.optimize import Surroundings
+from roamcast.node.optimize.bloom import Cache, Sample
+from roamcast.node.optimize.cycle import Cycle, Heuristic
+from roamcast.node.optimize.environment import BROKERS, Environment
+from roamcast.node.quota import Quota
+from roamcast.node.rhythm import Periodic
+from roamcast.node.routes import Route, has_come, place
+from roamcast.node.seams import LinkMessages
 
 DEAREST = 1e12  # of a link or a broker, so that no sum overflows
 DEAREST_ESTIMATE = 1e30

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import NamedTuple, Protocol
 
-from node.ids import NodeId
-from node.routes import Route
+from roamcast.node.ids import NodeId
+from roamcast.node.routes import Route
 
 
 class Cycle(NamedTuple):

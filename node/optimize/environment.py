@@ -6,9 +6,9 @@ the messages, so that all brokers of a cycle judge by the same numbers.
 
 from __future__ import annotations
 
-from node.ids import NodeId
-from node.memory import Memory
-from node.optimize.bloom import Sample
+from roamcast.node.ids import NodeId
+from roamcast.node.memory import Memory
+from roamcast.node.optimize.bloom import Sample
 
 BROKERS = 512  # the most that are remembered
 

@@ -5,9 +5,9 @@ jaeger-self-managing-thesis, sections 5.4.2 and 5.6.
 
 from __future__ import annotations
 
-from node.optimize import Optimizer, Surroundings
-from node.optimize.consensus import Consensus
-from node.optimize.cycle import Cycle, Interests
+from roamcast.node.optimize import Optimizer, Surroundings
+from roamcast.node.optimize.consensus import Consensus
+from roamcast.node.optimize.cycle import Cycle, Interests
 
 
 class MaximumInterestTree:

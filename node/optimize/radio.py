@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from node import airtime
-from node.ids import NodeId
-from node.quality import Qualities
-from node.seams import Host, LossyNeighborhood
+from roamcast.node import airtime
+from roamcast.node.ids import NodeId
+from roamcast.node.quality import Qualities
+from roamcast.node.seams import Host, LossyNeighborhood
 
 TYPICAL = 200  # bytes of a datagram with an event
 WORST_LOSS = 0.9

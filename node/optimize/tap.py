@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from node import wire
-from node.event import id_of
-from node.filters import Filter
-from node.ids import LinkId
-from node.optimize import Optimizer
-from node.seams import FencedRouter
+from roamcast.node import wire
+from roamcast.node.event import id_of
+from roamcast.node.filters import Filter
+from roamcast.node.ids import LinkId
+from roamcast.node.optimize import Optimizer
+from roamcast.node.seams import FencedRouter
 
 
 class Tap:

@@ -26,10 +26,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Generic, NamedTuple, Protocol, TypeVar
 
-from node.filters import Filter
-from node.ids import LinkId, NodeId
-from node.routing.table import FilterHash, SubscriptionTable
-from node.seams import Channels, Host, LinkMessages, OffTree, RoutedMessages
+from roamcast.node.filters import Filter
+from roamcast.node.ids import LinkId, NodeId
+from roamcast.node.routing.table import FilterHash, SubscriptionTable
+from roamcast.node.seams import Channels, Host, LinkMessages, OffTree, RoutedMessages
 
 # reconfiguration path: near old end, ..., near new end, far new end, ..., far old end
 Path = tuple[NodeId, ...]

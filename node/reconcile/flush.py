@@ -15,11 +15,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection
 
-from node import wire
-from node.ids import LinkId
-from node.memory import Once
-from node.reconcile import Path, Replacement, Routing, Surroundings, crossing
-from node.seams import LinkMessages
+from roamcast.node import wire
+from roamcast.node.ids import LinkId
+from roamcast.node.memory import Once
+from roamcast.node.reconcile import Path, Replacement, Routing, Surroundings, crossing
+from roamcast.node.seams import LinkMessages
 
 REMEMBERED = 256  # reconfigurations whose FLUSH was here
 

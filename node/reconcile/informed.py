@@ -15,13 +15,13 @@ recorded.
 
 from __future__ import annotations
 
-from node.ids import LinkId
-from node.memory import Memory
-from node.reconcile import ANNOUNCED, NEW_ENDS, OLD_ENDS, OTHERS, Path, Replacement, Routing, Surroundings
-from node.reconcile.flush import Flush
-from node.reconcile.new_end import NewEnd
-from node.reconcile.old_end import OldEnd
-from node.reconcile.pending import Pending
+from roamcast.node.ids import LinkId
+from roamcast.node.memory import Memory
+from roamcast.node.reconcile import ANNOUNCED, NEW_ENDS, OLD_ENDS, OTHERS, Path, Replacement, Routing, Surroundings
+from roamcast.node.reconcile.flush import Flush
+from roamcast.node.reconcile.new_end import NewEnd
+from roamcast.node.reconcile.old_end import OldEnd
+from roamcast.node.reconcile.pending import Pending
 
 
 class Informed:

@@ -15,14 +15,14 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from node import wire
-from node.environment import Timer
-from node.ids import LinkId
-from node.reconcile import EVERYTHING, Everything, Path, Replacement, Routing, Surroundings
-from node.reconcile.flush import Flush
-from node.reconcile.words import Words
-from node.routing.table import FilterHash
-from node.seams import RoutedMessages
+from roamcast.node import wire
+from roamcast.node.environment import Timer
+from roamcast.node.ids import LinkId
+from roamcast.node.reconcile import EVERYTHING, Everything, Path, Replacement, Routing, Surroundings
+from roamcast.node.reconcile.flush import Flush
+from roamcast.node.reconcile.words import Words
+from roamcast.node.routing.table import FilterHash
+from roamcast.node.seams import RoutedMessages
 
 
 class Waiting(NamedTuple):

@@ -6,11 +6,11 @@ towards the lost neighbor only.
 
 from __future__ import annotations
 
-from node import wire
-from node.ids import LinkId
-from node.memory import Memory
-from node.reconcile import Path, Routing, Surroundings, crossing
-from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
+from roamcast.node import wire
+from roamcast.node.ids import LinkId
+from roamcast.node.memory import Memory
+from roamcast.node.reconcile import Path, Routing, Surroundings, crossing
+from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
 
 OVERTAKEN = 64  # reconfigurations
 # A neighbor can name a replacement again and again in a short message, and P may fill a hundred datagrams each time.

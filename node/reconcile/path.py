@@ -26,21 +26,21 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from node import wire
-from node.environment import Timer
-from node.filters import Filter
-from node.ids import LinkId
-from node.memory import Memory
-from node.reconcile import ANNOUNCED, NEW_ENDS, Path, Replacement, Routing, Surroundings, crossing
-from node.reconcile.flush import Flush
-from node.reconcile.new_end import NewEnd
-from node.reconcile.old_end import OldEnd
-from node.reconcile.pending import Pending
-from node.reconcile.reservation import Course, Reservation
-from node.routing.backlog import LARGE, PAUSE
-from node.routing.resync import ANSWER_PAUSE
-from node.routing.table import FilterHash
-from node.seams import LinkMessages, RoutedMessages
+from roamcast.node import wire
+from roamcast.node.environment import Timer
+from roamcast.node.filters import Filter
+from roamcast.node.ids import LinkId
+from roamcast.node.memory import Memory
+from roamcast.node.reconcile import ANNOUNCED, NEW_ENDS, Path, Replacement, Routing, Surroundings, crossing
+from roamcast.node.reconcile.flush import Flush
+from roamcast.node.reconcile.new_end import NewEnd
+from roamcast.node.reconcile.old_end import OldEnd
+from roamcast.node.reconcile.pending import Pending
+from roamcast.node.reconcile.reservation import Course, Reservation
+from roamcast.node.routing.backlog import LARGE, PAUSE
+from roamcast.node.routing.resync import ANSWER_PAUSE
+from roamcast.node.routing.table import FilterHash
+from roamcast.node.seams import LinkMessages, RoutedMessages
 
 MAX_REMOVE = 1024  # hashes in a REC (schema/messages.toml)
 MAX_BYTES = 40000  # of its filters, so that REC is one message of a channel

@@ -11,9 +11,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from node.environment import Timer
-from node.ids import LinkId
-from node.reconcile import Routing, Surroundings
+from roamcast.node.environment import Timer
+from roamcast.node.ids import LinkId
+from roamcast.node.reconcile import Routing, Surroundings
 
 MAX_PENDING = 64  # lost links that wait; beyond them the oldest is processed
 

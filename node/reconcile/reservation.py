@@ -12,13 +12,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from node import wire
-from node.environment import Timer
-from node.ids import LinkId
-from node.reconcile import Path, Routing, Surroundings, crossing
-from node.reconcile.new_end import NewEnd
-from node.routes import place
-from node.seams import LinkMessages
+from roamcast.node import wire
+from roamcast.node.environment import Timer
+from roamcast.node.ids import LinkId
+from roamcast.node.reconcile import Path, Routing, Surroundings, crossing
+from roamcast.node.reconcile.new_end import NewEnd
+from roamcast.node.routes import place
+from roamcast.node.seams import LinkMessages
 
 
 class Course:

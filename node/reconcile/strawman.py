@@ -7,9 +7,9 @@ lost and a new link belong together.
 
 from __future__ import annotations
 
-from node.ids import LinkId
-from node.reconcile import Links, Path, Surroundings
-from node.seams import LinkMessages, RoutedMessages
+from roamcast.node.ids import LinkId
+from roamcast.node.reconcile import Links, Path, Surroundings
+from roamcast.node.seams import LinkMessages, RoutedMessages
 
 
 class Strawman:

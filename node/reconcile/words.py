@@ -5,10 +5,10 @@ cugola-frey-murphy-picco-dynamic-topology, section IV-B. The set P of an ACTIVAT
 
 from __future__ import annotations
 
-from node import wire
-from node.ids import LinkId
-from node.memory import Memory
-from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
+from roamcast.node import wire
+from roamcast.node.ids import LinkId
+from roamcast.node.memory import Memory
+from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
 
 WORDS = 64  # reconfigurations whose ACTIVATE is here; of more the one heard of longest ago is forgotten
 COMPLETE = -1  # beside the numbers of parts

@@ -18,12 +18,12 @@ from __future__ import annotations
 
 from typing import NamedTuple, Protocol
 
-from node.event import AnyEvent
-from node.filters import Filter
-from node.ids import LinkId
-from node.routing.duplicates import SeenEvents
-from node.routing.table import SubscriptionTable
-from node.seams import Channels, Host, LateDelivery, LinkMessages, OffTree, RoutedMessages
+from roamcast.node.event import AnyEvent
+from roamcast.node.filters import Filter
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.duplicates import SeenEvents
+from roamcast.node.routing.table import SubscriptionTable
+from roamcast.node.seams import Channels, Host, LateDelivery, LinkMessages, OffTree, RoutedMessages
 
 
 class Surroundings(NamedTuple):

@@ -12,13 +12,13 @@ from __future__ import annotations
 import math
 from collections import deque
 
-from node import wire
-from node.environment import Timer
-from node.ids import Epoch, LinkId, NodeId
-from node.recovery.counters import Counter, Numbers
-from node.routing.backlog import STEPS, Budget
-from node.routing.table import SubscriptionTable
-from node.seams import Channels, Host
+from roamcast.node import wire
+from roamcast.node.environment import Timer
+from roamcast.node.ids import Epoch, LinkId, NodeId
+from roamcast.node.recovery.counters import Counter, Numbers
+from roamcast.node.routing.backlog import STEPS, Budget
+from roamcast.node.routing.table import SubscriptionTable
+from roamcast.node.seams import Channels, Host
 
 SOON = 0.25  # gossip intervals until what a link does not know is told
 FILTERS, SOURCES = 32, 64  # in one message (schema/messages.toml)

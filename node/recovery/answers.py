@@ -10,13 +10,13 @@ from __future__ import annotations
 
 from collections import deque
 
-from node import wire
-from node.bucket import Bucket
-from node.event import AnyEvent, Key, age_of, key_of, size_of
-from node.ids import NodeId
-from node.memory import Memory
-from node.parts import PIECE
-from node.seams import Host, OffTree
+from roamcast.node import wire
+from roamcast.node.bucket import Bucket
+from roamcast.node.event import AnyEvent, Key, age_of, key_of, size_of
+from roamcast.node.ids import NodeId
+from roamcast.node.memory import Memory
+from roamcast.node.parts import PIECE
+from roamcast.node.seams import Host, OffTree
 
 WAITING = 512  # answers that wait
 AT_ONCE, BYTES = 8, 16384  # that leave together, and their bytes ...

@@ -16,12 +16,12 @@ from itertools import takewhile
 from random import Random
 from typing import NamedTuple
 
-from node import wire
-from node.event import AnyEvent, Key, id_of, key_of, size_of
-from node.filters import Filter
-from node.filters.meter import UNLIMITED, Meter, verdict
-from node.ids import Epoch, EventId, NodeId
-from node.memory import Memory
+from roamcast.node import wire
+from roamcast.node.event import AnyEvent, Key, id_of, key_of, size_of
+from roamcast.node.filters import Filter
+from roamcast.node.filters.meter import UNLIMITED, Meter, verdict
+from roamcast.node.ids import Epoch, EventId, NodeId
+from roamcast.node.memory import Memory
 
 SCANS = 1024  # filters whose events are remembered
 FOUND = 1 << 16  # events of all of them together; a member can have each filter match the whole cache

@@ -6,8 +6,8 @@ one drawn has nobody to ask (no other subscriber, no route), the other has its t
 
 from __future__ import annotations
 
-from node.recovery.publisher_pull import PublisherPull
-from node.recovery.subscriber_pull import SubscriberPull
+from roamcast.node.recovery.publisher_pull import PublisherPull
+from roamcast.node.recovery.subscriber_pull import SubscriberPull
 
 
 class Combined(SubscriberPull, PublisherPull):

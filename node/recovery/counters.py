@@ -14,11 +14,11 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Callable, Mapping
 
-from node.filters import Attributes, Filter
-from node.filters.meter import UNLIMITED, Meter, verdict
-from node.ids import Epoch, NodeId
-from node.memory import Memory
-from node.routing.duplicates import STALE
+from roamcast.node.filters import Attributes, Filter
+from roamcast.node.filters.meter import UNLIMITED, Meter, verdict
+from roamcast.node.ids import Epoch, NodeId
+from roamcast.node.memory import Memory
+from roamcast.node.routing.duplicates import STALE
 
 ATTACHED = 16  # numbers of one event (schema/messages.toml)
 COUNTED = 8192  # filters that a source counts

@@ -10,20 +10,20 @@ from __future__ import annotations
 
 import math
 
-from node import wire
-from node.environment import Timer
-from node.event import AnyEvent, id_of, named
-from node.filters import Filter, cost, covers
-from node.ids import EventId, LinkId, NodeId
-from node.recovery import Surroundings
-from node.recovery.answers import Answers
-from node.recovery.cache import Cache
-from node.recovery.digest import Digest, too_large
-from node.recovery.interval import Interval
-from node.routes import Route, has_come
-from node.routing.duplicates import RecoveredEvents, SeenEvents
-from node.routing.effort import Effort
-from node.seams import LinkMessages, RoutedMessages
+from roamcast.node import wire
+from roamcast.node.environment import Timer
+from roamcast.node.event import AnyEvent, id_of, named
+from roamcast.node.filters import Filter, cost, covers
+from roamcast.node.ids import EventId, LinkId, NodeId
+from roamcast.node.recovery import Surroundings
+from roamcast.node.recovery.answers import Answers
+from roamcast.node.recovery.cache import Cache
+from roamcast.node.recovery.digest import Digest, too_large
+from roamcast.node.recovery.interval import Interval
+from roamcast.node.routes import Route, has_come
+from roamcast.node.routing.duplicates import RecoveredEvents, SeenEvents
+from roamcast.node.routing.effort import Effort
+from roamcast.node.seams import LinkMessages, RoutedMessages
 
 FARTHEST = 64  # ids in a route (schema/messages.toml)
 HANDLED = 256  # messages of one neighbor in a gossip interval; more are turned away

@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Callable, Iterable
 
-from node.event import Key
-from node.ids import Epoch, NodeId
-from node.recovery.cache import Number, key_of_number
+from roamcast.node.event import Key
+from roamcast.node.ids import Epoch, NodeId
+from roamcast.node.recovery.cache import Number, key_of_number
 
 MOST = 4096  # entries
 

@@ -7,13 +7,13 @@ digest, as the paper's text has it ("by the first dispatcher holding the desired
 
 from __future__ import annotations
 
-from node import wire
-from node.ids import NodeId
-from node.memory import Memory
-from node.recovery import Surroundings
-from node.recovery.digest import grouped, items
-from node.recovery.pull import Pull
-from node.routes import place
+from roamcast.node import wire
+from roamcast.node.ids import NodeId
+from roamcast.node.memory import Memory
+from roamcast.node.recovery import Surroundings
+from roamcast.node.recovery.digest import grouped, items
+from roamcast.node.recovery.pull import Pull
+from roamcast.node.routes import place
 
 SOURCES = 1024  # to which a route is known
 

@@ -7,17 +7,17 @@ lost meanwhile (the paper's footnote 6).
 
 from __future__ import annotations
 
-from node import wire
-from node.event import AnyEvent
-from node.filters import Filter
-from node.ids import LinkId
-from node.recovery import Surroundings
-from node.recovery.adverts import Adverts
-from node.recovery.cache import Number
-from node.recovery.counters import Counter, Numbers, Published
-from node.recovery.gossip import FARTHEST, Gossip
-from node.recovery.lost import Lost
-from node.routes import has_come
+from roamcast.node import wire
+from roamcast.node.event import AnyEvent
+from roamcast.node.filters import Filter
+from roamcast.node.ids import LinkId
+from roamcast.node.recovery import Surroundings
+from roamcast.node.recovery.adverts import Adverts
+from roamcast.node.recovery.cache import Number
+from roamcast.node.recovery.counters import Counter, Numbers, Published
+from roamcast.node.recovery.gossip import FARTHEST, Gossip
+from roamcast.node.recovery.lost import Lost
+from roamcast.node.routes import has_come
 
 NOTICED = 1024  # losses in one input, and those of one counter more
 

@@ -6,11 +6,11 @@ passes the gossip on; the figure passes it on whole, and every cache on the way 
 
 from __future__ import annotations
 
-from node import wire
-from node.ids import LinkId
-from node.recovery import Surroundings
-from node.recovery.digest import grouped, items
-from node.recovery.pull import Pull
+from roamcast.node import wire
+from roamcast.node.ids import LinkId
+from roamcast.node.recovery import Surroundings
+from roamcast.node.recovery.digest import grouped, items
+from roamcast.node.recovery.pull import Pull
 
 
 class SubscriberPull(Pull):

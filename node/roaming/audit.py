@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable
 
-from node.routing.table import FilterHash, digest_of
+from roamcast.node.routing.table import FilterHash, digest_of
 
 BYTES = 8  # enough, because a forger must match a digest that he has not chosen
 DIFFERENCES = 3  # in a row; a single ALIVE may cross a change

@@ -14,13 +14,13 @@ from __future__ import annotations
 
 import math
 
-from node import wire
-from node.beacon import WHOLE, Known
-from node.binding import Binding
-from node.ids import NodeId, Peer
-from node.memory import Memory
-from node.neighbor import Neighbor, believed
-from node.seams import Radio
+from roamcast.node import wire
+from roamcast.node.beacon import WHOLE, Known
+from roamcast.node.binding import Binding
+from roamcast.node.ids import NodeId, Peer
+from roamcast.node.memory import Memory
+from roamcast.node.neighbor import Neighbor, believed
+from roamcast.node.seams import Radio
 
 BROKERS = 256  # heard and remembered; made-up ids must not push a broker out between two of its beacons
 WINDOW = 16  # beacons that count

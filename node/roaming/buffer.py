@@ -15,10 +15,10 @@ from itertools import accumulate, filterfalse, islice, takewhile
 from operator import attrgetter, ge, itemgetter
 from typing import TypeVar
 
-from node import wire
-from node.event import Held, Version, version_of
-from node.footprint import footprint_of
-from node.routing.backlog import Job
+from roamcast.node import wire
+from roamcast.node.event import Held, Version, version_of
+from roamcast.node.footprint import footprint_of
+from roamcast.node.routing.backlog import Job
 
 ON_THE_AIR = 16384  # bytes handed to a channel and not acknowledged, before more are
 MANY_ON_THE_AIR = 256  # likewise events, because one input hands them all over

@@ -28,25 +28,25 @@ from typing import Self, TypeVar
 
 import trio
 
-from node import daemon, wire
-from node.client import LOOK, WAITING, ClientError, Received, as_payload, note_denied
-from node.clients import ClientError as Refused
-from node.config import NodeConfig
-from node.event import id_of
-from node.filters import FilterError
-from node.ids import NodeId
-from node.roaming.device import Device
-from node.roaming.proofs import KEY_BYTES
-from node.schema.doubts import doubts
-from node.schema.outside import OutsideError
-from node.settings import Settings, clash, fault
-from node.shell import DaemonError, keyfile
-from node.shell import roster as rosters
-from node.shell.epoch import next_epoch, random_epoch
-from node.shell.locks import Lock
-from node.shell.logs import FieldRecords
-from node.shell.radio import Radio
-from node.signing import Signing
+from roamcast.node import daemon, wire
+from roamcast.node.client import LOOK, WAITING, ClientError, Received, as_payload, note_denied
+from roamcast.node.clients import ClientError as Refused
+from roamcast.node.config import NodeConfig
+from roamcast.node.event import id_of
+from roamcast.node.filters import FilterError
+from roamcast.node.ids import NodeId
+from roamcast.node.roaming.device import Device
+from roamcast.node.roaming.proofs import KEY_BYTES
+from roamcast.node.schema.doubts import doubts
+from roamcast.node.schema.outside import OutsideError
+from roamcast.node.settings import Settings, clash, fault
+from roamcast.node.shell import DaemonError, keyfile
+from roamcast.node.shell import roster as rosters
+from roamcast.node.shell.epoch import next_epoch, random_epoch
+from roamcast.node.shell.locks import Lock
+from roamcast.node.shell.logs import FieldRecords
+from roamcast.node.shell.radio import Radio
+from roamcast.node.signing import Signing
 
 T = TypeVar("T")
 NAME = "app"  # of the one client of this device, in its records

@@ -13,27 +13,27 @@ from collections.abc import Callable, Iterable, Mapping
 from enum import auto
 from typing import Any
 
-from node import wire
-from node.clients import Clients, Deliver
-from node.config import NodeConfig
-from node.environment import Environment
-from node.event import held, named
-from node.filters import Attributes, Filter
-from node.ids import Epoch, EventId, LinkId, NodeId, Peer
-from node.keyring import Keyring
-from node.links import Links
-from node.roaming import identity, proofs
-from node.roaming.beacons import Beacons
-from node.roaming.question import Question
-from node.roaming.sealing import Sealer, Secrets, fitted, is_public
-from node.roaming.shares import OWN
-from node.roaming.uplink import Uplink
-from node.routes import Route
-from node.seams import HopMessages
-from node.signatures import Signatures
-from node.signing import Signing
-from node.state import Changes, State, changed
-from node.station import Decode, Station
+from roamcast.node import wire
+from roamcast.node.clients import Clients, Deliver
+from roamcast.node.config import NodeConfig
+from roamcast.node.environment import Environment
+from roamcast.node.event import held, named
+from roamcast.node.filters import Attributes, Filter
+from roamcast.node.ids import Epoch, EventId, LinkId, NodeId, Peer
+from roamcast.node.keyring import Keyring
+from roamcast.node.links import Links
+from roamcast.node.roaming import identity, proofs
+from roamcast.node.roaming.beacons import Beacons
+from roamcast.node.roaming.question import Question
+from roamcast.node.roaming.sealing import Sealer, Secrets, fitted, is_public
+from roamcast.node.roaming.shares import OWN
+from roamcast.node.roaming.uplink import Uplink
+from roamcast.node.routes import Route
+from roamcast.node.seams import HopMessages
+from roamcast.node.signatures import Signatures
+from roamcast.node.signing import Signing
+from roamcast.node.state import Changes, State, changed
+from roamcast.node.station import Decode, Station
 
 HOLDERS = 8  # brokers that may hold events for this device
 ASK_WAITS = (0.05, 0.1, 0.2, 0.4)  # s for the answer to each KNOCK, and then to each ATTACH

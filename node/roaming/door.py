@@ -10,14 +10,14 @@ from hashlib import blake2s
 
 import cbor2
 
-from node import wire
-from node.bucket import Bucket
-from node.ids import Peer
-from node.memory import Memory
-from node.quota import Quota
-from node.roaming.proofs import Holds
-from node.roaming.sealing import Sealer, Secrets, is_public
-from node.seams import Neighborhood, Radio
+from roamcast.node import wire
+from roamcast.node.bucket import Bucket
+from roamcast.node.ids import Peer
+from roamcast.node.memory import Memory
+from roamcast.node.quota import Quota
+from roamcast.node.roaming.proofs import Holds
+from roamcast.node.roaming.sealing import Sealer, Secrets, is_public
+from roamcast.node.seams import Neighborhood, Radio
 
 CHALLENGE_BYTES = 16
 LASTS = 5.0  # s in which an invite may be answered

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from node.event import named
-from node.ids import NodeId
-from node.roaming.buffer import Entry
-from node.spool import Spool
+from roamcast.node.event import named
+from roamcast.node.ids import NodeId
+from roamcast.node.roaming.buffer import Entry
+from roamcast.node.spool import Spool
 
 
 class Drops(Spool[Entry]):

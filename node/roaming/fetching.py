@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from node import wire
-from node.ids import NodeId
-from node.roaming.buffer import Entry
-from node.roaming.session import Session
-from node.routes import Route
-from node.routing.backlog import Backlog
+from roamcast.node import wire
+from roamcast.node.ids import NodeId
+from roamcast.node.roaming.buffer import Entry
+from roamcast.node.roaming.session import Session
+from roamcast.node.routes import Route
+from roamcast.node.routing.backlog import Backlog
 
 
 class Holder:

@@ -18,24 +18,24 @@ from collections.abc import Mapping, Sequence
 from itertools import chain
 from typing import Protocol
 
-from node import wire
-from node.allowance import BREATH
-from node.bucket import Bucket
-from node.event import held, size_of
-from node.footprint import footprint_of
-from node.ids import LinkId, NodeId, Peer
-from node.intake import Intake
-from node.memory import Memory, Once
-from node.quota import Quota
-from node.roaming import identity, proofs
-from node.roaming.buffer import OWN_FOOTPRINT, Entry, Plan, most_footprint, pieces
-from node.roaming.drops import Drops
-from node.roaming.fetching import Handoff, Holder
-from node.roaming.session import Session
-from node.routes import Route, between, has_come, place
-from node.routing.backlog import STEPS, Budget, Job, Unlimited
-from node.seams import DeviceChannels, FencedRouter, LinkMessages, Placed, Radio, Verifier
-from node.turnstile import Turnstile
+from roamcast.node import wire
+from roamcast.node.allowance import BREATH
+from roamcast.node.bucket import Bucket
+from roamcast.node.event import held, size_of
+from roamcast.node.footprint import footprint_of
+from roamcast.node.ids import LinkId, NodeId, Peer
+from roamcast.node.intake import Intake
+from roamcast.node.memory import Memory, Once
+from roamcast.node.quota import Quota
+from roamcast.node.roaming import identity, proofs
+from roamcast.node.roaming.buffer import OWN_FOOTPRINT, Entry, Plan, most_footprint, pieces
+from roamcast.node.roaming.drops import Drops
+from roamcast.node.roaming.fetching import Handoff, Holder
+from roamcast.node.roaming.session import Session
+from roamcast.node.routes import Route, between, has_come, place
+from roamcast.node.routing.backlog import STEPS, Budget, Job, Unlimited
+from roamcast.node.seams import DeviceChannels, FencedRouter, LinkMessages, Placed, Radio, Verifier
+from roamcast.node.turnstile import Turnstile
 
 PART_BYTES, PART_EVENTS = 16384, 64  # of events in one HANDED; a larger event goes alone
 LONGEST_ROUTE = 64  # brokers, schema/messages.toml

@@ -14,8 +14,8 @@ from hmac import compare_digest
 
 import cbor2
 
-from node import wire
-from node.ids import NodeId, Peer
+from roamcast.node import wire
+from roamcast.node.ids import NodeId, Peer
 
 KEY_BYTES = 16
 

@@ -12,14 +12,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from enum import auto
 
-from node import wire
-from node.config import NodeConfig
-from node.environment import Runtime, Timer
-from node.ids import NodeId, Peer
-from node.neighbor import PROBES, RUN_ODDS
-from node.relay import WAITS
-from node.roaming.beacons import Beacons
-from node.state import Changes, State, changed
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.environment import Runtime, Timer
+from roamcast.node.ids import NodeId, Peer
+from roamcast.node.neighbor import PROBES, RUN_ODDS
+from roamcast.node.relay import WAITS
+from roamcast.node.roaming.beacons import Beacons
+from roamcast.node.state import Changes, State, changed
 
 ALIVE_BEACONS = 4  # beacon intervals between two questions
 MOST_TRIES = 32  # of one question: 5 s

@@ -13,9 +13,9 @@ from typing import NamedTuple
 
 import cbor2
 
-from node import wire
-from node.ids import Peer
-from node.roaming import proofs
+from roamcast.node import wire
+from roamcast.node.ids import Peer
+from roamcast.node.roaming import proofs
 
 PRIME = int(
     "FFFFFFFFFFFFFFFFADF85458A2BB4A9AAFDC5620273D3CF1D8B9C583CE2D3695"

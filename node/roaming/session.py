@@ -10,18 +10,18 @@ from collections.abc import Sequence
 from enum import auto
 from functools import partial
 
-from node import wire
-from node.bucket import Bucket
-from node.event import Held, Version, version_of
-from node.filters import Filter
-from node.ids import PREFIX, Epoch, LinkId, NodeId
-from node.memory import Once
-from node.roaming.audit import Audit
-from node.roaming.buffer import Buffer, Entry, Plan, Pool
-from node.roaming.drops import Drops
-from node.routes import Route
-from node.seams import DeviceChannels, Host
-from node.state import Changes, State, changed
+from roamcast.node import wire
+from roamcast.node.bucket import Bucket
+from roamcast.node.event import Held, Version, version_of
+from roamcast.node.filters import Filter
+from roamcast.node.ids import PREFIX, Epoch, LinkId, NodeId
+from roamcast.node.memory import Once
+from roamcast.node.roaming.audit import Audit
+from roamcast.node.roaming.buffer import Buffer, Entry, Plan, Pool
+from roamcast.node.roaming.drops import Drops
+from roamcast.node.routes import Route
+from roamcast.node.seams import DeviceChannels, Host
+from roamcast.node.state import Changes, State, changed
 
 # events that went into a session and are remembered, so that a holder's copies are known for what they are
 RECENT = 1024

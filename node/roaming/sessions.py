@@ -9,22 +9,22 @@ from __future__ import annotations
 
 import math
 
-from node import wire
-from node.filters import Filter
-from node.ids import LinkId, NodeId, Peer
-from node.intake import Intake
-from node.memory import Memory
-from node.neighbor import ROLE_LAPSES
-from node.roaming import audit, proofs
-from node.roaming.buffer import Entry, Pool, most_footprint
-from node.roaming.door import Door
-from node.roaming.drops import Drops
-from node.roaming.handoff import Handoffs
-from node.roaming.question import ALIVE_BEACONS
-from node.roaming.session import CHANGES_A_SECOND, Phase, Session
-from node.roaming.shares import Shares
-from node.routes import Route
-from node.seams import (
+from roamcast.node import wire
+from roamcast.node.filters import Filter
+from roamcast.node.ids import LinkId, NodeId, Peer
+from roamcast.node.intake import Intake
+from roamcast.node.memory import Memory
+from roamcast.node.neighbor import ROLE_LAPSES
+from roamcast.node.roaming import audit, proofs
+from roamcast.node.roaming.buffer import Entry, Pool, most_footprint
+from roamcast.node.roaming.door import Door
+from roamcast.node.roaming.drops import Drops
+from roamcast.node.roaming.handoff import Handoffs
+from roamcast.node.roaming.question import ALIVE_BEACONS
+from roamcast.node.roaming.session import CHANGES_A_SECOND, Phase, Session
+from roamcast.node.roaming.shares import Shares
+from roamcast.node.routes import Route
+from roamcast.node.seams import (
     DeviceChannels,
     FencedRouter,
     HopMessages,

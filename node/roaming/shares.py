@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Hashable
 
-from node.clients import MAX_FILTERS_PER_CLIENT
-from node.filters import Filter
+from roamcast.node.clients import MAX_FILTERS_PER_CLIENT
+from roamcast.node.filters import Filter
 
 OWN, POOL = 16, 2048  # filters of each device; filters beyond that, of all devices together
 OWN_BYTES, POOL_BYTES = 512, 98304  # likewise, of their wire forms

@@ -12,19 +12,19 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Protocol
 
-from node import wire
-from node.bucket import Bucket
-from node.clients import MAX_FILTERS_PER_CLIENT
-from node.event import Held, id_of
-from node.filters import Attributes, Filter
-from node.ids import LinkId
-from node.links import CONTROL_RESERVE
-from node.roaming import audit
-from node.roaming.buffer import Buffer, Entry
-from node.roaming.session import CHANGES_A_SECOND, CHANGES_AT_ONCE
-from node.routing.duplicates import SeenEvents
-from node.routing.table import SubscriptionTable, parts
-from node.seams import DeviceChannels, Host
+from roamcast.node import wire
+from roamcast.node.bucket import Bucket
+from roamcast.node.clients import MAX_FILTERS_PER_CLIENT
+from roamcast.node.event import Held, id_of
+from roamcast.node.filters import Attributes, Filter
+from roamcast.node.ids import LinkId
+from roamcast.node.links import CONTROL_RESERVE
+from roamcast.node.roaming import audit
+from roamcast.node.roaming.buffer import Buffer, Entry
+from roamcast.node.roaming.session import CHANGES_A_SECOND, CHANGES_AT_ONCE
+from roamcast.node.routing.duplicates import SeenEvents
+from roamcast.node.routing.table import SubscriptionTable, parts
+from roamcast.node.seams import DeviceChannels, Host
 
 FRAMING = 8  # bytes at most that a WANT adds to each of its filters
 RETRY = 10  # beacon intervals between two messages that ask for denied filters again

@@ -12,20 +12,20 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from node import wire
-from node.filters import Filter, overlap_cost, overlaps
-from node.ids import LinkId, NodeId
-from node.reconcile import Everything
-from node.routing.advertisements import AdvertisementForwarding
-from node.routing.backlog import Job
-from node.routing.comparing import Comparing, Question
-from node.routing.damage import Damage, Entries
-from node.routing.forwarding import SubscriptionForwarding
-from node.routing.resync import MAX_DIGESTS
-from node.routing.strategy import Surroundings
-from node.routing.table import FilterHash
-from node.routing.told import Told
-from node.seams import PUBLISHERS, Digest
+from roamcast.node import wire
+from roamcast.node.filters import Filter, overlap_cost, overlaps
+from roamcast.node.ids import LinkId, NodeId
+from roamcast.node.reconcile import Everything
+from roamcast.node.routing.advertisements import AdvertisementForwarding
+from roamcast.node.routing.backlog import Job
+from roamcast.node.routing.comparing import Comparing, Question
+from roamcast.node.routing.damage import Damage, Entries
+from roamcast.node.routing.forwarding import SubscriptionForwarding
+from roamcast.node.routing.resync import MAX_DIGESTS
+from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.table import FilterHash
+from roamcast.node.routing.told import Told
+from roamcast.node.seams import PUBLISHERS, Digest
 
 
 class AdvertisedForwarding(SubscriptionForwarding):

@@ -9,14 +9,14 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
-from node import wire
-from node.filters import Filter
-from node.ids import LinkId, NodeId
-from node.routing.forwarding import SubscriptionForwarding
-from node.routing.rewriting import Rewriting
-from node.routing.strategy import Surroundings
-from node.routing.table import FilterHash, Hop, SubscriptionTable
-from node.seams import Digest
+from roamcast.node import wire
+from roamcast.node.filters import Filter
+from roamcast.node.ids import LinkId, NodeId
+from roamcast.node.routing.forwarding import SubscriptionForwarding
+from roamcast.node.routing.rewriting import Rewriting
+from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
+from roamcast.node.seams import Digest
 
 Notice = Callable[[LinkId, Filter], None]
 

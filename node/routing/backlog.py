@@ -10,9 +10,9 @@ import math
 from collections import OrderedDict
 from collections.abc import Callable, Hashable, Iterator, Sized
 
-from node.environment import Runtime
-from node.filters import Filter
-from node.intake import Intake
+from roamcast.node.environment import Runtime
+from roamcast.node.filters import Filter
+from roamcast.node.intake import Intake
 
 STEPS = 4000  # per instant; a step takes about a microsecond
 PAUSE = 0.01  # s from one slice to the next

@@ -13,21 +13,21 @@ from dataclasses import replace
 from functools import partial
 from typing import cast
 
-from node import wire
-from node.allowance import work_of
-from node.config import NodeConfig
-from node.event import AnyEvent, named, size_of
-from node.filters import Filter
-from node.footprint import footprint_of
-from node.ids import LinkId
-from node.routing.backlog import PAUSE, Budget
-from node.routing.damage import Damage, Entries
-from node.routing.forwarding import SubscriptionForwarding
-from node.routing.rewriting import Rewriting
-from node.routing.strategy import Strategy, Surroundings
-from node.routing.table import FilterHash, Hop, SubscriptionTable
-from node.routing.waiting import Outlet, Waiting
-from node.seams import COLORS, Colored
+from roamcast.node import wire
+from roamcast.node.allowance import work_of
+from roamcast.node.config import NodeConfig
+from roamcast.node.event import AnyEvent, named, size_of
+from roamcast.node.filters import Filter
+from roamcast.node.footprint import footprint_of
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.backlog import PAUSE, Budget
+from roamcast.node.routing.damage import Damage, Entries
+from roamcast.node.routing.forwarding import SubscriptionForwarding
+from roamcast.node.routing.rewriting import Rewriting
+from roamcast.node.routing.strategy import Strategy, Surroundings
+from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
+from roamcast.node.routing.waiting import Outlet, Waiting
+from roamcast.node.seams import COLORS, Colored
 
 CONTROL = (wire.Sub, wire.Unsub, wire.Owned)
 EARLY = 1024  # control messages that may wait for the next RECOLOR

@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import Generator
 from typing import Protocol
 
-from node.filters import Filter, cost, covers
-from node.ids import LinkId
-from node.routing.backlog import Budget, Job
-from node.routing.holding import Holding
-from node.routing.retelling import Rate
-from node.routing.table import FilterHash, SubscriptionTable
-from node.routing.told import Told
+from roamcast.node.filters import Filter, cost, covers
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.backlog import Budget, Job
+from roamcast.node.routing.holding import Holding
+from roamcast.node.routing.retelling import Rate
+from roamcast.node.routing.table import FilterHash, SubscriptionTable
+from roamcast.node.routing.told import Told
 
 Question = Generator[int, None, bool]  # a job with an answer
 

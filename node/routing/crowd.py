@@ -9,12 +9,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from node.environment import Runtime
-from node.ids import LinkId
-from node.routing.backlog import STEPS, Budget
-from node.routing.comparing import Comparing, Forwarding
-from node.routing.table import FilterHash, Hop
-from node.routing.told import UMBRELLA, Told
+from roamcast.node.environment import Runtime
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.backlog import STEPS, Budget
+from roamcast.node.routing.comparing import Comparing, Forwarding
+from roamcast.node.routing.table import FilterHash, Hop
+from roamcast.node.routing.told import UMBRELLA, Told
 
 FEW = 8  # links that cost nothing here
 VISIT = 8  # steps for one change on one link

@@ -6,8 +6,8 @@ import random
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from node.filters import Constraint, Filter
-from node.routing.table import FilterHash, Hop
+from roamcast.node.filters import Constraint, Filter
+from roamcast.node.routing.table import FilterHash, Hop
 
 Entries = Mapping[Hop, Mapping[FilterHash, Filter]]
 

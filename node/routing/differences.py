@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 
-from node import wire
-from node.environment import Runtime
-from node.filters import Filter
-from node.ids import LinkId
-from node.routing.table import FilterHash, parts
-from node.routing.told import Told
-from node.seams import Channels
+from roamcast.node import wire
+from roamcast.node.environment import Runtime
+from roamcast.node.filters import Filter
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.table import FilterHash, parts
+from roamcast.node.routing.told import Told
+from roamcast.node.seams import Channels
 
 MAX_UNSUB = 56  # hashes in one UNSUB, which then fits a datagram
 

@@ -6,12 +6,12 @@ of garbage would free them, and that stops a real node (node/shell/garbage.py). 
 
 from __future__ import annotations
 
-from node.environment import Runtime, Timer
-from node.filters import weight
-from node.routing.backlog import PAUSE, Budget, Job
-from node.routing.strategy import Strategy
-from node.routing.table import SubscriptionTable
-from node.routing.told import Told
+from roamcast.node.environment import Runtime, Timer
+from roamcast.node.filters import weight
+from roamcast.node.routing.backlog import PAUSE, Budget, Job
+from roamcast.node.routing.strategy import Strategy
+from roamcast.node.routing.table import SubscriptionTable
+from roamcast.node.routing.told import Told
 
 
 def take_apart(env: Runtime, strategy: Strategy, timer: Timer | None) -> None:

@@ -22,9 +22,9 @@ import struct
 from array import array
 from collections.abc import Callable
 
-from node.ids import Epoch, NodeId
-from node.memory import Once
-from node.window import slid
+from roamcast.node.ids import Epoch, NodeId
+from roamcast.node.memory import Once
+from roamcast.node.window import slid
 
 WINDOW = 4096  # sequence numbers remembered per (source, epoch)
 MASK = (1 << WINDOW) - 1

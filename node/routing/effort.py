@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import math
 
-from node.bucket import Bucket
-from node.environment import Runtime
-from node.filters.meter import Meter
-from node.ids import LinkId, NodeId
-from node.memory import Memory
+from roamcast.node.bucket import Bucket
+from roamcast.node.environment import Runtime
+from roamcast.node.filters.meter import Meter
+from roamcast.node.ids import LinkId, NodeId
+from roamcast.node.memory import Memory
 
 STEPS = 4000  # per instant; a step takes about a microsecond
 EACH = 100  # more for each event, so that no burst exhausts a table that is cheap to match

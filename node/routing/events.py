@@ -7,9 +7,9 @@ filters only, so a tree that changes leaves nothing to reconcile.
 
 from __future__ import annotations
 
-from node.event import AnyEvent
-from node.ids import LinkId
-from node.routing.strategy import Strategy
+from roamcast.node.event import AnyEvent
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.strategy import Strategy
 
 
 class EventForwarding(Strategy):

@@ -15,15 +15,15 @@ from __future__ import annotations
 
 from itertools import islice
 
-from node import wire
-from node.event import AnyEvent, Key, Version, id_of, key_of, named, version_of
-from node.ids import PREFIX, LinkId, NodeId, Peer
-from node.intake import DELIVERY
-from node.memory import Memory, Once
-from node.quota import Quota
-from node.routing.backlog import PAUSE, Budget
-from node.routing.repeats import Repeats
-from node.routing.strategy import MAX_HOPS, Strategy, Surroundings
+from roamcast.node import wire
+from roamcast.node.event import AnyEvent, Key, Version, id_of, key_of, named, version_of
+from roamcast.node.ids import PREFIX, LinkId, NodeId, Peer
+from roamcast.node.intake import DELIVERY
+from roamcast.node.memory import Memory, Once
+from roamcast.node.quota import Quota
+from roamcast.node.routing.backlog import PAUSE, Budget
+from roamcast.node.routing.repeats import Repeats
+from roamcast.node.routing.strategy import MAX_HOPS, Strategy, Surroundings
 
 MAX_EVENT = 1150  # bytes of an event, which is one datagram: nothing puts broadcasts together again
 OF_DEVICES = 256, 50  # events of all devices, at once and per second; a datagram brings dozens, and an id is free

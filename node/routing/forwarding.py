@@ -17,31 +17,31 @@ from __future__ import annotations
 
 from collections.abc import Collection, Hashable, Iterable, Sequence
 
-from node import wire
-from node.config import NodeConfig
-from node.environment import Timer
-from node.event import AnyEvent
-from node.filters import Filter, weight
-from node.filters.candidates import Candidates
-from node.ids import LinkId, NodeId
-from node.reconcile import EVERYTHING, Everything
-from node.routing.backlog import PAUSE, STEPS, Backlog, Budget, Job, Spent, Unlimited
-from node.routing.comparing import Comparing, Question
-from node.routing.crowd import Crowd
-from node.routing.differences import send_differences
-from node.routing.discarding import take_apart
-from node.routing.holding import Holding
-from node.routing.leftovers import Leftovers
-from node.routing.merged import MergedTold
-from node.routing.refreshing import Refreshing, Subscriptions
-from node.routing.replaying import Replaying
-from node.routing.resync import Resync
-from node.routing.reviews import WAITING, Reviews
-from node.routing.simple import Owners, owned
-from node.routing.strategy import Surroundings
-from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, Hop, parts
-from node.routing.told import UMBRELLA, Told, are_long
-from node.seams import Digest
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.environment import Timer
+from roamcast.node.event import AnyEvent
+from roamcast.node.filters import Filter, weight
+from roamcast.node.filters.candidates import Candidates
+from roamcast.node.ids import LinkId, NodeId
+from roamcast.node.reconcile import EVERYTHING, Everything
+from roamcast.node.routing.backlog import PAUSE, STEPS, Backlog, Budget, Job, Spent, Unlimited
+from roamcast.node.routing.comparing import Comparing, Question
+from roamcast.node.routing.crowd import Crowd
+from roamcast.node.routing.differences import send_differences
+from roamcast.node.routing.discarding import take_apart
+from roamcast.node.routing.holding import Holding
+from roamcast.node.routing.leftovers import Leftovers
+from roamcast.node.routing.merged import MergedTold
+from roamcast.node.routing.refreshing import Refreshing, Subscriptions
+from roamcast.node.routing.replaying import Replaying
+from roamcast.node.routing.resync import Resync
+from roamcast.node.routing.reviews import WAITING, Reviews
+from roamcast.node.routing.simple import Owners, owned
+from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, Hop, parts
+from roamcast.node.routing.told import UMBRELLA, Told, are_long
+from roamcast.node.seams import Digest
 
 OWN_MESSAGE = 64  # steps to send a client's withdrawal by itself
 MANY_TO_TELL, MANY_TO_REMOVE = 1024, 256  # filters; beyond these, a new or lost link is handled in slices

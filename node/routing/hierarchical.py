@@ -10,14 +10,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from node.event import AnyEvent
-from node.filters import Filter, parse
-from node.ids import LinkId
-from node.reconcile import Everything
-from node.routing.forwarding import SubscriptionForwarding
-from node.routing.strategy import Surroundings
-from node.routing.table import FilterHash
-from node.routing.told import Told
+from roamcast.node.event import AnyEvent
+from roamcast.node.filters import Filter, parse
+from roamcast.node.ids import LinkId
+from roamcast.node.reconcile import Everything
+from roamcast.node.routing.forwarding import SubscriptionForwarding
+from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.table import FilterHash
+from roamcast.node.routing.told import Told
 
 EVERYTHING = parse("*")
 

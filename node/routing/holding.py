@@ -9,10 +9,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
-from node.filters import Filter
-from node.ids import LinkId
-from node.reconcile import Everything
-from node.routing.table import FilterHash
+from roamcast.node.filters import Filter
+from roamcast.node.ids import LinkId
+from roamcast.node.reconcile import Everything
+from roamcast.node.routing.table import FilterHash
 
 
 class Holding:

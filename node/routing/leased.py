@@ -14,27 +14,27 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import islice
 
-from node import wire
-from node.event import AnyEvent
-from node.filters import Filter, weight
-from node.ids import PREFIX, LinkId
-from node.reconcile import Everything
-from node.rhythm import Periodic
-from node.routing.backlog import PAUSE, Backlog, Budget, Job, Unlimited, sending
-from node.routing.crowd import FEW, VISIT
-from node.routing.damage import Damage
-from node.routing.differences import withdrawals
-from node.routing.hierarchical import EVERYTHING
-from node.routing.leases import Leases
-from node.routing.leftovers import Leftovers
-from node.routing.refreshing import Refreshing, Subscriptions
-from node.routing.renewals import CoveringRenewals, Renewals
-from node.routing.replaying import Replaying
-from node.routing.room import SERVED
-from node.routing.simple import Owners
-from node.routing.strategy import Surroundings
-from node.routing.table import MAX_FILTERS_PER_LINK, MAX_PART, FilterHash, Hop, parts
-from node.routing.told import UMBRELLA, Told
+from roamcast.node import wire
+from roamcast.node.event import AnyEvent
+from roamcast.node.filters import Filter, weight
+from roamcast.node.ids import PREFIX, LinkId
+from roamcast.node.reconcile import Everything
+from roamcast.node.rhythm import Periodic
+from roamcast.node.routing.backlog import PAUSE, Backlog, Budget, Job, Unlimited, sending
+from roamcast.node.routing.crowd import FEW, VISIT
+from roamcast.node.routing.damage import Damage
+from roamcast.node.routing.differences import withdrawals
+from roamcast.node.routing.hierarchical import EVERYTHING
+from roamcast.node.routing.leases import Leases
+from roamcast.node.routing.leftovers import Leftovers
+from roamcast.node.routing.refreshing import Refreshing, Subscriptions
+from roamcast.node.routing.renewals import CoveringRenewals, Renewals
+from roamcast.node.routing.replaying import Replaying
+from roamcast.node.routing.room import SERVED
+from roamcast.node.routing.simple import Owners
+from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, MAX_PART, FilterHash, Hop, parts
+from roamcast.node.routing.told import UMBRELLA, Told
 
 
 class Leased(Replaying):

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from itertools import islice
 
-from node.filters import Filter
-from node.ids import LinkId
-from node.routing.table import FilterHash, Hop, SubscriptionTable
+from roamcast.node.filters import Filter
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 
 Entry = tuple[Hop, FilterHash]
 ByHop = dict[Hop, dict[FilterHash, None]]  # entries; an overrun then only has to copy each hop's ids

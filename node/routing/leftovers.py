@@ -11,13 +11,13 @@ from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from itertools import chain, islice
 
-from node.environment import Runtime
-from node.ids import LinkId
-from node.routing.backlog import Budget
-from node.routing.comparing import Comparing, Forwarding
-from node.routing.crowd import SUBJECT
-from node.routing.table import SubscriptionTable
-from node.routing.told import Told
+from roamcast.node.environment import Runtime
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.backlog import Budget
+from roamcast.node.routing.comparing import Comparing, Forwarding
+from roamcast.node.routing.crowd import SUBJECT
+from roamcast.node.routing.table import SubscriptionTable
+from roamcast.node.routing.told import Told
 
 LEFT = 48 << 20  # footprint of the filters that leave a table between two purges
 PORTION, WITHDRAWAL = 256, 16  # filters that a link gives up at a time; steps for each

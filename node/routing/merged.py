@@ -10,12 +10,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from node.filters import Filter
-from node.filters.merging import Group, Known, merging
-from node.routing.backlog import Budget, Job
-from node.routing.retelling import Rate
-from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
-from node.routing.told import UMBRELLA, Told
+from roamcast.node.filters import Filter
+from roamcast.node.filters.merging import Group, Known, merging
+from roamcast.node.routing.backlog import Budget, Job
+from roamcast.node.routing.retelling import Rate
+from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
+from roamcast.node.routing.told import UMBRELLA, Told
 
 WITHDRAWN = 1 << 18  # bytes of memory of the withdrawn filters that may wait for one link's merging
 

@@ -15,11 +15,11 @@ from __future__ import annotations
 import math
 from collections import deque
 
-from node.allowance import FILTERS, FILTERS_A_SECOND, PAUSE
-from node.bucket import Bucket
-from node.environment import Runtime
-from node.ids import LinkId
-from node.schema.bounds import PACE_SHARE
+from roamcast.node.allowance import FILTERS, FILTERS_A_SECOND, PAUSE
+from roamcast.node.bucket import Bucket
+from roamcast.node.environment import Runtime
+from roamcast.node.ids import LinkId
+from roamcast.node.schema.bounds import PACE_SHARE
 
 UNACKNOWLEDGED = 64  # messages about filters
 BACKLOG = 256  # the same with short ones; a far end with a crowd of links needs about a second for these

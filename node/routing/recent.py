@@ -14,11 +14,11 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Collection, Generator
 
-from node.event import AnyEvent, size_of
-from node.filters import Filter, Index, weight
-from node.filters.meter import may_match
-from node.ids import LinkId
-from node.routing.effort import STEPS, Effort
+from roamcast.node.event import AnyEvent, size_of
+from roamcast.node.filters import Filter, Index, weight
+from roamcast.node.filters.meter import may_match
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.effort import STEPS, Effort
 
 MOST_BYTES = 262144  # of events remembered, about
 FEW = 8  # filters that are matched one by one; more go into an index

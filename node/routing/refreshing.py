@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Callable, Iterable, Sized
 
-from node.environment import Timer
-from node.filters import Filter
-from node.routing import backlog
-from node.routing.room import SERVED
-from node.routing.table import FilterHash
-from node.seams import Host
+from roamcast.node.environment import Timer
+from roamcast.node.filters import Filter
+from roamcast.node.routing import backlog
+from roamcast.node.routing.room import SERVED
+from roamcast.node.routing.table import FilterHash
+from roamcast.node.seams import Host
 
 MANY = 1024  # subscriptions
 LATE = 0.25  # of a refresh period

@@ -16,17 +16,17 @@ from collections import OrderedDict
 from collections.abc import Collection, Iterable
 from itertools import chain, islice
 
-from node.config import NodeConfig
-from node.environment import Runtime
-from node.filters import Filter
-from node.filters.language import MAX_CHOICES
-from node.ids import LinkId
-from node.routing.backlog import Budget, Job, sending
-from node.routing.leases import Leases
-from node.routing.retelling import Rate
-from node.routing.summary import Summary
-from node.routing.table import MAX_TOLD_BYTES, FilterHash
-from node.routing.told import UMBRELLA, Told
+from roamcast.node.config import NodeConfig
+from roamcast.node.environment import Runtime
+from roamcast.node.filters import Filter
+from roamcast.node.filters.language import MAX_CHOICES
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.backlog import Budget, Job, sending
+from roamcast.node.routing.leases import Leases
+from roamcast.node.routing.retelling import Rate
+from roamcast.node.routing.summary import Summary
+from roamcast.node.routing.table import MAX_TOLD_BYTES, FilterHash
+from roamcast.node.routing.told import UMBRELLA, Told
 
 LATE = 0.25  # s that a link may lag behind with mere renewals before the umbrella stands in
 

@@ -13,13 +13,13 @@ import random
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
-from node import wire
-from node.bucket import Bucket
-from node.event import Version, version_of
-from node.ids import NodeId, Peer
-from node.memory import Memory
-from node.schema.words import FLOOD_RATE
-from node.seams import Sender
+from roamcast.node import wire
+from roamcast.node.bucket import Bucket
+from roamcast.node.event import Version, version_of
+from roamcast.node.ids import NodeId, Peer
+from roamcast.node.memory import Memory
+from roamcast.node.schema.words import FLOOD_RATE
+from roamcast.node.seams import Sender
 
 REPEATS = 512, 200  # events at once, and per second
 JITTER = 0.01  # s a node waits at most before it repeats an event

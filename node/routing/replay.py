@@ -14,17 +14,17 @@ import math
 from collections import deque
 from collections.abc import Callable, Collection
 
-from node.environment import Runtime, Timer
-from node.event import id_of
-from node.filters import Filter
-from node.ids import LinkId
-from node.routing.backlog import PAUSE as SLICE_PAUSE
-from node.routing.backlog import STEPS, Budget, Job
-from node.routing.effort import Effort
-from node.routing.recent import Passed, Recent
-from node.routing.retelling import Rate
-from node.routing.table import MAX_FILTERS_PER_LINK
-from node.seams import AcknowledgedChannels
+from roamcast.node.environment import Runtime, Timer
+from roamcast.node.event import id_of
+from roamcast.node.filters import Filter
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.backlog import PAUSE as SLICE_PAUSE
+from roamcast.node.routing.backlog import STEPS, Budget, Job
+from roamcast.node.routing.effort import Effort
+from roamcast.node.routing.recent import Passed, Recent
+from roamcast.node.routing.retelling import Rate
+from roamcast.node.routing.table import MAX_FILTERS_PER_LINK
+from roamcast.node.seams import AcknowledgedChannels
 
 EVENTS, BYTES = 64, 16384  # sent over a link and not acknowledged, at most
 FOOTPRINT = 16 << 20  # of the filters of all searches

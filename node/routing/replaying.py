@@ -5,14 +5,14 @@ from __future__ import annotations
 import math
 from collections.abc import Collection
 
-from node.filters import Filter
-from node.ids import LinkId
-from node.memory import Once
-from node.routing.recent import Recent
-from node.routing.replay import Replay
-from node.routing.retelling import Retelling
-from node.routing.room import Room
-from node.routing.strategy import Strategy, Surroundings
+from roamcast.node.filters import Filter
+from roamcast.node.ids import LinkId
+from roamcast.node.memory import Once
+from roamcast.node.routing.recent import Recent
+from roamcast.node.routing.replay import Replay
+from roamcast.node.routing.retelling import Retelling
+from roamcast.node.routing.room import Room
+from roamcast.node.routing.strategy import Strategy, Surroundings
 
 MAX_REPAIRS = 64  # links known to replace others
 REPAIR = 3.0  # s from the radio loss of a link until another one has taken its place, at most

@@ -18,14 +18,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Protocol
 
-from node import wire
-from node.filters import Filter, weight
-from node.ids import LinkId, NodeId
-from node.routing.pace import LONG
-from node.routing.retelling import Rate
-from node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, SubscriptionTable, parts
-from node.routing.told import UMBRELLA, Told
-from node.seams import AcknowledgedChannels, Digest, Host
+from roamcast.node import wire
+from roamcast.node.filters import Filter, weight
+from roamcast.node.ids import LinkId, NodeId
+from roamcast.node.routing.pace import LONG
+from roamcast.node.routing.retelling import Rate
+from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, SubscriptionTable, parts
+from roamcast.node.routing.told import UMBRELLA, Told
+from roamcast.node.seams import AcknowledgedChannels, Digest, Host
 
 MAX_DIGESTS = 16  # in a HELLO
 FIRST_PAUSE = 5.0  # s between two requests over a link, doubling ...

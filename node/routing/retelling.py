@@ -10,10 +10,10 @@ from __future__ import annotations
 import math
 from collections.abc import Generator
 
-from node.allowance import PAUSE
-from node.bucket import Bucket
-from node.environment import Runtime
-from node.routing.backlog import WAIT
+from roamcast.node.allowance import PAUSE
+from roamcast.node.bucket import Bucket
+from roamcast.node.environment import Runtime
+from roamcast.node.routing.backlog import WAIT
 
 FILTERS = 2 << 20, 64 << 10  # bytes at once, which are ten full tables, and per second
 EVENTS = 2 << 20, 128 << 10  # likewise

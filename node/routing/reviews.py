@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Mapping, Sequence
 from itertools import product
 
-from node.ids import LinkId
-from node.routing.backlog import Backlog, Budget, Job
-from node.routing.table import FilterHash
-from node.routing.told import Told
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.backlog import Backlog, Budget, Job
+from roamcast.node.routing.table import FilterHash
+from roamcast.node.routing.told import Told
 
 REVIEW = 6  # steps to withdraw a filter from one link
 WAITING = 8  # jobs

@@ -12,13 +12,13 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Mapping
 
-from node.allowance import BREATH
-from node.config import NodeConfig
-from node.environment import Runtime
-from node.filters import Filter
-from node.ids import LinkId
-from node.routing.table import MAX_FILTERS_PER_LINK, MAX_TOLD_FOOTPRINT, SubscriptionTable
-from node.routing.told import UMBRELLA, Told
+from roamcast.node.allowance import BREATH
+from roamcast.node.config import NodeConfig
+from roamcast.node.environment import Runtime
+from roamcast.node.filters import Filter
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, MAX_TOLD_FOOTPRINT, SubscriptionTable
+from roamcast.node.routing.told import UMBRELLA, Told
 
 HEARD = TOLD = 96 << 20  # bytes, for all tables of a broker together
 OF_LINK = 2 * MAX_TOLD_FOOTPRINT  # a SUB comes before the UNSUB that makes room for it, and so does a snapshot

@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 from hashlib import blake2s
 
-from node import wire
-from node.filters import Filter
-from node.filters.language import HASH_BYTES
-from node.ids import LinkId
-from node.routing.rewriting import Rewriting
-from node.routing.table import FilterHash
-from node.seams import AcknowledgedChannels, Host, LinkMessages
+from roamcast.node import wire
+from roamcast.node.filters import Filter
+from roamcast.node.filters.language import HASH_BYTES
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.rewriting import Rewriting
+from roamcast.node.routing.table import FilterHash
+from roamcast.node.seams import AcknowledgedChannels, Host, LinkMessages
 
 OWNER_BYTES = 8  # enough, because equal owners only join subscriptions to the same filter
 

@@ -10,21 +10,30 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
-from node import wire
-from node.event import AnyEvent, age_of, id_of, named
-from node.filters import Filter
-from node.ids import LinkId, NodeId
-from node.intake import Intake
-from node.reconcile import Everything
-from node.recovery import Recovery
-from node.routing.damage import Damage, Entries
-from node.routing.duplicates import SeenEvents
-from node.routing.effort import Effort
-from node.routing.recent import Recent
-from node.routing.retelling import Retelling
-from node.routing.table import FilterHash, Hop, SubscriptionTable
-from node.routing.told import Told
-from node.seams import AcknowledgedChannels, Delivery, Digest, HopMessages, LinkMessages, Neighborhood, Rooted, Sender
+from roamcast.node import wire
+from roamcast.node.event import AnyEvent, age_of, id_of, named
+from roamcast.node.filters import Filter
+from roamcast.node.ids import LinkId, NodeId
+from roamcast.node.intake import Intake
+from roamcast.node.reconcile import Everything
+from roamcast.node.recovery import Recovery
+from roamcast.node.routing.damage import Damage, Entries
+from roamcast.node.routing.duplicates import SeenEvents
+from roamcast.node.routing.effort import Effort
+from roamcast.node.routing.recent import Recent
+from roamcast.node.routing.retelling import Retelling
+from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
+from roamcast.node.routing.told import Told
+from roamcast.node.seams import (
+    AcknowledgedChannels,
+    Delivery,
+    Digest,
+    HopMessages,
+    LinkMessages,
+    Neighborhood,
+    Rooted,
+    Sender,
+)
 
 MAX_HOPS = 255  # an event's hop count is a u8
 

@@ -11,12 +11,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from itertools import chain
 
-from node.filters import Filter, cost, weight
-from node.filters.candidates import Candidates
-from node.filters.merging import Group, Known, merging
-from node.routing.backlog import Backlog, Budget, Job, sending
-from node.routing.comparing import dominates
-from node.routing.table import FilterHash
+from roamcast.node.filters import Filter, cost, weight
+from roamcast.node.filters.candidates import Candidates
+from roamcast.node.filters.merging import Group, Known, merging
+from roamcast.node.routing.backlog import Backlog, Budget, Job, sending
+from roamcast.node.routing.comparing import dominates
+from roamcast.node.routing.table import FilterHash
 
 
 class Summary:

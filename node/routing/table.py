@@ -17,13 +17,13 @@ from collections.abc import Iterable, Iterator, Mapping
 from hashlib import blake2s
 from typing import Any, cast
 
-from node.filters import Attributes, Filter, Index
-from node.filters.candidates import Candidates
-from node.filters.language import HASH_BYTES
-from node.filters.meter import UNLIMITED, Meter, may_match
-from node.filters.shrinking import take
-from node.ids import PREFIX, LinkId
-from node.routing.effort import Effort
+from roamcast.node.filters import Attributes, Filter, Index
+from roamcast.node.filters.candidates import Candidates
+from roamcast.node.filters.language import HASH_BYTES
+from roamcast.node.filters.meter import UNLIMITED, Meter, may_match
+from roamcast.node.filters.shrinking import take
+from roamcast.node.ids import PREFIX, LinkId
+from roamcast.node.routing.effort import Effort
 
 Hop = LinkId | str
 FilterHash = bytes  # Filter.hash

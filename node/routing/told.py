@@ -10,13 +10,13 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Collection, Mapping
 
-from node.environment import Runtime
-from node.filters import Filter
-from node.filters.candidates import Candidates
-from node.ids import LinkId
-from node.routing.backlog import Backlog
-from node.routing.pace import Pace
-from node.routing.table import (
+from roamcast.node.environment import Runtime
+from roamcast.node.filters import Filter
+from roamcast.node.filters.candidates import Candidates
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.backlog import Backlog
+from roamcast.node.routing.pace import Pace
+from roamcast.node.routing.table import (
     MAX_FILTERS_PER_LINK,
     MAX_TOLD_BYTES,
     MAX_TOLD_FOOTPRINT,

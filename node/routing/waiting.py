@@ -9,10 +9,10 @@ import math
 from collections import deque
 from collections.abc import Callable, Iterable
 
-from node.environment import Runtime
-from node.intake import Intake
-from node.routing.backlog import PAUSE, RELEASED, one_slice
-from node.turnstile import Turnstile
+from roamcast.node.environment import Runtime
+from roamcast.node.intake import Intake
+from roamcast.node.routing.backlog import PAUSE, RELEASED, one_slice
+from roamcast.node.turnstile import Turnstile
 
 Step = tuple[int, Callable[[], None]]  # the bytes of an event, and what sends it on its way
 

@@ -11,22 +11,22 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Mapping, Sequence
 
-from node import wire
-from node.bucket import Bucket
-from node.event import AnyEvent
-from node.filters import Filter
-from node.ids import LinkId
-from node.reconcile import Everything
-from node.rhythm import Periodic
-from node.routing.advertised import AdvertisedForwarding
-from node.routing.backlog import Budget
-from node.routing.damage import Damage, Entries
-from node.routing.forwarding import SubscriptionForwarding
-from node.routing.hierarchical import HierarchicalForwarding
-from node.routing.replaying import Replaying
-from node.routing.rewriting import Rewriting
-from node.routing.strategy import Surroundings
-from node.routing.table import FilterHash, Hop, SubscriptionTable
+from roamcast.node import wire
+from roamcast.node.bucket import Bucket
+from roamcast.node.event import AnyEvent
+from roamcast.node.filters import Filter
+from roamcast.node.ids import LinkId
+from roamcast.node.reconcile import Everything
+from roamcast.node.rhythm import Periodic
+from roamcast.node.routing.advertised import AdvertisedForwarding
+from roamcast.node.routing.backlog import Budget
+from roamcast.node.routing.damage import Damage, Entries
+from roamcast.node.routing.forwarding import SubscriptionForwarding
+from roamcast.node.routing.hierarchical import HierarchicalForwarding
+from roamcast.node.routing.replaying import Replaying
+from roamcast.node.routing.rewriting import Rewriting
+from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 
 OLDER, NEWER = 0, 1  # on a new link, the tags of the two tables that already exist
 TAGS = range(2, 2**32)  # for SWITCH

@@ -12,8 +12,8 @@ from collections.abc import Collection, Iterator, Mapping
 from functools import cache
 from typing import Any, NamedTuple
 
-from node.schema import SchemaError, outside, read
-from node.schema.outside import OutsideError, Part
+from roamcast.node.schema import SchemaError, outside, read
+from roamcast.node.schema.outside import OutsideError, Part
 
 Finding = tuple[str, str, str]
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from node.schema import config, secret
-from node.schema.air import FRAME
+from roamcast.node.schema import config, secret
+from roamcast.node.schema.air import FRAME
 
 Doubt = tuple[str, str]  # the key, and what follows from its value
 MANY_NEIGHBORS = 10

@@ -1,4 +1,4 @@
-"""Written by `python -m node.schema.typed` from schema/config.toml: change it there, and write this again."""
+"""Written by `python -m roamcast.node.schema.typed` from schema/config.toml: change it there, and write this again."""
 from __future__ import annotations
 
 from dataclasses import dataclass

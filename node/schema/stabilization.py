@@ -10,8 +10,8 @@ import math
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
-from node.schema import config
-from node.schema.bounds import FILTERS_A_SECOND, PACE_SHARE, PASSED_ON_A_SECOND
+from roamcast.node.schema import config
+from roamcast.node.schema.bounds import FILTERS_A_SECOND, PACE_SHARE, PASSED_ON_A_SECOND
 
 
 class Timing(NamedTuple):

@@ -1,6 +1,6 @@
 """What is written from the contracts: Python for editors and type checkers, and tables in the docs.
 
-    python -m node.schema.typed    # writes what is not current, and says so
+    python -m roamcast.node.schema.typed    # writes what is not current, and says so
 
 tests/test_types.py holds it all current.
 """
@@ -10,7 +10,7 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
-from node.schema import FOLDER, UNSIGNED, Field, MessageSchema, Type, config, messages
+from roamcast.node.schema import FOLDER, UNSIGNED, Field, MessageSchema, Type, config, messages
 
 NODE = FOLDER.parent
 _OF_THE_RADIO = ("base_rate", "data_rate")  # a scenario takes them from its table [radio]
@@ -26,13 +26,13 @@ _PYTHON = dict.fromkeys(UNSIGNED, "int") | {
     "message": "Message",
 }
 _MESSAGES = '''\
-"""Written by `python -m node.schema.typed` from schema/messages.toml: change it there, and write this again."""
+"""Written by `python -m roamcast.node.schema.typed` from schema/messages.toml: change it there, and write this again."""
 
 from collections.abc import Mapping
 from typing import Any, ClassVar, NamedTuple
 
-from node.filters.language import Filter, Value
-from node.ids import Epoch, NodeId
+from roamcast.node.filters.language import Filter, Value
+from roamcast.node.ids import Epoch, NodeId
 
 __all__ = [
     "Message",
@@ -51,7 +51,7 @@ CLASSES: Mapping[str, type[Message]]
 
 
 _KEYS = '''\
-"""Written by `python -m node.schema.typed` from schema/config.toml: change it there, and write this again."""
+"""Written by `python -m roamcast.node.schema.typed` from schema/config.toml: change it there, and write this again."""
 from __future__ import annotations
 
 from dataclasses import dataclass
@@ -64,7 +64,7 @@ class Keys:
 {fields}
 '''
 DOCS = NODE.parent / "docs"  # of a checkout
-BEGIN, END = "<!-- {}: written by `python -m node.schema.typed` -->\n", "<!-- end -->\n"
+BEGIN, END = "<!-- {}: written by `python -m roamcast.node.schema.typed` -->\n", "<!-- end -->\n"
 
 
 def files() -> dict[Path, str]:

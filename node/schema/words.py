@@ -10,8 +10,8 @@ from collections.abc import Collection, Iterator, Mapping
 from functools import cache
 from typing import Any
 
-from node.schema import messages
-from node.schema.codes import DROPPED, LINK_LOST
+from roamcast.node.schema import messages
+from roamcast.node.schema.codes import DROPPED, LINK_LOST
 
 SHOWN = 16  # characters of an unknown word
 # What ends a channel or a neighbor also ends whatever uses it.

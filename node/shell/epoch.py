@@ -12,10 +12,10 @@ import secrets
 import time
 from pathlib import Path
 
-from node.ids import Epoch, NodeId
-from node.schema.once import once
-from node.shell import DaemonError, say, users_folder
-from node.shell.files import create
+from roamcast.node.ids import Epoch, NodeId
+from roamcast.node.schema.once import once
+from roamcast.node.shell import DaemonError, say, users_folder
+from roamcast.node.shell.files import create
 
 BORN = 1_672_531_200  # unix time: 2023; no clock that is right says less
 

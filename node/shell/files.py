@@ -7,7 +7,7 @@ import os
 from pathlib import Path
 from typing import BinaryIO
 
-from node.shell import say
+from roamcast.node.shell import say
 
 SEARCHED = 1 << 16  # bytes; a card may have damaged the first lines, and the node must still start
 UNWRITTEN = b"\0\xff"  # what a power cut can leave in place of data

@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 import trio
 
-from node.shell import DaemonError
+from roamcast.node.shell import DaemonError
 
 SIOCGIFFLAGS, SIOCGIFADDR, SIOCGIFBRDADDR = 0x8913, 0x8915, 0x8919  # netdevice(7)
 SIOCGIWMODE = 0x8B07  # wireless.h

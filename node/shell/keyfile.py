@@ -16,7 +16,7 @@ import tomllib
 from contextlib import suppress
 from pathlib import Path
 
-from node.keyring import KEY_BYTES, NUMBERS, Key, Keyring
+from roamcast.node.keyring import KEY_BYTES, NUMBERS, Key, Keyring
 
 MOST_BYTES = 1 << 16
 _HEAD = "# Group keys of a Roamcast network. Give every node a copy that only its user can read.\n"

@@ -28,14 +28,14 @@ from typing import BinaryIO, TextIO
 
 import trio
 
-from node.ids import NodeId
-from node.journal import open_journal
-from node.schema import checksum
-from node.shell import DaemonError, say, thinning
-from node.shell.files import check_appending, no_link
-from node.shell.rates import PROVOKED, Rates
-from node.shell.ration import Ration
-from node.shell.thinning import Kept, first_number, give_way, join, thin
+from roamcast.node.ids import NodeId
+from roamcast.node.journal import open_journal
+from roamcast.node.schema import checksum
+from roamcast.node.shell import DaemonError, say, thinning
+from roamcast.node.shell.files import check_appending, no_link
+from roamcast.node.shell.rates import PROVOKED, Rates
+from roamcast.node.shell.ration import Ration
+from roamcast.node.shell.thinning import Kept, first_number, give_way, join, thin
 
 PIECES = 8  # in a budget, the one being written included
 FLOODED = 0.75  # the share of a piece from which the records that others can cause give way to publications

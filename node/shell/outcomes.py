@@ -10,10 +10,10 @@ import contextlib
 import socket
 from collections.abc import Iterator
 
-from node import schema
-from node.ids import NodeId
-from node.memory import Memory
-from node.schema.air import ETHERNET_BYTES, IP_BYTES, UDP_BYTES
+from roamcast.node import schema
+from roamcast.node.ids import NodeId
+from roamcast.node.memory import Memory
+from roamcast.node.schema.air import ETHERNET_BYTES, IP_BYTES, UDP_BYTES
 
 SO_WIFI_STATUS = 41  # asm-generic/socket.h; also the type of the report
 IPV6_BYTES = 40

@@ -22,17 +22,17 @@ from typing import Protocol
 
 import trio
 
-from node import schema
-from node.ids import NodeId
-from node.memory import Memory
-from node.settings import Settings
-from node.shell import DaemonError, say
-from node.shell.interface import Bell, Look, look, managed, misses_neighbors, named
-from node.shell.kinds import CROWDED
-from node.shell.outcomes import Outcomes, ask_for_outcomes
-from node.shell.room import Room, look_up
-from node.shell.signals import Signals, stations
-from node.shell.turns import OF_ONE, Turns
+from roamcast.node import schema
+from roamcast.node.ids import NodeId
+from roamcast.node.memory import Memory
+from roamcast.node.settings import Settings
+from roamcast.node.shell import DaemonError, say
+from roamcast.node.shell.interface import Bell, Look, look, managed, misses_neighbors, named
+from roamcast.node.shell.kinds import CROWDED
+from roamcast.node.shell.outcomes import Outcomes, ask_for_outcomes
+from roamcast.node.shell.room import Room, look_up
+from roamcast.node.shell.signals import Signals, stations
+from roamcast.node.shell.turns import OF_ONE, Turns
 
 MAX_ADDRESSES = 1024  # nodes whose address is remembered; more than a node has partners
 RECEIVE = 2048  # bytes; longer than any datagram of ours, so that an oversized one is seen to be one

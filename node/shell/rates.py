@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Hashable, Mapping
 
-from node.bucket import Bucket
+from roamcast.node.bucket import Bucket
 
 # kind -> the field that names whom it is about
 PROVOKED = {

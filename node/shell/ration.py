@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import trio
 
-from node.bucket import Bucket
+from roamcast.node.bucket import Bucket
 
 AT_ONCE = 1 / 8  # of the budget, for filters and for publications each
 FILTERS = 1 / 2 / 86400  # of the budget per second

@@ -15,8 +15,8 @@ import sys
 import termios
 import time
 
-from node.memory import Memory
-from node.shell.signals import ADDRESSES, FRESH, neighbors
+from roamcast.node.memory import Memory
+from roamcast.node.shell.signals import ADDRESSES, FRESH, neighbors
 
 DISCARD = 9  # UDP port, RFC 863
 AGAIN = 1.0  # s between two lookups of one address

@@ -14,11 +14,11 @@ import re
 import stat
 from pathlib import Path
 
-from node import signing
-from node.ids import NodeId
-from node.shell import keyfile
-from node.shell.keyfile import KeyFileError
-from node.signing import KEY_BYTES, MOST_KEYS, Roster, Signing
+from roamcast.node import signing
+from roamcast.node.ids import NodeId
+from roamcast.node.shell import keyfile
+from roamcast.node.shell.keyfile import KeyFileError
+from roamcast.node.signing import KEY_BYTES, MOST_KEYS, Roster, Signing
 
 MOST_BYTES = 1 << 20
 KEYS_OF_A_NODE = 2  # the old one and the new one

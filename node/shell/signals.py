@@ -13,8 +13,8 @@ import struct
 import time
 from collections.abc import Callable, Iterable, Iterator
 
-from node.memory import Memory
-from node.shell.netlink import DUMP, HEADER, NLMSG_DONE, NLMSG_ERROR, REQUEST, attribute, attributes, messages
+from roamcast.node.memory import Memory
+from roamcast.node.shell.netlink import DUMP, HEADER, NLMSG_DONE, NLMSG_ERROR, REQUEST, attribute, attributes, messages
 
 NETLINK_GENERIC, CONTROLLER, GET_FAMILY, FAMILY_ID, FAMILY_NAME = 16, 16, 3, 1, 2  # linux/genetlink.h
 GET_STATION, IFINDEX, MAC, STATION_INFO, SIGNAL = 17, 3, 6, 21, 7  # linux/nl80211.h

@@ -14,8 +14,8 @@ from collections.abc import Callable, Generator, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from node.schema import checksum
-from node.shell.files import create
+from roamcast.node.schema import checksum
+from roamcast.node.shell.files import create
 
 STEP = 1 << 20  # bytes read at a time, so that the next sync does not wait for a whole piece
 # Who wanted what, what was published and delivered, the tree, the clocks, and what is known to be missing.

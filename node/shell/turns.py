@@ -20,7 +20,7 @@ from __future__ import annotations
 import math
 from collections import defaultdict, deque
 
-from node.memory import Memory
+from roamcast.node.memory import Memory
 
 OF_ONE, WAITING = 512, 1024  # datagrams that wait: of one sender, and of all
 RECALLED = 16  # datagrams over which the cost is averaged, so that one stall does not make a partner heavy

@@ -11,11 +11,11 @@ from __future__ import annotations
 
 from typing import NamedTuple, Protocol
 
-from node import wire
-from node.ids import LinkId, NodeId, Peer
-from node.routes import Route
-from node.seams import HopMessages, LinkMessages, Neighborhood, OneHop, Radio, TreeChannels, TreeNotices
-from node.seams import TreeStatus as TreeStatus
+from roamcast.node import wire
+from roamcast.node.ids import LinkId, NodeId, Peer
+from roamcast.node.routes import Route
+from roamcast.node.seams import HopMessages, LinkMessages, Neighborhood, OneHop, Radio, TreeChannels, TreeNotices
+from roamcast.node.seams import TreeStatus as TreeStatus
 
 
 class Surroundings(NamedTuple):

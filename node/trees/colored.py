@@ -12,18 +12,18 @@ import random
 from collections.abc import Callable
 from functools import partial
 
-from node import wire
-from node.environment import Timer
-from node.ids import LinkId, NodeId, Peer
-from node.rhythm import Periodic
-from node.routes import Route
-from node.seams import COLORS, Coloring, HopMessages, LinkMessages, TreeStatus
-from node.trees import Surroundings
-from node.trees.degree import Degree
-from node.trees.layer import Layer, Share
-from node.trees.places import MARGIN, Places
-from node.trees.proposals import Proposals
-from node.trees.waitlist import Waitlist
+from roamcast.node import wire
+from roamcast.node.environment import Timer
+from roamcast.node.ids import LinkId, NodeId, Peer
+from roamcast.node.rhythm import Periodic
+from roamcast.node.routes import Route
+from roamcast.node.seams import COLORS, Coloring, HopMessages, LinkMessages, TreeStatus
+from roamcast.node.trees import Surroundings
+from roamcast.node.trees.degree import Degree
+from roamcast.node.trees.layer import Layer, Share
+from roamcast.node.trees.places import MARGIN, Places
+from roamcast.node.trees.proposals import Proposals
+from roamcast.node.trees.waitlist import Waitlist
 
 DEEPEST = 255  # that a HELLO can state
 

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 import math
 
-from node.environment import Runtime
-from node.ids import NodeId
-from node.quota import PAUSE
-from node.seams import Neighborhood
+from roamcast.node.environment import Runtime
+from roamcast.node.ids import NodeId
+from roamcast.node.quota import PAUSE
+from roamcast.node.seams import Neighborhood
 
 VACANCIES = 257  # as many as a broker can have links
 

@@ -15,10 +15,10 @@ from __future__ import annotations
 
 import math
 
-from node.environment import Runtime
-from node.ids import LinkId, NodeId
-from node.memory import Memory
-from node.routes import Route
+from roamcast.node.environment import Runtime
+from roamcast.node.ids import LinkId, NodeId
+from roamcast.node.memory import Memory
+from roamcast.node.routes import Route
 
 YOUNG = 10.0  # s; a link that stops working sooner has failed
 FAILURES = 3  # in a row, after which a neighbor is avoided

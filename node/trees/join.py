@@ -69,20 +69,20 @@ import math
 from collections.abc import Callable
 from typing import NamedTuple
 
-from node import wire
-from node.bucket import Bucket
-from node.config import NodeConfig
-from node.copies import SLOWER
-from node.environment import Timer
-from node.ids import LinkId, NodeId, Peer
-from node.memory import Memory, Once
-from node.relay import WAITS
-from node.routes import Route, place
-from node.seams import HopMessages
-from node.trees import Surroundings
-from node.trees.degree import Degree, Vacancies
-from node.trees.detour import Detours
-from node.trees.position import Position, Standing
+from roamcast.node import wire
+from roamcast.node.bucket import Bucket
+from roamcast.node.config import NodeConfig
+from roamcast.node.copies import SLOWER
+from roamcast.node.environment import Timer
+from roamcast.node.ids import LinkId, NodeId, Peer
+from roamcast.node.memory import Memory, Once
+from roamcast.node.relay import WAITS
+from roamcast.node.routes import Route, place
+from roamcast.node.seams import HopMessages
+from roamcast.node.trees import Surroundings
+from roamcast.node.trees.degree import Degree, Vacancies
+from roamcast.node.trees.detour import Detours
+from roamcast.node.trees.position import Position, Standing
 
 ROUTE = 64  # nodes of a route, from the root that asks to the far new end
 WALK = 128  # nodes of a walk; a join that would go further is refused

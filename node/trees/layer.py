@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from node.ids import LinkId
+from roamcast.node.ids import LinkId
 
 
 class Share(NamedTuple):

@@ -9,10 +9,10 @@ from __future__ import annotations
 
 import math
 
-from node import wire
-from node.config import NodeConfig
-from node.environment import Runtime
-from node.ids import NodeId
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.environment import Runtime
+from roamcast.node.ids import NodeId
 
 PATIENCE = 3.2  # s beyond one try; the pauses after busy answers fit into it
 MISSED = 3  # beacon intervals after which an offer is stale

@@ -20,21 +20,21 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from node import wire
-from node.ids import Epoch, LinkId, NodeId, Peer
-from node.memory import Memory, Once
-from node.quota import SharedQuota
-from node.rhythm import Rhythm
-from node.routes import has_come
-from node.seams import HopMessages, LinkMessages
-from node.state import changed
-from node.trees import Surroundings, TreeStatus
-from node.trees.detour import Service
-from node.trees.join import Join
-from node.trees.merge import Merge
-from node.trees.position import CHANGES, SEEKING, SETTLED, Standing
-from node.trees.search import Search
-from node.trees.turn import BROKEN, Turn
+from roamcast.node import wire
+from roamcast.node.ids import Epoch, LinkId, NodeId, Peer
+from roamcast.node.memory import Memory, Once
+from roamcast.node.quota import SharedQuota
+from roamcast.node.rhythm import Rhythm
+from roamcast.node.routes import has_come
+from roamcast.node.seams import HopMessages, LinkMessages
+from roamcast.node.state import changed
+from roamcast.node.trees import Surroundings, TreeStatus
+from roamcast.node.trees.detour import Service
+from roamcast.node.trees.join import Join
+from roamcast.node.trees.merge import Merge
+from roamcast.node.trees.position import CHANGES, SEEKING, SETTLED, Standing
+from roamcast.node.trees.search import Search
+from roamcast.node.trees.turn import BROKEN, Turn
 
 PATH = 64  # ids of a root path that are known; a deeper node knows the nearest
 DRIFT = 10  # leader intervals; a repair takes at most four with the defaults

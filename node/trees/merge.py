@@ -14,17 +14,17 @@ from __future__ import annotations
 from enum import auto
 from typing import NamedTuple
 
-from node import wire
-from node.ids import NodeId, Peer
-from node.memory import Memory
-from node.routes import has_come
-from node.seams import HopMessages
-from node.state import Changes, State, changed
-from node.trees import Surroundings
-from node.trees.join import Join
-from node.trees.line import Line
-from node.trees.position import Position, Standing
-from node.trees.search import CROWDED, stagger
+from roamcast.node import wire
+from roamcast.node.ids import NodeId, Peer
+from roamcast.node.memory import Memory
+from roamcast.node.routes import has_come
+from roamcast.node.seams import HopMessages
+from roamcast.node.state import Changes, State, changed
+from roamcast.node.trees import Surroundings
+from roamcast.node.trees.join import Join
+from roamcast.node.trees.line import Line
+from roamcast.node.trees.position import Position, Standing
+from roamcast.node.trees.search import CROWDED, stagger
 
 DEEP = 62  # depth from which a route to the leader would be too long (join.py)
 OFFERS = 16  # offers that a leader keeps

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from node.seams import TreeStatus
-from node.trees import Surroundings
-from node.trees.still import Still
+from roamcast.node.seams import TreeStatus
+from roamcast.node.trees import Surroundings
+from roamcast.node.trees.still import Still
 
 
 class NoTree(Still):

@@ -8,12 +8,12 @@ With a key, neighbors whose links keep failing are asked last: a stranger may be
 
 from __future__ import annotations
 
-from node import wire
-from node.environment import Timer
-from node.ids import LinkId, NodeId, Peer
-from node.memory import Memory, Once
-from node.trees import Surroundings
-from node.trees.detour import FAILURES, NEIGHBORS, YOUNG
+from roamcast.node import wire
+from roamcast.node.environment import Timer
+from roamcast.node.ids import LinkId, NodeId, Peer
+from roamcast.node.memory import Memory, Once
+from roamcast.node.trees import Surroundings
+from roamcast.node.trees.detour import FAILURES, NEIGHBORS, YOUNG
 
 UNANSWERED = 64  # brokers that are remembered as such
 ROUND = 256  # neighbors that are remembered as asked; ever new ids would keep a round from ending

@@ -6,10 +6,10 @@ from collections.abc import Callable, Mapping
 from enum import auto
 from typing import Protocol
 
-from node import wire
-from node.ids import LinkId, NodeId
-from node.routes import Route
-from node.state import Changes, State
+from roamcast.node import wire
+from roamcast.node.ids import LinkId, NodeId
+from roamcast.node.routes import Route
+from roamcast.node.state import Changes, State
 
 
 class Standing(State):

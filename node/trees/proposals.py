@@ -14,11 +14,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Protocol
 
-from node import wire
-from node.ids import LinkId, NodeId
-from node.routes import Route, place
-from node.trees import Surroundings
-from node.trees.layer import Layer, Share
+from roamcast.node import wire
+from roamcast.node.ids import LinkId, NodeId
+from roamcast.node.routes import Route, place
+from roamcast.node.trees import Surroundings
+from roamcast.node.trees.layer import Layer, Share
 
 LONGEST = 255  # brokers in a cycle, as in schema/messages.toml
 MOST = 64  # exchanges in one RECOLOR, likewise

@@ -27,18 +27,18 @@ import math
 from enum import auto
 from typing import NamedTuple
 
-from node import wire
-from node.bucket import Bucket
-from node.environment import Runtime, Timer
-from node.ids import LinkId, NodeId, Peer
-from node.memory import Lately
-from node.quota import Quota, SharedQuota
-from node.routes import Route, has_come, place
-from node.seams import HopMessages
-from node.state import Changes, State, changed
-from node.trees import Surroundings
-from node.trees.join import Join
-from node.trees.position import SEEKING, Position, Standing
+from roamcast.node import wire
+from roamcast.node.bucket import Bucket
+from roamcast.node.environment import Runtime, Timer
+from roamcast.node.ids import LinkId, NodeId, Peer
+from roamcast.node.memory import Lately
+from roamcast.node.quota import Quota, SharedQuota
+from roamcast.node.routes import Route, has_come, place
+from roamcast.node.seams import HopMessages
+from roamcast.node.state import Changes, State, changed
+from roamcast.node.trees import Surroundings
+from roamcast.node.trees.join import Join
+from roamcast.node.trees.position import SEEKING, Position, Standing
 
 PATH = 64  # ids of a root path or a reconfiguration path; longer ones are not named
 HOPS = 18  # ids of a request's way, both trees together

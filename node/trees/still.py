@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from node import wire
-from node.ids import LinkId, Peer
-from node.seams import HopMessages, LinkMessages
+from roamcast.node import wire
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.seams import HopMessages, LinkMessages
 
 
 class Still:

@@ -27,12 +27,12 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from node import wire
-from node.ids import LinkId, NodeId
-from node.seams import LinkMessages
-from node.trees import Plan, Surroundings
-from node.trees.join import Join
-from node.trees.position import Position
+from roamcast.node import wire
+from roamcast.node.ids import LinkId, NodeId
+from roamcast.node.seams import LinkMessages
+from roamcast.node.trees import Plan, Surroundings
+from roamcast.node.trees.join import Join
+from roamcast.node.trees.position import Position
 
 BROKEN = "exchange"  # why a link is lost that an unfinished exchange has made useless
 

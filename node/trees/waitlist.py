@@ -7,9 +7,9 @@ who have waited longer come first.
 
 from __future__ import annotations
 
-from node.bucket import Bucket
-from node.environment import Runtime
-from node.ids import NodeId
+from roamcast.node.bucket import Bucket
+from roamcast.node.environment import Runtime
+from roamcast.node.ids import NodeId
 
 GRANTS = 128, 4.0  # places at once, and per second: each opens a link, which costs records and a table
 STRANDED = 2.0  # s after the first refusal

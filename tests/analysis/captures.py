@@ -7,7 +7,7 @@ import struct
 
 import cbor2
 
-from node import schema
+from roamcast.node import schema
 
 HEADER = schema.header()
 SECOND = 1_700_000_000

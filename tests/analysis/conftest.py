@@ -7,7 +7,7 @@ import pytest
 
 @pytest.fixture(scope="session")
 def spark():
-    from analysis.session import context
+    from roamcast.analysis.session import context
 
     return context()
 
@@ -15,7 +15,7 @@ def spark():
 @pytest.fixture(scope="session")
 def study(spark):
     """study(path) -> the Findings of a run directory."""
-    from analysis import run as runs
-    from analysis.findings import findings as analyse
+    from roamcast.analysis import run as runs
+    from roamcast.analysis.findings import findings as analyse
 
     return lambda path: analyse(spark, runs.read(path))

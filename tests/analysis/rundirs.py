@@ -13,12 +13,12 @@ from pathlib import Path
 
 import tomli_w
 
-import mobility
-from analysis import intact, sides
-from analysis import run as runs
-from analysis.lives import MEDIA
-from mobility.wholefile import sealed
-from node import schema
+from roamcast import mobility
+from roamcast.analysis import intact, sides
+from roamcast.analysis import run as runs
+from roamcast.analysis.lives import MEDIA
+from roamcast.mobility.wholefile import sealed
+from roamcast.node import schema
 
 
 class Log:

@@ -8,14 +8,14 @@ import subprocess
 import pyarrow.parquet as pq
 import pytest
 
-import mobility
-from analysis import fades, signals, stored
-from analysis import run as runs
-from analysis.frames import capture, layers, show
-from analysis.frames.layers import MORE, RESTART, VENDOR
-from analysis.local import Local
-from cli import dissecttext
-from emulation import airtime, radiotap
+from roamcast import mobility
+from roamcast.analysis import fades, signals, stored
+from roamcast.analysis import run as runs
+from roamcast.analysis.frames import capture, layers, show
+from roamcast.analysis.frames.layers import MORE, RESTART, VENDOR
+from roamcast.analysis.local import Local
+from roamcast.cli import dissecttext
+from roamcast.emulation import airtime, radiotap
 from tests.analysis import captures as made
 from tests.analysis.rundirs import Log
 from tests.analysis.test_frames import of_hosts, rows

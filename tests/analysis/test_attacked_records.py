@@ -8,14 +8,14 @@ import sys
 import numpy as np
 import pytest
 
-from analysis import records, report, run
-from analysis.findings import findings
-from analysis.local import Local
-from analysis.summary import Summary
-from emulation import fieldlog
-from node import schema
-from node.optimize.consensus import DEAREST_ESTIMATE
-from node.schema.bounds import HOSTS
+from roamcast.analysis import records, report, run
+from roamcast.analysis.findings import findings
+from roamcast.analysis.local import Local
+from roamcast.analysis.summary import Summary
+from roamcast.emulation import fieldlog
+from roamcast.node import schema
+from roamcast.node.optimize.consensus import DEAREST_ESTIMATE
+from roamcast.node.schema.bounds import HOSTS
 from tests.analysis.rundirs import Log
 
 TOP = 2**32 - 1

@@ -8,8 +8,8 @@ import re
 
 import pytest
 
-from analysis import AnalysisError, analyse
-from cli.errors import visible
+from roamcast.analysis import AnalysisError, analyse
+from roamcast.cli.errors import visible
 from tests.analysis.rundirs import network
 
 EVIL = '</script><script>document.title="had"</script><img src=x onerror="alert(1)">\u2028{{7*7}}\x1b[31m'

@@ -6,8 +6,8 @@ import struct
 
 import pytest
 
-from analysis.frames import capture, show
-from analysis.local import Local
+from roamcast.analysis.frames import capture, show
+from roamcast.analysis.local import Local
 from tests.analysis import captures as made
 
 

@@ -9,9 +9,9 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from analysis.bound import ContactGraph
-from analysis.routes import Forest
-from analysis.tree import over_time
+from roamcast.analysis.bound import ContactGraph
+from roamcast.analysis.routes import Forest
+from roamcast.analysis.tree import over_time
 
 
 def earliest(contacts, hosts, source, start, end):

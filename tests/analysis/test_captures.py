@@ -13,8 +13,8 @@ import pytest
 from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st
 
-from analysis.frames import capture, datagrams, layers, source, table
-from node import schema, wire
+from roamcast.analysis.frames import capture, datagrams, layers, source, table
+from roamcast.node import schema, wire
 from tests.analysis import captures as made
 
 BEATS = [made.hello(host, count, heard=(1 - host,)) for count in range(1, 6) for host in (0, 1)]
@@ -237,7 +237,7 @@ def test_envelopes_addressees_and_events(tmp_path):
 
 
 def test_spark_reads_a_folder_of_captures(spark, tmp_path):
-    from analysis.session import session
+    from roamcast.analysis.session import session
 
     written(tmp_path, made.pcap(frames()), "0.pcap")
     written(tmp_path, gzip.compress(made.pcapng(frames(127), 127)), "sniffer.pcapng.gz")

@@ -7,12 +7,12 @@ from pathlib import Path
 import pandas as pd
 import pytest
 
-import topologies
-from analysis.losses import REASONS
-from emulation import runner
-from node.routing import strategy
-from node.signatures import Signatures
-from node.signing import Signing
+from roamcast import topologies
+from roamcast.analysis.losses import REASONS
+from roamcast.emulation import runner
+from roamcast.node.routing import strategy
+from roamcast.node.signatures import Signatures
+from roamcast.node.signing import Signing
 from tests.analysis.injections import INJECTIONS, Injection
 
 NAMED = 0.99  # of the losses of an injection, at least

@@ -7,8 +7,8 @@ import re
 import pyarrow.parquet as pq
 import pytest
 
-from analysis import columns, signals
-from node import schema
+from roamcast.analysis import columns, signals
+from roamcast.node import schema
 from tests.cli.command import here
 
 ROAMING = """
@@ -65,7 +65,7 @@ def tables(spark, tmp_path_factory):
 
 
 def test_the_page_is_current_and_the_fields_of_all_kinds_are_in_it():
-    assert columns.page() == PAGE, "run `python -m analysis.columns`"
+    assert columns.page() == PAGE, "run `python -m roamcast.analysis.columns`"
     told = documented()
     assert told.keys() == {*columns.DERIVED, *schema.records()}
     for kind, record in schema.records().items():

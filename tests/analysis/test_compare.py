@@ -16,10 +16,10 @@ import pytest
 import tomli_w
 from scipy import stats
 
-from analysis import RULES
-from analysis import compare as comparing
-from analysis import table as study_table
-from analysis.compare import (
+from roamcast.analysis import RULES
+from roamcast.analysis import compare as comparing
+from roamcast.analysis import table as study_table
+from roamcast.analysis.compare import (
     CONSTANT,
     DIFFERS,
     EQUAL,
@@ -28,13 +28,13 @@ from analysis.compare import (
     table,
     write,
 )
-from analysis.errors import AnalysisError
-from analysis.metrics import METRICS
-from analysis.sides import flat
-from analysis.statistics import difference, estimate, holm
-from analysis.summary import SAFETY
-from cli.main import main
-from mobility.wholefile import sealed
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.metrics import METRICS
+from roamcast.analysis.sides import flat
+from roamcast.analysis.statistics import difference, estimate, holm
+from roamcast.analysis.summary import SAFETY
+from roamcast.cli.main import main
+from roamcast.mobility.wholefile import sealed
 from tests.analysis.rundirs import summarize
 
 SCENARIO = {
@@ -375,7 +375,7 @@ def test_an_old_analysis_is_made_again(tmp_path, monkeypatch):
         asked.append(path)
         (path / "summary.json").write_text(json.dumps(old))
 
-    monkeypatch.setattr("analysis.analyse", again)
+    monkeypatch.setattr("roamcast.analysis.analyse", again)
     for broken in ({**old, "numbers": {"ratio": 1.0}}, {**old, "ended": 30.0}, [], {**old, "numbers": None}):
         (paths[1] / "summary.json").write_text(json.dumps(broken and sealed(broken)))
         assert row(compare(paths, say=told.append), "ratio").right.mean == 0.5
@@ -395,8 +395,8 @@ def test_keys():
 
 
 def test_an_analysis_by_other_rules_or_older_than_the_records_is_made_again(tmp_path):
-    from analysis.run import read
-    from analysis.sides import _summary
+    from roamcast.analysis.run import read
+    from roamcast.analysis.sides import _summary
 
     path = made(tmp_path / "a")
     assert _summary(read(path), list(NUMBERS)) is not None
@@ -417,9 +417,9 @@ def test_an_analysis_by_other_rules_or_older_than_the_records_is_made_again(tmp_
 def test_an_analysis_of_other_times_or_other_records_is_made_again(tmp_path):
     """Somebody wrote another deadline into scenario.toml, or put another record file in the place of one: its time may
     be older."""
-    from analysis import _save, intact, run
-    from analysis.sides import _summary
-    from analysis.summary import Summary
+    from roamcast.analysis import _save, intact, run
+    from roamcast.analysis.sides import _summary
+    from roamcast.analysis.summary import Summary
 
     path = made(tmp_path / "a")
     (path / "nodes").mkdir()

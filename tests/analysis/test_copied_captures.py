@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from analysis import run as runs
-from analysis.findings import findings
-from analysis.frames import capture, show
-from analysis.local import Local
-from emulation import radiotap
+from roamcast.analysis import run as runs
+from roamcast.analysis.findings import findings
+from roamcast.analysis.frames import capture, show
+from roamcast.analysis.local import Local
+from roamcast.emulation import radiotap
 from tests.analysis import captures as made
 from tests.analysis.rundirs import Log
 

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-import topologies
-from analysis import over
-from analysis import run as runs
-from analysis.findings import findings
-from analysis.local import Local
-from emulation import runner
-from emulation.studies.measure import Measure
+from roamcast import topologies
+from roamcast.analysis import over
+from roamcast.analysis import run as runs
+from roamcast.analysis.findings import findings
+from roamcast.analysis.local import Local
+from roamcast.emulation import runner
+from roamcast.emulation.studies.measure import Measure
 
 
 def scenario(**subscription: float) -> topologies.Scenario:

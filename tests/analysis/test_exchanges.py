@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-import topologies
-from analysis import run as runs
-from analysis.findings import findings
-from analysis.local import Local
+from roamcast import topologies
+from roamcast.analysis import run as runs
+from roamcast.analysis.findings import findings
+from roamcast.analysis.local import Local
 from tests.analysis.rundirs import Log
 from tests.cli.command import here
 

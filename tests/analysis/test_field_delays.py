@@ -9,10 +9,10 @@ import math
 import pandas as pd
 import pytest
 
-from analysis import analyse
-from analysis.run import Rules
-from emulation.collect import collect
-from node.config import NodeConfig
+from roamcast.analysis import analyse
+from roamcast.analysis.run import Rules
+from roamcast.emulation.collect import collect
+from roamcast.node.config import NodeConfig
 from tests.system.test_collect import HASH, WALK, WANTED, record, write
 
 BORN = {0: 0.0, 1: -5.5, 2: 3.25}  # true time at which each node's clock began; node 1 lives longest

@@ -7,7 +7,7 @@ import re
 import pandas as pd
 import pytest
 
-from analysis import figures
+from roamcast.analysis import figures
 
 
 @pytest.mark.parametrize("counts", [{1: 3}, {1: 16, 2: 1}])

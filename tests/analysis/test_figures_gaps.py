@@ -7,7 +7,7 @@ import pandas as pd
 import pytest
 from matplotlib.figure import Figure
 
-from analysis import figures
+from roamcast.analysis import figures
 
 BINS = pd.DataFrame({"bin": [0.0, 200.0, 205.0], "expected": [1, 8, 8], "delivered": [0, 8, 4], "reachable": [1, 8, 8]})
 

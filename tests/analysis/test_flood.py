@@ -7,8 +7,8 @@ import math
 import pandas as pd
 import pytest
 
-from analysis.report import write
-from analysis.summary import Summary
+from roamcast.analysis.report import write
+from roamcast.analysis.summary import Summary
 from tests.analysis.rundirs import Log
 
 

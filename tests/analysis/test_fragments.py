@@ -7,7 +7,7 @@ import math
 import pandas as pd
 import pytest
 
-from analysis.fragments import Forest, Hop, Pieces, Standings
+from roamcast.analysis.fragments import Forest, Hop, Pieces, Standings
 
 END = 100.0
 

@@ -11,14 +11,14 @@ from pathlib import Path
 
 import pytest
 
-import topologies
-from analysis import run as runs
-from analysis import signals
-from analysis.frames import air, capture, show, table
-from analysis.local import Local
-from cli import dissecttext
-from emulation import records, runner
-from emulation.capture import ethernet_frame
+from roamcast import topologies
+from roamcast.analysis import run as runs
+from roamcast.analysis import signals
+from roamcast.analysis.frames import air, capture, show, table
+from roamcast.analysis.local import Local
+from roamcast.cli import dissecttext
+from roamcast.emulation import records, runner
+from roamcast.emulation.capture import ethernet_frame
 from tests.analysis.captures import (
     SECOND,
     block,

@@ -13,15 +13,15 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
 
-import topologies
-from analysis import AnalysisError, frames, stored
-from analysis import run as runs
-from analysis.frames import agree, capture, job, show, store
-from analysis.frames.flat import Asked
-from analysis.frames.walk import Walk, walk
-from cli.main import main
-from emulation import airtime, runner
-from node import __version__
+from roamcast import topologies
+from roamcast.analysis import AnalysisError, frames, stored
+from roamcast.analysis import run as runs
+from roamcast.analysis.frames import agree, capture, job, show, store
+from roamcast.analysis.frames.flat import Asked
+from roamcast.analysis.frames.walk import Walk, walk
+from roamcast.cli.main import main
+from roamcast.emulation import airtime, runner
+from roamcast.node import __version__
 from tests.analysis import captures as made
 from tests.analysis.rundirs import Log
 from tests.cli.command import here

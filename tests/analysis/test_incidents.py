@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from analysis import analyse
+from roamcast.analysis import analyse
 from tests.analysis.rundirs import Log
 
 

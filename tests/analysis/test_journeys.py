@@ -7,7 +7,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from analysis import journeys
+from roamcast.analysis import journeys
 from tests.analysis.rundirs import Log, network
 
 HOP = ("depart", "near", "far", "arrive")

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-import topologies
-from analysis import run as runs
-from analysis.frames import datagrams, show, walk
-from analysis.local import Local
-from emulation import runner
-from node import wire
-from node.ids import Peer
+from roamcast import topologies
+from roamcast.analysis import run as runs
+from roamcast.analysis.frames import datagrams, show, walk
+from roamcast.analysis.local import Local
+from roamcast.emulation import runner
+from roamcast.node import wire
+from roamcast.node.ids import Peer
 from tests.analysis import captures as made
 from tests.analysis.test_sniffed import ASKED, told
 from tests.node.sealed import SEAL

@@ -7,12 +7,12 @@ import json
 import pandas as pd
 import pytest
 
-from analysis import analyse
-from analysis import run as runs
-from analysis.findings import findings
-from analysis.intervals import put_together
-from analysis.local import Local
-from node import schema
+from roamcast.analysis import analyse
+from roamcast.analysis import run as runs
+from roamcast.analysis.findings import findings
+from roamcast.analysis.intervals import put_together
+from roamcast.analysis.local import Local
+from roamcast.node import schema
 from tests.analysis.rundirs import Log, network
 
 WANTED = ([("kind", "=", ["walk"])], "aee9c7558fd0b442bfcbe5a90e5731f2")
@@ -269,7 +269,7 @@ def test_a_host_that_its_wall_clock_puts_beside_all_others_is_named(spark, tmp_p
 
 
 def test_clocks_that_nothing_bounds_are_in_no_bound_of_the_others(tmp_path):
-    from analysis.run import read
+    from roamcast.analysis.run import read
 
     log = field(4, 50.0)
     log.manifest["clocks"][2] |= {"by": "one way", "wrong": 1.0}
@@ -283,7 +283,7 @@ def test_clocks_that_nothing_bounds_are_in_no_bound_of_the_others(tmp_path):
 
 
 def test_a_host_by_digits_of_another_script_is_none(tmp_path):
-    from analysis.run import read
+    from roamcast.analysis.run import read
 
     run = write(field(2, 50.0), tmp_path / "run")
     (run / "nodes" / "1\u0662.jsonl").write_text("")
@@ -292,7 +292,7 @@ def test_a_host_by_digits_of_another_script_is_none(tmp_path):
 
 
 def test_what_the_collection_says_is_said(tmp_path):
-    from analysis.run import read
+    from roamcast.analysis.run import read
 
     log = field(2, 50.0)
     log.manifest |= {

@@ -8,10 +8,10 @@ from pathlib import Path
 import pandas as pd
 import pytest
 
-from analysis import run as runs
-from analysis.findings import findings
-from analysis.local import Local
-from analysis.losses import DROPS
+from roamcast.analysis import run as runs
+from roamcast.analysis.findings import findings
+from roamcast.analysis.local import Local
+from roamcast.analysis.losses import DROPS
 from tests.analysis.rundirs import Log
 
 ROOT = Path(__file__).resolve().parents[2]

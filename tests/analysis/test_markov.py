@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 from pytest import approx
 
-from analysis.markov import CompleteTree, Tree
+from roamcast.analysis.markov import CompleteTree, Tree
 
 STATES = 40  # of the truncated chain; the tail is negligible at these loads
 REFRESH = 7.0

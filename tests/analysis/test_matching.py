@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 import random
 
-from analysis.constraints import Filters, matches
-from node import filters
-from node.filters import Constraint, Filter
+from roamcast.analysis.constraints import Filters, matches
+from roamcast.node import filters
+from roamcast.node.filters import Constraint, Filter
 
 NAMES = ["kind", "size", "a"]
 VALUES = [

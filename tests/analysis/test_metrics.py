@@ -8,11 +8,11 @@ from collections import Counter
 import numpy as np
 import pytest
 
-from analysis import facts, metrics
-from analysis.losses import DROPS, REASONS
-from analysis.metrics import BY_KEY, FORMS, METRICS, numbers
-from analysis.statistics import Estimate
-from analysis.summary import Summary, show
+from roamcast.analysis import facts, metrics
+from roamcast.analysis.losses import DROPS, REASONS
+from roamcast.analysis.metrics import BY_KEY, FORMS, METRICS, numbers
+from roamcast.analysis.statistics import Estimate
+from roamcast.analysis.summary import Summary, show
 
 
 def test_every_metric_is_whole():
@@ -77,4 +77,4 @@ def test_every_form_is_written_for_one_run_and_for_several(form):
 
 
 def test_the_docs_have_the_table():
-    assert metrics.page() == metrics.PAGE.read_text(encoding="utf-8"), "run `python -m analysis.metrics`"
+    assert metrics.page() == metrics.PAGE.read_text(encoding="utf-8"), "run `python -m roamcast.analysis.metrics`"

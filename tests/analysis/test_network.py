@@ -7,7 +7,7 @@ from collections import defaultdict
 
 import pytest
 
-from analysis import analyse
+from roamcast.analysis import analyse
 from tests.analysis.rundirs import network
 from tests.analysis.test_bound import earliest
 

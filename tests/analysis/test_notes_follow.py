@@ -14,21 +14,21 @@ import pytest
 from scapy.layers.dot11 import Dot11, RadioTap
 from scapy.packet import Raw
 
-import topologies
-from analysis import compare, intact, means, over, plot, seeds, serve, sides, signals, stored, table
-from analysis import run as runs
-from analysis.errors import AnalysisError
-from analysis.findings import _came, findings
-from analysis.frames import capture, show, store
-from analysis.local import Local
-from analysis.summary import SAFETY, UNSAFE, Summary
-from analysis.tally import Tally
-from cli import dissecttext, hosts
-from cli.runs import look
-from emulation import runner
-from emulation.studies.measure import Measure
-from emulation.studies.points import Tables
-from mobility.wholefile import CHUNK, SEAL, fingerprint, fingerprint_unpacked, sealed
+from roamcast import topologies
+from roamcast.analysis import compare, intact, means, over, plot, seeds, serve, sides, signals, stored, table
+from roamcast.analysis import run as runs
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.findings import _came, findings
+from roamcast.analysis.frames import capture, show, store
+from roamcast.analysis.local import Local
+from roamcast.analysis.summary import SAFETY, UNSAFE, Summary
+from roamcast.analysis.tally import Tally
+from roamcast.cli import dissecttext, hosts
+from roamcast.cli.runs import look
+from roamcast.emulation import runner
+from roamcast.emulation.studies.measure import Measure
+from roamcast.emulation.studies.points import Tables
+from roamcast.mobility.wholefile import CHUNK, SEAL, fingerprint, fingerprint_unpacked, sealed
 from tests.analysis import test_compare, test_signals
 from tests.analysis.rundirs import summarize
 from tests.analysis.test_read_again import analysed, chain

@@ -9,13 +9,13 @@ from pathlib import Path
 import pandas as pd
 import pytest
 
-import topologies
-from analysis import report
-from analysis import run as runs
-from analysis.findings import findings
-from analysis.local import Local
-from analysis.order import Step, check
-from analysis.summary import Summary
+from roamcast import topologies
+from roamcast.analysis import report
+from roamcast.analysis import run as runs
+from roamcast.analysis.findings import findings
+from roamcast.analysis.local import Local
+from roamcast.analysis.order import Step, check
+from roamcast.analysis.summary import Summary
 from tests.analysis.rundirs import Log
 
 A, B, C = ((node, 1, "app") for node in range(3))

@@ -12,7 +12,7 @@ from scipy import stats
 from scipy.sparse import coo_array
 from scipy.sparse.csgraph import connected_components
 
-from analysis.outages import outages, survival, waits
+from roamcast.analysis.outages import outages, survival, waits
 
 END = 100.0
 

@@ -12,10 +12,10 @@ from pathlib import Path
 
 import pytest
 
-from analysis import AnalysisError, analyse, compare, means
-from analysis.summary import Summary
-from emulation.rundir import RunDirectory
-from mobility.wholefile import write_whole
+from roamcast.analysis import AnalysisError, analyse, compare, means
+from roamcast.analysis.summary import Summary
+from roamcast.emulation.rundir import RunDirectory
+from roamcast.mobility.wholefile import write_whole
 from tests.analysis.rundirs import network
 from tests.cli.command import ENVIRONMENT, roamcast
 
@@ -204,7 +204,9 @@ def poisoned(folder: Path, marker: Path) -> Path:
 def as_installed(folder: Path) -> list[str]:
     """The command as `pip install` makes it, a script that Python starts without -P."""
     script = folder / "roamcast"
-    script.write_text("import sys\nfrom cli.main import main\nif __name__ == '__main__':\n    sys.exit(main())\n")
+    script.write_text(
+        "import sys\nfrom roamcast.cli.main import main\nif __name__ == '__main__':\n    sys.exit(main())\n"
+    )
     return [sys.executable, str(script)]
 
 
@@ -214,7 +216,7 @@ def test_no_file_of_a_run_directory_runs(tmp_path, way):
     marker, elsewhere = tmp_path / "ran", tmp_path / "bin"
     elsewhere.mkdir()
     run = poisoned(network(3, 15.0, 4, deadline=5.0).write(tmp_path / "run"), marker)
-    command = [sys.executable, "-P", "-m", "cli"] if way == "launcher" else as_installed(elsewhere)
+    command = [sys.executable, "-P", "-m", "roamcast.cli"] if way == "launcher" else as_installed(elsewhere)
     words = ["analyse", "."]
     if way == "pip":
         network(3, 15.0, 5, deadline=5.0).write(tmp_path / "other")
@@ -222,7 +224,7 @@ def test_no_file_of_a_run_directory_runs(tmp_path, way):
     done = subprocess.run(
         [*command, *words],
         cwd=run,
-        env=ENVIRONMENT | {"PYTHONPATH": str(ROOT)},
+        env=ENVIRONMENT | {"PYTHONPATH": f"{ROOT}/src:{ROOT}"},
         capture_output=True,
         text=True,
         check=False,
@@ -237,14 +239,14 @@ def test_no_file_of_the_folder_of_a_sweep_runs(tmp_path):
     folder.mkdir()
     poisoned(folder, marker := tmp_path / "ran")
     code = (
-        "from pathlib import Path; from emulation.studies import engine, results, simulators\n"
+        "from pathlib import Path; from roamcast.emulation.studies import engine, results, simulators\n"
         "engine.work(simulators.done, [{'dispatchers': 12, 'available': 12, 'seed': 1}], "
         "lambda given, result: results.keep(Path('a.json'), result))"
     )
     done = subprocess.run(
         [sys.executable, "-P", "-c", code],
         cwd=folder,
-        env=ENVIRONMENT | {"PYTHONPATH": str(ROOT)},
+        env=ENVIRONMENT | {"PYTHONPATH": f"{ROOT}/src:{ROOT}"},
         capture_output=True,
         text=True,
         check=False,

@@ -6,9 +6,9 @@ import math
 
 import pytest
 
-from analysis import analyse
-from analysis.outsiders import outsiders, stored
-from analysis.run import read
+from roamcast.analysis import analyse
+from roamcast.analysis.outsiders import outsiders, stored
+from roamcast.analysis.run import read
 from tests.analysis.rundirs import Log
 
 

@@ -13,10 +13,10 @@ import pandas as pd
 import pytest
 from scipy import stats
 
-import mobility
-from analysis import analyse, over, roaming, stored
-from analysis.errors import AnalysisError
-from analysis.run import read
+from roamcast import mobility
+from roamcast.analysis import analyse, over, roaming, stored
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.run import read
 from tests.analysis.rundirs import Log
 from tests.cli.command import here
 

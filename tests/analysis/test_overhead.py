@@ -7,10 +7,10 @@ import math
 import pandas as pd
 import pytest
 
-from analysis import analyse, overhead
-from analysis.devices import Attached
-from analysis.event import Event
-from analysis.misrouted import count, messages
+from roamcast.analysis import analyse, overhead
+from roamcast.analysis.devices import Attached
+from roamcast.analysis.event import Event
+from roamcast.analysis.misrouted import count, messages
 from tests.analysis.rundirs import Log
 
 A, B, C, D = "0-1.00000001", "1-2.00000002", "1-3.00000003", "3-4.00000004"

@@ -12,12 +12,12 @@ from pathlib import Path
 import pyarrow.parquet as pq
 import pytest
 
-from analysis import plot, table
-from analysis.errors import AnalysisError
-from analysis.metrics import METRICS
-from analysis.sides import sides
-from analysis.statistics import difference, estimate
-from cli.main import main
+from roamcast.analysis import plot, table
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.metrics import METRICS
+from roamcast.analysis.sides import sides
+from roamcast.analysis.statistics import difference, estimate
+from roamcast.cli.main import main
 
 
 def made(settings: dict[str, dict], seeds: int = 4) -> table.Table:

@@ -10,8 +10,8 @@ import pandas as pd
 import pyarrow as pa
 import pytest
 
-from analysis import events, ingest, portion, records
-from analysis.portion import Piece
+from roamcast.analysis import events, ingest, portion, records
+from roamcast.analysis.portion import Piece
 from tests.analysis.rundirs import network
 
 GOOD = b'{"t":1.5,"node":3,"kind":"neighbor_up","neighbor":1,"epoch":2}'

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from analysis.probes import matched
-from node.filters import parse
+from roamcast.analysis.probes import matched
+from roamcast.node.filters import parse
 
 
 @pytest.mark.parametrize(

@@ -14,16 +14,16 @@ from pathlib import Path
 
 import pytest
 
-import topologies
-from analysis import _save, clocks, over, seeds, sides, signals, stored, table
-from analysis import run as runs
-from analysis.errors import AnalysisError
-from analysis.findings import findings
-from analysis.frames import capture, show
-from analysis.local import Local
-from analysis.summary import Summary
-from emulation import runner
-from mobility import outside, wholefile
+from roamcast import topologies
+from roamcast.analysis import _save, clocks, over, seeds, sides, signals, stored, table
+from roamcast.analysis import run as runs
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.findings import findings
+from roamcast.analysis.frames import capture, show
+from roamcast.analysis.local import Local
+from roamcast.analysis.summary import Summary
+from roamcast.emulation import runner
+from roamcast.mobility import outside, wholefile
 from tests.analysis import test_compare, test_over, test_roaming, test_signals
 from tests.analysis.rundirs import Log
 from tests.cli.command import here

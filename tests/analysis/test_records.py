@@ -9,11 +9,11 @@ import pandas as pd
 import pyarrow as pa
 import pytest
 
-from analysis import AnalysisError, analyse, records
-from analysis.ingest import ingest
-from emulation import fieldlog
-from node import schema
-from node.schema import parse_record_type
+from roamcast.analysis import AnalysisError, analyse, records
+from roamcast.analysis.ingest import ingest
+from roamcast.emulation import fieldlog
+from roamcast.node import schema
+from roamcast.node.schema import parse_record_type
 from tests.analysis.rundirs import Log
 
 

@@ -9,8 +9,8 @@ from collections import defaultdict, deque
 import pandas as pd
 import pytest
 
-import topologies
-from emulation import runner
+from roamcast import topologies
+from roamcast.emulation import runner
 
 GRACE, DEADLINE = 2.0, 3.0
 CHURN = {

@@ -7,7 +7,7 @@ import math
 import pandas as pd
 import pytest
 
-from analysis import metrics, recovery
+from roamcast.analysis import metrics, recovery
 from tests.analysis.rundirs import Log
 
 
@@ -59,7 +59,7 @@ def test_no_giver_is_left_out():
 
 
 def test_recovered_deliveries_count_as_others_do_and_a_link_that_sends_once_may_have_lost_it(spark, tmp_path):
-    from analysis import analyse
+    from roamcast.analysis import analyse
 
     log = Log(4, 40.0, deadline=5.0)
     log.scenario.setdefault("node", {})["retransmission"] = False

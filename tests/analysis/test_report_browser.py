@@ -18,7 +18,7 @@ from selenium.webdriver.common.action_chains import ActionChains
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
-from analysis import analyse
+from roamcast.analysis import analyse
 from tests.analysis.rundirs import network
 
 FLAGS = [

@@ -11,8 +11,8 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from analysis import figures, report, title
-from analysis.summary import Summary
+from roamcast.analysis import figures, report, title
+from roamcast.analysis.summary import Summary
 from tests.analysis.rundirs import Log, network
 
 

@@ -8,10 +8,10 @@ import numpy as np
 import pandas as pd
 import pytest
 
-import mobility
-from analysis import roaming
-from analysis.report import write
-from analysis.summary import Summary
+from roamcast import mobility
+from roamcast.analysis import roaming
+from roamcast.analysis.report import write
+from roamcast.analysis.summary import Summary
 from tests.analysis.rundirs import Log
 
 DEVICE = 3  # hosts 0-1-2 are brokers in a row

@@ -12,9 +12,9 @@ from pathlib import Path
 import pytest
 import tomli_w
 
-from analysis import AnalysisError
-from analysis.run import read
-from analysis.signals import captured
+from roamcast.analysis import AnalysisError
+from roamcast.analysis.run import read
+from roamcast.analysis.signals import captured
 
 SCENARIO = {
     "run": {

@@ -11,10 +11,10 @@ from contextlib import nullcontext
 
 import pytest
 
-from analysis import AnalysisError, means, run, sides
-from analysis.metrics import METRICS
-from analysis.seeds import samples
-from analysis.summary import Summary
+from roamcast.analysis import AnalysisError, means, run, sides
+from roamcast.analysis.metrics import METRICS
+from roamcast.analysis.seeds import samples
+from roamcast.analysis.summary import Summary
 from tests.analysis.rundirs import Log
 
 

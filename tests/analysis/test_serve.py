@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from analysis import RULES, serve
-from cli.main import main
+from roamcast.analysis import RULES, serve
+from roamcast.cli.main import main
 from tests.analysis.rundirs import summarize
 from tests.cli.command import start
 

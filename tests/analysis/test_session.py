@@ -16,12 +16,12 @@ import pytest
 from py4j.protocol import Py4JError, Py4JJavaError, Py4JNetworkError
 from pyspark.errors import PythonException
 
-from analysis import run, stored
-from analysis.errors import AnalysisError
-from analysis.frames import store
-from analysis.session import check_master, reaching, session, watched
-from cli.progress import talking
-from emulation.studies import engine
+from roamcast.analysis import run, stored
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.frames import store
+from roamcast.analysis.session import check_master, reaching, session, watched
+from roamcast.cli.progress import talking
+from roamcast.emulation.studies import engine
 from tests.analysis.rundirs import Log
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -82,7 +82,7 @@ def test_a_machine_whose_name_has_no_address(tmp_path):
     """As after a change of its name alone: Java finds no address for it."""
     apart = ["unshare", "--uts"] if os.geteuid() == 0 else ["unshare", "--uts", "--user", "--map-root-user"]
     program = (
-        "import socket; socket.sethostname('roamcast-test.invalid'); from analysis.session import session; "
+        "import socket; socket.sethostname('roamcast-test.invalid'); from roamcast.analysis.session import session; "
         "print(session().range(3).count())"
     )
     if subprocess.run([*apart, "true"], capture_output=True, check=False).returncode:
@@ -90,7 +90,7 @@ def test_a_machine_whose_name_has_no_address(tmp_path):
     environment = {name: value for name, value in os.environ.items() if not name.startswith("SPARK_LOCAL")}
     done = subprocess.run(
         [*apart, sys.executable, "-c", program],
-        env={**environment, "PYTHONPATH": str(ROOT)},
+        env={**environment, "PYTHONPATH": f"{ROOT}/src:{ROOT}"},
         cwd=tmp_path,
         capture_output=True,
         text=True,
@@ -129,8 +129,10 @@ def test_a_master_on_loopback_is_given_a_loopback_address_to_answer_to():
     environment = {name: value for name, value in os.environ.items() if not name.startswith("SPARK_LOCAL")}
     with socket.create_server(("127.0.0.2", 0)) as master:
         master.settimeout(300)
-        program = f"from analysis.session import context; context('spark://127.0.0.2:{master.getsockname()[1]}')"
-        environment["PYTHONPATH"] = str(ROOT)
+        program = (
+            f"from roamcast.analysis.session import context; context('spark://127.0.0.2:{master.getsockname()[1]}')"
+        )
+        environment["PYTHONPATH"] = f"{ROOT}/src:{ROOT}"
         with subprocess.Popen([sys.executable, "-c", program], env=environment, start_new_session=True) as driver:
             try:
                 master.accept()[0].close()  # the check that a master answers
@@ -172,6 +174,6 @@ def test_a_call_that_fails_after_ctrl_c_is_no_dead_spark(kind):
 def test_a_dead_spark_ends_a_sweep_with_a_sentence(monkeypatch):
     dead = Mock(master="local", defaultParallelism=1)
     dead.parallelize.side_effect = dead.cancelAllJobs.side_effect = ConnectionRefusedError
-    monkeypatch.setattr("analysis.session.context", lambda master: dead)
+    monkeypatch.setattr("roamcast.analysis.session.context", lambda master: dead)
     with pytest.raises(AnalysisError, match="^Spark no longer answers"):
         engine.work(dict, [{}], print)

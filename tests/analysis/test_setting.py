@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from analysis import run, setting
-from node.schema import codes
+from roamcast.analysis import run, setting
+from roamcast.node.schema import codes
 from tests.analysis.rundirs import Log
 
 ROOT = Path(__file__).parents[2]

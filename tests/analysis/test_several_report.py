@@ -12,10 +12,10 @@ from pathlib import Path
 import pandas as pd
 import pytest
 
-from analysis import AnalysisError, analyse, compare, several, table
-from analysis.metrics import METRICS
-from analysis.summary import show
-from cli.main import main
+from roamcast.analysis import AnalysisError, analyse, compare, several, table
+from roamcast.analysis.metrics import METRICS
+from roamcast.analysis.summary import show
+from roamcast.cli.main import main
 from tests.analysis.rundirs import network
 
 

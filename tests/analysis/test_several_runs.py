@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from analysis import analyse
-from analysis.summary import show
+from roamcast.analysis import analyse
+from roamcast.analysis.summary import show
 from tests.analysis.rundirs import network
 
 

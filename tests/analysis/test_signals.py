@@ -19,9 +19,9 @@ from scapy.layers.l2 import LLC, SNAP
 from scapy.packet import Raw
 from scapy.utils import PcapWriter
 
-from analysis import metrics, signals
-from analysis import run as runs
-from node import wire
+from roamcast.analysis import metrics, signals
+from roamcast.analysis import run as runs
+from roamcast.node import wire
 from tests.analysis.captures import hello
 from tests.analysis.rundirs import Log
 

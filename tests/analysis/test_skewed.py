@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from analysis import run as runs
-from analysis.findings import findings
-from analysis.local import Local
-from analysis.order import Step, check
+from roamcast.analysis import run as runs
+from roamcast.analysis.findings import findings
+from roamcast.analysis.local import Local
+from roamcast.analysis.order import Step, check
 from tests.analysis.rundirs import Log
 
 

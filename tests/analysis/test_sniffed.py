@@ -11,12 +11,12 @@ from scapy.layers.inet import IP, UDP
 from scapy.layers.inet6 import IPv6
 from scapy.utils import checksum
 
-from analysis import signals
-from analysis.frames import capture, datagrams, job, show, walk
-from analysis.frames.flat import Asked
-from analysis.local import Local
-from node import schema, traffic, wire
-from node.ids import Peer
+from roamcast.analysis import signals
+from roamcast.analysis.frames import capture, datagrams, job, show, walk
+from roamcast.analysis.frames.flat import Asked
+from roamcast.analysis.local import Local
+from roamcast.node import schema, traffic, wire
+from roamcast.node.ids import Peer
 from tests.analysis import captures as made
 from tests.node.sealed import SEAL
 

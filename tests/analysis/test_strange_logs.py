@@ -9,8 +9,8 @@ import shutil
 
 import pytest
 
-from analysis import AnalysisError, analyse
-from analysis.run import read
+from roamcast.analysis import AnalysisError, analyse
+from roamcast.analysis.run import read
 from tests.analysis.rundirs import Log, network
 
 

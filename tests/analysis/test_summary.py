@@ -6,8 +6,8 @@ import math
 
 import pytest
 
-from analysis.metrics import METRICS
-from analysis.summary import Summary, seconds, show
+from roamcast.analysis.metrics import METRICS
+from roamcast.analysis.summary import Summary, seconds, show
 
 
 def numbers(**some: float) -> dict[str, float]:

@@ -7,13 +7,13 @@ import random
 
 import pytest
 
-import topologies
-from analysis.constraints import matches
-from analysis.tally import Known, Tally
-from emulation import runner
-from emulation.worlds.sim.observe import observe
-from node import filters
-from node.filters.language import attributes_as_record
+from roamcast import topologies
+from roamcast.analysis.constraints import matches
+from roamcast.analysis.tally import Known, Tally
+from roamcast.emulation import runner
+from roamcast.emulation.worlds.sim.observe import observe
+from roamcast.node import filters
+from roamcast.node.filters.language import attributes_as_record
 
 WALK = {
     "run": {"duration": 40, "warm_up": 8, "deadline": 4, "capture": False, "seed": 3},

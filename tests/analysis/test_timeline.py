@@ -10,8 +10,8 @@ import pandas as pd
 from hypothesis import given
 from hypothesis import strategies as st
 
-from analysis import intervals, outages, timeline
-from analysis.expected import Wishes
+from roamcast.analysis import intervals, outages, timeline
+from roamcast.analysis.expected import Wishes
 
 SPAN = st.lists(st.integers(0, 12).map(float), min_size=2, max_size=2).map(sorted)  # few times, so that many touch
 FRAME = st.lists(st.tuples(st.integers(0, 2), SPAN), max_size=25).map(

@@ -7,17 +7,17 @@ import math
 import pandas as pd
 import pytest
 
-import topologies
-from analysis import roaming
-from analysis import run as runs
-from analysis.findings import findings
-from analysis.frames import show
-from analysis.intervals import put_together
-from analysis.local import Local
-from analysis.outages import outages
-from analysis.tally import Tally
-from emulation import runner
-from emulation.worlds.sim.observe import observe
+from roamcast import topologies
+from roamcast.analysis import roaming
+from roamcast.analysis import run as runs
+from roamcast.analysis.findings import findings
+from roamcast.analysis.frames import show
+from roamcast.analysis.intervals import put_together
+from roamcast.analysis.local import Local
+from roamcast.analysis.outages import outages
+from roamcast.analysis.tally import Tally
+from roamcast.emulation import runner
+from roamcast.emulation.worlds.sim.observe import observe
 from tests.analysis.rundirs import Log
 from tests.analysis.test_roaming import DEVICE, moved
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import topologies
-from analysis import run as runs
-from analysis.findings import findings
-from analysis.local import Local
-from emulation import runner
+from roamcast import topologies
+from roamcast.analysis import run as runs
+from roamcast.analysis.findings import findings
+from roamcast.analysis.local import Local
+from roamcast.emulation import runner
 from tests.analysis.injections import ROW, burst, scenario
 from tests.analysis.rundirs import Log
 

@@ -10,13 +10,13 @@ from pathlib import Path
 import pyarrow as pa
 import pytest
 
-from analysis import records
-from analysis import run as runs
-from analysis.findings import findings
-from analysis.local import Local
-from node import schema
-from node.schema.bounds import FORMS
-from node.schema.words import unknown, words
+from roamcast.analysis import records
+from roamcast.analysis import run as runs
+from roamcast.analysis.findings import findings
+from roamcast.analysis.local import Local
+from roamcast.node import schema
+from roamcast.node.schema.bounds import FORMS
+from roamcast.node.schema.words import unknown, words
 from tests.system.test_collect import a_life, record
 from tests.system.test_collect_notes import notes
 

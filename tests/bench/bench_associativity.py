@@ -16,7 +16,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from analysis.statistics import estimate  # noqa: E402
+from roamcast.analysis.statistics import estimate  # noqa: E402
 from tests.bench import measured  # noqa: E402
 from tests.node.optimize_world import paths_from  # noqa: E402
 from tests.node.test_associativity import VARIANTS, Network  # noqa: E402

@@ -16,7 +16,7 @@ from statistics import median
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from node.roaming import sealing  # noqa: E402
+from roamcast.node.roaming import sealing  # noqa: E402
 from tests.bench import measured  # noqa: E402
 from tests.node.roaming_world import World  # noqa: E402
 

@@ -22,8 +22,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from emulation import capture  # noqa: E402
-from emulation.linux import kernel  # noqa: E402
+from roamcast.emulation import capture  # noqa: E402
+from roamcast.emulation.linux import kernel  # noqa: E402
 
 SCAPY = """
 import signal, sys
@@ -41,7 +41,7 @@ writer.close()
 RING = """
 import signal, sys
 from pathlib import Path
-from emulation.linux.sniffer import Sniffer
+from roamcast.emulation.linux.sniffer import Sniffer
 stop = []
 signal.signal(signal.SIGTERM, lambda *_: stop.append(1))
 sniffer = Sniffer(sys.argv[1], Path(sys.argv[2]))
@@ -61,7 +61,7 @@ def measure(program: str, frames: int, pace: float, folder: Path) -> tuple[float
         [sys.executable, "-c", program, "vb", str(path)],
         stdout=subprocess.PIPE,
         text=True,
-        env={**os.environ, "PYTHONPATH": str(ROOT)},
+        env={**os.environ, "PYTHONPATH": f"{ROOT}/src:{ROOT}"},
     )
     process.stdout.readline()
     idle = Path(f"/proc/{process.pid}/stat").read_text().rpartition(")")[2].split()

@@ -17,9 +17,9 @@ import pytest
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from analysis import run as runs  # noqa: E402
-from analysis.findings import Findings, findings  # noqa: E402
-from analysis.local import Local  # noqa: E402
+from roamcast.analysis import run as runs  # noqa: E402
+from roamcast.analysis.findings import Findings, findings  # noqa: E402
+from roamcast.analysis.local import Local  # noqa: E402
 from tests.analysis.injections import INJECTIONS  # noqa: E402
 from tests.analysis.test_causes import TIMES, lost, named  # noqa: E402
 from tests.bench import measured  # noqa: E402

@@ -18,7 +18,7 @@ from typing import NamedTuple
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from emulation.studies import engine, results, simulators  # noqa: E402
+from roamcast.emulation.studies import engine, results, simulators  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "protocols.md", "tests/bench/bench_delivery.py --write"

@@ -39,7 +39,7 @@ def work(world: RadioWorld, seconds: int, rate: int) -> None:
 def counted() -> None:
     """Under valgrind. Each fork starts with its parent's count, so one that does nothing gives the zero."""
     for on in (False, True):
-        with mock.patch("node.broker.supplied", return_value={"exchanges"} if on else set()):
+        with mock.patch("roamcast.node.broker.supplied", return_value={"exchanges"} if on else set()):
             world = RadioWorld(NODES)
         world.link(*range(NODES))
         for broker in world.brokers.values():

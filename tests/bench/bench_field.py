@@ -23,7 +23,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from node.client import Client  # noqa: E402
+from roamcast.node.client import Client  # noqa: E402
 
 TICKS = os.sysconf("SC_CLK_TCK")
 STEPS = 100_000  # of 5 million
@@ -73,12 +73,12 @@ class Node:
                 sys.executable,
                 "-P",
                 "-m",
-                "cli",
+                "roamcast.cli",
                 "node",
                 "--config",
                 folder / f"{number}.toml",
             ],
-            env={**os.environ, "PYTHONPATH": str(ROOT)},
+            env={**os.environ, "PYTHONPATH": f"{ROOT}/src:{ROOT}"},
             stderr=subprocess.DEVNULL,
         )
 

@@ -16,7 +16,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
-from node.filters import Constraint, Filter, Index
+from roamcast.node.filters import Constraint, Filter, Index
 
 FILTERS, EVENTS, HOPS, CHANGES = 10_000, 20_000, 8, 200
 

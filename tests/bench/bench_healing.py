@@ -15,9 +15,9 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from analysis.statistics import estimate  # noqa: E402
-from analysis.summary import show  # noqa: E402
-from emulation.studies.analysed import analysed  # noqa: E402
+from roamcast.analysis.statistics import estimate  # noqa: E402
+from roamcast.analysis.summary import show  # noqa: E402
+from roamcast.emulation.studies.analysed import analysed  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "stabilization.md", "tests/bench/bench_healing.py --write"

@@ -17,9 +17,9 @@ from types import FrameType
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from analysis.markov import CompleteTree  # noqa: E402
-from emulation.studies.overlay.hierarchy import Hierarchy, Parameters  # noqa: E402
-from emulation.worlds.sim.world import few_collections  # noqa: E402
+from roamcast.analysis.markov import CompleteTree  # noqa: E402
+from roamcast.emulation.studies.overlay.hierarchy import Hierarchy, Parameters  # noqa: E402
+from roamcast.emulation.worlds.sim.world import few_collections  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_hierarchy.py --write"

@@ -18,11 +18,11 @@ from typing import Any
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-import topologies  # noqa: E402
-from analysis import statistics  # noqa: E402
-from analysis.tally import Known, Tally  # noqa: E402
-from emulation.worlds.sim.observe import observe  # noqa: E402
-from node import schema  # noqa: E402
+from roamcast import topologies  # noqa: E402
+from roamcast.analysis import statistics  # noqa: E402
+from roamcast.analysis.tally import Known, Tally  # noqa: E402
+from roamcast.emulation.worlds.sim.observe import observe  # noqa: E402
+from roamcast.node import schema  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "exchange.md", "tests/bench/bench_interest.py --write"

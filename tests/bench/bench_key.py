@@ -20,9 +20,9 @@ from typing import Any
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from emulation.studies import simulators  # noqa: E402
-from node import wire  # noqa: E402
-from node.station import Station  # noqa: E402
+from roamcast.emulation.studies import simulators  # noqa: E402
+from roamcast.node import wire  # noqa: E402
+from roamcast.node.station import Station  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "security.md", "tests/bench/bench_key.py --write"

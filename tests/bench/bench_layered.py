@@ -15,13 +15,13 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-import topologies  # noqa: E402
-from cli.progress import for_runs  # noqa: E402
-from emulation.studies.layered import LAYERED  # noqa: E402
-from emulation.studies.measure import Measure  # noqa: E402
-from emulation.studies.reproduce import reproduce  # noqa: E402
-from emulation.studies.tables import mean  # noqa: E402
-from emulation.studies.verdicts import told  # noqa: E402
+from roamcast import topologies  # noqa: E402
+from roamcast.cli.progress import for_runs  # noqa: E402
+from roamcast.emulation.studies.layered import LAYERED  # noqa: E402
+from roamcast.emulation.studies.measure import Measure  # noqa: E402
+from roamcast.emulation.studies.reproduce import reproduce  # noqa: E402
+from roamcast.emulation.studies.tables import mean  # noqa: E402
+from roamcast.emulation.studies.verdicts import told  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 DOCS, COMMAND = ROOT / "docs", "tests/bench/bench_layered.py --write"

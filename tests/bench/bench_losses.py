@@ -20,10 +20,10 @@ import pandas as pd
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from analysis import run as runs  # noqa: E402
-from analysis.findings import findings  # noqa: E402
-from analysis.local import Local  # noqa: E402
-from analysis.losses import REASONS  # noqa: E402
+from roamcast.analysis import run as runs  # noqa: E402
+from roamcast.analysis.findings import findings  # noqa: E402
+from roamcast.analysis.local import Local  # noqa: E402
+from roamcast.analysis.losses import REASONS  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "lab" / "losses.md", "tests/bench/bench_losses.py --write"

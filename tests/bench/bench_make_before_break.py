@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from emulation.studies import results, simulators  # noqa: E402
+from roamcast.emulation.studies import results, simulators  # noqa: E402
 from tests.bench import measured  # noqa: E402
 from tests.bench.bench_delivery import COMMON, HOSTS, SIDE  # noqa: E402
 

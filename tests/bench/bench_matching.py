@@ -13,10 +13,10 @@ from types import SimpleNamespace
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
-from node.filters import Attributes
-from node.ids import LinkId
-from node.routing.effort import Effort
-from node.routing.table import MAX_FILTERS_PER_LINK, SubscriptionTable
+from roamcast.node.filters import Attributes
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.effort import Effort
+from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, SubscriptionTable
 from tests.bench import measured
 from tests.node.near_misses import SHAPES
 

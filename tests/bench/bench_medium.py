@@ -13,11 +13,11 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
-import mobility
-from emulation import chance
-from emulation.clock import Clock
-from emulation.medium import Medium
-from topologies.scenario import UnitDiskRadio
+from roamcast import mobility
+from roamcast.emulation import chance
+from roamcast.emulation.clock import Clock
+from roamcast.emulation.medium import Medium
+from roamcast.topologies.scenario import UnitDiskRadio
 
 NS3 = {30: 116.0, 100: 32.0, 300: 7.3}  # times real time, 802.11a ad hoc, on one core of a 2-core machine
 PARK = 600.0, 30  # meters of a side, hosts

@@ -25,12 +25,12 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from node import wire  # noqa: E402
-from node.filters import Filter, parse  # noqa: E402
-from node.ids import LinkId  # noqa: E402
-from node.routing.advertised import AdvertisedForwarding  # noqa: E402
-from node.routing.forwarding import SubscriptionForwarding  # noqa: E402
-from node.routing.table import parts  # noqa: E402
+from roamcast.node import wire  # noqa: E402
+from roamcast.node.filters import Filter, parse  # noqa: E402
+from roamcast.node.ids import LinkId  # noqa: E402
+from roamcast.node.routing.advertised import AdvertisedForwarding  # noqa: E402
+from roamcast.node.routing.forwarding import SubscriptionForwarding  # noqa: E402
+from roamcast.node.routing.table import parts  # noqa: E402
 from tests.bench import (  # noqa: E402
     measured,
     members_crowd,

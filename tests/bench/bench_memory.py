@@ -17,14 +17,14 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 import cbor2
 
-from node import wire
-from node.filters import Filter, candidates, covering
-from node.ids import PREFIX
-from node.roaming.sessions import MAX_SESSIONS
-from node.roaming.shares import Shares
-from node.routing import duplicates, room
-from node.routing.forwarding import SubscriptionForwarding
-from node.routing.table import parts
+from roamcast.node import wire
+from roamcast.node.filters import Filter, candidates, covering
+from roamcast.node.ids import PREFIX
+from roamcast.node.roaming.sessions import MAX_SESSIONS
+from roamcast.node.roaming.shares import Shares
+from roamcast.node.routing import duplicates, room
+from roamcast.node.routing.forwarding import SubscriptionForwarding
+from roamcast.node.routing.table import parts
 from tests.bench import measured
 from tests.node import memory
 from tests.node.heavy import SHAPES, Member

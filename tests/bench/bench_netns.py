@@ -18,9 +18,9 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
-import topologies
-from emulation import runner
-from emulation.realtime.forecast import forecast
+from roamcast import topologies
+from roamcast.emulation import runner
+from roamcast.emulation.realtime.forecast import forecast
 
 RUNS = ("30", "100", "200:5", "200", "300:5", "500:1")
 EVENTS = 20.0  # a second, all hosts together

@@ -14,10 +14,10 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from cli.progress import for_runs  # noqa: E402
-from emulation.studies import results, simulators  # noqa: E402
-from emulation.studies.planned import PLANNED  # noqa: E402
-from emulation.studies.reproduce import reproduce  # noqa: E402
+from roamcast.cli.progress import for_runs  # noqa: E402
+from roamcast.emulation.studies import results, simulators  # noqa: E402
+from roamcast.emulation.studies.planned import PLANNED  # noqa: E402
+from roamcast.emulation.studies.reproduce import reproduce  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_planned.py --write"

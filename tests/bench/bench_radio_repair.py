@@ -16,8 +16,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-import topologies  # noqa: E402
-from emulation import records, runner  # noqa: E402
+from roamcast import topologies  # noqa: E402
+from roamcast.emulation import records, runner  # noqa: E402
 from tests.bench import measured  # noqa: E402
 from tests.system import repairs  # noqa: E402
 

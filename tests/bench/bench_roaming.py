@@ -17,9 +17,9 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-import topologies  # noqa: E402
-from analysis.roaming import CONTROL  # noqa: E402
-from emulation.worlds.sim.observe import observe  # noqa: E402
+from roamcast import topologies  # noqa: E402
+from roamcast.analysis.roaming import CONTROL  # noqa: E402
+from roamcast.emulation.worlds.sim.observe import observe  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 COLUMNS, SPACING, DEVICES, SETTLED = 8, 80, 4, 15.0  # brokers a row, m, clients, s

@@ -14,9 +14,9 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-import topologies  # noqa: E402
-from emulation.studies.savings import Estimate, estimate  # noqa: E402
-from emulation.worlds.sim.observe import observe  # noqa: E402
+from roamcast import topologies  # noqa: E402
+from roamcast.emulation.studies.savings import Estimate, estimate  # noqa: E402
+from roamcast.emulation.worlds.sim.observe import observe  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_savings.py --write"

@@ -19,12 +19,12 @@ import numpy as np
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from cli.progress import for_runs  # noqa: E402
-from emulation.studies import results, sweep  # noqa: E402
-from emulation.studies.evaluation import Evaluation, Given  # noqa: E402
-from emulation.studies.overlay.optimizing import DEFAULTS, SEED  # noqa: E402
-from emulation.studies.reproduce import reproduce  # noqa: E402
-from emulation.studies.self_optimizing import SELF_OPTIMIZING  # noqa: E402
+from roamcast.cli.progress import for_runs  # noqa: E402
+from roamcast.emulation.studies import results, sweep  # noqa: E402
+from roamcast.emulation.studies.evaluation import Evaluation, Given  # noqa: E402
+from roamcast.emulation.studies.overlay.optimizing import DEFAULTS, SEED  # noqa: E402
+from roamcast.emulation.studies.reproduce import reproduce  # noqa: E402
+from roamcast.emulation.studies.self_optimizing import SELF_OPTIMIZING  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_self_optimizing.py --write"

@@ -16,7 +16,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from node import wire  # noqa: E402
+from roamcast.node import wire  # noqa: E402
 from tests.bench import measured  # noqa: E402
 from tests.bench.bench_key import BYTES, numbers  # noqa: E402
 from tests.node.radio_world import RadioWorld  # noqa: E402

@@ -16,9 +16,9 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-import topologies  # noqa: E402
-from emulation import records, runner  # noqa: E402
-from node import schema  # noqa: E402
+from roamcast import topologies  # noqa: E402
+from roamcast.emulation import records, runner  # noqa: E402
+from roamcast.node import schema  # noqa: E402
 
 
 def run(path: Path, **overrides) -> dict[str, float]:

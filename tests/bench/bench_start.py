@@ -24,14 +24,14 @@ def fastest(*command: str | Path, times: int = 40) -> float:
             check=True,
             capture_output=True,
             cwd=ROOT,
-            env={**os.environ, "PYTHONPATH": str(ROOT)},
+            env={**os.environ, "PYTHONPATH": f"{ROOT}/src:{ROOT}"},
         )
         took.append(time.perf_counter() - began)
     return min(took)
 
 
 if __name__ == "__main__":
-    launcher, program = fastest(ROOT / "roamcast"), fastest(ROOT / ".venv/bin/python", "-P", "-m", "cli")
+    launcher, program = fastest(ROOT / "roamcast"), fastest(ROOT / ".venv/bin/python", "-P", "-m", "roamcast.cli")
     print(
         f"the launcher adds {1000 * (launcher - program):.0f} ms to the {1000 * program:.0f} ms of the program's "
         "own start"

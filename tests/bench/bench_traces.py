@@ -22,8 +22,8 @@ import numpy as np
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-import mobility  # noqa: E402
-from mobility import statistics  # noqa: E402
+from roamcast import mobility  # noqa: E402
+from roamcast.mobility import statistics  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 PAGE = ROOT / "docs" / "performance.md"

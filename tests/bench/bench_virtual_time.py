@@ -21,10 +21,10 @@ from typing import Any
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from analysis import run  # noqa: E402
-from analysis.findings import findings  # noqa: E402
-from analysis.local import Local  # noqa: E402
-from analysis.statistics import estimate  # noqa: E402
+from roamcast.analysis import run  # noqa: E402
+from roamcast.analysis.findings import findings  # noqa: E402
+from roamcast.analysis.local import Local  # noqa: E402
+from roamcast.analysis.statistics import estimate  # noqa: E402
 from tests.bench import measured  # noqa: E402
 from tests.hwsim.commands import ordinary_user, roamcast  # noqa: E402
 

@@ -13,8 +13,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
-from node import filters, wire
-from node.ids import Peer
+from roamcast.node import filters, wire
+from roamcast.node.ids import Peer
 from tests.node.sealed import SEAL, opened
 
 ME = Peer(17, 1764288000)

@@ -12,10 +12,10 @@ from pathlib import Path
 
 import tomli_w
 
-import topologies
-from emulation import runner
-from mobility.wholefile import sealed
-from node import schema
+from roamcast import topologies
+from roamcast.emulation import runner
+from roamcast.mobility.wholefile import sealed
+from roamcast.node import schema
 
 FILE_HEAD, PACKET_HEAD, UP_TO_UDP = 24, 16, 42  # bytes of pcap's headers, and of Ethernet, IPv4 and UDP
 _BEFORE_EPOCH = takewhile(lambda field: field[0] != "epoch", schema.header().fields)

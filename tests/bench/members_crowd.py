@@ -15,17 +15,17 @@ from functools import partial
 from itertools import product
 from unittest.mock import patch
 
-from node import wire
-from node.filters import parse
-from node.filters.language import MAX_CHOICES
-from node.ids import LinkId
-from node.routing import leftovers
-from node.routing import table as tables
-from node.routing.colored import ColoredRouting
-from node.routing.leased import Leased
-from node.routing.table import parts
-from node.routing.wrapped import Wrapped
-from node.trees import waitlist
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.filters.language import MAX_CHOICES
+from roamcast.node.ids import LinkId
+from roamcast.node.routing import leftovers
+from roamcast.node.routing import table as tables
+from roamcast.node.routing.colored import ColoredRouting
+from roamcast.node.routing.leased import Leased
+from roamcast.node.routing.table import parts
+from roamcast.node.routing.wrapped import Wrapped
+from roamcast.node.trees import waitlist
 from tests.bench.members_inputs import Stopwatch
 from tests.node.heavy import SHAPES
 from tests.node.intruder import Intruder

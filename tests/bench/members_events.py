@@ -14,20 +14,20 @@ from functools import partial
 from itertools import count, islice
 from random import Random
 
-from node import wire
-from node.channel import ALL_EVENTS
-from node.exchange.colors import Colors, Place
-from node.filters import parse
-from node.ids import LinkId, Peer
-from node.recovery import lost
-from node.roaming import proofs
-from node.roaming.fetching import Handoff
-from node.roaming.handoff import PART_EVENTS
-from node.roaming.session import Phase, Session
-from node.roaming.sessions import MAX_SESSIONS
-from node.routing.duplicates import MAX_SOURCES
-from node.seams import COLORS, Coloring
-from node.shell import garbage
+from roamcast.node import wire
+from roamcast.node.channel import ALL_EVENTS
+from roamcast.node.exchange.colors import Colors, Place
+from roamcast.node.filters import parse
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.recovery import lost
+from roamcast.node.roaming import proofs
+from roamcast.node.roaming.fetching import Handoff
+from roamcast.node.roaming.handoff import PART_EVENTS
+from roamcast.node.roaming.session import Phase, Session
+from roamcast.node.roaming.sessions import MAX_SESSIONS
+from roamcast.node.routing.duplicates import MAX_SOURCES
+from roamcast.node.seams import COLORS, Coloring
+from roamcast.node.shell import garbage
 from tests.bench.members_inputs import SETTINGS, Stopwatch, Victim
 from tests.node.crowd import colliding
 

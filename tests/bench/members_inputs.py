@@ -12,13 +12,13 @@ from collections import defaultdict
 from collections.abc import Callable, Sequence
 from functools import partial
 
-from node import wire
-from node.filters import Filter, parse
-from node.ids import LinkId, Peer
-from node.links import Links
-from node.roaming.session import Session
-from node.routing.table import parts
-from node.seams import COLORS, Coloring
+from roamcast.node import wire
+from roamcast.node.filters import Filter, parse
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.links import Links
+from roamcast.node.roaming.session import Session
+from roamcast.node.routing.table import parts
+from roamcast.node.seams import COLORS, Coloring
 from tests.node.exchange_world import ExchangeWorld
 from tests.node.radio_world import RadioWorld
 

@@ -9,11 +9,11 @@ from collections.abc import Iterable, Sequence
 from functools import cache, partial
 from types import SimpleNamespace
 
-from node import wire
-from node.event import size_of
-from node.filters import Filter, parse
-from node.ids import LinkId
-from node.reconcile.path import rec_steps
+from roamcast.node import wire
+from roamcast.node.event import size_of
+from roamcast.node.filters import Filter, parse
+from roamcast.node.ids import LinkId
+from roamcast.node.reconcile.path import rec_steps
 from tests.bench import members_inputs
 from tests.bench.members_inputs import CURRENT, Stopwatch, Victim
 from tests.node.exchange_world import ExchangeWorld

@@ -16,12 +16,12 @@ from functools import partial
 from heapq import heappop
 from random import Random
 
-from node import wire
-from node.filters import Filter, parse
-from node.ids import LinkId
-from node.routing.backlog import PAUSE
-from node.routing.table import parts
-from node.seams import COLORS, Coloring
+from roamcast.node import wire
+from roamcast.node.filters import Filter, parse
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.backlog import PAUSE
+from roamcast.node.routing.table import parts
+from roamcast.node.seams import COLORS, Coloring
 from tests.node import healing
 
 STEPS = ("SUB", "renewal", "round", "UNSUB", "new link", "lost link", "refresh", "expiry", "slice")

@@ -71,9 +71,9 @@ def main() -> None:
         for words in commands(notebook):
             words = [str(ROOT / word) if word.startswith("topologies/") else word for word in words]
             subprocess.run(
-                [sys.executable, "-m", "cli", *words, "-q"],
+                [sys.executable, "-m", "roamcast.cli", *words, "-q"],
                 cwd=folder,
-                env={**os.environ, "PYTHONPATH": str(ROOT)},
+                env={**os.environ, "PYTHONPATH": f"{ROOT}/src:{ROOT}"},
                 check=True,
             )
         with contextlib.chdir(folder):

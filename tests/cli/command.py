@@ -12,12 +12,12 @@ from pathlib import Path
 from unittest.mock import patch
 
 ROOT = Path(__file__).resolve().parents[2]
-ENVIRONMENT = {**os.environ, "PYTHONPATH": str(ROOT)}
+ENVIRONMENT = {**os.environ, "PYTHONPATH": f"{ROOT}/src:{ROOT}"}
 
 
 def start(*arguments: object, cwd: Path, **options) -> subprocess.Popen:
     return subprocess.Popen(
-        [sys.executable, "-m", "cli", *map(str, arguments)],
+        [sys.executable, "-m", "roamcast.cli", *map(str, arguments)],
         cwd=cwd,
         env=ENVIRONMENT,
         text=True,
@@ -35,7 +35,7 @@ def roamcast(*arguments: object, cwd: Path, **options) -> subprocess.CompletedPr
 
 def here(*arguments: object, cwd: Path) -> subprocess.CompletedProcess:
     """As `roamcast`, but in this process: it need not start Python again, nor Spark where one runs."""
-    from cli.main import main
+    from roamcast.cli.main import main
 
     out, err = (io.TextIOWrapper(io.BytesIO(), encoding="utf-8", write_through=True) for _ in range(2))
     words = [str(argument) for argument in arguments]

@@ -10,11 +10,11 @@ from types import SimpleNamespace
 
 import pytest
 
-import topologies
-from analysis import serve, stored, table
-from cli.main import main
-from emulation import runner
-from emulation.studies import results
+from roamcast import topologies
+from roamcast.analysis import serve, stored, table
+from roamcast.cli.main import main
+from roamcast.emulation import runner
+from roamcast.emulation.studies import results
 
 CHAIN = Path(__file__).resolve().parents[2] / "topologies" / "chain-5.toml"
 

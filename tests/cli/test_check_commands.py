@@ -68,8 +68,8 @@ def test_run_refuses_those_of_single_hosts_too(scenario):
 
 
 def test_run_starts_them_with_it(scenario):
-    from emulation.linux import kernel
-    from emulation.worlds.netns.world import FABRIC
+    from roamcast.emulation.linux import kernel
+    from roamcast.emulation.worlds.netns.world import FABRIC
 
     try:
         FABRIC.check()

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from cli.main import main
+from roamcast.cli.main import main
 
 SCENARIO = """
 [run]

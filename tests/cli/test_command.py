@@ -12,8 +12,8 @@ import time
 
 import pytest
 
-from cli.main import commands
-from emulation import capture, records
+from roamcast.cli.main import commands
+from roamcast.emulation import capture, records
 from tests.cli.command import ENVIRONMENT, ROOT, here, roamcast, start
 from tests.own_mounts import own_mounts
 
@@ -57,14 +57,14 @@ def test_measured_are_the_numbers_of_a_run_and_nothing_is_left(tmp_path):
 
 
 def test_the_version_is_the_nodes(tmp_path):
-    from node import __version__
+    from roamcast.node import __version__
 
     assert roamcast("--version", cwd=tmp_path).stdout == f"roamcast {__version__}\n"
 
 
 def test_help_imports_nothing_heavy():
     program = (
-        "import sys; from cli.main import main; main(['--help']); "
+        "import sys; from roamcast.cli.main import main; main(['--help']); "
         "print(sorted(m for m in sys.modules if m.split('.')[0] in "
         "('numpy', 'scipy', 'pydantic', 'pyspark', 'trio', 'pandas', 'scapy', 'matplotlib', 'analysis')))"
     )
@@ -158,7 +158,7 @@ def test_a_journaled_run_replays_and_its_captures_are_shown(tmp_path):
 
 
 def test_the_dissector_is_written_where_it_is_wanted(tmp_path):
-    from emulation.dissect import wireshark_lua
+    from roamcast.emulation.dissect import wireshark_lua
 
     shown = here("dissect", "--out", "roamcast.lua", cwd=tmp_path)
     assert shown.returncode == 0 and "tshark -X lua_script:roamcast.lua" in shown.stdout
@@ -269,7 +269,7 @@ def test_no_room_for_the_run_directory_leaves_nothing(tmp_path, limit):
     ],
 )
 def test_a_runs_name_is_never_a_path(name, folder):
-    from emulation import rundir
+    from roamcast.emulation import rundir
 
     path = rundir.default_path(name, 1)
     assert path.parts[0] == "runs" and len(path.parts) == 2 and path.name.rsplit("-s1-", 1)[0] == folder
@@ -327,7 +327,7 @@ WORDS = [
 
 @pytest.mark.parametrize("words", WORDS, ids=repr)
 def test_whatever_the_words_nobody_sees_a_traceback(tmp_path, monkeypatch, capsys, words):
-    from cli.main import main
+    from roamcast.cli.main import main
 
     monkeypatch.chdir(tmp_path)
     (tmp_path / "walk.toml").write_text(PARK)
@@ -353,7 +353,7 @@ def test_a_machine_without_localhost_is_told_before_a_run_begins(tmp_path):
     """Names are looked up in a hosts file and by a resolver that say nothing."""
     (tmp_path / "nothing").touch()
     (tmp_path / "walk.toml").write_text(PARK.replace("duration = 120", "duration = 40"))
-    without = own_mounts(NOBODY_KNOWS, tmp_path / "nothing", sys.executable, "-P", "-m", "cli")
+    without = own_mounts(NOBODY_KNOWS, tmp_path / "nothing", sys.executable, "-P", "-m", "roamcast.cli")
     recorded = subprocess.run(
         [*without, "run", "walk.toml", "--no-analysis", "--out", "recorded"],
         cwd=tmp_path,

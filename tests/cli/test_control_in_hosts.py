@@ -7,8 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from cli import hosts
-from emulation.realtime import live
+from roamcast.cli import hosts
+from roamcast.emulation.realtime import live
 
 
 @pytest.mark.parametrize("name", ["run", "long" * 30])

@@ -6,8 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cli.sub import doubts
-from node.filters import FilterError, parse
+from roamcast.cli.sub import doubts
+from roamcast.node.filters import FilterError, parse
 
 
 @pytest.mark.parametrize(

@@ -24,8 +24,8 @@ from pathlib import Path
 import pytest
 from packaging.requirements import Requirement
 
-from cli import bootstrap
-from cli.main import commands
+from roamcast.cli import bootstrap
+from roamcast.cli.main import commands
 from tests.node.field_hosts import own_port
 from tests.test_architecture import MAY_IMPORT, ROOT, committed, imports
 

@@ -39,7 +39,7 @@ def start(tmp_path: Path, *words: str, first: Path | None = None) -> subprocess.
     (tmp_path / "two.toml").write_text(SCENARIO)
     paths = os.pathsep.join(map(str, [*([first] if first else []), ROOT]))
     return subprocess.Popen(
-        [sys.executable, "-P", "-m", "cli", *words],
+        [sys.executable, "-P", "-m", "roamcast.cli", *words],
         cwd=tmp_path,
         env={**ENVIRONMENT, "PYTHONPATH": paths},
         stdout=subprocess.PIPE,

@@ -22,9 +22,9 @@ from pathlib import Path
 
 import pytest
 
-from cli import bootstrap, debian, java
-from cli.main import commands
-from node import __version__
+from roamcast.cli import bootstrap, debian, java
+from roamcast.cli.main import commands
+from roamcast.node import __version__
 from tests.own_mounts import own_mounts
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -269,7 +269,7 @@ def test_a_stopped_set_up_is_never_taken_for_whole(checkout, stop):
 
 STOPPED_IN_A_FINALIZER = """
 import signal, sys, time
-from cli import bootstrap
+from roamcast.cli import bootstrap
 
 class Finalized:
     def __del__(self):
@@ -349,7 +349,9 @@ def test_a_checkout_that_cannot_be_written(checkout, tmp_path):
     else:
         checkout.chmod(0o555)
         command = [checkout / "roamcast", "echo"]
-    done = subprocess.run(command, env=surroundings(checkout, PYTHONPATH=str(ROOT)), capture_output=True, text=True)
+    done = subprocess.run(
+        command, env=surroundings(checkout, PYTHONPATH=f"{ROOT}/src:{ROOT}"), capture_output=True, text=True
+    )
     assert "copy the checkout to a writable folder" in one_sentence(done)
 
 
@@ -422,7 +424,7 @@ def test_an_authority_of_pips_own_configuration_holds_where_the_system_has_none(
             "PIP_NO_INDEX": "0",
             "PIP_INDEX_URL": address,
             "PIP_FIND_LINKS": "",
-            "PYTHONPATH": str(ROOT),
+            "PYTHONPATH": f"{ROOT}/src:{ROOT}",
         }
         environment = {
             name: value
@@ -572,8 +574,8 @@ def test_a_node_alone_names_what_other_commands_need(tmp_path):
         "raise ModuleNotFoundError(\"No module named 'pydantic'\", name='pydantic')\n"
     )
     done = subprocess.run(
-        [sys.executable, "-P", "-m", "cli", "check", ROOT / "topologies/park-30.toml"],
-        env={**os.environ, "PYTHONPATH": f"{tmp_path}:{ROOT}"},
+        [sys.executable, "-P", "-m", "roamcast.cli", "check", ROOT / "topologies/park-30.toml"],
+        env={**os.environ, "PYTHONPATH": f"{tmp_path}:{ROOT}/src"},
         capture_output=True,
         text=True,
     )

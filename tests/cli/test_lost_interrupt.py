@@ -10,8 +10,9 @@ import pytest
 
 PROGRAM = """
 import abc, contextlib, signal, sys, time
-import cli.__main__, cli.main
-from cli import interrupts
+import roamcast.cli.__main__, roamcast.cli.main
+from roamcast import cli
+from roamcast.cli import interrupts
 
 def arrive(*_):
     signal.raise_signal(signal.{name})

@@ -8,18 +8,17 @@ from pathlib import Path
 
 import pytest
 
-import mobility
-import topologies
-from cli import node, radio, reproduce, run, runs
-from cli.arguments import Parser
-from cli.errors import UserError
-from emulation import runner
-from emulation.collect import collect
-from emulation.studies import batch, measure
-from emulation.studies import study as sweep
-from emulation.studies.overlay import OverlayError
+from roamcast import mobility, topologies
+from roamcast.cli import node, radio, reproduce, run, runs
+from roamcast.cli.arguments import Parser
+from roamcast.cli.errors import UserError
+from roamcast.emulation import runner
+from roamcast.emulation.collect import collect
+from roamcast.emulation.studies import batch, measure
+from roamcast.emulation.studies import study as sweep
+from roamcast.emulation.studies.overlay import OverlayError
+from roamcast.topologies import ScenarioError, file, study
 from tests.cli.command import here
-from topologies import ScenarioError, file, study
 
 STILL = "run.duration = 60\nmobility.positions = [[0, 0], [90, 5], [170, 40]]\n"
 CARS = 'run.duration = 60\nmobility.trace = "mobility.tcl"\nmobility.unplaced = "origin"\n'
@@ -100,7 +99,7 @@ def test_a_batch_refuses_pairs_in_place_of_an_object():
 
 
 def test_a_reading_that_none_of_the_figures_uses_is_refused(monkeypatch):
-    monkeypatch.setattr("emulation.studies.reproduce._reproduce", lambda *_: pytest.fail("it runs"))
+    monkeypatch.setattr("roamcast.emulation.studies.reproduce._reproduce", lambda *_: pytest.fail("it runs"))
     with pytest.raises(UserError, match="--replacement uniform: found together with figure radio"):
         reproduce.run(arguments(reproduce, "epidemic --figure radio --replacement uniform"))
 

@@ -8,9 +8,9 @@ import importlib
 
 import pytest
 
-from cli import main
-from cli.arguments import Parser
-from cli.errors import UserError
+from roamcast.cli import main
+from roamcast.cli.arguments import Parser
+from roamcast.cli.errors import UserError
 
 NEVER = ("nan", "inf", "-inf", "1e400", "-1e400", "1_000", "0x10", "٣", "", " 5", "5s")
 WORDS = {
@@ -69,7 +69,7 @@ def parser(command: str) -> Parser:
     """Of a command, or of a study that a command names."""
     command, _, study = command.partition(" ")
     found = Parser(f"roamcast {command}", "")
-    importlib.import_module(f"cli.{command}").add_arguments(found)
+    importlib.import_module(f"roamcast.cli.{command}").add_arguments(found)
     return studies(found)[study] if study else found
 
 

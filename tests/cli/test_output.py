@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from cli import main, output
-from cli.main import commands
+from roamcast.cli import main, output
+from roamcast.cli.main import commands
 
 ROOT = Path(__file__).resolve().parents[2]
 SENTENCE = "roamcast: cannot write the output: No space left on device; free some space, or send it elsewhere\n"
@@ -22,8 +22,8 @@ pytestmark = pytest.mark.skipif(not Path("/dev/full").exists(), reason="this sys
 
 def run(*words: str, **streams: object) -> subprocess.CompletedProcess:
     return subprocess.run(
-        [sys.executable, "-P", "-m", "cli", *words],
-        env={**os.environ, "PYTHONPATH": str(ROOT)},
+        [sys.executable, "-P", "-m", "roamcast.cli", *words],
+        env={**os.environ, "PYTHONPATH": f"{ROOT}/src:{ROOT}"},
         timeout=120,
         text=True,
         **streams,
@@ -83,13 +83,13 @@ def test_complaints_that_find_no_room_leave_the_exit_code():
 
 def test_no_file_of_ours_becomes_a_standard_stream_of_programs_that_we_start():
     program = (
-        "import os, sys\nfrom cli import terminal\nterminal.guard()\nfile = open(os.devnull)\n"
+        "import os, sys\nfrom roamcast.cli import terminal\nterminal.guard()\nfile = open(os.devnull)\n"
         "os.write(1, b'fine') if file.fileno() > 2 else None"
     )
     for closed in (0, 2):
         done = subprocess.run(
             [sys.executable, "-P", "-c", program],
-            env={**os.environ, "PYTHONPATH": str(ROOT)},
+            env={**os.environ, "PYTHONPATH": f"{ROOT}/src:{ROOT}"},
             timeout=120,
             stdout=subprocess.PIPE,
             preexec_fn=lambda closed=closed: os.close(closed),

@@ -16,8 +16,8 @@ from tests.test_references import PAGES, short
 
 
 def test_the_public_names_are_those_of_the_node(tmp_path):
-    from node import __version__, client, config
-    from node.roaming.client import RoamingClient
+    from roamcast.node import __version__, client, config
+    from roamcast.node.roaming.client import RoamingClient
 
     assert (roamcast.Client, roamcast.ClientError, roamcast.Received) == (
         client.Client,

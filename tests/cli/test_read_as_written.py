@@ -10,19 +10,18 @@ from types import SimpleNamespace
 
 import pytest
 
-import mobility
-import topologies
-from analysis import ingest, local, signals
-from analysis.frames import capture, layers, table
-from analysis.frames.pcapng import BYTE_ORDER, FILTERED, SECTION
-from analysis.run import Run
-from cli import collect, dissecttext, pub, radio, run
-from cli.errors import UserError
-from emulation.studies import measure
-from emulation.studies import study as sweep
-from node import lines
+from roamcast import mobility, topologies
+from roamcast.analysis import ingest, local, signals
+from roamcast.analysis.frames import capture, layers, table
+from roamcast.analysis.frames.pcapng import BYTE_ORDER, FILTERED, SECTION
+from roamcast.analysis.run import Run
+from roamcast.cli import collect, dissecttext, pub, radio, run
+from roamcast.cli.errors import UserError
+from roamcast.emulation.studies import measure
+from roamcast.emulation.studies import study as sweep
+from roamcast.node import lines
+from roamcast.topologies import ScenarioError, study
 from tests.cli.test_nothing_dropped import LEG, STILL, arguments, load, write
-from topologies import ScenarioError, study
 
 BEACON = b"\x80" + bytes(39)
 

@@ -7,7 +7,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from cli import main
+from roamcast.cli import main
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from cli import test as test_command
+from roamcast.cli import test as test_command
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -37,7 +37,7 @@ def small_suite(tmp_path):
 def run_suite(root: Path, *arguments: str) -> subprocess.CompletedProcess:
     """As a user without apt would: nothing is on the PATH."""
     return subprocess.run(
-        [sys.executable, "-P", "-m", "cli", "test", *arguments],
+        [sys.executable, "-P", "-m", "roamcast.cli", "test", *arguments],
         capture_output=True,
         text=True,
         env={**os.environ, "PYTHONPATH": str(root), "PATH": "/nowhere"},

@@ -8,8 +8,8 @@ import re
 
 import pytest
 
-from cli import main
-from cli.arguments import Parser
+from roamcast.cli import main
+from roamcast.cli.arguments import Parser
 from tests.cli.command import here
 
 TALKING = ("run", "analyse", "sweep", "reproduce", "ingest", "frames", "collect")
@@ -32,7 +32,7 @@ STAGE = re.compile(r"^roamcast: (.+): \d+\.\d\d s$", re.MULTILINE)
 def test_the_commands_that_talk_while_they_work_have_both_options_and_no_other_has():
     for name in main.commands():
         parser = Parser(name, "")
-        importlib.import_module(f"cli.{name}").add_arguments(parser)
+        importlib.import_module(f"roamcast.cli.{name}").add_arguments(parser)
         found = [
             parser,
             *(

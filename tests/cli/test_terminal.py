@@ -9,13 +9,13 @@ import sys
 import pytest
 from scapy.all import wrpcap
 
-import topologies
-from analysis.metrics import METRICS
-from analysis.summary import Summary
-from cli.errors import visible
-from cli.terminal import Visible
-from node import wire
-from node.ids import Peer
+from roamcast import topologies
+from roamcast.analysis.metrics import METRICS
+from roamcast.analysis.summary import Summary
+from roamcast.cli.errors import visible
+from roamcast.cli.terminal import Visible
+from roamcast.node import wire
+from roamcast.node.ids import Peer
 from tests.cli.command import ROOT, here, roamcast, start
 from tests.emulation.test_dissect import frame
 from tests.node.field_hosts import PATIENCE, own_port, serves, until

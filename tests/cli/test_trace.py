@@ -10,12 +10,12 @@ import tomllib
 import numpy as np
 import pytest
 
-import mobility
-from analysis import run, setting, traceplot
-from cli import sweep, tracetext
-from cli.batch import run_batch
-from emulation.studies import engine
-from mobility import statistics
+from roamcast import mobility
+from roamcast.analysis import run, setting, traceplot
+from roamcast.cli import sweep, tracetext
+from roamcast.cli.batch import run_batch
+from roamcast.emulation.studies import engine
+from roamcast.mobility import statistics
 from tests.cli.command import ROOT, here
 
 TRACES = ROOT / "tests" / "data" / "traces"

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-import mobility
-import topologies
-from mobility.models import MODELS
+from roamcast import mobility, topologies
+from roamcast.mobility.models import MODELS
 from tests.cli.command import here
 
 

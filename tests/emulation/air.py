@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from emulation.clock import Clock
-from emulation.medium import Frame, Medium
-from mobility import Movement, Trajectory
-from topologies.scenario import LogDistanceRadio, RadioLink, UnitDiskRadio
+from roamcast.emulation.clock import Clock
+from roamcast.emulation.medium import Frame, Medium
+from roamcast.mobility import Movement, Trajectory
+from roamcast.topologies.scenario import LogDistanceRadio, RadioLink, UnitDiskRadio
 
 
 def standing(*points: tuple[float, float], duration: float = 1000.0) -> Movement:

@@ -6,8 +6,8 @@ import tempfile
 from pathlib import Path
 from typing import Any, NamedTuple
 
-import topologies
-from emulation.worlds.sim.observe import observe
+from roamcast import topologies
+from roamcast.emulation.worlds.sim.observe import observe
 
 CRASH, END = 12, 32  # s
 SCENARIO = """

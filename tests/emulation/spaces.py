@@ -6,7 +6,7 @@ import os
 import traceback
 from collections.abc import Callable
 
-from emulation.linux import kernel
+from roamcast.emulation.linux import kernel
 
 
 def elsewhere(job: Callable[[], object]) -> str:

@@ -11,9 +11,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from scapy.all import IP, UDP, Ether, rdpcap
 
-import topologies
-from emulation import addresses, capture, runner
-from emulation.capture import read
+from roamcast import topologies
+from roamcast.emulation import addresses, capture, runner
+from roamcast.emulation.capture import read
 from tests.emulation.air import Air, line
 
 EPOCH = 1_767_225_600.0

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from emulation.rundir import _commit
+from roamcast.emulation.rundir import _commit
 
 HASH = "0123456789abcdef0123456789abcdef01234567"
 

@@ -10,15 +10,15 @@ from pathlib import Path
 
 import pytest
 
-import topologies
-from cli.errors import UserError
-from cli.pub import parse_attributes
-from node import schema, settings
-from node.broker import Broker
-from node.config import NodeConfig
-from node.filters import FilterError, parse
-from node.schema import config
-from topologies.scenario import Node
+from roamcast import topologies
+from roamcast.cli.errors import UserError
+from roamcast.cli.pub import parse_attributes
+from roamcast.node import schema, settings
+from roamcast.node.broker import Broker
+from roamcast.node.config import NodeConfig
+from roamcast.node.filters import FilterError, parse
+from roamcast.node.schema import config
+from roamcast.topologies.scenario import Node
 
 HELD = {  # how a number with a fraction may be written, and whether that is what the nearest double holds
     "0.1": True,

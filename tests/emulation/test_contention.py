@@ -6,8 +6,8 @@ import random
 
 import pytest
 
-from emulation.airtime import frame_time
-from node.schema.air import DIFS, OVERHEAD_BYTES, SLOT
+from roamcast.emulation.airtime import frame_time
+from roamcast.node.schema.air import DIFS, OVERHEAD_BYTES, SLOT
 from tests.emulation.air import Air, line
 from tests.emulation.contention import in_the_standard, on_the_medium
 

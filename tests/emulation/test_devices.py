@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-import topologies
-from emulation import records, runner
-from node import schema
-from node.journal import replay
+from roamcast import topologies
+from roamcast.emulation import records, runner
+from roamcast.node import schema
+from roamcast.node.journal import replay
 from tests.system import runs
 
 

@@ -12,11 +12,11 @@ from pathlib import Path
 import pytest
 from scapy.all import ARP, IP, UDP, Ether, Raw, rdpcap, wrpcap, wrpcapng
 
-from cli import dissecttext
-from emulation import dissect
-from emulation.capture import ETHERNET, file_header
-from node import filters, schema, wire
-from node.ids import Peer
+from roamcast.cli import dissecttext
+from roamcast.emulation import dissect
+from roamcast.emulation.capture import ETHERNET, file_header
+from roamcast.node import filters, schema, wire
+from roamcast.node.ids import Peer
 from tests.analysis import captures
 from tests.node.sealed import SEAL
 

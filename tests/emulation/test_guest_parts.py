@@ -15,14 +15,14 @@ from pathlib import Path
 
 import pytest
 
-import topologies
-from cli.main import main
-from emulation.guest import GuestError, cache, machine, packages, relay, session, uml
-from emulation.guest.relay import Mailbox
-from emulation.guest.world import GuestRun
-from emulation.realtime.live import NotLive
-from emulation.rundir import RunDirectory
-from emulation.world import Refusal
+from roamcast import topologies
+from roamcast.cli.main import main
+from roamcast.emulation.guest import GuestError, cache, machine, packages, relay, session, uml
+from roamcast.emulation.guest.relay import Mailbox
+from roamcast.emulation.guest.world import GuestRun
+from roamcast.emulation.realtime.live import NotLive
+from roamcast.emulation.rundir import RunDirectory
+from roamcast.emulation.world import Refusal
 
 CONTENT = bytes(range(251)) * 10_000
 PAIR = '[run]\nduration = 60\n[mobility]\nmodel = "static"\npositions = [[0, 0], [9, 0]]\n'

@@ -13,17 +13,17 @@ from hypothesis import given
 from hypothesis import strategies as st
 from scapy.layers.dot11 import RadioTap
 
-from cli import dissecttext
-from emulation import addresses, capture, radiotap
-from emulation.capture import RADIOTAP, Captures
-from emulation.clock import Clock
-from emulation.linux import genetlink
-from emulation.medium import Frame, Medium
-from emulation.worlds.hwsim import frames, radio
-from emulation.worlds.hwsim.ends import RadioFrame
+from roamcast.cli import dissecttext
+from roamcast.emulation import addresses, capture, radiotap
+from roamcast.emulation.capture import RADIOTAP, Captures
+from roamcast.emulation.clock import Clock
+from roamcast.emulation.linux import genetlink
+from roamcast.emulation.medium import Frame, Medium
+from roamcast.emulation.worlds.hwsim import frames, radio
+from roamcast.emulation.worlds.hwsim.ends import RadioFrame
+from roamcast.topologies.scenario import LogDistanceRadio, RadioLink, UnitDiskRadio
 from tests.emulation.air import line, standing
 from tests.emulation.spaces import elsewhere
-from topologies.scenario import LogDistanceRadio, RadioLink, UnitDiskRadio
 
 FAMILY = 30
 PATIENCE = 300.0  # s
@@ -303,9 +303,9 @@ def started(tmp_path: Path, modprobe: str | None) -> subprocess.CompletedProcess
         (folder / "modprobe").write_text(modprobe)
         (folder / "modprobe").chmod(0o755)
     code = (
-        "import sys; from emulation.worlds.hwsim import radio; import shutil; which = shutil.which\n"
+        "import sys; from roamcast.emulation.worlds.hwsim import radio; import shutil; which = shutil.which\n"
         f"shutil.which = lambda name, path=None: which(name, path={str(folder)!r})\n"
-        "from cli.main import main; sys.exit(main(sys.argv[1:]))"
+        "from roamcast.cli.main import main; sys.exit(main(sys.argv[1:]))"
     )
     return subprocess.run(
         [

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from emulation import killed
+from roamcast.emulation import killed
 from tests.system.test_netns import until
 
 DIES = """

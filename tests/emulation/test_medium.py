@@ -9,12 +9,12 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from emulation import airtime, chance
-from emulation.neighborhood import contact_changes
-from mobility import random_waypoint
-from node.schema import air as standard
+from roamcast.emulation import airtime, chance
+from roamcast.emulation.neighborhood import contact_changes
+from roamcast.mobility import random_waypoint
+from roamcast.node.schema import air as standard
+from roamcast.topologies.radio import LINK_EXISTS
 from tests.emulation.air import Air, line, standing
-from topologies.radio import LINK_EXISTS
 
 
 def test_a_broadcast_reaches_all_in_range_and_nobody_else():

@@ -11,11 +11,11 @@ import sys
 
 import pytest
 
-import topologies
-from cli.main import main
-from emulation.worlds.mininet import driver, wmediumd
-from emulation.worlds.mininet.custom import Tracks
-from emulation.worlds.mininet.links import Links, delivery
+from roamcast import topologies
+from roamcast.cli.main import main
+from roamcast.emulation.worlds.mininet import driver, wmediumd
+from roamcast.emulation.worlds.mininet.custom import Tracks
+from roamcast.emulation.worlds.mininet.links import Links, delivery
 from tests.system import runs
 
 SCENARIO = f'base = "{runs.LIBRARY / "chain-5.toml"}"\n[run]\nworld = "mininet"\n[mininet]\ntopology = "mine.py"\n'

@@ -19,21 +19,21 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-import topologies
-from emulation import addresses, capture
-from emulation.linux import kernel
-from emulation.medium import propagation_of
-from emulation.realtime import probe
-from emulation.realtime.plan import Plan
-from emulation.realtime.processes import Failed
-from emulation.world import WorldError
-from emulation.worlds.mininet import loop, network, station, wmediumd
-from emulation.worlds.mininet.drops import Drops
-from emulation.worlds.mininet.world import WORLD
-from mobility import Movement, Trajectory
+from roamcast import topologies
+from roamcast.emulation import addresses, capture
+from roamcast.emulation.linux import kernel
+from roamcast.emulation.medium import propagation_of
+from roamcast.emulation.realtime import probe
+from roamcast.emulation.realtime.plan import Plan
+from roamcast.emulation.realtime.processes import Failed
+from roamcast.emulation.world import WorldError
+from roamcast.emulation.worlds.mininet import loop, network, station, wmediumd
+from roamcast.emulation.worlds.mininet.drops import Drops
+from roamcast.emulation.worlds.mininet.world import WORLD
+from roamcast.mobility import Movement, Trajectory
+from roamcast.topologies.scenario import UnitDiskRadio
 from tests.emulation.spaces import elsewhere
 from tests.system import runs
-from topologies.scenario import UnitDiskRadio
 
 ROOT = Path(__file__).resolve().parents[2]
 PATIENCE = 300.0  # s
@@ -137,7 +137,7 @@ def test_without_mininet_wifi_one_sentence_says_how_to_get_it_and_names_two_worl
             sys.executable,
             "-P",
             "-m",
-            "cli",
+            "roamcast.cli",
             "run",
             str(runs.LIBRARY / "park-12.toml"),
             "--world",
@@ -148,7 +148,7 @@ def test_without_mininet_wifi_one_sentence_says_how_to_get_it_and_names_two_worl
         capture_output=True,
         text=True,
         timeout=PATIENCE,
-        env={**os.environ, "PYTHONPATH": str(ROOT)},
+        env={**os.environ, "PYTHONPATH": f"{ROOT}/src:{ROOT}"},
     )
     assert done.returncode == 2 and not (tmp_path / "run").exists()
     assert len(done.stderr.splitlines()) == 1, done.stderr
@@ -261,7 +261,7 @@ def start(folder: Path, duration: float, more: str = "") -> subprocess.Popen:
         text=True,
         stderr=subprocess.PIPE,
         stdout=subprocess.PIPE,
-        env={**os.environ, "PYTHONPATH": str(ROOT)},
+        env={**os.environ, "PYTHONPATH": f"{ROOT}/src:{ROOT}"},
     )
 
 

@@ -14,17 +14,17 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-import topologies
-from emulation import addresses
-from emulation.linux import kernel, netlink
-from emulation.medium import propagation_of
-from emulation.realtime import fidelity, forecast, probe
-from emulation.realtime.channel import Channel
-from emulation.realtime.clock import RealTime
-from emulation.realtime.live import LiveRun, NotLive
-from emulation.realtime.supervisor import clocks_said
+from roamcast import topologies
+from roamcast.emulation import addresses
+from roamcast.emulation.linux import kernel, netlink
+from roamcast.emulation.medium import propagation_of
+from roamcast.emulation.realtime import fidelity, forecast, probe
+from roamcast.emulation.realtime.channel import Channel
+from roamcast.emulation.realtime.clock import RealTime
+from roamcast.emulation.realtime.live import LiveRun, NotLive
+from roamcast.emulation.realtime.supervisor import clocks_said
+from roamcast.topologies.scenario import Fidelity, LogDistanceRadio, RadioLink, UnitDiskRadio
 from tests.emulation.air import line, standing
-from topologies.scenario import Fidelity, LogDistanceRadio, RadioLink, UnitDiskRadio
 
 
 # ---- real time -----------------------------------------------------------------------------------

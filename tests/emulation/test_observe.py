@@ -6,10 +6,10 @@ import json
 
 import pytest
 
-import topologies
-from emulation import runner
-from emulation.worlds.sim.involvement import Involvement
-from emulation.worlds.sim.observe import observe
+from roamcast import topologies
+from roamcast.emulation import runner
+from roamcast.emulation.worlds.sim.involvement import Involvement
+from roamcast.emulation.worlds.sim.observe import observe
 
 GIVEN = {
     "run": {"duration": 15, "seed": 2},

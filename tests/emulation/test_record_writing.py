@@ -12,7 +12,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from emulation import records
+from roamcast.emulation import records
 from tests.system.runs import open_files
 
 VALUES = st.recursive(
@@ -85,7 +85,7 @@ def test_a_full_disk_keeps_what_fits_and_says_so_once(tmp_path):
     program = textwrap.dedent("""
         import resource, sys
         from pathlib import Path
-        from emulation.records import DiskFull, RecordWriter
+        from roamcast.emulation.records import DiskFull, RecordWriter
         resource.setrlimit(resource.RLIMIT_FSIZE, (1000, 1000))
         writer = RecordWriter(Path(sys.argv[1]), 0, lambda: 0.0)
         for number in range(100):

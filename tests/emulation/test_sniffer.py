@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from emulation import addresses, capture
-from emulation.linux import kernel, netlink
-from emulation.linux.sniffer import BLOCK, BLOCKS, Monitor, Sniffer, SnifferError
+from roamcast.emulation import addresses, capture
+from roamcast.emulation.linux import kernel, netlink
+from roamcast.emulation.linux.sniffer import BLOCK, BLOCKS, Monitor, Sniffer, SnifferError
 from tests.emulation.spaces import elsewhere
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -143,11 +143,11 @@ def test_what_cannot_be_listened_to_is_one_sentence(tmp_path):
 def test_the_command(tmp_path):
     def command(*words: str) -> subprocess.CompletedProcess:
         return subprocess.run(
-            [sys.executable, "-P", "-m", "cli", "capture", *words],
+            [sys.executable, "-P", "-m", "roamcast.cli", "capture", *words],
             capture_output=True,
             text=True,
             timeout=PATIENCE,
-            env={**os.environ, "PYTHONPATH": str(ROOT)},
+            env={**os.environ, "PYTHONPATH": f"{ROOT}/src:{ROOT}"},
         )
 
     out = str(tmp_path / "lo.pcap")

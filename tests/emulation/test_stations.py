@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from emulation.addresses import NOBODY, mac
-from emulation.realtime.stations import Stations
+from roamcast.emulation.addresses import NOBODY, mac
+from roamcast.emulation.realtime.stations import Stations
 
 OTHER, THIRD = bytes.fromhex("0a0000000001"), bytes.fromhex("0a0000000002")
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 import pytest
 from pydantic import ValidationError
 
-from emulation.clock import Clock
-from emulation.workload import Workload, WorkloadError, check_workload
-from node.clients import MAX_FILTERS_PER_CLIENT, MAX_PAYLOAD
-from topologies.scenario import Publish, Subscribe
-from topologies.workload import MOST_FILTERS
-from topologies.workload import Workload as Table
+from roamcast.emulation.clock import Clock
+from roamcast.emulation.workload import Workload, WorkloadError, check_workload
+from roamcast.node.clients import MAX_FILTERS_PER_CLIENT, MAX_PAYLOAD
+from roamcast.topologies.scenario import Publish, Subscribe
+from roamcast.topologies.workload import MOST_FILTERS
+from roamcast.topologies.workload import Workload as Table
 
 
 def table(**keys) -> Table:

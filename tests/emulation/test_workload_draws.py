@@ -14,12 +14,12 @@ from pathlib import Path
 
 import pytest
 
-import topologies
-from emulation import runner, timing
-from emulation.workload import WorkloadError, by_publisher, check_workload, expected, planned, publications
+from roamcast import topologies
+from roamcast.emulation import runner, timing
+from roamcast.emulation.workload import WorkloadError, by_publisher, check_workload, expected, planned, publications
+from roamcast.topologies import ScenarioError
+from roamcast.topologies.workload import Publish, Subscribe, planned_events
 from tests.emulation.test_workload import diary, table
-from topologies import ScenarioError
-from topologies.workload import Publish, Subscribe, planned_events
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "workload.md"
 HOSTS = "[hosts]\ncount = 4\n[mobility]\narea = [100, 100]\n"
@@ -389,7 +389,7 @@ def test_what_is_expected_is_what_is_drawn_on_average(keys):
 
 
 def test_check_counts_as_the_run_draws(tmp_path, capsys):
-    from cli import main
+    from roamcast.cli import main
 
     (tmp_path / "x.toml").write_text(
         f"[run]\nduration = 60\n{HOSTS}[workload]\nkinds = 5\n" + PUBLISH.format("1", "every = 3\nprocess = 'poisson'")

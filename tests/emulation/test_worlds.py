@@ -9,8 +9,8 @@ from typing import get_args
 
 import pytest
 
-from emulation import worlds
-from topologies.run import Run
+from roamcast.emulation import worlds
+from roamcast.topologies.run import Run
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -23,13 +23,17 @@ def test_every_world_that_a_scenario_may_name_is_in_the_table():
 def test_a_world_brings_no_other(name):
     """Nor, in `sim`, what is needed of Linux alone."""
     code = (
-        "import sys; from emulation import worlds; worlds.named(sys.argv[1])\n"
+        "import sys; from roamcast.emulation import worlds; worlds.named(sys.argv[1])\n"
         "print(*{'.'.join(name.split('.')[1:3]) for name in sys.modules if name.startswith('emulation.worlds.')},"
         "*{name.split('.')[1] for name in sys.modules if name.startswith(('emulation.linux', "
         "'emulation.realtime'))})"
     )
     done = subprocess.run(
-        [sys.executable, "-c", code, name], capture_output=True, text=True, check=True, env={"PYTHONPATH": str(ROOT)}
+        [sys.executable, "-c", code, name],
+        capture_output=True,
+        text=True,
+        check=True,
+        env={"PYTHONPATH": f"{ROOT}/src:{ROOT}"},
     )
     loaded = set(done.stdout.split())
     assert f"worlds.{name}" in loaded

@@ -7,10 +7,10 @@ import dataclasses
 import sys
 from pathlib import Path
 
-from cli.main import main
-from emulation.realtime.caller import RealTimeWorld
-from emulation.worlds.hwsim import radio
-from emulation.worlds.mininet import network, world
+from roamcast.cli.main import main
+from roamcast.emulation.realtime.caller import RealTimeWorld
+from roamcast.emulation.worlds.hwsim import radio
+from roamcast.emulation.worlds.mininet import network, world
 
 radio.missing = lambda: ""  # or the run would move into the guest
 network.python = lambda: sys.executable

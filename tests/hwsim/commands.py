@@ -11,16 +11,16 @@ from typing import Any
 
 import pytest
 
-from emulation.guest import cache
+from roamcast.emulation.guest import cache
 
-CLI = (sys.executable, "-P", "-m", "cli")
+CLI = (sys.executable, "-P", "-m", "roamcast.cli")
 ROOT = Path(__file__).resolve().parents[2]
 PATIENCE = 1800.0  # s; a busy machine slows a guest down without changing its results
 NOBODY = 65534
 
 
 def environment(**more: str) -> dict[str, str]:
-    return {**os.environ, "PYTHONPATH": str(ROOT), **more}
+    return {**os.environ, "PYTHONPATH": f"{ROOT}/src:{ROOT}", **more}
 
 
 def roamcast(folder: Path, *words: object, **options: Any) -> subprocess.CompletedProcess[str]:

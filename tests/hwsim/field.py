@@ -18,11 +18,11 @@ import time
 from contextlib import ExitStack
 from pathlib import Path
 
-from cli.main import main as roamcast
-from emulation.linux import genetlink, kernel
-from emulation.worlds.hwsim import radio
-from node import daemon  # noqa: F401 (imported before the forks)
-from node.client import Client, ClientError
+from roamcast.cli.main import main as roamcast
+from roamcast.emulation.linux import genetlink, kernel
+from roamcast.emulation.worlds.hwsim import radio
+from roamcast.node import daemon  # noqa: F401 (imported before the forks)
+from roamcast.node.client import Client, ClientError
 
 NODES, ROUNDS = 10, 5
 PACE = 0.25  # s between two events: one processor is that of all ten hosts

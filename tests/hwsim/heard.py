@@ -15,11 +15,11 @@ from collections import defaultdict
 from pathlib import Path
 from typing import NamedTuple
 
-import topologies
-from emulation import addresses, capture
-from emulation.medium import propagation_of
-from emulation.propagation import Locator
-from node import wire
+from roamcast import topologies
+from roamcast.emulation import addresses, capture
+from roamcast.emulation.medium import propagation_of
+from roamcast.emulation.propagation import Locator
+from roamcast.node import wire
 
 FIRST, LAST = 1.0, 1.0  # s at both ends of a run that are left out
 BIN = 25.0  # m

@@ -16,10 +16,10 @@ from pathlib import Path
 
 import trio
 
-from node import wire
-from node.ids import Peer
-from node.settings import Settings
-from node.shell.radio import Radio
+from roamcast.node import wire
+from roamcast.node.ids import Peer
+from roamcast.node.settings import Settings
+from roamcast.node.shell.radio import Radio
 from tests.hwsim import field
 from tests.hwsim.commands import NOBODY
 

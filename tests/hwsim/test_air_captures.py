@@ -13,16 +13,15 @@ import pandas as pd
 import pytest
 import tomli_w
 
-import mobility
-import topologies
-from analysis import run as analysed
-from analysis.findings import findings
-from analysis.frames import capture, table
-from analysis.local import Local
-from emulation import addresses
-from emulation.linux.kernel import Unsupported
-from emulation.medium import propagation_of
-from emulation.worlds.mininet import network
+from roamcast import mobility, topologies
+from roamcast.analysis import run as analysed
+from roamcast.analysis.findings import findings
+from roamcast.analysis.frames import capture, table
+from roamcast.analysis.local import Local
+from roamcast.emulation import addresses
+from roamcast.emulation.linux.kernel import Unsupported
+from roamcast.emulation.medium import propagation_of
+from roamcast.emulation.worlds.mininet import network
 from tests.system import runs
 from tests.system.test_presence import times
 
@@ -49,7 +48,7 @@ def scenario(folder: Path, world: str, **run: object) -> Path:
         },
     }
     if world == "hwsim":
-        monitor = f'exec "$0" -m cli capture wlan0 --monitor --seconds {DURATION - 1} --out "$ROAMCAST_RUN/kernel.pcap"'
+        monitor = f'exec "$0" -m roamcast.cli capture wlan0 --monitor --seconds {DURATION - 1} --out "$ROAMCAST_RUN/kernel.pcap"'
         tables["hosts"] = {"0": {"node": True, "command": ["sh", "-c", monitor, sys.executable]}}
     (folder / "s.toml").write_text(tomli_w.dumps(tables))
     return folder / "s.toml"
@@ -62,7 +61,9 @@ def run_in(folder: Path, world: str, **run: object) -> Path:
         except Unsupported:
             pytest.skip("needs Mininet-WiFi")
     words = ["--virtual-time", "--allow-commands", "--no-analysis", "--out", folder / "run"]
-    subprocess.run([sys.executable, "-m", "cli", "run", scenario(folder, world, **run), *words], cwd=ROOT, check=True)
+    subprocess.run(
+        [sys.executable, "-m", "roamcast.cli", "run", scenario(folder, world, **run), *words], cwd=ROOT, check=True
+    )
     return folder / "run"
 
 

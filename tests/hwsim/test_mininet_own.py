@@ -10,12 +10,12 @@ from pathlib import Path
 import pandas as pd
 import pytest
 
-import topologies
-from analysis.findings import Findings, findings
-from analysis.local import Local
-from analysis.run import read
-from emulation.linux import kernel
-from emulation.worlds.mininet import driver, network
+from roamcast import topologies
+from roamcast.analysis.findings import Findings, findings
+from roamcast.analysis.local import Local
+from roamcast.analysis.run import read
+from roamcast.emulation.linux import kernel
+from roamcast.emulation.worlds.mininet import driver, network
 from tests.system import runs
 
 pytestmark = pytest.mark.wifi
@@ -50,7 +50,7 @@ def python() -> str:
 
 
 def start(folder: Path, *command: str, typed: str = "") -> subprocess.CompletedProcess:
-    environment = {**os.environ, "PYTHONPATH": str(runs.ROOT), "MPLBACKEND": "Agg"}
+    environment = {**os.environ, "PYTHONPATH": f"{runs.ROOT}/src:{runs.ROOT}", "MPLBACKEND": "Agg"}
     return subprocess.run(
         command, cwd=folder, env=environment, input=typed, text=True, capture_output=True, timeout=600
     )

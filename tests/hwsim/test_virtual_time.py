@@ -14,14 +14,14 @@ from pathlib import Path
 
 import pytest
 
-from analysis import run as runs
-from analysis.findings import findings
-from analysis.local import Local
-from cli.main import main
-from emulation.guest import GuestError, cache, machine
-from emulation.guest.relay import Mailbox
-from emulation.linux.kernel import Unsupported
-from emulation.worlds.mininet import network
+from roamcast.analysis import run as runs
+from roamcast.analysis.findings import findings
+from roamcast.analysis.local import Local
+from roamcast.cli.main import main
+from roamcast.emulation.guest import GuestError, cache, machine
+from roamcast.emulation.guest.relay import Mailbox
+from roamcast.emulation.linux.kernel import Unsupported
+from roamcast.emulation.worlds.mininet import network
 from tests.hwsim.commands import CLI, NOBODY, PATIENCE, environment, ordinary_user, roamcast
 
 SCENARIO = """

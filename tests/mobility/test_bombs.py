@@ -14,8 +14,8 @@ from pathlib import Path
 
 import pytest
 
-import mobility
-from mobility import TraceError, textfile
+from roamcast import mobility
+from roamcast.mobility import TraceError, textfile
 
 ROOT = Path(__file__).resolve().parents[2]
 MEGABYTE = 1 << 20
@@ -23,7 +23,7 @@ MOST_MEMORY = 300 << 20  # of a `check`, which takes some 100 MB without any tra
 _CHILD = """
 import re, sys
 sys.path.insert(0, sys.argv[1])
-import topologies
+from roamcast import topologies
 try:
     topologies.load(sys.argv[2])
 except topologies.ScenarioError as error:
@@ -123,6 +123,6 @@ def test_a_long_line_in_pieces_is_the_same(tmp_path, monkeypatch):
     numbers = " ".join(f"{t} {t % 7}.25 -{t % 5}e1" for t in range(3000))
     (tmp_path / "x.movements").write_text(numbers)
     whole = mobility.read(tmp_path / "x.movements").trajectories[0]
-    monkeypatch.setattr("mobility.formats.bonnmotion.movements._AT_ONCE", 100)
+    monkeypatch.setattr("roamcast.mobility.formats.bonnmotion.movements._AT_ONCE", 100)
     parts = mobility.read(tmp_path / "x.movements").trajectories[0]
     assert (whole.times == parts.times).all() and (whole.points == parts.points).all()

@@ -5,8 +5,8 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-import mobility
-from mobility.statistics import twins
+from roamcast import mobility
+from roamcast.mobility.statistics import twins
 
 
 def _read(tmp_path, text, name="x.movements", **options):

@@ -9,9 +9,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-import mobility
-from mobility import CONTACT, Movement, TraceError, Trajectory
-from mobility.formats.contacts.sightings import named
+from roamcast import mobility
+from roamcast.mobility import CONTACT, Movement, TraceError, Trajectory
+from roamcast.mobility.formats.contacts.sightings import named
 
 TRACES = Path(__file__).resolve().parents[1] / "data" / "traces"
 ONE, DTNSIM2 = "contacts/one_s_connectivity.txt", "contacts/one_s_dtnsim2.txt"

@@ -10,10 +10,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-import mobility
-from mobility import Movement, Trajectory, random_waypoint
-from mobility.contacts import find_contacts
-from mobility.textfile import read_lines
+from roamcast import mobility
+from roamcast.mobility import Movement, Trajectory, random_waypoint
+from roamcast.mobility.contacts import find_contacts
+from roamcast.mobility.textfile import read_lines
 
 TRACES = Path(__file__).resolve().parents[1] / "data" / "traces"
 NAMES = ["gm25", "manh30", "rpgm40", "rwp100_strip", "rwp3d_15", "rwp50_ped", "ssrwp30", "static20"]
@@ -215,7 +215,7 @@ def test_the_index_loses_nothing():
 
 
 def test_a_crowd_past_counting_is_refused_before_it_takes_the_memory(monkeypatch):
-    monkeypatch.setattr("mobility.contacts.MOST_PAIRS", 10_000)
+    monkeypatch.setattr("roamcast.mobility.contacts.MOST_PAIRS", 10_000)
     crowd = [mobility.Trajectory(np.zeros(1), np.zeros((1, 2))) for _ in range(200)]
     names = [str(k) for k in range(200)]
     with pytest.raises(mobility.TooDense, match="more than 10,000 pairs of hosts .*; use fewer hosts"):
@@ -253,7 +253,7 @@ def test_who_ever_meets_somebody_is_who_has_a_contact(seed, radius):
 def test_contacts_do_not_depend_on_how_often_their_parts_are_joined(monkeypatch):
     movement = mobility.random_waypoint(30, (400, 400), (1, 20), (0, 5), duration=60, seed=1)
     at_the_end = movement.contacts(100.0)
-    monkeypatch.setattr("mobility.contacts.CHUNK", 50)
+    monkeypatch.setattr("roamcast.mobility.contacts.CHUNK", 50)
     assert len(at_the_end) > 100 and movement.contacts(100.0).tolist() == at_the_end.tolist()
 
 

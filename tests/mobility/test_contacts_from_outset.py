@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import mobility
+from roamcast import mobility
 
 
 def test_hosts_that_wait_for_their_first_waypoint_are_in_contact(tmp_path):

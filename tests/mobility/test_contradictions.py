@@ -9,9 +9,9 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
 
-import mobility
-from mobility import TraceError
-from mobility.formats.gps.nmea import _checksum
+from roamcast import mobility
+from roamcast.mobility import TraceError
+from roamcast.mobility.formats.gps.nmea import _checksum
 
 
 def _cab(latitude: float, first: int) -> str:

@@ -8,8 +8,8 @@ import itertools
 import numpy as np
 import pytest
 
-import mobility
-from mobility import TraceError
+from roamcast import mobility
+from roamcast.mobility import TraceError
 
 HOSTS = "0 1 2 10 5 6\n0 3 4 10 7 8\n"
 

@@ -7,9 +7,8 @@ import tomllib
 import numpy as np
 import pytest
 
-import mobility
-import topologies
-from mobility import Movement, Trajectory
+from roamcast import mobility, topologies
+from roamcast.mobility import Movement, Trajectory
 from tests.cli.command import ROOT, here
 from tests.mobility.test_footprints import collection, feature, read
 

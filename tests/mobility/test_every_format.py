@@ -17,11 +17,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-import mobility
-from mobility import FORMATS, Movement, TraceError, Trajectory
-from mobility.formats.format import Head, Match
-from mobility.geo import Origin
-from mobility.textfile import open_bytes
+from roamcast import mobility
+from roamcast.mobility import FORMATS, Movement, TraceError, Trajectory
+from roamcast.mobility.formats.format import Head, Match
+from roamcast.mobility.geo import Origin
+from roamcast.mobility.textfile import open_bytes
 
 ROOT = Path(__file__).resolve().parents[2]
 TRACES = ROOT / "tests" / "data" / "traces"

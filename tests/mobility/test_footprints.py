@@ -16,10 +16,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from pyproj import Geod
 
-from mobility import TraceError
-from mobility.footprints import site
-from mobility.footprints.shadows import Footprint, Shadows
-from mobility.geo import Origin
+from roamcast.mobility import TraceError
+from roamcast.mobility.footprints import site
+from roamcast.mobility.footprints.shadows import Footprint, Shadows
+from roamcast.mobility.geo import Origin
 
 VILLAGE = Path(__file__).parents[1] / "data" / "maps" / "village.osm.gz"
 UNIT = 11.131949  # m in 0.0001 degrees along the equator

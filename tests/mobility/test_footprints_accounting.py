@@ -8,9 +8,9 @@ from xml.etree import ElementTree
 
 import pytest
 
-from mobility import TraceError
-from mobility.footprints import site
-from mobility.geo import Origin
+from roamcast.mobility import TraceError
+from roamcast.mobility.footprints import site
+from roamcast.mobility.geo import Origin
 from tests.mobility.test_footprints import HOUSE, HUT, VILLAGE, collection, feature, osm, read, relation, square, way
 
 KINDS = [("material=glass", (1.0, 0.1))]

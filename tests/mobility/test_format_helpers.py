@@ -7,13 +7,13 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from mobility import FORMATS, Movement, Options, TraceError, Trajectory
-from mobility.formats.format import Holds, Source, Target
-from mobility.formats.samples import Samples
-from mobility.formats.values import Timestamps, iso
-from mobility.formats.xmlfile import elements
-from mobility.losses import fit
-from mobility.textfile import write_files
+from roamcast.mobility import FORMATS, Movement, Options, TraceError, Trajectory
+from roamcast.mobility.formats.format import Holds, Source, Target
+from roamcast.mobility.formats.samples import Samples
+from roamcast.mobility.formats.values import Timestamps, iso
+from roamcast.mobility.formats.xmlfile import elements
+from roamcast.mobility.losses import fit
+from roamcast.mobility.textfile import write_files
 
 BAD_XML = {
     ":2: found a DOCTYPE": '\n<!DOCTYPE a [<!ENTITY b SYSTEM "other">]><a>&b;</a>',

@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-import mobility
-from mobility import TraceError
+from roamcast import mobility
+from roamcast.mobility import TraceError
 
 coordinates = st.floats(-1e4, 1e4, allow_subnormal=False).map(lambda value: round(value, 6))
 

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 from pyproj import Geod
 
-from mobility.geo import Origin, origin_of
+from roamcast.mobility.geo import Origin, origin_of
 
 
 @pytest.mark.parametrize("origin", [Origin(50.7, 7.1), Origin(0.0, 0.0), Origin(-17.0, 179.99), Origin(89.9, -40.0)])

@@ -11,9 +11,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-import mobility
-from mobility import Movement, TraceError, Trajectory
-from mobility.geo import Origin
+from roamcast import mobility
+from roamcast.mobility import Movement, TraceError, Trajectory
+from roamcast.mobility.geo import Origin
 
 TRACES = Path(__file__).resolve().parents[1] / "data" / "traces"
 FACTS = json.loads((TRACES / "expected.json").read_text())

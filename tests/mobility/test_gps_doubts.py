@@ -10,8 +10,8 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
 
-import mobility
-from mobility.formats.gps.nmea import _checksum
+from roamcast import mobility
+from roamcast.mobility.formats.gps.nmea import _checksum
 
 EARLY, LATE = "2020-12-18T06:15:50Z", "2020-12-18T06:15:55Z"
 RMC = "GPRMC,081437,A,5205.30,N,00653.10,E,0.0,0.0,230808,1.1,W,A,V"

@@ -7,7 +7,7 @@ from itertools import combinations
 
 import pytest
 
-import mobility
+from roamcast import mobility
 
 ORDERS = {
     "time": lambda row: row[2],

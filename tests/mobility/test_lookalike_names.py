@@ -6,10 +6,10 @@ import json
 
 import pytest
 
-import mobility
-from mobility import TraceError
-from mobility.formats.gps.nmea import _checksum
-from mobility.geo import crs_problem
+from roamcast import mobility
+from roamcast.mobility import TraceError
+from roamcast.mobility.formats.gps.nmea import _checksum
+from roamcast.mobility.geo import crs_problem
 from tests.mobility.test_footprints import HOUSE, HUT, collection, osm, read, way
 
 RING = [10, 11, 12, 13, 10]

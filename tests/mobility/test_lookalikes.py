@@ -7,8 +7,8 @@ import re
 import numpy as np
 import pytest
 
-import mobility
-from mobility import TraceError
+from roamcast import mobility
+from roamcast.mobility import TraceError
 
 # name -> (a word of what must be told, the text)
 KNOWN = {

@@ -6,7 +6,7 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-import mobility
+from roamcast import mobility
 
 
 def _notes(tmp_path, text, **options) -> list[str]:

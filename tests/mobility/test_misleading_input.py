@@ -11,11 +11,11 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
 
-import mobility
-from mobility import Movement, TraceError, Trajectory
-from mobility.formats import parquetpages
-from mobility.formats.gps.nmea import _checksum
-from mobility.geo import Origin
+from roamcast import mobility
+from roamcast.mobility import Movement, TraceError, Trajectory
+from roamcast.mobility.formats import parquetpages
+from roamcast.mobility.formats.gps.nmea import _checksum
+from roamcast.mobility.geo import Origin
 
 HEAD = "node,time,x,y\n"
 POINT = {"type": "Feature", "properties": {"time": 0, "bus": 4}, "geometry": {"type": "Point", "coordinates": [7, 50]}}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-import mobility
+from roamcast import mobility
 
 HEADER = "time_s,node,x_m,y_m\n"
 both = pytest.mark.parametrize("faulty", [False, True])

@@ -14,8 +14,8 @@ import numpy as np
 import pytest
 from scipy import stats
 
-import mobility
-from mobility.models import (
+from roamcast import mobility
+from roamcast.mobility.models import (
     MODELS,
     GaussMarkov,
     ManhattanGrid,
@@ -231,8 +231,8 @@ def test_more_hosts_move_nobody(model):
 
 @pytest.mark.parametrize("kind", MODELS.values())
 def test_extreme_parameters_are_refused_or_give_a_bounded_movement(kind, monkeypatch):
-    monkeypatch.setattr("mobility.models.model.MOST_STEPS", 5000)
-    monkeypatch.setattr("mobility.models.waypoint.MOST_WAYPOINTS", 5000)
+    monkeypatch.setattr("roamcast.mobility.models.model.MOST_STEPS", 5000)
+    monkeypatch.setattr("roamcast.mobility.models.waypoint.MOST_WAYPOINTS", 5000)
     numbers = [0, 5e-324, 1e-6, 1e-3, 1, 50, 100_000, 1e6, 1e9]
     values = [*numbers, *((a, b) for a in numbers for b in numbers), True, False, "s", "t"]
     allowed = {}

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-import mobility
-from mobility.footprints import site
-from mobility.geo import Origin
+from roamcast import mobility
+from roamcast.mobility.footprints import site
+from roamcast.mobility.geo import Origin
 
 
 def notes(folder, files, **options):

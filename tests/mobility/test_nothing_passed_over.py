@@ -23,9 +23,9 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
 
-import mobility
-from mobility import FORMATS, Movement, TraceError, Trajectory
-from mobility.geo import Origin
+from roamcast import mobility
+from roamcast.mobility import FORMATS, Movement, TraceError, Trajectory
+from roamcast.mobility.geo import Origin
 
 Changes = Iterator[tuple[str, bytes]]  # what was changed, and the file
 WHEN = "2020-01-01T00:00:0{}Z".format

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-import mobility
+from roamcast import mobility
 
 
 def _notes(tmp_path, text, name, **beside) -> list[str]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import mobility
+from roamcast import mobility
 
 TRACE = Path(__file__).resolve().parents[1] / "data" / "traces" / "ns2" / "bm_rwp50_ped.ns_movements"
 

@@ -8,9 +8,9 @@ import numpy as np
 import pytest
 from pyproj import Proj
 
-import mobility
-from mobility import Movement, Trajectory
-from mobility.geo import Origin
+from roamcast import mobility
+from roamcast.mobility import Movement, Trajectory
+from roamcast.mobility.geo import Origin
 
 TIMES = np.arange(120.0)
 EAST = np.column_stack((TIMES, 0 * TIMES))  # at 1 m/s

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-import mobility
+from roamcast import mobility
 
 _CAR = '<timestep time="{}"><vehicle id="a" x="{}" y="200"/></timestep>'
 _PLACE = "<nodeid>0</nodeid><time>{}</time><{tag}><xpos>{}</xpos><ypos>200</ypos></{tag}>"

@@ -8,12 +8,11 @@ import pytest
 import shapely
 from pyproj import Proj
 
-import mobility
-import topologies
-from mobility import TraceError
-from mobility.footprints import site
-from mobility.geo import Origin, axes_doubt
-from mobility.wholefile import fingerprint
+from roamcast import mobility, topologies
+from roamcast.mobility import TraceError
+from roamcast.mobility.footprints import site
+from roamcast.mobility.geo import Origin, axes_doubt
+from roamcast.mobility.wholefile import fingerprint
 from tests.mobility.test_footprints import (
     HOUSE,
     HUT,

@@ -14,15 +14,14 @@ from pathlib import Path
 
 import pytest
 
-import mobility
-import topologies
-from analysis import AnalysisError, sides
-from analysis.run import read
-from analysis.seeds import samples
-from emulation import runner
-from emulation.studies import study
-from mobility import outside
-from node.schema import outside as finding
+from roamcast import mobility, topologies
+from roamcast.analysis import AnalysisError, sides
+from roamcast.analysis.run import read
+from roamcast.analysis.seeds import samples
+from roamcast.emulation import runner
+from roamcast.emulation.studies import study
+from roamcast.mobility import outside
+from roamcast.node.schema import outside as finding
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = (ROOT / "docs" / "extending.md").read_text(encoding="utf-8")
@@ -77,7 +76,7 @@ def test_a_model_from_a_file_moves_the_hosts_and_the_run_says_where_it_came_from
 
 
 STRAIGHT = """import numpy as np
-from mobility import Movement, Trajectory
+from roamcast.mobility import Movement, Trajectory
 def straight(hosts, duration, seed, unit=1.0, apart=20.0, lasts=1.0, notes=(), names="012345"):
     ends = [np.array([[0.0, host * apart], [1.4 * duration, host * apart]]) * unit for host in range(hosts)]
     ways = [Trajectory(np.array([0.0, duration * lasts]), way) for way in ends]
@@ -162,9 +161,9 @@ def test_what_is_wrong_with_a_model_is_told(parts, text, more, told):
 
 def test_a_metric_from_a_file_is_measured_and_a_bad_one_is_refused(parts):
     def measure(metrics: str):
-        env = os.environ | {"ROAMCAST_METRICS": metrics, "PYTHONPATH": str(ROOT)}
+        env = os.environ | {"ROAMCAST_METRICS": metrics, "PYTHONPATH": f"{ROOT}/src:{ROOT}"}
         return subprocess.run(
-            [sys.executable, "-P", "-m", "cli", "run", "circle.toml", "--measure"],
+            [sys.executable, "-P", "-m", "roamcast.cli", "run", "circle.toml", "--measure"],
             env=env,
             cwd=parts,
             capture_output=True,
@@ -284,7 +283,7 @@ def test_runs_of_a_part_whose_other_modules_differ_are_not_taken_for_seeds_of_on
 def playing(folder: Path, monkeypatch, trace: Path, tail: str = "") -> topologies.Scenario:
     """A scenario of three hosts whose model reads this trace."""
     (folder / "play.py").write_text(
-        "import mobility\nMODELS = {'play': lambda hosts, duration, seed, trace: mobility.read(trace)}\n"
+        "from roamcast import mobility\nMODELS = {'play': lambda hosts, duration, seed, trace: mobility.read(trace)}\n"
     )
     monkeypatch.setenv("ROAMCAST_MOBILITY", str(folder / "play.py"))
     (folder / "x.toml").write_text(

@@ -6,8 +6,8 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
 
-import mobility
-from mobility.formats.parquetpages import footer_size
+from roamcast import mobility
+from roamcast.mobility.formats.parquetpages import footer_size
 
 
 @pytest.mark.parametrize("index", [False, True])

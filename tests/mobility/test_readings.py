@@ -6,8 +6,8 @@ import gzip
 
 import pytest
 
-import mobility
-from mobility import TraceError
+from roamcast import mobility
+from roamcast.mobility import TraceError
 
 FIRST = "$node_(0) set X_ 5\n$node_(0) set Y_ 6\n"
 

@@ -7,8 +7,8 @@ import pyarrow as pa
 import pyarrow.parquet as pq
 import pytest
 
-import mobility
-from mobility.trajectory import Trajectory
+from roamcast import mobility
+from roamcast.mobility.trajectory import Trajectory
 
 
 @pytest.mark.parametrize("east", [0, 5_500_000])

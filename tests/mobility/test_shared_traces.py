@@ -11,8 +11,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-import mobility
-from mobility.textfile import read_lines
+from roamcast import mobility
+from roamcast.mobility.textfile import read_lines
 
 DATA = Path(__file__).resolve().parents[1] / "data"
 TRACES = DATA / "traces"

@@ -10,8 +10,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-import mobility
-from mobility import Movement, TraceError, Trajectory
+from roamcast import mobility
+from roamcast.mobility import Movement, TraceError, Trajectory
 
 
 def _rows(row: str, times: Iterable[int] = range(6), hosts: int = 2) -> str:

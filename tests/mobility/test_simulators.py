@@ -10,8 +10,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-import mobility
-from mobility import Movement, TraceError, Trajectory
+from roamcast import mobility
+from roamcast.mobility import Movement, TraceError, Trajectory
 
 TRACES = Path(__file__).resolve().parents[1] / "data" / "traces"
 SUMO, NEW_YORK = "fcd/sumo30.fcd.xml.xz", "fcd/sumo20_newyork_xy.fcd.xml.xz"

@@ -10,9 +10,9 @@ import numpy as np
 import pytest
 from scipy.sparse.csgraph import connected_components
 
-import mobility
-from mobility import Movement, Trajectory, statistics
-from mobility.contacts import CONTACT
+from roamcast import mobility
+from roamcast.mobility import Movement, Trajectory, statistics
+from roamcast.mobility.contacts import CONTACT
 
 TRACES = Path(__file__).resolve().parents[1] / "data" / "traces"
 REFERENCE = TRACES / "reference"

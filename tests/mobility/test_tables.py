@@ -9,12 +9,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-import mobility
-import topologies
-from emulation import runner
-from emulation.studies import study
-from mobility import TraceError
-from mobility.options import flags
+from roamcast import mobility, topologies
+from roamcast.emulation import runner
+from roamcast.emulation.studies import study
+from roamcast.mobility import TraceError
+from roamcast.mobility.options import flags
 
 HEAD = "time_s,node,x_m,y_m "
 NAN = float("nan")

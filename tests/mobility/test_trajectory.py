@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from mobility import Movement, Trajectory, random_waypoint
+from roamcast.mobility import Movement, Trajectory, random_waypoint
 
 
 def _track(*rows, lives=None) -> Trajectory:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-import mobility
+from roamcast import mobility
 
 
 def _told(tmp_path, others: int = 4, heading: str = "x,y", **odd) -> list[str]:

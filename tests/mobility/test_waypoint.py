@@ -9,8 +9,8 @@ import numpy as np
 import pytest
 from scipy import stats
 
-import mobility
-from mobility.models.waypoint import mean_leg, mean_pace, mean_speed, moving_share
+from roamcast import mobility
+from roamcast.mobility.models.waypoint import mean_leg, mean_pace, mean_speed, moving_share
 
 AREA, SPEED, PAUSE = (800.0, 500.0), (0.5, 2.0), (0.0, 60.0)
 HOSTS = 3000

@@ -186,7 +186,7 @@ def first_failure(folder: Path, tests: Sequence[str], patience: int | None = Non
     ]
     if patience is not None:
         command = ["sh", "-c", f'ulimit -S -t {patience}; exec "$@"', "sh", *command]
-    environment = {**os.environ, "PYTHONPATH": str(folder)}
+    environment = {**os.environ, "PYTHONPATH": f"{folder}/src:{folder}"}
     try:
         done = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, timeout=LONGEST)
     except subprocess.TimeoutExpired:

@@ -7,9 +7,9 @@ from functools import reduce
 
 import pytest
 
-from node.clients import ClientError
-from node.filters import overlaps, parse
-from node.routing.advertised import AdvertisedForwarding
+from roamcast.node.clients import ClientError
+from roamcast.node.filters import overlaps, parse
+from roamcast.node.routing.advertised import AdvertisedForwarding
 from tests.node import histories
 from tests.node.histories import CLIENTS, EVENTS, History, forwarded, in_words
 

@@ -17,14 +17,14 @@ from functools import lru_cache, partial
 from itertools import product
 from typing import Any, NamedTuple
 
-from node import schema, wire
-from node.broker import Broker
-from node.config import NodeConfig
-from node.filters import parse
-from node.ids import Peer
-from node.keyring import Key
-from node.roaming.device import Device
-from node.schema import config
+from roamcast.node import schema, wire
+from roamcast.node.broker import Broker
+from roamcast.node.config import NodeConfig
+from roamcast.node.filters import parse
+from roamcast.node.ids import Peer
+from roamcast.node.keyring import Key
+from roamcast.node.roaming.device import Device
+from roamcast.node.schema import config
 from tests.node import memory
 from tests.node.radio_world import RadioWorld
 

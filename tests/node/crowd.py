@@ -5,10 +5,10 @@ from __future__ import annotations
 from itertools import count, product
 from operator import mul
 
-from node import wire
-from node.filters import parse
-from node.ids import Peer
-from node.roaming.sealing import Sealer, Secrets
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.ids import Peer
+from roamcast.node.roaming.sealing import Sealer, Secrets
 from tests.node.radio_world import RadioWorld
 
 FIRST, NONCE = 1000, 77

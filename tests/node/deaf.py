@@ -7,10 +7,10 @@ from collections.abc import Callable
 from functools import partial
 from itertools import count
 
-from node import wire
-from node.broker import Broker
-from node.filters import parse
-from node.ids import LinkId, Peer
+from roamcast.node import wire
+from roamcast.node.broker import Broker
+from roamcast.node.filters import parse
+from roamcast.node.ids import LinkId, Peer
 from tests.node.roaming_world import APP, World
 
 VICTIM, FIRST = 1, 100  # the attacker's ids begin here; no host has them

@@ -12,8 +12,8 @@ from __future__ import annotations
 import random
 from collections import Counter, defaultdict
 
-from node import wire
-from node.filters import covers, parse
+from roamcast.node import wire
+from roamcast.node.filters import covers, parse
 from tests.node.exchange_world import ExchangeWorld
 
 FILTERS = [parse(text) for text in ("x = 0", "x = 1", "x = 2", "x = 3", "x < 2", "x > 1", "x in [1, 2]", "x >= 0")]

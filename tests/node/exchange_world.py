@@ -12,18 +12,18 @@ import random
 from collections import Counter, deque
 from itertools import count
 
-from emulation.studies.overlay.scripted import Script, Scripted
-from node import exchange, reconcile
-from node.broker import RECONCILERS
-from node.clients import Clients
-from node.config import NodeConfig
-from node.exchange.coordinated import Exchange
-from node.exchange.gate import Gate
-from node.ids import Peer
-from node.routing.duplicates import SeenEvents
-from node.routing.forwarding import SubscriptionForwarding
-from node.routing.strategy import Surroundings
-from node.routing.table import SubscriptionTable
+from roamcast.emulation.studies.overlay.scripted import Script, Scripted
+from roamcast.node import exchange, reconcile
+from roamcast.node.broker import RECONCILERS
+from roamcast.node.clients import Clients
+from roamcast.node.config import NodeConfig
+from roamcast.node.exchange.coordinated import Exchange
+from roamcast.node.exchange.gate import Gate
+from roamcast.node.ids import Peer
+from roamcast.node.routing.duplicates import SeenEvents
+from roamcast.node.routing.forwarding import SubscriptionForwarding
+from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.table import SubscriptionTable
 from tests.node.radio_world import Env
 
 PACES = (0.001, 0.001, 0.003, 0.01, 0.03)  # s, the mean delay of one direction of a link

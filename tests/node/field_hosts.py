@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 
-from node.client import Client, ClientError
+from roamcast.node.client import Client, ClientError
 
 ROOT = Path(__file__).resolve().parents[2]
 QUICK = "[node]\nhello_interval = 0.1\nleader_interval = 0.2\nsecret = 'only for these tests'\n"
@@ -116,7 +116,7 @@ class Host:
             sys.executable,
             "-P",
             "-m",
-            "cli",
+            "roamcast.cli",
             "node",
             *(word for option, value in usual.items() if option not in more for word in (option, value)),
             *more,
@@ -145,7 +145,7 @@ class Host:
 
 
 def environment() -> dict[str, str]:
-    return {**os.environ, "PYTHONPATH": str(ROOT)}
+    return {**os.environ, "PYTHONPATH": f"{ROOT}/src:{ROOT}"}
 
 
 @pytest.fixture

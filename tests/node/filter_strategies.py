@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from hypothesis import strategies as st
 
-from node.filters import Constraint, Filter
-from node.filters.language import ORDERINGS, PATTERNS
+from roamcast.node.filters import Constraint, Filter
+from roamcast.node.filters.language import ORDERINGS, PATTERNS
 
 NAMES = ["a", "b", "c"]
 VALUES = [0, 1, 2, 1.5, -0.0, 1.0, True, False, "", "a", "ab", "b", "bab", b"", b"a", b"ab"]

@@ -19,20 +19,20 @@ from functools import cache, partial
 from heapq import heappop, heappush
 from itertools import count
 
-from node import wire
-from node.broker import STRATEGIES
-from node.config import NodeConfig
-from node.filters import Filter, covers, mergers, parse
-from node.ids import LinkId, Peer
-from node.rhythm import Periodic
-from node.routing.damage import Damage
-from node.routing.duplicates import SeenEvents
-from node.routing.simple import Owners, Subscription
-from node.routing.strategy import Surroundings
-from node.routing.table import SubscriptionTable
-from node.schema import config as schema
-from node.schema import stabilization
-from node.seams import TreeStatus
+from roamcast.node import wire
+from roamcast.node.broker import STRATEGIES
+from roamcast.node.config import NodeConfig
+from roamcast.node.filters import Filter, covers, mergers, parse
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.rhythm import Periodic
+from roamcast.node.routing.damage import Damage
+from roamcast.node.routing.duplicates import SeenEvents
+from roamcast.node.routing.simple import Owners, Subscription
+from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.table import SubscriptionTable
+from roamcast.node.schema import config as schema
+from roamcast.node.schema import stabilization
+from roamcast.node.seams import TreeStatus
 from tests.node.timed_world import Timer
 
 ALGORITHMS = [

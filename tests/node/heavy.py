@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from node import wire
-from node.filters import Constraint, Filter
-from node.ids import LinkId, Peer
-from node.routing.forwarding import SubscriptionForwarding
+from roamcast.node import wire
+from roamcast.node.filters import Constraint, Filter
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.routing.forwarding import SubscriptionForwarding
 from tests.node.radio_world import RadioWorld
 
 

@@ -10,11 +10,11 @@ from functools import reduce
 
 from hypothesis import strategies as st
 
-from node import wire
-from node.filters import covers, mergers, parse
-from node.ids import EventId, LinkId
-from node.reconcile import Everything
-from node.routing.simple import Owners
+from roamcast.node import wire
+from roamcast.node.filters import covers, mergers, parse
+from roamcast.node.ids import EventId, LinkId
+from roamcast.node.reconcile import Everything
+from roamcast.node.routing.simple import Owners
 from tests.node.tree_world import TreeWorld
 
 FILTERS = [

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections import Counter
 from itertools import count
 
-from node import wire
-from node.ids import LinkId, Peer
-from node.roaming.sealing import Sealer, Secrets
+from roamcast.node import wire
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.roaming.sealing import Sealer, Secrets
 from tests.node.radio_world import RadioWorld
 
 

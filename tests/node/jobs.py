@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from node.filters.zones import measuring
+from roamcast.node.filters.zones import measuring
 
 
 def finished(job):

@@ -12,12 +12,12 @@ from collections import Counter
 from collections.abc import Callable
 from functools import lru_cache
 
-from node import wire
-from node.config import NodeConfig
-from node.ids import LinkId, NodeId, Peer
-from node.links import Links
-from node.neighbors import Neighbors
-from node.trees import TreeStatus
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.ids import LinkId, NodeId, Peer
+from roamcast.node.links import Links
+from roamcast.node.neighbors import Neighbors
+from roamcast.node.trees import TreeStatus
 
 decode = lru_cache(maxsize=1024)(wire.decode)
 

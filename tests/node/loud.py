@@ -8,13 +8,13 @@ from itertools import combinations, count, product
 
 import numpy as np
 
-import mobility
-from emulation.worlds.sim.simulation import Simulation
-from node import wire
-from node.broker import Broker
-from node.config import NodeConfig
-from node.ids import Peer
-from topologies.radio import UnitDiskRadio
+from roamcast import mobility
+from roamcast.emulation.worlds.sim.simulation import Simulation
+from roamcast.node import wire
+from roamcast.node.broker import Broker
+from roamcast.node.config import NodeConfig
+from roamcast.node.ids import Peer
+from roamcast.topologies.radio import UnitDiskRadio
 
 APP = "app"
 

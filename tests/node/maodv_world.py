@@ -15,13 +15,13 @@ import itertools
 import math
 import random
 
-from node import wire
-from node.config import NodeConfig
-from node.ids import Peer
-from node.relay import Relay
-from node.trees import Surroundings
-from node.trees.maodv import Maodv
-from node.trees.position import SEEKING
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.ids import Peer
+from roamcast.node.relay import Relay
+from roamcast.node.trees import Surroundings
+from roamcast.node.trees.maodv import Maodv
+from roamcast.node.trees.position import SEEKING
 
 STEP = 0.2  # s between two looks at where the hosts are
 

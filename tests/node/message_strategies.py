@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from hypothesis import strategies as st
 
-from node import schema, wire
-from node.ids import Peer
+from roamcast.node import schema, wire
+from roamcast.node.ids import Peer
 from tests.node.filter_strategies import filters
 
 FINITE = st.floats(allow_nan=False, allow_infinity=False)

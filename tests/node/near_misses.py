@@ -5,7 +5,7 @@ from __future__ import annotations
 import random
 from collections.abc import Callable
 
-from node.filters import Attributes, Constraint, Filter
+from roamcast.node.filters import Attributes, Constraint, Filter
 
 NAMES = [f"a{number}" for number in range(31)]
 NUMBERS = {**dict.fromkeys(NAMES, 1), "z": 1}

@@ -12,10 +12,10 @@ from collections import Counter, defaultdict
 from itertools import combinations, count, pairwise
 from typing import NamedTuple
 
-from node.config import NodeConfig, parts
-from node.ids import EventId, LinkId, Peer
-from node.optimize import Surroundings
-from node.routing.table import SubscriptionTable
+from roamcast.node.config import NodeConfig, parts
+from roamcast.node.ids import EventId, LinkId, Peer
+from roamcast.node.optimize import Surroundings
+from roamcast.node.routing.table import SubscriptionTable
 from tests.node.radio_world import Env
 
 HOP = 0.001  # s; a period is 1 s

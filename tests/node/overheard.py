@@ -6,12 +6,12 @@ from collections import Counter
 
 import pytest
 
-from node import wire
-from node.broker import Broker
-from node.ids import Peer
-from node.keyring import Keyring
-from node.roaming.device import Device
-from node.roaming.sealing import Sealer, Secrets
+from roamcast.node import wire
+from roamcast.node.broker import Broker
+from roamcast.node.ids import Peer
+from roamcast.node.keyring import Keyring
+from roamcast.node.roaming.device import Device
+from roamcast.node.roaming.sealing import Sealer, Secrets
 from tests.node.radio_world import RadioWorld
 
 DEVICE = 9

@@ -11,9 +11,9 @@ import random
 from functools import lru_cache
 from itertools import count, pairwise
 
-from node import wire
-from node.broker import Broker
-from node.config import NodeConfig
+from roamcast.node import wire
+from roamcast.node.broker import Broker
+from roamcast.node.config import NodeConfig
 
 
 class Timer:

@@ -26,17 +26,17 @@ from typing import Any, NamedTuple
 
 import trio
 
-from node import daemon, wire
-from node.config import NodeConfig
-from node.control import MAX_OF_ONE
-from node.filters import parse
-from node.ids import LinkId, Peer
-from node.roaming.client import RoamingClient
-from node.routing.table import MAX_FILTERS_PER_LINK, parts
-from node.settings import Settings
-from node.shell import keyfile
-from node.shell.kinds import CROWDED
-from node.shell.radio import Radio
+from roamcast.node import daemon, wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.control import MAX_OF_ONE
+from roamcast.node.filters import parse
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.roaming.client import RoamingClient
+from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, parts
+from roamcast.node.settings import Settings
+from roamcast.node.shell import keyfile
+from roamcast.node.shell.kinds import CROWDED
+from roamcast.node.shell.radio import Radio
 from tests.node import real_chain
 from tests.node.attacked_chain import hello
 from tests.node.real_chain import ATTACKER, FORK, MIDDLE, NODES, PUBLISHER, SUBSCRIBER, WANTED, Chain, Heard
@@ -434,7 +434,9 @@ def measure(trials: Iterable[Trial], at_once: int) -> dict[Trial, Numbers]:
     """Run the trials, so many side by side. Needs root."""
     trials = list(trials)
     words = [sys.executable, "-P", "-m", __name__, json.dumps([trials, at_once])]
-    done = subprocess.run(words, env=os.environ | {"PYTHONPATH": str(ROOT)}, stdout=subprocess.PIPE, check=True)
+    done = subprocess.run(
+        words, env=os.environ | {"PYTHONPATH": f"{ROOT}/src:{ROOT}"}, stdout=subprocess.PIPE, check=True
+    )
     return dict(zip(trials, json.loads(done.stdout), strict=True))
 
 

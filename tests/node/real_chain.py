@@ -26,14 +26,14 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from cli import main as command
-from emulation.linux import kernel
-from node import wire
-from node.client import Client, ClientError
-from node.ids import Peer
-from node.keyring import KEY_BYTES, Key
-from node.shell import keyfile, radio
-from node.shell.logs import pieces
+from roamcast.cli import main as command
+from roamcast.emulation.linux import kernel
+from roamcast.node import wire
+from roamcast.node.client import Client, ClientError
+from roamcast.node.ids import Peer
+from roamcast.node.keyring import KEY_BYTES, Key
+from roamcast.node.shell import keyfile, radio
+from roamcast.node.shell.logs import pieces
 
 SUBSCRIBER, MIDDLE, PUBLISHER, ATTACKER = 1, 2, 3, 66  # ids, and the last bytes of their addresses
 NODES = (SUBSCRIBER, MIDDLE, PUBLISHER)

@@ -11,10 +11,10 @@ import sys
 import time
 from functools import cache
 
-from node import wire
-from node.filters import parse
-from node.rhythm import Periodic
-from node.schema import stabilization
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.rhythm import Periodic
+from roamcast.node.schema import stabilization
 from tests.node import healing
 from tests.node.healing import EPSILON, REFRESH, VALUES
 

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import random
 
-from node import wire
-from node.config import NodeConfig
-from node.filters import parse
-from node.ids import EventId, LinkId, Peer
-from node.recovery import Surroundings
-from node.routing.duplicates import SeenEvents
-from node.routing.table import SubscriptionTable
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.filters import parse
+from roamcast.node.ids import EventId, LinkId, Peer
+from roamcast.node.recovery import Surroundings
+from roamcast.node.routing.duplicates import SeenEvents
+from roamcast.node.routing.table import SubscriptionTable
 from tests.node.tree_world import Courier
 
 ME = 5

@@ -10,7 +10,7 @@ from itertools import combinations
 
 from hypothesis import strategies as st
 
-from node.broker import Broker
+from roamcast.node.broker import Broker
 from tests.node.radio_world import RadioWorld
 
 KINDS = ("a", "b", "c")

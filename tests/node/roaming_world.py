@@ -14,18 +14,18 @@ from itertools import combinations
 
 import numpy as np
 
-import mobility
-from emulation.clock import Clock
-from emulation.devices import maker
-from emulation.worlds.sim.simulation import Simulation
-from node import wire
-from node.broker import Broker
-from node.config import NodeConfig
-from node.ids import EventId
-from node.roaming import proofs
-from node.roaming.device import Attachment, Device
-from node.roaming.session import Session
-from topologies.radio import UnitDiskRadio
+from roamcast import mobility
+from roamcast.emulation.clock import Clock
+from roamcast.emulation.devices import maker
+from roamcast.emulation.worlds.sim.simulation import Simulation
+from roamcast.node import wire
+from roamcast.node.broker import Broker
+from roamcast.node.config import NodeConfig
+from roamcast.node.ids import EventId
+from roamcast.node.roaming import proofs
+from roamcast.node.roaming.device import Attachment, Device
+from roamcast.node.roaming.session import Session
+from roamcast.topologies.radio import UnitDiskRadio
 
 APP = "app"
 

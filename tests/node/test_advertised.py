@@ -8,20 +8,20 @@ from functools import partial
 
 import pytest
 
-from emulation.devices import maker
-from node import allowance, wire
-from node.advertising import MAX_ADVERTISEMENTS
-from node.broker import Broker
-from node.client import ClientError as ProgramError
-from node.clients import ClientError
-from node.config import NodeConfig
-from node.filters import FilterError, parse
-from node.journal import JournaledBroker, open_journal, replay
-from node.roaming.client import RoamingClient
-from node.routing.advertised import AdvertisedForwarding
-from node.routing.damage import Damage
-from node.routing.resync import MAX_DIGESTS
-from node.routing.table import MAX_FILTERS_PER_LINK, parts
+from roamcast.emulation.devices import maker
+from roamcast.node import allowance, wire
+from roamcast.node.advertising import MAX_ADVERTISEMENTS
+from roamcast.node.broker import Broker
+from roamcast.node.client import ClientError as ProgramError
+from roamcast.node.clients import ClientError
+from roamcast.node.config import NodeConfig
+from roamcast.node.filters import FilterError, parse
+from roamcast.node.journal import JournaledBroker, open_journal, replay
+from roamcast.node.roaming.client import RoamingClient
+from roamcast.node.routing.advertised import AdvertisedForwarding
+from roamcast.node.routing.damage import Damage
+from roamcast.node.routing.resync import MAX_DIGESTS
+from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, parts
 from tests.node.radio_world import RadioWorld
 from tests.node.tree_world import TreeWorld
 

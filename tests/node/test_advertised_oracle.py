@@ -6,8 +6,8 @@ from functools import partial
 
 import pytest
 
-from node.broker import RECONCILERS
-from node.config import NodeConfig
+from roamcast.node.broker import RECONCILERS
+from roamcast.node.config import NodeConfig
 from tests.node import histories
 from tests.node.advertised_histories import AdvertisedHistory, drawn
 

@@ -8,10 +8,10 @@ from itertools import combinations, permutations
 import pytest
 import trio
 
-from node import daemon, wire
-from node.config import NodeConfig
-from node.settings import Settings
-from node.shell.radio import Radio
+from roamcast.node import daemon, wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.settings import Settings
+from roamcast.node.shell.radio import Radio
 from tests.node.radio_world import RadioWorld
 
 LEASED = {"strategy": "leased"}

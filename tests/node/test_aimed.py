@@ -6,14 +6,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from node import wire
-from node.clients import ClientError
-from node.exchange.course import Phase
-from node.filters import parse
-from node.ids import LinkId, Peer
-from node.memory import Memory
-from node.shell import signals
-from node.shell.radio import Radio
+from roamcast.node import wire
+from roamcast.node.clients import ClientError
+from roamcast.node.exchange.course import Phase
+from roamcast.node.filters import parse
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.memory import Memory
+from roamcast.node.shell import signals
+from roamcast.node.shell.radio import Radio
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld
 

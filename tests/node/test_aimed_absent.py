@@ -7,11 +7,11 @@ from itertools import count
 import pytest
 import trio
 
-from node import wire
-from node.ids import LinkId, Peer
-from node.neighbors import PEERS
-from node.shell import thinning
-from node.shell.logs import FieldRecords, pieces
+from roamcast.node import wire
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.neighbors import PEERS
+from roamcast.node.shell import thinning
+from roamcast.node.shell.logs import FieldRecords, pieces
 from tests.node.attacked_chain import Field
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld

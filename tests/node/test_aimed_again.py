@@ -6,12 +6,12 @@ from itertools import count
 
 import pytest
 
-from node import wire
-from node.channel import Parcel
-from node.filters import parse
-from node.ids import LinkId, Peer
-from node.recovery import gossip
-from node.routing.table import parts
+from roamcast.node import wire
+from roamcast.node.channel import Parcel
+from roamcast.node.filters import parse
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.recovery import gossip
+from roamcast.node.routing.table import parts
 from tests.node.radio_world import RadioWorld
 from tests.node.roaming_world import DEVICE, World, published
 from tests.node.test_aimed import drops, grown, listening, say

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from node import wire
-from node.filters import parse
-from node.relay import IN_FLIGHT, WINDOW
-from node.trees.search import SEEN
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.relay import IN_FLIGHT, WINDOW
+from roamcast.node.trees.search import SEEN
 from tests.node.radio_world import RadioWorld
 from tests.node.roaming_world import DEVICE, begun, one, published
 from tests.node.test_aimed import grown, listening, say

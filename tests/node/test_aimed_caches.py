@@ -8,10 +8,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from node import wire
-from node.filters import parse
-from node.parts import PIECE
-from node.recovery import answers
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.parts import PIECE
+from roamcast.node.recovery import answers
 from tests.node.radio_world import RadioWorld
 from tests.node.roaming_world import APP, World
 from tests.node.test_aimed_relays import Cell

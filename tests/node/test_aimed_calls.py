@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from node import challenge, wire
+from roamcast.node import challenge, wire
 from tests.node.roaming_world import DEVICE
 from tests.node.test_copies import Diverted
 from tests.node.test_group_key import OLD, recordings

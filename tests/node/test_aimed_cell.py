@@ -6,9 +6,9 @@ from itertools import combinations, count
 
 import pytest
 
-from node import challenge, wire
-from node.ids import Peer
-from node.roaming import door
+from roamcast.node import challenge, wire
+from roamcast.node.ids import Peer
+from roamcast.node.roaming import door
 from tests.node.roaming_world import World
 
 HOSTS, LIVES, SECONDS = 12, 120, 2

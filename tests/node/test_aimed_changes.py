@@ -6,10 +6,10 @@ from functools import partial
 
 import pytest
 
-from node import allowance, wire
-from node.allowance import FILTERS
-from node.filters import parse
-from node.routing import pace
+from roamcast.node import allowance, wire
+from roamcast.node.allowance import FILTERS
+from roamcast.node.filters import parse
+from roamcast.node.routing import pace
 from tests.node.test_aimed import grown, say
 
 

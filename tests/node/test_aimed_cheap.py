@@ -7,8 +7,8 @@ from itertools import count
 
 import pytest
 
-from node import challenge, channel, links, station, wire
-from node.ids import LinkId, Peer
+from roamcast.node import challenge, channel, links, station, wire
+from roamcast.node.ids import LinkId, Peer
 from tests.node.attacked_chain import Field
 from tests.node.roaming_world import DEVICE, World, broker_of
 from tests.node.test_group_key import Walk

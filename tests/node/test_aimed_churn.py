@@ -7,14 +7,14 @@ from random import Random
 
 import pytest
 
-from node import wire
-from node.filters import parse
-from node.ids import LinkId
-from node.reconcile import OTHERS, path
-from node.recovery import adverts, cache, lost
-from node.roaming import sessions, shares
-from node.routing import reviews, table
-from node.routing.backlog import STEPS
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.ids import LinkId
+from roamcast.node.reconcile import OTHERS, path
+from roamcast.node.recovery import adverts, cache, lost
+from roamcast.node.roaming import sessions, shares
+from roamcast.node.routing import reviews, table
+from roamcast.node.routing.backlog import STEPS
 from tests.node.heavy import SHAPES
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from node import forgery, wire
-from node.ids import LinkId
+from roamcast.node import forgery, wire
+from roamcast.node.ids import LinkId
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld
 from tests.node.test_aimed import grown

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from node import wire
-from node.neighbors import PEERS
+from roamcast.node import wire
+from roamcast.node.neighbors import PEERS
 from tests.node.attacked_chain import Field
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld

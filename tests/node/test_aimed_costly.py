@@ -7,18 +7,18 @@ from collections import Counter
 
 import pytest
 
-from emulation.collect import lines
-from emulation.fieldlog import survey
-from node import intake, wire
-from node.allowance import STEPS
-from node.event import version_of
-from node.ids import Peer
-from node.recovery import counters, pull
-from node.recovery.lost import Lost
-from node.roaming.session import Session
-from node.routing.duplicates import STALE, WINDOW, SeenEvents
-from node.shell.logs import FieldRecords, pieces
-from node.shell.rates import BUFFERS, STRANGERS
+from roamcast.emulation.collect import lines
+from roamcast.emulation.fieldlog import survey
+from roamcast.node import intake, wire
+from roamcast.node.allowance import STEPS
+from roamcast.node.event import version_of
+from roamcast.node.ids import Peer
+from roamcast.node.recovery import counters, pull
+from roamcast.node.recovery.lost import Lost
+from roamcast.node.roaming.session import Session
+from roamcast.node.routing.duplicates import STALE, WINDOW, SeenEvents
+from roamcast.node.shell.logs import FieldRecords, pieces
+from roamcast.node.shell.rates import BUFFERS, STRANGERS
 from tests.node.attacked_chain import hello
 from tests.node.crowd import Crowd, alike, colliding
 from tests.node.radio_world import RadioWorld

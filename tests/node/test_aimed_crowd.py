@@ -9,15 +9,15 @@ from random import Random
 
 import pytest
 
-from emulation.collect import lines
-from emulation.fieldlog import survey
-from node import wire
-from node.filters import parse
-from node.routing import backlog, crowd, room
-from node.routing.forwarding import SubscriptionForwarding
-from node.routing.table import MAX_FILTERS_PER_LINK
-from node.routing.told import UMBRELLA, Told
-from node.shell.logs import pieces
+from roamcast.emulation.collect import lines
+from roamcast.emulation.fieldlog import survey
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.routing import backlog, crowd, room
+from roamcast.node.routing.forwarding import SubscriptionForwarding
+from roamcast.node.routing.table import MAX_FILTERS_PER_LINK
+from roamcast.node.routing.told import UMBRELLA, Told
+from roamcast.node.shell.logs import pieces
 from tests.node import histories
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld

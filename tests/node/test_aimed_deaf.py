@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from node import relay, station, wire
+from roamcast.node import relay, station, wire
 from tests.node.deaf import FIRST, QUESTIONS, VICTIM, Chain
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld

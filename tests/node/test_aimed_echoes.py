@@ -6,8 +6,8 @@ from itertools import count
 
 import pytest
 
-from node import deafness, wire
-from node.ids import Peer
+from roamcast.node import deafness, wire
+from roamcast.node.ids import Peer
 from tests.node.attacked_chain import Field, hello
 
 ASKER = Peer(77, 1)

@@ -8,13 +8,13 @@ from itertools import permutations
 
 import pytest
 
-from node import wire
-from node.filters import Constraint, Filter, cost, covers, language, overlap_cost, overlaps, parse
-from node.recovery.counters import HEARD
-from node.routing import backlog
-from node.routing.backlog import Budget
-from node.routing.summary import Summary
-from node.routing.table import parts
+from roamcast.node import wire
+from roamcast.node.filters import Constraint, Filter, cost, covers, language, overlap_cost, overlaps, parse
+from roamcast.node.recovery.counters import HEARD
+from roamcast.node.routing import backlog
+from roamcast.node.routing.backlog import Budget
+from roamcast.node.routing.summary import Summary
+from roamcast.node.routing.table import parts
 from tests.node.test_aimed import grown, say
 
 

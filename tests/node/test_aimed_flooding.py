@@ -7,11 +7,11 @@ from itertools import count
 
 import pytest
 
-from node import wire
-from node.filters import parse
-from node.ids import Peer
-from node.roaming.session import Session
-from node.routing import flooding
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.ids import Peer
+from roamcast.node.roaming.session import Session
+from roamcast.node.routing import flooding
 from tests.node.attacked_chain import Field
 from tests.node.intruder import Intruder
 

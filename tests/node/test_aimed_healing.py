@@ -8,9 +8,9 @@ from itertools import count, product
 
 import pytest
 
-from node import wire
-from node.filters import parse
-from node.routing import resync
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.routing import resync
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld
 from tests.node.test_aimed import grown, say

@@ -9,13 +9,13 @@ from itertools import count
 
 import pytest
 
-from node import allowance, wire
-from node.filters import Constraint, Filter, FilterError, covers, parse
-from node.filters.candidates import Candidates
-from node.filters.language import OPERATORS
-from node.ids import LinkId, Peer
-from node.routing import duplicates, pace
-from node.routing.duplicates import STALE, WINDOW
+from roamcast.node import allowance, wire
+from roamcast.node.filters import Constraint, Filter, FilterError, covers, parse
+from roamcast.node.filters.candidates import Candidates
+from roamcast.node.filters.language import OPERATORS
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.routing import duplicates, pace
+from roamcast.node.routing.duplicates import STALE, WINDOW
 from tests.node.crowd import FIRST, NONCE, Crowd
 from tests.node.radio_world import RadioWorld
 from tests.node.test_aimed import grown, say

@@ -8,11 +8,11 @@ from collections.abc import Callable
 
 import pytest
 
-from node.filters import Filter
-from node.filters.candidates import Candidates, _sketch
-from node.filters.language import Constraint
-from node.ids import LinkId
-from node.routing.table import SubscriptionTable
+from roamcast.node.filters import Filter
+from roamcast.node.filters.candidates import Candidates, _sketch
+from roamcast.node.filters.language import Constraint
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.table import SubscriptionTable
 
 LINK, MANY, STAY = LinkId(0, 1, 1), 600, 6
 SHAPES: dict[str, Callable[[int], Filter]] = {
@@ -43,7 +43,7 @@ def memory_of(filters: list[Filter]) -> tuple[SubscriptionTable, int]:
 def test_the_filters_that_stay_take_little_more_than_in_a_new_table(shape, monkeypatch):
     filters = [SHAPES[shape](number) for number in range(MANY)]
     sketches = {one.hash: _sketch(one) for one in filters}  # their cache has a limit of its own
-    monkeypatch.setattr("node.filters.candidates._sketch", lambda one: sketches[one.hash])
+    monkeypatch.setattr("roamcast.node.filters.candidates._sketch", lambda one: sketches[one.hash])
     (table, emptied), (_, new) = memory_of(filters), memory_of(filters[-STAY:])
     assert emptied < 2 * new + 200 * MANY  # the table's outermost dicts are few, and may keep their size
     last = filters[-1].constraints

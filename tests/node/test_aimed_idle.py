@@ -7,9 +7,9 @@ from __future__ import annotations
 
 import pytest
 
-from node import wire
-from node.filters import parse
-from node.ids import Peer
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.ids import Peer
 from tests.node.overheard import DEVICE, Overheard, keyed
 
 

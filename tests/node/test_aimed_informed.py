@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from node import wire
-from node.filters import parse
-from node.ids import LinkId
-from node.reconcile.old_end import TIMES
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.ids import LinkId
+from roamcast.node.reconcile.old_end import TIMES
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld
 

@@ -6,9 +6,9 @@ from itertools import count
 
 import pytest
 
-from node import wire
-from node.relay import IN_FLIGHT
-from node.trees.search import CANDIDATES
+from roamcast.node import wire
+from roamcast.node.relay import IN_FLIGHT
+from roamcast.node.trees.search import CANDIDATES
 from tests.node.attacked_chain import Field
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld

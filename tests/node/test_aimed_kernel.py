@@ -17,11 +17,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from emulation.linux import kernel
-from node import wire, wireless
-from node.ids import Peer
-from node.settings import Settings
-from node.shell.radio import Radio
+from roamcast.emulation.linux import kernel
+from roamcast.node import wire, wireless
+from roamcast.node.ids import Peer
+from roamcast.node.settings import Settings
+from roamcast.node.shell.radio import Radio
 from tests.node.deaf import VICTIM, Chain
 from tests.node.field_hosts import as_root, ip
 from tests.node.real_chain import ETH_P_ARP, ETH_P_IP, FORK, PATIENCE

@@ -7,12 +7,12 @@ from functools import partial
 
 import pytest
 
-from node import wire
-from node.event import id_of
-from node.filters import parse
-from node.ids import LinkId, Peer
-from node.journal import JournaledBroker, replay
-from node.keyring import KEY_BYTES, Key
+from roamcast.node import wire
+from roamcast.node.event import id_of
+from roamcast.node.filters import parse
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.journal import JournaledBroker, replay
+from roamcast.node.keyring import KEY_BYTES, Key
 from tests.node.radio_world import RadioWorld
 from tests.node.roaming_world import DEVICE, World, begun, published
 from tests.node.test_aimed import drops, grown, listening, say

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 import pytest
 
-from node import wire
-from node.filters import parse
-from node.ids import LinkId, Peer
-from node.roaming import proofs
-from node.roaming.sealing import Sealer, Secrets
-from node.routing import backlog, leftovers, pace, recent
-from node.routing.backlog import STEPS
-from node.routing.comparing import Comparing
-from node.routing.table import MAX_FILTERS_PER_LINK
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.roaming import proofs
+from roamcast.node.roaming.sealing import Sealer, Secrets
+from roamcast.node.routing import backlog, leftovers, pace, recent
+from roamcast.node.routing.backlog import STEPS
+from roamcast.node.routing.comparing import Comparing
+from roamcast.node.routing.table import MAX_FILTERS_PER_LINK
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld
 from tests.node.test_aimed_churn import FILTERS, crowd, keep_up

@@ -6,13 +6,13 @@ from collections import Counter
 
 import pytest
 
-from node import intake, wire
-from node.filters import parse
-from node.routing import leased, leftovers, renewals, room, table
-from node.routing.forwarding import SubscriptionForwarding
-from node.routing.renewals import CoveringRenewals, Renewals
-from node.routing.told import UMBRELLA, Told
-from node.trees import merge
+from roamcast.node import intake, wire
+from roamcast.node.filters import parse
+from roamcast.node.routing import leased, leftovers, renewals, room, table
+from roamcast.node.routing.forwarding import SubscriptionForwarding
+from roamcast.node.routing.renewals import CoveringRenewals, Renewals
+from roamcast.node.routing.told import UMBRELLA, Told
+from roamcast.node.trees import merge
 from tests.node import healing, test_leases
 from tests.node.radio_world import RadioWorld
 from tests.node.test_aimed_churn import FILTERS, crowd, keep_up

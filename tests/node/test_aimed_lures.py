@@ -9,10 +9,10 @@ from itertools import count
 
 import pytest
 
-from node import wire
-from node.broker import Broker
-from node.roaming import beacons
-from node.roaming.device import HOLDERS, Device
+from roamcast.node import wire
+from roamcast.node.broker import Broker
+from roamcast.node.roaming import beacons
+from roamcast.node.roaming.device import HOLDERS, Device
 from tests.node.radio_world import RadioWorld
 from tests.node.test_aimed_wormhole import Drops, Tunneled
 
@@ -133,7 +133,7 @@ def test_ready_comes_twice_per_attachment_and_only_with_a_key(secret, each):
 
 
 def test_an_attachment_that_carries_no_publication_has_failed_in_spite_of_both_readys(monkeypatch):
-    monkeypatch.setattr("node.roaming.session.EARLY", 0.0)  # as if he had held up MOVE_IN and the first READY
+    monkeypatch.setattr("roamcast.node.roaming.session.EARLY", 0.0)  # as if he had held up MOVE_IN and the first READY
     world, readys = Tunneled(2, 1, device=True), []
     device = world.brokers[1]
     device._link[wire.Ready] = lambda at, message: (readys.append(at.turn), device._ready(at, message))

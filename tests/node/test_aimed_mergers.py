@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from node.filters import Filter
-from node.filters.language import Constraint
-from node.routing import merged
-from node.routing.told import UMBRELLA
+from roamcast.node.filters import Filter
+from roamcast.node.filters.language import Constraint
+from roamcast.node.routing import merged
+from roamcast.node.routing.told import UMBRELLA
 
 
 class Slices:

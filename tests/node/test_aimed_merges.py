@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from node import wire
+from roamcast.node import wire
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld
 

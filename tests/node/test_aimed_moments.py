@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from node import wire
+from roamcast.node import wire
 from tests.node.radio_world import RadioWorld
 from tests.node.roaming_world import World
 from tests.node.test_aimed_wormhole import Tunneled

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from node import wire
+from roamcast.node import wire
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld
 

@@ -6,10 +6,10 @@ from contextlib import suppress
 
 import pytest
 
-from node.filters import Constraint, Filter, cost, covers, overlaps
-from node.filters.meter import searching
-from node.filters.zones import ZoneError, measuring
-from node.routing.backlog import STEPS
+from roamcast.node.filters import Constraint, Filter, cost, covers, overlaps
+from roamcast.node.filters.meter import searching
+from roamcast.node.filters.zones import ZoneError, measuring
+from roamcast.node.routing.backlog import STEPS
 
 
 class Searches:

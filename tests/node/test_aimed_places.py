@@ -7,12 +7,12 @@ from itertools import count
 
 import pytest
 
-from emulation import addresses
-from emulation.linux import kernel, netlink
-from node import neighbors, wire
-from node.ids import Peer
-from node.roaming.client import RoamingClient
-from node.shell.rates import STRANGERS
+from roamcast.emulation import addresses
+from roamcast.emulation.linux import kernel, netlink
+from roamcast.node import neighbors, wire
+from roamcast.node.ids import Peer
+from roamcast.node.roaming.client import RoamingClient
+from roamcast.node.shell.rates import STRANGERS
 from tests.emulation.spaces import elsewhere
 from tests.node.attacked_chain import ATTACKER, hello
 from tests.node.field_hosts import as_root

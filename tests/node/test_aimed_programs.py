@@ -13,11 +13,11 @@ import pytest
 import trio
 import trio.testing
 
-from node import clients, control, lines
-from node.clients import ClientError
-from node.control import Control
-from node.filters import Constraint, Filter, FilterError, parse
-from node.shell.radio import TURN
+from roamcast.node import clients, control, lines
+from roamcast.node.clients import ClientError
+from roamcast.node.control import Control
+from roamcast.node.filters import Constraint, Filter, FilterError, parse
+from roamcast.node.shell.radio import TURN
 from tests.node.heavy import SHAPES
 from tests.node.radio_world import RadioWorld
 
@@ -206,7 +206,7 @@ def test_unread_answers_keep_the_limit_for_all_programs(tmp_path):
     ],
 )
 def test_the_filters_of_all_programs_take_limited_memory_and_searching(how, costly, what, monkeypatch):
-    monkeypatch.setattr("node.clients.never", lambda offered: "")  # only to save time
+    monkeypatch.setattr("roamcast.node.clients.never", lambda offered: "")  # only to save time
     world = RadioWorld(1)
     broker, take = world.brokers[0], getattr(world.brokers[0], how)
     fitting = min(clients.MAX_FOOTPRINT // costly.footprint, clients.MAX_SCAN // max(costly.scan, 1))

@@ -6,10 +6,10 @@ from itertools import count, pairwise
 
 import pytest
 
-from node import wire
-from node.challenge import Challenges
-from node.ids import Peer
-from node.keyring import Keyring
+from roamcast.node import wire
+from roamcast.node.challenge import Challenges
+from roamcast.node.ids import Peer
+from roamcast.node.keyring import Keyring
 from tests.node.radio_world import RadioWorld
 
 KEY, SOURCE = Keyring.of_text("emulated").sender, b"attacker"

@@ -9,13 +9,13 @@ from contextlib import closing
 
 import pytest
 
-from node import wire
-from node.ids import Peer
-from node.relay import WAITS
-from node.settings import Settings
-from node.shell.kinds import of_the_shell
-from node.shell.radio import MAX_ADDRESSES, Radio
-from node.shell.turns import WAITING, Turns
+from roamcast.node import wire
+from roamcast.node.ids import Peer
+from roamcast.node.relay import WAITS
+from roamcast.node.settings import Settings
+from roamcast.node.shell.kinds import of_the_shell
+from roamcast.node.shell.radio import MAX_ADDRESSES, Radio
+from roamcast.node.shell.turns import WAITING, Turns
 from tests.node.radio_world import RadioWorld
 from tests.node.roaming_world import DEVICE, begun
 

@@ -9,8 +9,8 @@ import pytest
 import trio
 import trio.testing
 
-from node import control, lines
-from node.shell.kinds import of_the_shell
+from roamcast.node import control, lines
+from roamcast.node.shell.kinds import of_the_shell
 from tests.node.radio_world import RadioWorld
 from tests.node.test_aimed_costly import Card
 from tests.node.test_logs import BUDGET, taken

@@ -13,14 +13,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from emulation.medium import Frame
-from node import passing, wire
-from node.ids import Peer
-from node.journal import JournaledBroker, replay
-from node.recovery import answers
-from node.routes import Route
-from node.settings import Settings
-from node.shell.radio import Radio
+from roamcast.emulation.medium import Frame
+from roamcast.node import passing, wire
+from roamcast.node.ids import Peer
+from roamcast.node.journal import JournaledBroker, replay
+from roamcast.node.recovery import answers
+from roamcast.node.routes import Route
+from roamcast.node.settings import Settings
+from roamcast.node.shell.radio import Radio
 from tests.node.attacked_chain import Field
 from tests.node.field_hosts import PATIENCE
 from tests.node.intruder import Intruder

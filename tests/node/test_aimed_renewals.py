@@ -11,7 +11,7 @@ CHILDREN, FILTERS = 12, 200
 
 @pytest.mark.parametrize("strategy", ["wrapped", "colored", "leased"])
 def test_the_last_subscription_of_a_long_round_loses_no_event(strategy, monkeypatch):
-    monkeypatch.setattr("node.routing.backlog.PAUSE", 0.1)  # in place of ten times the filters
+    monkeypatch.setattr("roamcast.node.routing.backlog.PAUSE", 0.1)  # in place of ten times the filters
     tree = {"tree": "colored", "max_children": CHILDREN} if strategy == "colored" else {}
     world, got = RadioWorld(CHILDREN + 1, strategy=strategy, lease=1.5, refresh=0.4, diameter=2, **tree), []
     for child in range(1, CHILDREN + 1):

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from node import wire
-from node.filters import parse
-from node.routing import retelling
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.routing import retelling
 from tests.node.attacked_chain import Field
 from tests.node.intruder import Intruder
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from node import wire
-from node.quota import SharedQuota
+from roamcast.node import wire
+from roamcast.node.quota import SharedQuota
 from tests.node.loud import Loud
 from tests.node.radio_world import RadioWorld
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from node import wire
-from node.filters import parse
-from node.ids import Peer
-from node.roaming.sealing import Sealer, Secrets
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.ids import Peer
+from roamcast.node.roaming.sealing import Sealer, Secrets
 from tests.node.overheard import DEVICE, Overheard, keyed
 
 

@@ -7,11 +7,11 @@ from collections.abc import Callable
 
 import pytest
 
-from node import allowance, wire
-from node.filters import parse
-from node.ids import LinkId, Peer
-from node.roaming import handoff, identity
-from node.roaming.sealing import Sealer, Secrets
+from roamcast.node import allowance, wire
+from roamcast.node.filters import parse
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.roaming import handoff, identity
+from roamcast.node.roaming.sealing import Sealer, Secrets
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld
 

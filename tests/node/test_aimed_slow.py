@@ -8,8 +8,8 @@ from functools import partial
 
 import pytest
 
-from node import challenge, copies, wire
-from node.memory import LATELY
+from roamcast.node import challenge, copies, wire
+from roamcast.node.memory import LATELY
 from tests.node.roaming_world import World, published
 
 DATA, ACKS = (0, 1), (1, 0)  # who sends the diverted unicasts, and to whom

@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
-from node import wire
-from node.filters import parse
-from node.ids import LinkId
-from node.routing.table import MAX_FILTERS_PER_LINK, parts
-from node.routing.told import UMBRELLA
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, parts
+from roamcast.node.routing.told import UMBRELLA
 from tests.node.roaming_world import World
 
 LEASE = 30.0  # s

@@ -6,13 +6,13 @@ from collections import Counter
 
 import pytest
 
-from node import wire
-from node.filters import parse
-from node.ids import LinkId, Peer
-from node.roaming import proofs
-from node.routing import forwarding
-from node.routing.resync import ANSWER_PAUSE
-from node.shell.rates import PROVOKED, STRANGERS, Rates
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.roaming import proofs
+from roamcast.node.routing import forwarding
+from roamcast.node.routing.resync import ANSWER_PAUSE
+from roamcast.node.shell.rates import PROVOKED, STRANGERS, Rates
 from tests.node.crowd import FIRST, Crowd
 from tests.node.radio_world import RadioWorld
 from tests.node.test_aimed import grown, say

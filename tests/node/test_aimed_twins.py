@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from node import wire
-from node.ids import Peer
+from roamcast.node import wire
+from roamcast.node.ids import Peer
 from tests.node.overheard import DEVICE, Overheard, keyed
 
 

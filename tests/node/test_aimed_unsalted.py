@@ -3,10 +3,10 @@ large table stand: each lookup would then pass thousands of them, for the price 
 
 from __future__ import annotations
 
-from node import wire
-from node.filters import Constraint, Filter, Index, parse, zones
-from node.ids import LinkId
-from node.routing.table import SubscriptionTable
+from roamcast.node import wire
+from roamcast.node.filters import Constraint, Filter, Index, parse, zones
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.table import SubscriptionTable
 from tests.node.test_aimed import grown, say
 
 PERIOD = 61  # an integer's hash is its remainder by 2**61 - 1, so a run of that many bits adds nothing

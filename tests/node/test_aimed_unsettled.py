@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from node import wire
+from roamcast.node import wire
 from tests.node.roaming_world import World
 
 WITHHELD = {wire.Data, wire.Leave, wire.Reset}  # by a link that stays silent

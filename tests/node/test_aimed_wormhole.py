@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
-from node import wire
-from node.broker import Broker
-from node.roaming import beacons, session
-from node.roaming.device import Device
-from node.trees import detour
+from roamcast.node import wire
+from roamcast.node.broker import Broker
+from roamcast.node.roaming import beacons, session
+from roamcast.node.roaming.device import Device
+from roamcast.node.trees import detour
 from tests.node import deaf
 from tests.node.radio_world import RadioWorld
 

@@ -7,11 +7,11 @@ from collections import Counter
 
 import pytest
 
-from node import wire
-from node.allowance import FILTERS, FILTERS_A_SECOND, PASSED_ON, PASSED_ON_A_SECOND, Allowance
-from node.channel import SPAN
-from node.filters import parse
-from node.ids import LinkId
+from roamcast.node import wire
+from roamcast.node.allowance import FILTERS, FILTERS_A_SECOND, PASSED_ON, PASSED_ON_A_SECOND, Allowance
+from roamcast.node.channel import SPAN
+from roamcast.node.filters import parse
+from roamcast.node.ids import LinkId
 from tests.node.lossy_air import Air, Host, event, linked
 from tests.node.radio_world import RadioWorld
 
@@ -51,7 +51,7 @@ FRESH = {
 @pytest.mark.parametrize("attack", FRESH)
 def test_one_broker_that_never_stops_does_not_load_the_others(attack, monkeypatch):
     """A thousand a second go in; so many as the victim lets on are passed by those behind it."""
-    monkeypatch.setattr("node.allowance.FILTERS", 200)
+    monkeypatch.setattr("roamcast.node.allowance.FILTERS", 200)
     kinds, message = FRESH[attack]
     world = RadioWorld(6, reconcile="informed", channel_queue=1 << 24)
     world.link(0, 1, 2, 3, 4, 5)

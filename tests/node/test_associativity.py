@@ -13,11 +13,11 @@ from itertools import combinations, pairwise
 
 import pytest
 
-from node import wire
-from node.filters import parse
-from node.filters.zones import AXIS
-from node.ids import LinkId
-from node.optimize.associativity import BURST, MAX_ROUTE, MAX_ZONE, PATIENCE, TRIES
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.filters.zones import AXIS
+from roamcast.node.ids import LinkId
+from roamcast.node.optimize.associativity import BURST, MAX_ROUTE, MAX_ZONE, PATIENCE, TRIES
 from tests.node.jobs import common
 from tests.node.optimize_world import Problem, World, edge, is_tree, paths_from
 

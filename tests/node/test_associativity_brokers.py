@@ -8,8 +8,8 @@ from itertools import combinations
 
 import pytest
 
-from node import optimize
-from node.optimize.associativity import Associativity
+from roamcast.node import optimize
+from roamcast.node.optimize.associativity import Associativity
 from tests.node.exchange_world import Core, ExchangeWorld
 from tests.node.optimize_world import is_tree, paths_from
 from tests.node.radio_world import RadioWorld

@@ -11,9 +11,9 @@ import subprocess
 
 import pytest
 
-from node.roaming import shares
-from node.shell.rates import STRANGERS
-from node.trees.search import OF_SEEKER
+from roamcast.node.roaming import shares
+from roamcast.node.shell.rates import STRANGERS
+from roamcast.node.trees.search import OF_SEEKER
 from tests.conftest import BUSY
 from tests.node.field_hosts import as_root
 from tests.node.real_attacks import ATTACKS, Trial, measure

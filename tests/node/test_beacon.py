@@ -5,11 +5,11 @@ from __future__ import annotations
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from node import wire
-from node.beacon import TOLD, TURN, WHOLE, Known, Said, check
-from node.ids import Peer
-from node.neighbor import BEACONS, Neighbor
-from node.neighbors import FORGET, MISSED
+from roamcast.node import wire
+from roamcast.node.beacon import TOLD, TURN, WHOLE, Known, Said, check
+from roamcast.node.ids import Peer
+from roamcast.node.neighbor import BEACONS, Neighbor
+from roamcast.node.neighbors import FORGET, MISSED
 from tests.node.lossy_air import Air, Host
 
 LIVES = st.tuples(st.integers(0, 5), st.integers(1, 2))

@@ -8,10 +8,10 @@ from collections import Counter
 
 import pytest
 
-from node import schema, wire
-from node.filters import covers, parse
-from node.ids import Peer
-from node.keyring import Key
+from roamcast.node import schema, wire
+from roamcast.node.filters import covers, parse
+from roamcast.node.ids import Peer
+from roamcast.node.keyring import Key
 from tests.node.radio_world import RadioWorld
 
 

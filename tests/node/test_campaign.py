@@ -7,9 +7,9 @@ from itertools import combinations
 
 import pytest
 
-from node import wire
-from node.config import NodeConfig
-from node.schema import config
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.schema import config
 from tests.node import campaign
 
 

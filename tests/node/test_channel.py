@@ -6,10 +6,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from node import wire
-from node.channel import ACK_AT, FEWEST_TRIES, MOST_TRIES, PIECE, SPAN, Channel, Footprints, Parcel, RoundTrip
-from node.config import NodeConfig
-from node.ids import LinkId
+from roamcast.node import wire
+from roamcast.node.channel import ACK_AT, FEWEST_TRIES, MOST_TRIES, PIECE, SPAN, Channel, Footprints, Parcel, RoundTrip
+from roamcast.node.config import NodeConfig
+from roamcast.node.ids import LinkId
 from tests.node.lossy_air import event
 
 CONFIG = NodeConfig()

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from node.clients import MAX_CLIENTS, MAX_FILTERS_PER_CLIENT, MAX_PAYLOAD, ClientError
-from node.filters import FilterError, parse
-from node.ids import EventId
+from roamcast.node.clients import MAX_CLIENTS, MAX_FILTERS_PER_CLIENT, MAX_PAYLOAD, ClientError
+from roamcast.node.filters import FilterError, parse
+from roamcast.node.ids import EventId
 from tests.node.tree_world import TreeWorld
 
 

@@ -11,8 +11,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from node import schema, wire
-from node.ids import LinkId, Peer
+from roamcast.node import schema, wire
+from roamcast.node.ids import LinkId, Peer
 from tests.node.message_strategies import hop_messages, inside_messages, peers
 
 ME = Peer(17, 3)

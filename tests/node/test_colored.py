@@ -7,17 +7,17 @@ from itertools import pairwise
 
 import pytest
 
-import topologies
-from emulation.studies.layered import runs
-from emulation.studies.layered.runs import FILTERS, LONGEST, SHORTEST, bound, config, settled
-from emulation.studies.overlay.colors import CLIENT, CURRENT, NEW, Overlay
-from node import wire
-from node.config import NodeConfig
-from node.ids import LinkId, Peer
-from node.injection import Injection
-from node.routes import between
-from node.routing.colored import EARLY
-from node.trees.proposals import MOST
+from roamcast import topologies
+from roamcast.emulation.studies.layered import runs
+from roamcast.emulation.studies.layered.runs import FILTERS, LONGEST, SHORTEST, bound, config, settled
+from roamcast.emulation.studies.overlay.colors import CLIENT, CURRENT, NEW, Overlay
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.injection import Injection
+from roamcast.node.routes import between
+from roamcast.node.routing.colored import EARLY
+from roamcast.node.trees.proposals import MOST
 from tests.node.radio_world import RadioWorld
 
 

@@ -9,10 +9,10 @@ from itertools import product
 
 import pytest
 
-from node import wire
-from node.config import NodeConfig
-from node.filters import covers, overlaps, parse
-from node.schema import config
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.filters import covers, overlaps, parse
+from roamcast.node.schema import config
 from tests.node.radio_world import RadioWorld
 
 CHOICES = {key: list(config.keys()[key].choices) for key in ("strategy", "forwarding", "advertisements", "reconcile")}
@@ -145,7 +145,7 @@ def test_withdrawing_many_wide_filters_takes_no_cubic_time(chosen):
 
 @pytest.mark.parametrize(("refresh", "too_fast"), [(0.01, True), (0.035, True), (0.045, False)])
 def test_renewals_reach_the_rate_limit_where_the_warning_says(refresh, too_fast, monkeypatch):
-    monkeypatch.setattr("node.routing.pace.FILTERS", 32)  # near the limit, the real burst lasts for minutes
+    monkeypatch.setattr("roamcast.node.routing.pace.FILTERS", 32)  # near the limit, the real burst lasts for minutes
     world = RadioWorld(3, strategy="leased", refresh=refresh, diameter=2)
     world.link(0, 1, 2)
     for node in (0, 1):

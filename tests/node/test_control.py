@@ -12,9 +12,9 @@ import pytest
 import trio
 import trio.testing
 
-from node import lines, wire
-from node.client import Client, ClientError
-from node.control import Control
+from roamcast.node import lines, wire
+from roamcast.node.client import Client, ClientError
+from roamcast.node.control import Control
 from tests.node.field_hosts import environment
 from tests.node.roaming_world import World
 
@@ -72,7 +72,7 @@ def test_the_library_tells_what_was_recovered(tmp_path):
 def test_sub_prints_what_was_recovered(tmp_path):
     def ask(path):
         with subprocess.Popen(
-            [sys.executable, "-P", "-m", "cli", "sub", "--control", path, WANTED],
+            [sys.executable, "-P", "-m", "roamcast.cli", "sub", "--control", path, WANTED],
             text=True,
             env=environment(),
             stdout=subprocess.PIPE,

@@ -8,10 +8,10 @@ from itertools import product
 
 import pytest
 
-from node import challenge, copies, wire
-from node.ids import Peer
-from node.journal import replay
-from node.lines import binary_out
+from roamcast.node import challenge, copies, wire
+from roamcast.node.ids import Peer
+from roamcast.node.journal import replay
+from roamcast.node.lines import binary_out
 from tests.node.roaming_world import DEVICE, broker_of, published
 from tests.node.test_group_key import HOSTS, KEYS, OLD, Walk, recordings
 

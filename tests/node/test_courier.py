@@ -6,10 +6,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from node import wire
-from node.courier import WAITING, Courier
-from node.ids import Peer
-from node.parts import PIECE
+from roamcast.node import wire
+from roamcast.node.courier import WAITING, Courier
+from roamcast.node.ids import Peer
+from roamcast.node.parts import PIECE
 from tests.node.radio_world import RadioWorld
 
 ME = 2

@@ -7,9 +7,9 @@ from itertools import combinations
 
 import pytest
 
-from node import wire
-from node.clients import ClientError
-from node.ids import LinkId, Peer
+from roamcast.node import wire
+from roamcast.node.clients import ClientError
+from roamcast.node.ids import LinkId, Peer
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld
 from tests.node.test_aimed import grown, say

@@ -6,8 +6,8 @@ import statistics
 
 import pytest
 
-from node import wire
-from node.trees.search import ANSWERING, CROWDED, SLOT, STAGGER
+from roamcast.node import wire
+from roamcast.node.trees.search import ANSWERING, CROWDED, SLOT, STAGGER
 from tests.emulation.crowded_cell import settling
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld

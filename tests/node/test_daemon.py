@@ -23,14 +23,14 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from node import lines
-from node.client import Client, ClientError
-from node.daemon import Port
-from node.settings import Settings
-from node.shell import DaemonError
-from node.shell.epoch import next_epoch
-from node.shell.logs import Records
-from node.shell.radio import Radio
+from roamcast.node import lines
+from roamcast.node.client import Client, ClientError
+from roamcast.node.daemon import Port
+from roamcast.node.settings import Settings
+from roamcast.node.shell import DaemonError
+from roamcast.node.shell.epoch import next_epoch
+from roamcast.node.shell.logs import Records
+from roamcast.node.shell.radio import Radio
 from tests.cli.command import here
 from tests.node.field_hosts import (
     PATIENCE,
@@ -120,7 +120,7 @@ def test_the_commands_pub_and_sub(three):
         host.start()
         host.ready()
     joined([a, b])
-    roamcast = [sys.executable, "-P", "-m", "cli"]
+    roamcast = [sys.executable, "-P", "-m", "roamcast.cli"]
     sub = subprocess.Popen(
         [*roamcast, "sub", "--control", b.socket, 'kind = "temp"'],
         env=environment(),
@@ -239,7 +239,7 @@ def test_a_journal_of_the_field_replays_on_the_desk(three):
     a.end()
     keys = "--keys", a.folder / "quick.toml"
     replayed = subprocess.run(
-        [sys.executable, "-P", "-m", "cli", "replay", a.folder / "1.journal", "--check", a.records, *keys],
+        [sys.executable, "-P", "-m", "roamcast.cli", "replay", a.folder / "1.journal", "--check", a.records, *keys],
         env=environment(),
         capture_output=True,
         text=True,

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from node import deafness, relay, wire
-from node.journal import JournaledBroker, JournalError, open_journal, replay
+from roamcast.node import deafness, relay, wire
+from roamcast.node.journal import JournaledBroker, JournalError, open_journal, replay
 from tests.node.deaf import FIRST, VICTIM, Chain
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld
@@ -24,7 +24,7 @@ def wary(world: World) -> list[int]:
     [(Chain.have_relayed, 2, {}), (Chain.have_relayed, 20, KEY), (Chain.attract, 1, {}), (Chain.attract, 5, KEY)],
 )
 def test_messages_that_the_deaf_answer_leave_the_radio_most_of_its_time(attack, ids, config, monkeypatch):
-    monkeypatch.setattr("node.passing.crowds", lambda nodes: 1)  # or too few are relayed to make the node wary
+    monkeypatch.setattr("roamcast.node.passing.crowds", lambda nodes: 1)  # or too few are relayed to make the node wary
     world = Chain(**config)
     attack(world, ids, 0.01)
     world.run(2.0)  # the start may cost a link

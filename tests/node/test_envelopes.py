@@ -7,9 +7,9 @@ from contextlib import suppress
 
 import pytest
 
-from node import schema, wire
-from node.filters import parse
-from node.ids import LinkId
+from roamcast.node import schema, wire
+from roamcast.node.filters import parse
+from roamcast.node.ids import LinkId
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld
 

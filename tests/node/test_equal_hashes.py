@@ -6,9 +6,9 @@ from hashlib import blake2s
 
 import pytest
 
-from node import wire
-from node.filters import Filter, language, parse
-from node.routing.table import MAX_FILTERS_PER_LINK, parts
+from roamcast.node import wire
+from roamcast.node.filters import Filter, language, parse
+from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, parts
 from tests.node import test_combinations
 from tests.node.exchange_world import ExchangeWorld
 from tests.node.test_aimed import grown, say

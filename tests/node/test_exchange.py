@@ -7,12 +7,12 @@ from itertools import pairwise
 
 import pytest
 
-from node import wire
-from node.exchange.attempts import ATTEMPTS
-from node.exchange.course import MOST_EARLY
-from node.filters import parse
-from node.ids import LinkId, Peer
-from node.routing.simple import owned
+from roamcast.node import wire
+from roamcast.node.exchange.attempts import ATTEMPTS
+from roamcast.node.exchange.course import MOST_EARLY
+from roamcast.node.filters import parse
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.routing.simple import owned
 from tests.node.exchange_world import ExchangeWorld
 
 CYCLE, OLD = (0, 1, 2, 3, 4, 5), 2

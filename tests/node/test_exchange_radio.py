@@ -7,11 +7,11 @@ from itertools import combinations, count
 
 import pytest
 
-from node import intake
-from node.config import NodeConfig
-from node.filters import parse
-from node.ids import Peer
-from node.routes import between
+from roamcast.node import intake
+from roamcast.node.config import NodeConfig
+from roamcast.node.filters import parse
+from roamcast.node.ids import Peer
+from roamcast.node.routes import between
 from tests.node.radio_world import RadioWorld
 
 NODES, EVENTS = 5, 150

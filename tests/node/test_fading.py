@@ -11,13 +11,13 @@ from collections import Counter
 import numpy as np
 import pytest
 
-from node import wire
-from node.fading import SERVED, SPARES
-from node.ids import Peer
-from node.journal import JournaledBroker, JournalError, open_journal, replay
-from node.quality import Trend
-from node.shell import signals
-from node.shell.netlink import attribute
+from roamcast.node import wire
+from roamcast.node.fading import SERVED, SPARES
+from roamcast.node.ids import Peer
+from roamcast.node.journal import JournaledBroker, JournalError, open_journal, replay
+from roamcast.node.quality import Trend
+from roamcast.node.shell import signals
+from roamcast.node.shell.netlink import attribute
 from tests.node.test_turn import World
 
 GONE = -91  # dBm below which nothing arrives

@@ -16,10 +16,10 @@ from pathlib import Path
 
 import pytest
 
-from cli.node import add_arguments
-from node.client import Client
-from node.config import NodeConfig
-from node.settings import SettingsError, read
+from roamcast.cli.node import add_arguments
+from roamcast.node.client import Client
+from roamcast.node.config import NodeConfig
+from roamcast.node.settings import SettingsError, read
 from tests.node.field_hosts import (
     PATIENCE,
     as_root,
@@ -162,7 +162,7 @@ def test_a_node_is_all_in_its_file_and_flags_override(three, tmp_path):
             sys.executable,
             "-P",
             "-m",
-            "cli",
+            "roamcast.cli",
             "node",
             "--config",
             str(config),
@@ -187,7 +187,7 @@ def test_a_node_is_all_in_its_file_and_flags_override(three, tmp_path):
 
 def command(*arguments: str) -> tuple[int, str]:
     done = subprocess.run(
-        [sys.executable, "-P", "-m", "cli", *arguments], env=environment(), capture_output=True, text=True
+        [sys.executable, "-P", "-m", "roamcast.cli", *arguments], env=environment(), capture_output=True, text=True
     )
     return done.returncode, done.stderr
 
@@ -230,8 +230,8 @@ BAD = {  # what node.toml says, what the error names
 def test_an_error_in_the_file_names_file_key_finding_and_cure(tmp_path, text):
     path = tmp_path / "node.toml"
     path.write_text(text)
-    from cli.errors import UserError
-    from cli.node import run
+    from roamcast.cli.errors import UserError
+    from roamcast.cli.node import run
 
     with pytest.raises(UserError) as caught:
         run(_parsed("--config", str(path)))
@@ -330,7 +330,7 @@ def test_the_table_radio_is_the_network(tmp_path):
 def unit(folder: Path) -> str:
     (folder / "node.toml").write_text(f'id = 1\ninterface = "wlan0"\nrecords = "{folder}/1.jsonl"\n')
     return subprocess.run(
-        [sys.executable, "-P", "-m", "cli", "node", "--config", str(folder / "node.toml"), "--unit"],
+        [sys.executable, "-P", "-m", "roamcast.cli", "node", "--config", str(folder / "node.toml"), "--unit"],
         env=environment(),
         capture_output=True,
         text=True,
@@ -397,7 +397,7 @@ def test_systemd_takes_the_unit(tmp_path):
 def test_settings_that_would_do_nothing_or_harm_are_refused(tmp_path, text, flags, says):
     (tmp_path / "node.toml").write_text(f'id = 1\ninterface = "lo"\n{text}')
     done = subprocess.run(
-        [sys.executable, "-P", "-m", "cli", "node", "--config", tmp_path / "node.toml", *flags],
+        [sys.executable, "-P", "-m", "roamcast.cli", "node", "--config", tmp_path / "node.toml", *flags],
         cwd=tmp_path,
         env=environment(),
         capture_output=True,

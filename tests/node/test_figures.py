@@ -12,9 +12,9 @@ from collections import defaultdict
 
 import pytest
 
-from node import wire
-from node.broker import RECONCILERS
-from node.filters import parse
+from roamcast.node import wire
+from roamcast.node.broker import RECONCILERS
+from roamcast.node.filters import parse
 from tests.node.figures import FIGURES, Net
 from tests.node.timed_world import LINK, TimedWorld
 

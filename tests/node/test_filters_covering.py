@@ -11,9 +11,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from node.filters import Constraint, Filter, covers, merge, never, overlaps, parse
-from node.filters.covering import contradiction
-from node.filters.language import ORDERINGS, PATTERNS
+from roamcast.node.filters import Constraint, Filter, covers, merge, never, overlaps, parse
+from roamcast.node.filters.covering import contradiction
+from roamcast.node.filters.language import ORDERINGS, PATTERNS
 from tests.node.filter_strategies import NAMES, VALUES, attributes, filters
 
 LARGEST = sys.float_info.max

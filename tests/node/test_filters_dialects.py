@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from node import filters
-from node.filters import dialects
+from roamcast.node import filters
+from roamcast.node.filters import dialects
 
 TRANSLATED = {
     "color IN ('red','blue')": 'color in ["red", "blue"]',

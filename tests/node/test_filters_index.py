@@ -9,9 +9,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from node.filters import Constraint, Filter, Index, parse
-from node.filters.bits import MANY_HOPS, MOST, PIECE
-from node.filters.language import ORDERINGS, PATTERNS
+from roamcast.node.filters import Constraint, Filter, Index, parse
+from roamcast.node.filters.bits import MANY_HOPS, MOST, PIECE
+from roamcast.node.filters.language import ORDERINGS, PATTERNS
 from tests.node.filter_strategies import attributes, filters
 
 HOPS = ["north", "south", 7]

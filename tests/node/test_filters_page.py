@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from cli.pub import parse_attributes
-from node import filters
-from node.filters import language, parser
-from node.wire import MAX_EVENT
+from roamcast.cli.pub import parse_attributes
+from roamcast.node import filters
+from roamcast.node.filters import language, parser
+from roamcast.node.wire import MAX_EVENT
 
 PAGE = (Path(__file__).resolve().parents[2] / "docs" / "filters.md").read_text(encoding="utf-8")
 

@@ -9,9 +9,9 @@ from __future__ import annotations
 
 import pytest
 
-from node import wire
-from node.filters import parse
-from node.ids import Peer
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.ids import Peer
 from tests.node.memory import in_use
 from tests.node.radio_world import RadioWorld
 
@@ -96,7 +96,7 @@ FLOODS = {
 
 @pytest.mark.parametrize("flood", FLOODS)
 def test_a_flood_takes_bounded_memory_and_the_network_delivers_again(flood, monkeypatch):
-    monkeypatch.setattr("node.routing.forwarding.MAX_FILTERS_PER_LINK", 400)  # full in the first half
+    monkeypatch.setattr("roamcast.node.routing.forwarding.MAX_FILTERS_PER_LINK", 400)  # full in the first half
     world = RadioWorld(5, seed=1, reconcile="informed" if flood in ("routes", "repairs") else "strawman")
     world.link(0, 1, 2, 3, 4)
     world.run(13.0)

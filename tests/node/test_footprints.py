@@ -6,16 +6,16 @@ import tracemalloc
 
 import pytest
 
-from node import channel, wire
-from node.event import Held
-from node.footprint import footprint_of
-from node.ids import LinkId
-from node.optimize import associativity
-from node.reconcile.words import Words
-from node.recovery import adverts
-from node.recovery.counters import Numbers
-from node.roaming.buffer import OWN_FOOTPRINT, Buffer, Pool
-from node.routing.table import MAX_FILTERS_PER_LINK
+from roamcast.node import channel, wire
+from roamcast.node.event import Held
+from roamcast.node.footprint import footprint_of
+from roamcast.node.ids import LinkId
+from roamcast.node.optimize import associativity
+from roamcast.node.reconcile.words import Words
+from roamcast.node.recovery import adverts
+from roamcast.node.recovery.counters import Numbers
+from roamcast.node.roaming.buffer import OWN_FOOTPRINT, Buffer, Pool
+from roamcast.node.routing.table import MAX_FILTERS_PER_LINK
 from tests.node.heavy import SHAPES, Member
 
 WIDE = SHAPES["16 sets"]
@@ -57,7 +57,7 @@ def test_what_waits_behind_gaps_is_bounded_and_the_rest_comes_again(monkeypatch)
 
 @pytest.mark.parametrize("honest", [0, 20])
 def test_the_largest_queue_ends_when_all_take_too_much_memory(monkeypatch, honest):
-    monkeypatch.setattr("node.links.ALL_QUEUED", 0)
+    monkeypatch.setattr("roamcast.node.links.ALL_QUEUED", 0)
     member = Member(3, channel_queue=4096)
     links, stalled = member.broker.links, member.links[0]
     failed = []

@@ -6,10 +6,10 @@ from functools import partial
 
 import pytest
 
-from node.shell import DaemonError
-from node.shell.epoch import next_epoch
-from node.shell.logs import Journal, Records
-from node.shell.thinning import thin
+from roamcast.node.shell import DaemonError
+from roamcast.node.shell.epoch import next_epoch
+from roamcast.node.shell.logs import Journal, Records
+from roamcast.node.shell.thinning import thin
 
 LINE = b'{"t":1.0,"node":3,"kind":"datagram_heard"}\n'
 writers = pytest.mark.parametrize("writer", [partial(Records, node=3), Journal, partial(Journal, budget=4)])

@@ -13,12 +13,12 @@ import pytest
 import trio
 import trio.testing
 
-from node import lines
-from node.control import Control
-from node.filters import Index, parse
-from node.ids import LinkId
-from node.routing import backlog
-from node.shell import garbage
+from roamcast.node import lines
+from roamcast.node.control import Control
+from roamcast.node.filters import Index, parse
+from roamcast.node.ids import LinkId
+from roamcast.node.routing import backlog
+from roamcast.node.shell import garbage
 from tests.bench import members_inputs, members_large, members_leased
 from tests.node.campaign import Attacker, Field
 from tests.node.radio_world import RadioWorld

@@ -13,16 +13,16 @@ from types import SimpleNamespace
 import pytest
 import trio
 
-from emulation.devices import key as device_key
-from node import challenge, wire
-from node.broker import Broker
-from node.config import NodeConfig
-from node.ids import Peer
-from node.journal import JournaledBroker, JournalError, replay
-from node.keyring import Key, Keyring
-from node.roaming.device import Device
-from node.settings import Settings
-from node.shell.radio import TURN, Radio, source
+from roamcast.emulation.devices import key as device_key
+from roamcast.node import challenge, wire
+from roamcast.node.broker import Broker
+from roamcast.node.config import NodeConfig
+from roamcast.node.ids import Peer
+from roamcast.node.journal import JournaledBroker, JournalError, replay
+from roamcast.node.keyring import Key, Keyring
+from roamcast.node.roaming.device import Device
+from roamcast.node.settings import Settings
+from roamcast.node.shell.radio import TURN, Radio, source
 from tests.node.attacked_chain import hello
 from tests.node.roaming_world import DEVICE, World, broker_of, published
 
@@ -155,7 +155,7 @@ def test_what_a_node_did_not_hear_cannot_be_brought_to_it_for_long():
 
 def test_a_neighbor_that_left_seems_to_stay_for_less_than_35_s(monkeypatch):
     """A stranger brings node 2 those broadcasts of node 3 that do not give away that it has left."""
-    monkeypatch.setattr("node.neighbors.ROLE_LAPSES", 1000)  # so that the proof's end alone decides
+    monkeypatch.setattr("roamcast.node.neighbors.ROLE_LAPSES", 1000)  # so that the proof's end alone decides
     world = Walk()
     world.run(7.0)  # just after a renewal
     neighbors, left = world.sim.brokers[2].neighbors, world.clock.now()

@@ -8,13 +8,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from node import wire
-from node.config import NodeConfig
-from node.event import Held
-from node.roaming.buffer import Entry
-from node.roaming.question import ALIVE_BEACONS, MOST_TRIES
-from node.roaming.session import RECENT, Phase, Session
-from node.station import MOST_DATAGRAMS
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.event import Held
+from roamcast.node.roaming.buffer import Entry
+from roamcast.node.roaming.question import ALIVE_BEACONS, MOST_TRIES
+from roamcast.node.roaming.session import RECENT, Phase, Session
+from roamcast.node.station import MOST_DATAGRAMS
 from tests.node.roaming_world import APP, DEVICE, World, attached, begun, broker_of, one, published
 
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from node import wire
-from node.channel import PAST, SPAN
-from node.forgery import CLAIMS
-from node.ids import Peer
+from roamcast.node import wire
+from roamcast.node.channel import PAST, SPAN
+from roamcast.node.forgery import CLAIMS
+from roamcast.node.ids import Peer
 from tests.node.attacked_chain import ATTACKER, Field, hello
 
 MIDDLE = b"host 1"

@@ -8,15 +8,15 @@ from functools import partial
 
 import pytest
 
-from cli import replay as command
-from cli.errors import UserError
-from node import __version__
-from node.broker import Broker
-from node.clients import ClientError
-from node.filters import FilterError
-from node.journal import JournaledBroker, JournalError, open_journal, replay
-from node.journaldoubts import code_digest
-from node.keyring import Key, Keyring
+from roamcast.cli import replay as command
+from roamcast.cli.errors import UserError
+from roamcast.node import __version__
+from roamcast.node.broker import Broker
+from roamcast.node.clients import ClientError
+from roamcast.node.filters import FilterError
+from roamcast.node.journal import JournaledBroker, JournalError, open_journal, replay
+from roamcast.node.journaldoubts import code_digest
+from roamcast.node.keyring import Key, Keyring
 from tests.node.radio_world import RadioWorld
 
 
@@ -200,7 +200,7 @@ def test_an_error_of_the_node_itself_comes_out_as_it_is(run, monkeypatch):
     def broken(self, datagram, signal, source, broadcast):
         raise KeyError("the fault met in the field")
 
-    monkeypatch.setattr("node.broker.Broker.datagram_received", broken)
+    monkeypatch.setattr("roamcast.node.broker.Broker.datagram_received", broken)
     with pytest.raises(KeyError, match="the fault"):
         list(replay(run[1] / "1.journal"))
 

@@ -8,18 +8,18 @@ import cbor2
 import pytest
 from hypothesis import given, settings
 
-from node import wire
-from node.broker import RECONCILERS
-from node.exchange.course import MOST_HELD
-from node.ids import LinkId
-from node.optimize.associativity import bounded, listed
-from node.reconcile.path import rec_steps
-from node.roaming.session import Session
-from node.routing import backlog, waiting
-from node.routing.strategy import Strategy
-from node.routing.table import SubscriptionTable, parts
-from node.routing.told import Told
-from node.schema import canonical
+from roamcast.node import wire
+from roamcast.node.broker import RECONCILERS
+from roamcast.node.exchange.course import MOST_HELD
+from roamcast.node.ids import LinkId
+from roamcast.node.optimize.associativity import bounded, listed
+from roamcast.node.reconcile.path import rec_steps
+from roamcast.node.roaming.session import Session
+from roamcast.node.routing import backlog, waiting
+from roamcast.node.routing.strategy import Strategy
+from roamcast.node.routing.table import SubscriptionTable, parts
+from roamcast.node.routing.told import Told
+from roamcast.node.schema import canonical
 from tests.bench import members_inputs, members_large
 from tests.bench.members_inputs import Stopwatch, Victim
 from tests.bench.members_large import fitting, shapes
@@ -179,9 +179,9 @@ def test_the_input_in_which_many_filters_leave_only_retires_them():
 @pytest.mark.parametrize("reconcile", ["timed", "informed", "path"])
 def test_reconcilers_in_tiny_slices_lose_nothing_and_end_at_the_oracle(reconcile, forwarding, monkeypatch):
     monkeypatch.setattr(backlog, "STEPS", 20)
-    monkeypatch.setattr("node.reconcile.path.LARGE", 0)
+    monkeypatch.setattr("roamcast.node.reconcile.path.LARGE", 0)
     for name in ("MANY_TO_TELL", "MANY_TO_REMOVE"):
-        monkeypatch.setattr(f"node.routing.forwarding.{name}", 0)
+        monkeypatch.setattr(f"roamcast.node.routing.forwarding.{name}", 0)
     for seed in range(40):
         histories.run(histories.drawn(Random(seed)), RECONCILERS[reconcile], forwarding)
 

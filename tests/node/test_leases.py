@@ -7,15 +7,15 @@ from collections import Counter
 
 import pytest
 
-from node import wire
-from node.config import NodeConfig
-from node.filters import covers, parse
-from node.routing.backlog import Budget
-from node.routing.damage import Damage
-from node.routing.renewals import Renewals
-from node.routing.table import MAX_FILTERS_PER_LINK, parts
-from node.schema import stabilization
-from node.schema.stabilization import Timing
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.filters import covers, parse
+from roamcast.node.routing.backlog import Budget
+from roamcast.node.routing.damage import Damage
+from roamcast.node.routing.renewals import Renewals
+from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, parts
+from roamcast.node.schema import stabilization
+from roamcast.node.schema.stabilization import Timing
 from tests.node import healing
 from tests.node.healing import ALGORITHMS, EPSILON, FAST, REFRESH, SLOW, World
 

@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from node.routing.damage import Damage
+from roamcast.node.routing.damage import Damage
 from tests.node import roaming_world
 from tests.node.healing import ALGORITHMS
 from tests.node.radio_world import RadioWorld

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from node import lines
+from roamcast.node import lines
 
 
 @pytest.mark.parametrize(

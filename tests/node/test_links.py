@@ -6,11 +6,11 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from node import wire
-from node.airtime import RECEPTION, broadcast_cost, broadcast_is_cheaper, unicast_cost
-from node.channel import SPAN
-from node.ids import LinkId, Peer
-from node.links import RESETS
+from roamcast.node import wire
+from roamcast.node.airtime import RECEPTION, broadcast_cost, broadcast_is_cheaper, unicast_cost
+from roamcast.node.channel import SPAN
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.links import RESETS
 from tests.node.lossy_air import Air, Host, event, linked
 
 SLOW = {"deadline": None}

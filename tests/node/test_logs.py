@@ -11,11 +11,11 @@ from types import SimpleNamespace
 import pytest
 import trio
 
-from emulation.collect import lines
-from emulation.fieldlog import survey
-from node.journal import JournaledBroker, replay
-from node.shell import logs, thinning
-from node.shell.logs import FieldRecords, Journal, pieces
+from roamcast.emulation.collect import lines
+from roamcast.emulation.fieldlog import survey
+from roamcast.node.journal import JournaledBroker, replay
+from roamcast.node.shell import logs, thinning
+from roamcast.node.shell.logs import FieldRecords, Journal, pieces
 from tests.node.radio_world import RadioWorld
 
 BUDGET = 80_000  # bytes

@@ -7,19 +7,19 @@ from random import Random
 
 import pytest
 
-from node import channel, intake, spool, wire
-from node.allowance import BREATH, COUNTER, STEPS
-from node.event import Held
-from node.filters import Filter, weight
-from node.ids import Peer
-from node.roaming import buffer, proofs, sessions
-from node.roaming.buffer import Entry, Plan
-from node.roaming.fetching import Handoff
-from node.roaming.session import Session
-from node.routing.backlog import RELEASED
-from node.routing.colored import ColoredRouting
-from node.routing.table import parts
-from node.seams import COLORS
+from roamcast.node import channel, intake, spool, wire
+from roamcast.node.allowance import BREATH, COUNTER, STEPS
+from roamcast.node.event import Held
+from roamcast.node.filters import Filter, weight
+from roamcast.node.ids import Peer
+from roamcast.node.roaming import buffer, proofs, sessions
+from roamcast.node.roaming.buffer import Entry, Plan
+from roamcast.node.roaming.fetching import Handoff
+from roamcast.node.roaming.session import Session
+from roamcast.node.routing.backlog import RELEASED
+from roamcast.node.routing.colored import ColoredRouting
+from roamcast.node.routing.table import parts
+from roamcast.node.seams import COLORS
 from tests.bench import members_events
 from tests.bench.members_events import DEVICE, away, recolored, small
 from tests.bench.members_inputs import SETTINGS, Stopwatch, Victim
@@ -152,7 +152,7 @@ def handed_over(monkeypatch, late: bool = False) -> tuple[Victim, Handoff, list[
     """The last part has just come, and the merge is long. The list gets the time of each FETCH."""
     monkeypatch.setattr(members_events, "BUFFERED", 256)
     monkeypatch.setattr(members_events, "broker_for", Victim)
-    monkeypatch.setattr("node.roaming.handoff.AT_ONCE", 128)
+    monkeypatch.setattr("roamcast.node.roaming.handoff.AT_ONCE", 128)
     victim, handoff = members_events.fetching(Stopwatch(), 1)
     fetcher, holder, fetched = victim.broker.sessions.handoffs, handoff.open[0], []
     if late:

@@ -9,12 +9,12 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from node import wire
-from node.ids import LinkId, Peer
-from node.trees.join import REMEMBERED, ROUTE, WALK, roles
-from node.trees.maodv import DEEPEST, PATH
-from node.trees.position import Standing
-from node.trees.search import meeting, reconfiguration_path
+from roamcast.node import wire
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.trees.join import REMEMBERED, ROUTE, WALK, roles
+from roamcast.node.trees.maodv import DEEPEST, PATH
+from roamcast.node.trees.position import Standing
+from roamcast.node.trees.search import meeting, reconfiguration_path
 from tests.node.maodv_world import Walkers, World
 from tests.node.sealed import SEAL, opened
 

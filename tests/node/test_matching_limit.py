@@ -7,12 +7,12 @@ from types import SimpleNamespace
 
 import pytest
 
-from node import wire
-from node.filters import Filter, parse
-from node.ids import LinkId
-from node.recovery.cache import Cache
-from node.routing.effort import A_SECOND, BURST, EACH, STEPS, Effort
-from node.routing.table import SubscriptionTable, parts
+from roamcast.node import wire
+from roamcast.node.filters import Filter, parse
+from roamcast.node.ids import LinkId
+from roamcast.node.recovery.cache import Cache
+from roamcast.node.routing.effort import A_SECOND, BURST, EACH, STEPS, Effort
+from roamcast.node.routing.table import SubscriptionTable, parts
 from tests.bench import bench_filters
 from tests.bench.members_inputs import Stopwatch, Victim
 from tests.node.near_misses import NUMBERS, SHAPES, TEXTS, long_searches, sets
@@ -109,7 +109,7 @@ def test_the_events_of_one_datagram_share_the_steps():
 
 @pytest.mark.parametrize("strategy", ["subscription", "leased", "wrapped"])
 def test_a_neighbors_costly_events_have_a_rate_and_all_arrive(strategy, monkeypatch):
-    monkeypatch.setattr("node.routing.effort.BURST", BURST // 20)
+    monkeypatch.setattr("roamcast.node.routing.effort.BURST", BURST // 20)
     victim, got = Victim(Stopwatch(), strategy=strategy), []
     (member, honest, onward), broker = victim.links, victim.broker
     broker.attach("c", got.append)

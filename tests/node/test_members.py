@@ -10,21 +10,21 @@ import trio
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from node import wire
-from node.client import Client
-from node.control import Control
-from node.filters import Constraint, Filter, covers, mergers, merging, overlaps, parse
-from node.filters.candidates import Candidates
-from node.ids import LinkId
-from node.roaming import shares
-from node.routing import advertised, backlog, comparing
-from node.routing.advertised import AdvertisedForwarding
-from node.routing.comparing import dominates
-from node.routing.forwarding import SubscriptionForwarding
-from node.routing.leases import Leases
-from node.routing.summary import Summary
-from node.routing.table import MAX_FILTERS_PER_LINK, MAX_TOLD_BYTES, SubscriptionTable, digest_of, parts
-from node.routing.told import UMBRELLA, Told
+from roamcast.node import wire
+from roamcast.node.client import Client
+from roamcast.node.control import Control
+from roamcast.node.filters import Constraint, Filter, covers, mergers, merging, overlaps, parse
+from roamcast.node.filters.candidates import Candidates
+from roamcast.node.ids import LinkId
+from roamcast.node.roaming import shares
+from roamcast.node.routing import advertised, backlog, comparing
+from roamcast.node.routing.advertised import AdvertisedForwarding
+from roamcast.node.routing.comparing import dominates
+from roamcast.node.routing.forwarding import SubscriptionForwarding
+from roamcast.node.routing.leases import Leases
+from roamcast.node.routing.summary import Summary
+from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, MAX_TOLD_BYTES, SubscriptionTable, digest_of, parts
+from roamcast.node.routing.told import UMBRELLA, Told
 from tests.bench import members_leased
 from tests.node import healing, roaming_world, test_leases
 from tests.node.filter_strategies import filters
@@ -316,9 +316,9 @@ def test_a_leased_summary_covers_everything_between_slices_and_is_minimal_at_res
 @pytest.mark.parametrize("forwarding", ["identity", "covering", "merging"])
 def test_slices_lose_no_event_and_end_at_the_oracle(forwarding, ads, limit, monkeypatch):
     for module in ("told", "merged"):
-        monkeypatch.setattr(f"node.routing.{module}.MAX_FILTERS_PER_LINK", limit)
+        monkeypatch.setattr(f"roamcast.node.routing.{module}.MAX_FILTERS_PER_LINK", limit)
     for many in ("MANY_TO_TELL", "MANY_TO_REMOVE"):
-        monkeypatch.setattr(f"node.routing.forwarding.{many}", 3)
+        monkeypatch.setattr(f"roamcast.node.routing.forwarding.{many}", 3)
     for seed in range(12):
         monkeypatch.setattr(backlog, "STEPS", (15, 60, 300)[seed % 3])
         history(seed, forwarding, ads, limit)
@@ -327,7 +327,7 @@ def test_slices_lose_no_event_and_end_at_the_oracle(forwarding, ads, limit, monk
 @pytest.mark.parametrize("ads", [False, True])
 @pytest.mark.parametrize("forwarding", ["identity", "covering", "merging"])
 def test_snapshots_in_slices_lose_no_event_and_end_at_the_oracle(forwarding, ads, monkeypatch):
-    monkeypatch.setattr("node.routing.resync.GATHERED", 30)
+    monkeypatch.setattr("roamcast.node.routing.resync.GATHERED", 30)
     for seed in range(6):
         monkeypatch.setattr(backlog, "STEPS", (15, 60, 300)[seed % 3])
         history(seed, forwarding, ads, MAX_FILTERS_PER_LINK, snapshots=True)
@@ -357,7 +357,7 @@ def test_a_member_that_fills_a_link_with_leases_keeps_no_subscription_out(forwar
 
 @each_leased
 def test_the_leased_umbrella_goes_as_soon_as_there_is_room(forwarding, variant, monkeypatch):
-    monkeypatch.setattr("node.routing.told.MAX_FILTERS_PER_LINK", 3)
+    monkeypatch.setattr("roamcast.node.routing.told.MAX_FILTERS_PER_LINK", 3)
     world = test_leases.chain(2, forwarding=forwarding, variant=variant, lease=100.0)
     near, far = world.cores
     near.routing.rounds.set(0)
@@ -373,14 +373,14 @@ def test_the_leased_umbrella_goes_as_soon_as_there_is_room(forwarding, variant, 
 
 @pytest.mark.parametrize("limit", [4, 5])
 def test_the_umbrella_goes_although_a_fault_marks_a_waiting_lease_as_told(limit, monkeypatch):
-    monkeypatch.setattr("node.routing.told.MAX_FILTERS_PER_LINK", 3)
+    monkeypatch.setattr("roamcast.node.routing.told.MAX_FILTERS_PER_LINK", 3)
     world = test_leases.chain(2)
     near = world.cores[0]
     for name in "abc":
         near.subscribe("a", parse(f"{name} = 1"))
     (told,) = near.routing.links.values()
     told.filters |= told.excess
-    monkeypatch.setattr("node.routing.told.MAX_FILTERS_PER_LINK", limit)
+    monkeypatch.setattr("roamcast.node.routing.told.MAX_FILTERS_PER_LINK", limit)
     world.run(world.bound)
     world.stays_right(1)
 
@@ -388,7 +388,7 @@ def test_the_umbrella_goes_although_a_fault_marks_a_waiting_lease_as_told(limit,
 @pytest.fixture
 def cramped(monkeypatch):
     """Links with room for two filters and the umbrella, and slices of a few steps."""
-    monkeypatch.setattr("node.routing.told.MAX_FILTERS_PER_LINK", 3)
+    monkeypatch.setattr("roamcast.node.routing.told.MAX_FILTERS_PER_LINK", 3)
     monkeypatch.setattr(backlog, "STEPS", 40)
 
 
@@ -404,13 +404,13 @@ def test_neither_slices_nor_full_links_cost_a_lease_its_events(forwarding, varia
 def test_damage_heals_in_slices_and_under_umbrellas(forwarding, variant, count, cramped, monkeypatch):
     """The bound is that of a hop delay which includes the slices. Room comes back with the last fault."""
     for seed in range(count):
-        monkeypatch.setattr("node.routing.told.MAX_FILTERS_PER_LINK", 3)
+        monkeypatch.setattr("roamcast.node.routing.told.MAX_FILTERS_PER_LINK", 3)
         world = healing.drawn(seed, forwarding=forwarding, variant=variant, hop_delay_max=0.4)
         for _ in range(8):
             world.run(world.chance.choice((0, backlog.PAUSE, healing.REFRESH)) * world.chance.random())
             faults = [world.corrupt, world.add_entry, world.garble, world.tamper]
             world.happen([*faults, world.toggle_subscription, world.toggle_subscription, world.exchange_link])
-        monkeypatch.setattr("node.routing.told.MAX_FILTERS_PER_LINK", MAX_FILTERS_PER_LINK)
+        monkeypatch.setattr("roamcast.node.routing.told.MAX_FILTERS_PER_LINK", MAX_FILTERS_PER_LINK)
         world.run(world.bound)
         world.stays_right(world.config.lease)
 

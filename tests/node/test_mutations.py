@@ -11,13 +11,13 @@ from __future__ import annotations
 import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 
-from node import wire
-from node.reconcile import EVERYTHING, Everything
-from node.reconcile.informed import Informed
-from node.reconcile.notified import Notified
-from node.reconcile.path import ReconfigurationPath
-from node.reconcile.strawman import Strawman
-from node.reconcile.timed import Timed
+from roamcast.node import wire
+from roamcast.node.reconcile import EVERYTHING, Everything
+from roamcast.node.reconcile.informed import Informed
+from roamcast.node.reconcile.notified import Notified
+from roamcast.node.reconcile.path import ReconfigurationPath
+from roamcast.node.reconcile.strawman import Strawman
+from roamcast.node.reconcile.timed import Timed
 from tests.node import histories
 
 MUTANTS = {}

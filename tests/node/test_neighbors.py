@@ -8,11 +8,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from node import wire
-from node.beacon import TURN
-from node.ids import Peer
-from node.neighbor import PATIENCE_MOST, Neighbor, patience, suspicion
-from node.neighbors import FORGET, PEERS, Neighbors
+from roamcast.node import wire
+from roamcast.node.beacon import TURN
+from roamcast.node.ids import Peer
+from roamcast.node.neighbor import PATIENCE_MOST, Neighbor, patience, suspicion
+from roamcast.node.neighbors import FORGET, PEERS, Neighbors
 from tests.node.intruder import Intruder
 from tests.node.lossy_air import Air, Host, event, linked
 from tests.node.radio_world import RadioWorld

@@ -9,16 +9,16 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-import node
-from node import wire
-from node.bucket import Bucket
-from node.event import id_of, plain
-from node.ids import EventId
-from node.memory import Memory, Once
-from node.routes import has_come, place
-from node.state import State, changed
-from node.trees import merge
-from node.window import slid
+from roamcast import node
+from roamcast.node import wire
+from roamcast.node.bucket import Bucket
+from roamcast.node.event import id_of, plain
+from roamcast.node.ids import EventId
+from roamcast.node.memory import Memory, Once
+from roamcast.node.routes import has_come, place
+from roamcast.node.state import State, changed
+from roamcast.node.trees import merge
+from roamcast.node.window import slid
 from tests.node.maodv_world import Walkers, World
 from tests.node.test_crowd_searches import pause_before_merge
 
@@ -167,7 +167,7 @@ def test_trees_that_break_and_meet_make_every_change_in_their_tables(monkeypatch
                 made[part].add((before, after))
             return changed(table, before, after)
 
-        monkeypatch.setattr(f"node.trees.{module}.changed", noting)
+        monkeypatch.setattr(f"roamcast.node.trees.{module}.changed", noting)
     for seed in range(6):
         world = World(14, seed, loss=0.15)
         Walkers(world, 100.0, 32.0, (4.0, 12.0), seed)

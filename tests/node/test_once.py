@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from node import wire
-from node.filters import parse
-from node.ids import Peer
-from node.links import LOOSE
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.ids import Peer
+from roamcast.node.links import LOOSE
 from tests.node.radio_world import RadioWorld
 
 

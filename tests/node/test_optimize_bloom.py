@@ -6,9 +6,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from node.ids import EventId
-from node.optimize.bloom import Cache, Sample
-from node.optimize.environment import BROKERS, Environment
+from roamcast.node.ids import EventId
+from roamcast.node.optimize.bloom import Cache, Sample
+from roamcast.node.optimize.environment import BROKERS, Environment
 
 
 def ended(numbers, most, size):

@@ -8,12 +8,12 @@ from itertools import pairwise
 
 import pytest
 
-from node import wire
-from node.ids import LinkId
-from node.optimize.ci import CostAndInterest
-from node.optimize.consensus import edge_to_remove
-from node.optimize.cycle import Cycle
-from node.optimize.environment import BROKERS
+from roamcast.node import wire
+from roamcast.node.ids import LinkId
+from roamcast.node.optimize.ci import CostAndInterest
+from roamcast.node.optimize.consensus import edge_to_remove
+from roamcast.node.optimize.cycle import Cycle
+from roamcast.node.optimize.environment import BROKERS
 from tests.node.optimize_world import Problem, World, edge, is_tree, paths_from, random_problem
 
 HEURISTICS = "ci", "mst", "mit"

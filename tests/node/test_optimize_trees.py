@@ -9,15 +9,15 @@ from itertools import combinations, pairwise
 import numpy as np
 import pytest
 
-from emulation.studies.overlay.world import World
-from node import wire
-from node.broker import OPTIMIZERS
-from node.config import NodeConfig
-from node.filters import parse
-from node.ids import EventId
-from node.optimize import Surroundings
-from node.optimize.tap import Tap
-from node.routing.table import SubscriptionTable
+from roamcast.emulation.studies.overlay.world import World
+from roamcast.node import wire
+from roamcast.node.broker import OPTIMIZERS
+from roamcast.node.config import NodeConfig
+from roamcast.node.filters import parse
+from roamcast.node.ids import EventId
+from roamcast.node.optimize import Surroundings
+from roamcast.node.optimize.tap import Tap
+from roamcast.node.routing.table import SubscriptionTable
 from tests.node.optimize_world import SETTINGS, edge, is_tree, paths_from, random_problem
 from tests.node.radio_world import RadioWorld
 

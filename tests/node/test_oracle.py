@@ -11,8 +11,8 @@ import random
 import pytest
 from hypothesis import given, settings
 
-from node.broker import RECONCILERS
-from node.reconcile.strawman import Strawman
+from roamcast.node.broker import RECONCILERS
+from roamcast.node.reconcile.strawman import Strawman
 from tests.node import histories
 from tests.node.test_mutations import MUTANTS
 

@@ -12,12 +12,12 @@ from itertools import count, product
 
 import pytest
 
-from node import wire
-from node.filters import Filter, covers, overlaps, parse
-from node.ids import LinkId
-from node.reconcile import EVERYTHING
-from node.routing import backlog, crowd, forwarding, leftovers, told
-from node.routing.advertised import AdvertisedForwarding
+from roamcast.node import wire
+from roamcast.node.filters import Filter, covers, overlaps, parse
+from roamcast.node.ids import LinkId
+from roamcast.node.reconcile import EVERYTHING
+from roamcast.node.routing import backlog, crowd, forwarding, leftovers, told
+from roamcast.node.routing.advertised import AdvertisedForwarding
 from tests.node.tree_world import TICK, TreeWorld
 
 VICTIM, WIDE, FILLER = parse("x = 1"), parse("x in [0, 1, 2]"), parse("y = 1")

@@ -20,8 +20,8 @@ from pathlib import Path
 
 import pytest
 
-from node import clients, control
-from node.client import Client, ClientError
+from roamcast.node import clients, control
+from roamcast.node.client import Client, ClientError
 from tests.node.field_hosts import PATIENCE, environment, own_port, serves, until
 
 
@@ -38,7 +38,7 @@ class Node:
             sys.executable,
             "-P",
             "-m",
-            "cli",
+            "roamcast.cli",
             "node",
             "--id",
             str(node),
@@ -98,7 +98,7 @@ def node(nodes):
 
 def roamcast(*words: object, **options: object) -> subprocess.CompletedProcess:
     return subprocess.run(
-        [sys.executable, "-P", "-m", "cli", *map(str, words)],
+        [sys.executable, "-P", "-m", "roamcast.cli", *map(str, words)],
         env=environment(),
         capture_output=True,
         text=True,
@@ -211,11 +211,11 @@ def test_pub_reads_lines_and_sub_ends_by_a_count_or_a_time(node):
 
     def command(*words, text=None):
         return subprocess.run(
-            [sys.executable, "-P", "-m", "cli", *words], env=env, input=text, capture_output=True, text=True
+            [sys.executable, "-P", "-m", "roamcast.cli", *words], env=env, input=text, capture_output=True, text=True
         )
 
     sub = subprocess.Popen(
-        [sys.executable, "-P", "-m", "cli", "sub", "-C", "3", 'kind = "line"'],
+        [sys.executable, "-P", "-m", "roamcast.cli", "sub", "-C", "3", 'kind = "line"'],
         env=env,
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
@@ -261,7 +261,7 @@ def test_a_program_that_was_stopped_for_a_while_learns_how_much_it_missed(node):
     node.start("--journal", str(journal))
     node.ready()
     sub = subprocess.Popen(
-        [sys.executable, "-P", "-m", "cli", "sub", "--control", node.socket, 'kind = "much"'],
+        [sys.executable, "-P", "-m", "roamcast.cli", "sub", "--control", node.socket, 'kind = "much"'],
         env=environment(),
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
@@ -316,7 +316,7 @@ def test_the_library_tells_of_lost_events_in_their_place(node):
 
 HEEDS = """
 import signal, sys, threading, time
-from node.client import Client
+from roamcast.node.client import Client
 
 def strike():
     time.sleep(0.3)
@@ -355,7 +355,7 @@ def test_programs_that_start_together_are_all_served(node):
     node.ready()
     asking = [
         subprocess.Popen(
-            [sys.executable, "-P", "-m", "cli", "pub", "--control", node.socket, "kind=a"],
+            [sys.executable, "-P", "-m", "roamcast.cli", "pub", "--control", node.socket, "kind=a"],
             env=environment(),
             stdout=subprocess.DEVNULL,
             stderr=subprocess.PIPE,
@@ -420,7 +420,7 @@ def test_who_finds_no_room_is_told_so(node):
     done = roamcast("pub", "--control", node.socket, "kind=a")
     assert done.returncode == 0, done.stderr  # another process has room
     hold = (
-        "import sys\nfrom node.client import Client\nheld = [Client(sys.argv[1]) for "
+        "import sys\nfrom roamcast.node.client import Client\nheld = [Client(sys.argv[1]) for "
         "_ in range(64)]\nprint(1, flush=True)\ninput()\n"
     )
     with subprocess.Popen(
@@ -550,7 +550,7 @@ def test_pub_and_sub_onto_a_full_disk_end_with_a_sentence(node, command):
     node.ready()
     with open("/dev/full", "w") as full:
         program = subprocess.Popen(
-            [sys.executable, "-P", "-m", "cli", command[0], "--control", node.socket, command[1]],
+            [sys.executable, "-P", "-m", "roamcast.cli", command[0], "--control", node.socket, command[1]],
             env=environment(),
             stdout=full,
             stderr=subprocess.PIPE,
@@ -569,7 +569,17 @@ def test_sub_tells_at_once_of_a_filter_that_can_never_match(node):
     node.start()
     node.ready()
     program = subprocess.Popen(
-        [sys.executable, "-P", "-m", "cli", "sub", "--control", node.socket, "a = 1 and a = 2", 'a in ["b,c"]'],
+        [
+            sys.executable,
+            "-P",
+            "-m",
+            "roamcast.cli",
+            "sub",
+            "--control",
+            node.socket,
+            "a = 1 and a = 2",
+            'a in ["b,c"]',
+        ],
         env=environment(),
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,

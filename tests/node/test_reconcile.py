@@ -6,15 +6,15 @@ import random
 
 import pytest
 
-from node import wire
-from node.broker import RECONCILERS
-from node.filters import parse
-from node.reconcile.informed import Informed
-from node.reconcile.notified import Notified
-from node.reconcile.path import ReconfigurationPath
-from node.reconcile.pending import MAX_PENDING
-from node.reconcile.strawman import Strawman
-from node.reconcile.timed import Timed
+from roamcast.node import wire
+from roamcast.node.broker import RECONCILERS
+from roamcast.node.filters import parse
+from roamcast.node.reconcile.informed import Informed
+from roamcast.node.reconcile.notified import Notified
+from roamcast.node.reconcile.path import ReconfigurationPath
+from roamcast.node.reconcile.pending import MAX_PENDING
+from roamcast.node.reconcile.strawman import Strawman
+from roamcast.node.reconcile.timed import Timed
 from tests.node.timed_world import LINK, T_REP, TimedWorld
 
 GRAY, BLACK = parse('kind = "gray"'), parse('kind = "black"')

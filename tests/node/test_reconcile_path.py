@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from node import wire
-from node.filters import parse
-from node.ids import LinkId
-from node.reconcile import crossing
-from node.reconcile.path import ReconfigurationPath
-from node.reconcile.reservation import Course
-from node.reconcile.words import WORDS
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.ids import LinkId
+from roamcast.node.reconcile import crossing
+from roamcast.node.reconcile.path import ReconfigurationPath
+from roamcast.node.reconcile.reservation import Course
+from roamcast.node.reconcile.words import WORDS
 from tests.node import histories
 from tests.node.test_mutations import MUTANTS
 from tests.node.test_reconcile import BLACK, GRAY, A, B, C, D, E, F, G, S, X, figure_6

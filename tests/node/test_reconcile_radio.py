@@ -8,8 +8,8 @@ from collections import Counter
 
 import pytest
 
-from node.broker import RECONCILERS
-from node.filters import parse
+from roamcast.node.broker import RECONCILERS
+from roamcast.node.filters import parse
 from tests.node.histories import UNFINISHED
 from tests.node.radio_world import RadioWorld
 

@@ -6,13 +6,13 @@ from collections import Counter
 
 import pytest
 
-from node import wire
-from node.filters import parse
-from node.ids import LinkId
-from node.reconcile.informed import Informed
-from node.reconcile.notified import Notified
-from node.reconcile.path import ReconfigurationPath
-from node.reconcile.reservation import Course
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.ids import LinkId
+from roamcast.node.reconcile.informed import Informed
+from roamcast.node.reconcile.notified import Notified
+from roamcast.node.reconcile.path import ReconfigurationPath
+from roamcast.node.reconcile.reservation import Course
 from tests.node.test_reconcile import BLACK, GRAY, T_U, A, B, C, D, E, F, G, S, deaf, figure_6, processed, watch
 from tests.node.timed_world import LINK, T_REP
 

@@ -6,14 +6,14 @@ from collections import Counter
 
 import pytest
 
-from node import wire
-from node.broker import RECOVERIES, Broker
-from node.config import NodeConfig
-from node.ids import EventId
-from node.recovery.combined import Combined
-from node.recovery.publisher_pull import PublisherPull
-from node.recovery.push import REMEMBERED, Push
-from node.recovery.subscriber_pull import SubscriberPull
+from roamcast.node import wire
+from roamcast.node.broker import RECOVERIES, Broker
+from roamcast.node.config import NodeConfig
+from roamcast.node.ids import EventId
+from roamcast.node.recovery.combined import Combined
+from roamcast.node.recovery.publisher_pull import PublisherPull
+from roamcast.node.recovery.push import REMEMBERED, Push
+from roamcast.node.recovery.subscriber_pull import SubscriberPull
 from tests.node.recovery_core import ME, Core, event, hash_of, link, tagged
 
 PULLS = [SubscriberPull, PublisherPull, Combined]
@@ -136,7 +136,7 @@ def test_push_forgets_first_what_was_not_asked_for_lately():
 
 def test_push_with_covering_reaches_what_a_wider_filter_hides():
     """A subscriber of x > 5 behind one of x > 3: gossip about the wider one goes to it, and it asks."""
-    from node.filters import parse
+    from roamcast.node.filters import parse
 
     wide, narrow = parse("x > 3"), parse("x > 5")
     core = Core(Push, forwarding="covering").wants(2)

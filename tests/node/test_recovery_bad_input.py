@@ -7,18 +7,18 @@ import tracemalloc
 import cbor2
 import pytest
 
-from node import wire
-from node.broker import RECOVERIES
-from node.ids import Peer
-from node.recovery.answers import GIVEN, REMEMBERED, WAITING
-from node.recovery.combined import Combined
-from node.recovery.counters import HEARD
-from node.recovery.digest import MOST
-from node.recovery.gossip import HANDLED
-from node.recovery.lost import MOST as MOST_LOST
-from node.recovery.publisher_pull import SOURCES, PublisherPull
-from node.recovery.push import Push
-from node.recovery.subscriber_pull import SubscriberPull
+from roamcast.node import wire
+from roamcast.node.broker import RECOVERIES
+from roamcast.node.ids import Peer
+from roamcast.node.recovery.answers import GIVEN, REMEMBERED, WAITING
+from roamcast.node.recovery.combined import Combined
+from roamcast.node.recovery.counters import HEARD
+from roamcast.node.recovery.digest import MOST
+from roamcast.node.recovery.gossip import HANDLED
+from roamcast.node.recovery.lost import MOST as MOST_LOST
+from roamcast.node.recovery.publisher_pull import SOURCES, PublisherPull
+from roamcast.node.recovery.push import Push
+from roamcast.node.recovery.subscriber_pull import SubscriberPull
 from tests.node.recovery_core import ME, Core, event, hash_of, tagged
 from tests.node.recovery_world import SETTLED, RecoveryWorld
 

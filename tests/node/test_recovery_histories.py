@@ -12,10 +12,10 @@ import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
-from node.broker import RECOVERIES, Broker
-from node.recovery.combined import Combined
-from node.recovery.gossip import Gossip
-from node.recovery.push import Push
+from roamcast.node.broker import RECOVERIES, Broker
+from roamcast.node.recovery.combined import Combined
+from roamcast.node.recovery.gossip import Gossip
+from roamcast.node.recovery.push import Push
 from tests.node.recovery_world import SETTLED, STEPS, RecoveryWorld, live
 
 ALGORITHMS = list(RECOVERIES)
@@ -255,7 +255,7 @@ def test_clients_that_take_what_they_did_not_want_then_are_found():
 
 
 def test_the_interface_is_what_the_algorithms_have():
-    from node.recovery import Recovery
+    from roamcast.node.recovery import Recovery
 
     asked = {name for name in vars(Recovery) if not name.startswith("_")} | set(Recovery.__annotations__)
     for algorithm in RECOVERIES.values():

@@ -8,18 +8,18 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from node import wire
-from node.filters import parse
-from node.ids import EventId
-from node.parts import ASSEMBLIES, PATIENCE, PIECE, Parts
-from node.recovery import cache as caches
-from node.recovery import digest
-from node.recovery.cache import Cache, size_of
-from node.recovery.counters import ATTACHED, COUNTED, GAP, HEARD, WITHDRAWN, Numbers, Published
-from node.recovery.interval import FACTOR, JITTER, SLOWEST, Interval
-from node.recovery.lost import MOST, Lost
-from node.routing.duplicates import WINDOW, SeenEvents
-from node.routing.table import SubscriptionTable
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.ids import EventId
+from roamcast.node.parts import ASSEMBLIES, PATIENCE, PIECE, Parts
+from roamcast.node.recovery import cache as caches
+from roamcast.node.recovery import digest
+from roamcast.node.recovery.cache import Cache, size_of
+from roamcast.node.recovery.counters import ATTACHED, COUNTED, GAP, HEARD, WITHDRAWN, Numbers, Published
+from roamcast.node.recovery.interval import FACTOR, JITTER, SLOWEST, Interval
+from roamcast.node.recovery.lost import MOST, Lost
+from roamcast.node.routing.duplicates import WINDOW, SeenEvents
+from roamcast.node.routing.table import SubscriptionTable
 from tests.node.sealed import SEAL
 
 A, B = b"a" * 16, b"b" * 16

@@ -6,9 +6,9 @@ import random
 
 import pytest
 
-from node import wire
-from node.ids import Peer
-from node.relay import IN_FLIGHT, PEERS, WAITS, Relay
+from roamcast.node import wire
+from roamcast.node.ids import Peer
+from roamcast.node.relay import IN_FLIGHT, PEERS, WAITS, Relay
 from tests.node.maodv_world import Timer
 
 LEAVE = wire.Leave(7)

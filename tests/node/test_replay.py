@@ -6,14 +6,14 @@ from __future__ import annotations
 
 import pytest
 
-from node import wire
-from node.broker import RECONCILERS
-from node.filters import parse
-from node.ids import LinkId
-from node.routing import recent, replay
-from node.routing.effort import Effort
-from node.routing.recent import Recent
-from node.routing.replaying import REPAIR
+from roamcast.node import wire
+from roamcast.node.broker import RECONCILERS
+from roamcast.node.filters import parse
+from roamcast.node.ids import LinkId
+from roamcast.node.routing import recent, replay
+from roamcast.node.routing.effort import Effort
+from roamcast.node.routing.recent import Recent
+from roamcast.node.routing.replaying import REPAIR
 from tests.node.jobs import finished
 from tests.node.radio_world import RadioWorld
 from tests.node.tree_world import TreeWorld

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from node.rhythm import Rhythm
+from roamcast.node.rhythm import Rhythm
 from tests.node.lossy_air import Air, Host
 
 

@@ -17,11 +17,11 @@ import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
-from node.filters import parse
-from node.roaming import handoff, sessions
-from node.roaming.buffer import Buffer
-from node.roaming.session import Phase as Turn
-from node.routing.duplicates import SeenEvents
+from roamcast.node.filters import parse
+from roamcast.node.roaming import handoff, sessions
+from roamcast.node.roaming.buffer import Buffer
+from roamcast.node.roaming.session import Phase as Turn
+from roamcast.node.routing.duplicates import SeenEvents
 from tests.node.roaming_world import World, in_memory
 
 BROKERS, DEVICE = 4, 4

@@ -13,15 +13,15 @@ import time
 
 import pytest
 
-from emulation import addresses
-from emulation.linux import kernel, netlink
-from node import wire
-from node.client import ClientError
-from node.config import NodeConfig
-from node.roaming.client import RoamingClient, _identity
-from node.shell import DaemonError
-from node.shell.locks import Lock
-from node.shell.radio import SAMPLE
+from roamcast.emulation import addresses
+from roamcast.emulation.linux import kernel, netlink
+from roamcast.node import wire
+from roamcast.node.client import ClientError
+from roamcast.node.config import NodeConfig
+from roamcast.node.roaming.client import RoamingClient, _identity
+from roamcast.node.shell import DaemonError
+from roamcast.node.shell.locks import Lock
+from roamcast.node.shell.radio import SAMPLE
 from tests.emulation.spaces import elsewhere
 from tests.node.field_hosts import as_root
 

@@ -6,12 +6,12 @@ from itertools import count, pairwise
 
 import pytest
 
-from node import wire
-from node.broker import Broker
-from node.ids import Peer
-from node.neighbors import PEERS
-from node.roaming.beacons import BROKERS
-from node.roaming.device import Device
+from roamcast.node import wire
+from roamcast.node.broker import Broker
+from roamcast.node.ids import Peer
+from roamcast.node.neighbors import PEERS
+from roamcast.node.roaming.beacons import BROKERS
+from roamcast.node.roaming.device import Device
 from tests.node.attacked_chain import ATTACKER, hello
 from tests.node.radio_world import RadioWorld
 from tests.node.roaming_world import World, broker_of, published

@@ -7,12 +7,12 @@ from types import SimpleNamespace
 
 import pytest
 
-from node import schema, wire
-from node.config import NodeConfig
-from node.filters import parse
-from node.ids import LinkId, Peer
-from node.roaming import handoff, identity, proofs, sessions
-from node.roaming.sealing import Sealer, Secrets
+from roamcast.node import schema, wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.filters import parse
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.roaming import handoff, identity, proofs, sessions
+from roamcast.node.roaming.sealing import Sealer, Secrets
 from tests.node.roaming_world import APP, DEVICE, World, begun, broker_of, one, published
 
 

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from node import wire
-from node.event import Held, id_of
-from node.ids import LinkId, Peer
-from node.roaming import proofs
-from node.roaming.beacons import BARRED_FIRST, BARRED_LAST
-from node.roaming.buffer import MANY_ON_THE_AIR, ON_THE_AIR, Buffer, Entry
-from node.roaming.device import HOLDERS, Attachment, Holding
-from node.roaming.fetching import Handoff
-from node.roaming.handoff import PART_EVENTS, Stopped
-from node.roaming.session import Phase
+from roamcast.node import wire
+from roamcast.node.event import Held, id_of
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.roaming import proofs
+from roamcast.node.roaming.beacons import BARRED_FIRST, BARRED_LAST
+from roamcast.node.roaming.buffer import MANY_ON_THE_AIR, ON_THE_AIR, Buffer, Entry
+from roamcast.node.roaming.device import HOLDERS, Attachment, Holding
+from roamcast.node.roaming.fetching import Handoff
+from roamcast.node.roaming.handoff import PART_EVENTS, Stopped
+from roamcast.node.roaming.session import Phase
 from tests.node.roaming_world import DEVICE, attached, begun, published
 
 EVENT = wire.Event(3, 1, 977, 0.0, 0, {"kind": "a"}, b"")

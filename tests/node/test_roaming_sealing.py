@@ -12,16 +12,16 @@ from types import SimpleNamespace
 import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
-from emulation.devices import maker
-from node import daemon, wire
-from node.broker import Broker
-from node.config import NodeConfig
-from node.ids import Peer
-from node.journal import JournaledBroker, open_journal, replay
-from node.roaming import door, handoff, identity, proofs, sealing
-from node.roaming.proofs import holds
-from node.roaming.sealing import PRIME, Sealer, Secrets
-from node.settings import Settings
+from roamcast.emulation.devices import maker
+from roamcast.node import daemon, wire
+from roamcast.node.broker import Broker
+from roamcast.node.config import NodeConfig
+from roamcast.node.ids import Peer
+from roamcast.node.journal import JournaledBroker, open_journal, replay
+from roamcast.node.roaming import door, handoff, identity, proofs, sealing
+from roamcast.node.roaming.proofs import holds
+from roamcast.node.roaming.sealing import PRIME, Sealer, Secrets
+from roamcast.node.settings import Settings
 from tests.node.roaming_world import DEVICE, World, attached, begun, broker_of, one, published
 from tests.node.test_roaming_liars import Liar, liar_world, overheard
 

@@ -10,17 +10,17 @@ import weakref
 import cbor2
 import pytest
 
-from node import wire
-from node.filters import Filter, candidates, overlaps, parse
-from node.filters.caching import Cached
-from node.ids import LinkId
-from node.recovery import counters
-from node.roaming import shares
-from node.routing import room
-from node.routing.advertised import AdvertisedForwarding
-from node.routing.forwarding import SubscriptionForwarding
-from node.routing.table import SubscriptionTable
-from node.routing.told import UMBRELLA, Told
+from roamcast.node import wire
+from roamcast.node.filters import Filter, candidates, overlaps, parse
+from roamcast.node.filters.caching import Cached
+from roamcast.node.ids import LinkId
+from roamcast.node.recovery import counters
+from roamcast.node.roaming import shares
+from roamcast.node.routing import room
+from roamcast.node.routing.advertised import AdvertisedForwarding
+from roamcast.node.routing.forwarding import SubscriptionForwarding
+from roamcast.node.routing.table import SubscriptionTable
+from roamcast.node.routing.told import UMBRELLA, Told
 from tests.node.heavy import SHAPES, Member
 from tests.node.radio_world import RadioWorld
 from tests.node.tree_world import TreeWorld
@@ -77,7 +77,7 @@ def test_many_ids_share_one_room_and_what_was_admitted_stays(monkeypatch):
 
 def test_only_a_whole_snapshot_that_fits_ends_the_umbrella_of_a_crowded_link(monkeypatch):
     monkeypatch.setattr(room, "HEARD", 3 * ONE)
-    monkeypatch.setattr("node.routing.resync.GATHERED", 0)
+    monkeypatch.setattr("roamcast.node.routing.resync.GATHERED", 0)
     core, (link, other, _) = star()
     filters = tuple(parse(f"x = {n}") for n in range(10, 13))
     core.receive(other, wire.Sub((parse("y = 10"), parse("y = 11")), None))
@@ -104,7 +104,7 @@ def test_what_is_kept_of_lost_links_takes_room(monkeypatch):
 
 
 def test_one_link_cannot_take_all_room_and_an_honest_teller_does_not_try(monkeypatch):
-    monkeypatch.setattr("node.routing.told.MAX_TOLD_FOOTPRINT", 2 * WIDE(0).footprint)
+    monkeypatch.setattr("roamcast.node.routing.told.MAX_TOLD_FOOTPRINT", 2 * WIDE(0).footprint)
     monkeypatch.setattr(room, "OF_LINK", 4 * WIDE(0).footprint)
     core, (link, other, _) = star()
     core.receive(link, wire.Sub(tuple(map(WIDE, range(6))), None))

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from node import wire
-from node.filters import parse
-from node.ids import LinkId
-from node.routing import differences, resync
-from node.routing.backlog import Unlimited
-from node.routing.duplicates import MAX_SOURCES, WINDOW, SeenEvents
-from node.routing.table import MAX_FILTERS_PER_LINK, SubscriptionTable, parts
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.ids import LinkId
+from roamcast.node.routing import differences, resync
+from roamcast.node.routing.backlog import Unlimited
+from roamcast.node.routing.duplicates import MAX_SOURCES, WINDOW, SeenEvents
+from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, SubscriptionTable, parts
 from tests.node.tree_world import TreeWorld
 
 GRAY = parse('kind = "gray"')

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from node import wire
-from node.filters import parse
-from node.ids import LinkId
-from node.routing.duplicates import WINDOW, SeenEvents
-from node.routing.holding import Holding
-from node.routing.replaying import AGO
-from node.routing.table import digest_of
-from node.routing.told import Told
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.duplicates import WINDOW, SeenEvents
+from roamcast.node.routing.holding import Holding
+from roamcast.node.routing.replaying import AGO
+from roamcast.node.routing.table import digest_of
+from roamcast.node.routing.told import Told
 from tests.node.tree_world import TreeWorld
 
 A, B = parse('kind = "a"'), parse('kind = "b"')

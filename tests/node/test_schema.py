@@ -6,8 +6,8 @@ import copy
 
 import pytest
 
-from node import schema
-from node.schema import RecordType, SchemaError, Type
+from roamcast.node import schema
+from roamcast.node.schema import RecordType, SchemaError, Type
 
 GOOD = {
     "PING": {

@@ -7,12 +7,12 @@ import signal
 
 import pytest
 
-import topologies
-from emulation import runner
-from node.client import Client
-from node.config import NodeConfig
-from node.keyring import Keyring
-from node.shell import keyfile
+from roamcast import topologies
+from roamcast.emulation import runner
+from roamcast.node.client import Client
+from roamcast.node.config import NodeConfig
+from roamcast.node.keyring import Keyring
+from roamcast.node.shell import keyfile
 from tests.cli.command import here
 from tests.node import field_hosts
 from tests.node.field_hosts import as_root, hosts, joined, three  # noqa: F401  fixtures

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from node.routing.duplicates import MAX_SOURCES, STALE, WINDOW, SeenEvents
+from roamcast.node.routing.duplicates import MAX_SOURCES, STALE, WINDOW, SeenEvents
 from tests.node import memory
 
 
@@ -75,7 +75,7 @@ def test_the_numbers_between_events_take_no_marks():
 
 
 def test_a_full_filter_evicts_the_longest_unused_life_of_a_source_with_the_most(monkeypatch):
-    monkeypatch.setattr("node.routing.duplicates.MAX_SOURCES", 4)
+    monkeypatch.setattr("roamcast.node.routing.duplicates.MAX_SOURCES", 4)
     seen, lives = SeenEvents(), [(1, 1), (2, 1), (2, 2), (3, 1), (2, 1), (4, 1), (1, 1), (2, 1), (5, 1)]
     for life in lives:
         seen.first_time(*life, 1, 0.0)
@@ -83,7 +83,7 @@ def test_a_full_filter_evicts_the_longest_unused_life_of_a_source_with_the_most(
 
 
 def test_the_marks_of_all_sources_are_bounded(monkeypatch):
-    monkeypatch.setattr("node.routing.duplicates.MAX_MARKS", 1000)
+    monkeypatch.setattr("roamcast.node.routing.duplicates.MAX_MARKS", 1000)
     seen = SeenEvents()
     for source in range(30):
         for sequence in range(1, 101):

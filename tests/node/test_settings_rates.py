@@ -6,8 +6,8 @@ from typing import get_args
 
 import pytest
 
-from node import settings
-from topologies.radio import Radio
+from roamcast.node import settings
+from roamcast.topologies.radio import Radio
 
 
 @pytest.mark.parametrize(

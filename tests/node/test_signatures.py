@@ -11,13 +11,13 @@ from collections import Counter, defaultdict
 import cbor2
 import pytest
 
-from node import schema, signatures, signing, wire
-from node.broker import Broker
-from node.ids import Peer
-from node.keyring import Key, Keyring
-from node.routing import duplicates
-from node.routing.duplicates import SeenEvents
-from node.signing import Signing
+from roamcast.node import schema, signatures, signing, wire
+from roamcast.node.broker import Broker
+from roamcast.node.ids import Peer
+from roamcast.node.keyring import Key, Keyring
+from roamcast.node.routing import duplicates
+from roamcast.node.routing.duplicates import SeenEvents
+from roamcast.node.signing import Signing
 from tests.node import roaming_world
 from tests.node.radio_world import RadioWorld
 

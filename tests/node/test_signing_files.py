@@ -11,16 +11,16 @@ from types import SimpleNamespace
 
 import pytest
 
-import topologies
-from analysis.frames import datagrams
-from emulation import runner
-from emulation.dissect import Roamcast
-from node import signing, wire
-from node.client import Client, ClientError
-from node.config import NodeConfig
-from node.ids import Peer
-from node.roaming.client import RoamingClient
-from node.shell import keyfile, roster
+from roamcast import topologies
+from roamcast.analysis.frames import datagrams
+from roamcast.emulation import runner
+from roamcast.emulation.dissect import Roamcast
+from roamcast.node import signing, wire
+from roamcast.node.client import Client, ClientError
+from roamcast.node.config import NodeConfig
+from roamcast.node.ids import Peer
+from roamcast.node.roaming.client import RoamingClient
+from roamcast.node.shell import keyfile, roster
 from tests.cli.command import ENVIRONMENT, here
 from tests.node import field_hosts
 from tests.node.field_hosts import as_root, hosts, joined, three  # noqa: F401  fixtures

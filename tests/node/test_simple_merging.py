@@ -6,10 +6,10 @@ import random
 
 import pytest
 
-from node import wire
-from node.broker import RECONCILERS
-from node.filters import mergers, parse
-from node.routing.table import digest_of
+from roamcast.node import wire
+from roamcast.node.broker import RECONCILERS
+from roamcast.node.filters import mergers, parse
+from roamcast.node.routing.table import digest_of
 from tests.node import histories
 from tests.node.radio_world import RadioWorld
 from tests.node.test_transient import exchange

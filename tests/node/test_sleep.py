@@ -10,9 +10,9 @@ import pytest
 import trio
 import trio.testing
 
-from node import daemon
-from node.settings import Settings
-from node.shell.radio import Radio
+from roamcast.node import daemon
+from roamcast.node.settings import Settings
+from roamcast.node.shell.radio import Radio
 
 
 @pytest.mark.parametrize("asleep", [0, 300])

@@ -7,16 +7,16 @@ from random import Random
 
 import pytest
 
-from node import wire
-from node.exchange import coordinated
-from node.exchange.course import Course
-from node.filters import Constraint, Filter, Index, parse, zones
-from node.ids import LinkId
-from node.optimize.environment import BROKERS
-from node.roaming.session import Session
-from node.roaming.sessions import SWEPT
-from node.routing import backlog
-from node.routing.table import MAX_FILTERS_PER_LINK, SubscriptionTable, parts
+from roamcast.node import wire
+from roamcast.node.exchange import coordinated
+from roamcast.node.exchange.course import Course
+from roamcast.node.filters import Constraint, Filter, Index, parse, zones
+from roamcast.node.ids import LinkId
+from roamcast.node.optimize.environment import BROKERS
+from roamcast.node.roaming.session import Session
+from roamcast.node.roaming.sessions import SWEPT
+from roamcast.node.routing import backlog
+from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, SubscriptionTable, parts
 from tests.bench import members_crowd, members_inputs
 from tests.bench.members_inputs import Stopwatch, Victim
 from tests.node import optimize_world
@@ -201,7 +201,7 @@ SWEEPS = [pytest.param(faults, 600, marks=pytest.mark.slow) for faults in ("", "
 @pytest.mark.parametrize(("faults", "histories"), [("", 27), ("links", 9), ("brokers", 9), *SWEEPS])
 def test_exchanges_in_tiny_slices_keep_every_promise(faults, histories, monkeypatch):
     monkeypatch.setattr(backlog, "STEPS", 40)
-    monkeypatch.setattr("node.routing.table.MAX_PART", 1)
+    monkeypatch.setattr("roamcast.node.routing.table.MAX_PART", 1)
     seen, move = Counter(), Course._move
 
     def watched(course):
@@ -217,14 +217,14 @@ def test_exchanges_in_tiny_slices_keep_every_promise(faults, histories, monkeypa
 def test_unlock_overtakes_no_withdrawal_that_waits_at_a_broker_beyond_the_old_end(monkeypatch):
     """The new link was told a filter of its own far side, which then went through the whole tree and was withdrawn."""
     monkeypatch.setattr(backlog, "STEPS", 40)
-    monkeypatch.setattr("node.routing.table.MAX_PART", 1)
+    monkeypatch.setattr("roamcast.node.routing.table.MAX_PART", 1)
     assert History(39).run()["done"]
 
 
 def test_a_request_for_replay_that_meets_the_shut_old_link_is_not_lost(monkeypatch):
     """It had passed the new end before LOCK, so the new link was told the filter without it."""
     monkeypatch.setattr(backlog, "STEPS", 40)
-    monkeypatch.setattr("node.routing.table.MAX_PART", 1)
+    monkeypatch.setattr("roamcast.node.routing.table.MAX_PART", 1)
     assert History(27, "brokers").run()["done"]
 
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 
 import pytest
 
-from node import wire
-from node.routes import between
+from roamcast.node import wire
+from roamcast.node.routes import between
 from tests.node.roaming_world import World, one, published
 
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from node import passing, wire
-from node.ids import Peer
-from node.routing import flooding, repeats
-from node.trees import search
+from roamcast.node import passing, wire
+from roamcast.node.ids import Peer
+from roamcast.node.routing import flooding, repeats
+from roamcast.node.trees import search
 from tests.node.attacked_chain import Field, hello
 from tests.node.intruder import Intruder
 

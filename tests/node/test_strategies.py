@@ -7,14 +7,14 @@ from collections import Counter
 import pytest
 from hypothesis import given, settings
 
-from node import wire
-from node.broker import RECONCILERS
-from node.config import NodeConfig
-from node.filters import parse
-from node.reconcile.strawman import Strawman
-from node.routing import flooding, repeats
-from node.routing.events import EventForwarding
-from node.routing.hierarchical import HierarchicalForwarding
+from roamcast.node import wire
+from roamcast.node.broker import RECONCILERS
+from roamcast.node.config import NodeConfig
+from roamcast.node.filters import parse
+from roamcast.node.reconcile.strawman import Strawman
+from roamcast.node.routing import flooding, repeats
+from roamcast.node.routing.events import EventForwarding
+from roamcast.node.routing.hierarchical import HierarchicalForwarding
 from tests.node import histories
 from tests.node.radio_world import RadioWorld
 from tests.node.tree_world import TreeWorld

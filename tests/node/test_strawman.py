@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from node import wire
-from node.filters import parse
-from node.reconcile.strawman import Strawman
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.reconcile.strawman import Strawman
 from tests.node.tree_world import TreeWorld
 
 A, B = parse('kind = "a"'), parse('kind = "b"')

@@ -7,12 +7,12 @@ from contextlib import closing
 import pytest
 import trio
 
-from node import daemon
-from node.client import Client, ClientError
-from node.config import NodeConfig
-from node.control import Control
-from node.settings import Settings
-from node.shell.radio import Radio
+from roamcast.node import daemon
+from roamcast.node.client import Client, ClientError
+from roamcast.node.config import NodeConfig
+from roamcast.node.control import Control
+from roamcast.node.settings import Settings
+from roamcast.node.shell.radio import Radio
 
 FLOOD = NodeConfig(tree="none", strategy="flood")
 

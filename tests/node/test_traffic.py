@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 
-from node import filters, schema, wire
-from node.config import NodeConfig
-from node.ids import LinkId
-from node.traffic import Traffic
+from roamcast.node import filters, schema, wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.ids import LinkId
+from roamcast.node.traffic import Traffic
 
 
 def test_filters_are_counted_where_messages_carry_any():
@@ -45,7 +45,7 @@ def test_filters_are_counted_where_messages_carry_any():
 
 def test_no_message_with_filters_is_missed():
     """Each that may hold a filter, by the schema, says how many it holds."""
-    from node.traffic import _FILTERS
+    from roamcast.node.traffic import _FILTERS
 
     holding = {
         message.name

@@ -16,13 +16,13 @@ import random
 
 import pytest
 
-from node import wire
-from node.broker import RECONCILERS
-from node.event import id_of
-from node.filters import parse
-from node.routing import strategy
-from node.routing.forwarding import SubscriptionForwarding
-from node.routing.recent import Recent
+from roamcast.node import wire
+from roamcast.node.broker import RECONCILERS
+from roamcast.node.event import id_of
+from roamcast.node.filters import parse
+from roamcast.node.routing import strategy
+from roamcast.node.routing.forwarding import SubscriptionForwarding
+from roamcast.node.routing.recent import Recent
 from tests.node.test_mutations import MUTANTS
 from tests.node.tree_world import TreeWorld
 

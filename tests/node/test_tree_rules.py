@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from node import wire
-from node.ids import Peer
-from node.trees.join import WALK
-from node.trees.merge import DEEP, FORWARDS, OFFERS, REPEAT, Heard, Offer
-from node.trees.search import Candidate
+from roamcast.node import wire
+from roamcast.node.ids import Peer
+from roamcast.node.trees.join import WALK
+from roamcast.node.trees.merge import DEEP, FORWARDS, OFFERS, REPEAT, Heard, Offer
+from roamcast.node.trees.search import Candidate
 from tests.node.test_maodv import LINE, quiet
 
 RING = [(0, 1), (1, 2), (2, 3), (3, 4), (4, 0)]

@@ -12,11 +12,11 @@ from itertools import combinations
 
 import pytest
 
-from node import wire
-from node.filters import parse
-from node.ids import LinkId, Peer
-from node.routes import between
-from node.trees import Plan
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.routes import between
+from roamcast.node.trees import Plan
 from tests.node.radio_world import RadioWorld
 
 FILTERS = [parse(text) for text in ("x > 1", "x > 3", "x > 5", "x = 4", "x < 3", "*")]

@@ -10,11 +10,11 @@ from types import SimpleNamespace
 import trio
 import trio.testing
 
-from node import lines
-from node.control import Control
-from node.daemon import Port
-from node.settings import Settings
-from node.shell.radio import TURN, Radio
+from roamcast.node import lines
+from roamcast.node.control import Control
+from roamcast.node.daemon import Port
+from roamcast.node.settings import Settings
+from roamcast.node.shell.radio import TURN, Radio
 from tests.node.field_hosts import PATIENCE, own_port
 from tests.node.radio_world import RadioWorld
 

@@ -12,10 +12,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from node import filters as filter_language
-from node import schema, wire
-from node.ids import LinkId, Peer
-from node.keyring import Key
+from roamcast.node import filters as filter_language
+from roamcast.node import schema, wire
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.keyring import Key
 from tests.node.filter_strategies import filters
 from tests.node.message_strategies import hop_messages, inside_messages, peers
 from tests.node.sealed import SEAL, opened

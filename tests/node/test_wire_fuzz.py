@@ -12,8 +12,8 @@ import cbor2
 from hypothesis import given
 from hypothesis import strategies as st
 
-from node import filters, schema, wire
-from node.ids import Peer
+from roamcast.node import filters, schema, wire
+from roamcast.node.ids import Peer
 from tests.node.message_strategies import hop_messages, inside_messages, peers
 from tests.node.sealed import SEAL, opened
 

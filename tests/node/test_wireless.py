@@ -11,8 +11,8 @@ import sys
 
 import pytest
 
-from node import wireless
-from node.wireless import Interface, Network, Step, WirelessError
+from roamcast.node import wireless
+from roamcast.node.wireless import Interface, Network, Step, WirelessError
 from tests.node.field_hosts import environment
 
 # `iw dev` while wpa_supplicant runs on wlan3, in the guest
@@ -288,7 +288,7 @@ esac
     def run(*arguments: str, path: str = f"{tmp_path}:/usr/bin:/bin") -> subprocess.CompletedProcess:
         (tmp_path / "asked").write_text("")
         done = subprocess.run(
-            [sys.executable, "-P", "-m", "cli", "radio", *arguments],
+            [sys.executable, "-P", "-m", "roamcast.cli", "radio", *arguments],
             capture_output=True,
             text=True,
             env={**environment(), "PATH": path},
@@ -329,8 +329,8 @@ def test_what_is_not_said_or_not_installed(radio_command, tmp_path):
 
 
 def test_root_is_asked_for(monkeypatch, radio_command, tmp_path):
-    from cli import radio
-    from cli.errors import UserError
+    from roamcast.cli import radio
+    from roamcast.cli.errors import UserError
 
     monkeypatch.setenv("PATH", f"{tmp_path}:/usr/bin:/bin")
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
@@ -343,7 +343,7 @@ def test_root_is_asked_for(monkeypatch, radio_command, tmp_path):
 def test_a_file_without_a_radio_leaves_the_interface(tmp_path):
     (tmp_path / "node.toml").write_text('id = 1\ninterface = "eth0"\n')
     done = subprocess.run(
-        [sys.executable, "-P", "-m", "cli", "radio", "up", "--config", str(tmp_path / "node.toml")],
+        [sys.executable, "-P", "-m", "roamcast.cli", "radio", "up", "--config", str(tmp_path / "node.toml")],
         env=environment(),
         capture_output=True,
         text=True,

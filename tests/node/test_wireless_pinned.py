@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 
-from node import wireless
+from roamcast.node import wireless
 from tests.emulation.spaces import elsewhere
 from tests.node.field_hosts import as_root, ip
 

@@ -7,13 +7,13 @@ from collections import Counter
 
 import pytest
 
-from node import allowance, wire
-from node.config import NodeConfig
-from node.filters import parse
-from node.routing.damage import Damage
-from node.routing.wrapped import CATCH_UPS
-from node.schema import config, stabilization
-from node.seams import TreeStatus
+from roamcast.node import allowance, wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.filters import parse
+from roamcast.node.routing.damage import Damage
+from roamcast.node.routing.wrapped import CATCH_UPS
+from roamcast.node.schema import config, stabilization
+from roamcast.node.seams import TreeStatus
 from tests.node import healing, rebuilding
 from tests.node.healing import FAST, REFRESH, SLOW, VALUES
 from tests.node.radio_world import RadioWorld

@@ -7,8 +7,8 @@ import random
 
 import pytest
 
-from node.filters import parse
-from node.filters.zones import AXIS, POINT, ZoneError
+from roamcast.node.filters import parse
+from roamcast.node.filters.zones import AXIS, POINT, ZoneError
 from tests.node.jobs import common
 
 KINDS = ("a", "b", "c", 1, True, b"a")

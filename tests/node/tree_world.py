@@ -10,17 +10,17 @@ from __future__ import annotations
 
 from collections import deque
 
-from emulation.studies.overlay.scripted import Script, Scripted
-from node import reconcile
-from node.clients import Clients
-from node.config import NodeConfig
-from node.ids import LinkId, Peer
-from node.reconcile.strawman import Strawman
-from node.routing.duplicates import SeenEvents
-from node.routing.forwarding import SubscriptionForwarding
-from node.routing.hierarchical import HierarchicalForwarding
-from node.routing.strategy import Surroundings
-from node.routing.table import SubscriptionTable
+from roamcast.emulation.studies.overlay.scripted import Script, Scripted
+from roamcast.node import reconcile
+from roamcast.node.clients import Clients
+from roamcast.node.config import NodeConfig
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.reconcile.strawman import Strawman
+from roamcast.node.routing.duplicates import SeenEvents
+from roamcast.node.routing.forwarding import SubscriptionForwarding
+from roamcast.node.routing.hierarchical import HierarchicalForwarding
+from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.table import SubscriptionTable
 
 TICK = 0.01  # s that a step takes
 

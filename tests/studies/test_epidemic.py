@@ -8,13 +8,13 @@ import re
 
 import pytest
 
-import topologies
-from emulation.studies import simulators, sweep, tables, verdicts
-from emulation.studies.epidemic import EPIDEMIC, claims, figures
-from emulation.studies.epidemic.quantities import QUANTITIES
-from emulation.studies.evaluation import Panel
-from emulation.studies.overlay import Parameters
-from emulation.studies.reproduce import reproduce
+from roamcast import topologies
+from roamcast.emulation.studies import simulators, sweep, tables, verdicts
+from roamcast.emulation.studies.epidemic import EPIDEMIC, claims, figures
+from roamcast.emulation.studies.epidemic.quantities import QUANTITIES
+from roamcast.emulation.studies.evaluation import Panel
+from roamcast.emulation.studies.overlay import Parameters
+from roamcast.emulation.studies.reproduce import reproduce
 from tests.cli.command import here
 
 

@@ -37,5 +37,5 @@ def test_no_file_of_the_current_folder_runs(tmp_path, words):
     made(poisoned(folder, marker := tmp_path / "ran"))
     (folder / "batch").write_text('{"key": "a", "parameters": {"dispatchers": 12, "available": 12}}\n')
     command = [*as_installed(tmp_path), *words, "--out", "out"]
-    subprocess.run(command, cwd=folder, env=ENVIRONMENT | {"PYTHONPATH": str(ROOT)}, check=True)
+    subprocess.run(command, cwd=folder, env=ENVIRONMENT | {"PYTHONPATH": f"{ROOT}/src:{ROOT}"}, check=True)
     assert not marker.exists(), marker.read_text()

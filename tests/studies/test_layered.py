@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from emulation.studies import simulators, sweep
-from emulation.studies.layered import LAYERED
-from emulation.studies.layered.figures import PRINTED, scalar
-from emulation.studies.points import Point, Tables
-from emulation.studies.verdicts import judge
+from roamcast.emulation.studies import simulators, sweep
+from roamcast.emulation.studies.layered import LAYERED
+from roamcast.emulation.studies.layered.figures import PRINTED, scalar
+from roamcast.emulation.studies.points import Point, Tables
+from roamcast.emulation.studies.verdicts import judge
 
 
 def test_a_small_run_of_each_panel_has_its_quantity():

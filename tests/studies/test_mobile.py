@@ -9,12 +9,12 @@ import math
 
 import pytest
 
-import topologies
-from emulation.studies import results, simulators, sweep, tables, verdicts
-from emulation.studies.mobile import MOBILE, plain
-from emulation.studies.mobile.figures import panels
-from emulation.studies.mobile.quantities import SCALAR
-from emulation.studies.reproduce import reproduce
+from roamcast import topologies
+from roamcast.emulation.studies import results, simulators, sweep, tables, verdicts
+from roamcast.emulation.studies.mobile import MOBILE, plain
+from roamcast.emulation.studies.mobile.figures import panels
+from roamcast.emulation.studies.mobile.quantities import SCALAR
+from roamcast.emulation.studies.reproduce import reproduce
 from tests.cli.command import here
 
 SMALL = dataclasses.replace(MOBILE, panels=panels("hosts", "number of hosts", ("hosts", (6, 9)), "hosts", True))

@@ -9,19 +9,19 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from emulation.studies import overlay
-from emulation.studies.overlay import Parameters
-from emulation.studies.overlay.events import CLIENT, PatternTable, Text, pattern, useful
-from emulation.studies.overlay.graph import Graph, balanced, renamed, scattered
-from emulation.studies.overlay.network import Network, Storm, loses
-from emulation.studies.overlay.run import Run
-from emulation.studies.overlay.script import write
-from emulation.studies.overlay.sizes import COUNTED, numbers
-from node import wire
-from node.broker import RECOVERIES
-from node.ids import LinkId
-from node.routing.table import SubscriptionTable
-from node.wire import Event, Sub
+from roamcast.emulation.studies import overlay
+from roamcast.emulation.studies.overlay import Parameters
+from roamcast.emulation.studies.overlay.events import CLIENT, PatternTable, Text, pattern, useful
+from roamcast.emulation.studies.overlay.graph import Graph, balanced, renamed, scattered
+from roamcast.emulation.studies.overlay.network import Network, Storm, loses
+from roamcast.emulation.studies.overlay.run import Run
+from roamcast.emulation.studies.overlay.script import write
+from roamcast.emulation.studies.overlay.sizes import COUNTED, numbers
+from roamcast.node import wire
+from roamcast.node.broker import RECOVERIES
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.table import SubscriptionTable
+from roamcast.node.wire import Event, Sub
 
 SMALL = {"dispatchers": 20, "available": 20, "patterns": 3, "subscribers": 0.4}
 
@@ -178,7 +178,7 @@ def test_effects_have_the_cause_of_what_set_them_off():
 
 
 def test_a_storm_is_ended(monkeypatch):
-    monkeypatch.setattr("emulation.studies.overlay.network.MOST", 50)
+    monkeypatch.setattr("roamcast.emulation.studies.overlay.network.MOST", 50)
     with pytest.raises(Storm, match="never stop"):
         overlay.run(Parameters(**SMALL))
 
@@ -306,7 +306,7 @@ def test_a_recovered_event_is_for_those_who_wanted_it_when_it_was_published():
 
 
 def test_every_message_of_recovery_has_a_size():
-    from node import schema
+    from roamcast.node import schema
 
     recovering = {table.class_name for table in schema.messages().values() if table.family == "recovery"}
     pieces = {"Part"}  # of what is larger than a datagram; here there are none
@@ -371,8 +371,8 @@ def test_bad_parameters_are_told(values, said):
 
 def test_no_type_of_message_escapes_the_count():
     """What carries patterns is known as such, so that a new message cannot be weighed as an empty one."""
-    from emulation.studies.overlay.sizes import PATTERNS
-    from node import schema
+    from roamcast.emulation.studies.overlay.sizes import PATTERNS
+    from roamcast.node import schema
 
     carrying = {
         table.class_name

@@ -9,8 +9,8 @@ import sys
 
 import pytest
 
-from emulation.studies import overlay, results
-from emulation.studies.batch import batch
+from roamcast.emulation.studies import overlay, results
+from roamcast.emulation.studies.batch import batch
 from tests.cli.command import ENVIRONMENT, here
 
 
@@ -128,7 +128,7 @@ def test_files_and_folders_that_will_not_do_are_one_line(tmp_path, command):
         assert (done.returncode, done.stdout) == (2, "") and done.stderr.startswith(f"roamcast: {said}"), done.stderr
         assert len(done.stderr.splitlines()) == 1
     closed = subprocess.run(
-        ["sh", "-c", f"exec {sys.executable} -m cli {command} --batch - --out out <&-"],
+        ["sh", "-c", f"exec {sys.executable} -m roamcast.cli {command} --batch - --out out <&-"],
         cwd=tmp_path,
         env=ENVIRONMENT,
         capture_output=True,
@@ -152,9 +152,9 @@ def test_what_one_run_is_given_is_used_or_refused(tmp_path, given, said):
 
 
 def test_a_storm_is_told_in_a_line(tmp_path, monkeypatch, capsys):
-    from cli.main import main
+    from roamcast.cli.main import main
 
-    monkeypatch.setattr("emulation.studies.overlay.network.MOST", 200)
+    monkeypatch.setattr("roamcast.emulation.studies.overlay.network.MOST", 200)
     assert main(["reproduce", "overlay", "dispatchers=20", "available=20"]) == 2
     assert "more than 200 actions" in (said := capsys.readouterr().err) and "use a shorter duration" in said
 

@@ -8,16 +8,16 @@ from dataclasses import replace
 import pytest
 from pytest import approx
 
-from emulation.studies import results, simulators, sweep, tables, verdicts
-from emulation.studies.overlay.events import pattern
-from emulation.studies.overlay.exchanges import Experiment, Parameters
-from emulation.studies.planned import PLANNED
-from emulation.studies.planned.figures import by_length
-from emulation.studies.points import Point, Tables
-from emulation.studies.reproduce import reproduce
-from node import wire
-from node.exchange.colors import Colors
-from node.exchange.course import Course
+from roamcast.emulation.studies import results, simulators, sweep, tables, verdicts
+from roamcast.emulation.studies.overlay.events import pattern
+from roamcast.emulation.studies.overlay.exchanges import Experiment, Parameters
+from roamcast.emulation.studies.planned import PLANNED
+from roamcast.emulation.studies.planned.figures import by_length
+from roamcast.emulation.studies.points import Point, Tables
+from roamcast.emulation.studies.reproduce import reproduce
+from roamcast.node import wire
+from roamcast.node.exchange.colors import Colors
+from roamcast.node.exchange.course import Course
 from tests.cli.command import here
 
 SMALL = {"brokers": 12, "publishers": 4, "domains": 3}

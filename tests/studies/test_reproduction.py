@@ -19,15 +19,15 @@ from pathlib import Path
 import pytest
 from scipy import stats
 
-from analysis import AnalysisError
-from emulation.studies import draw, engine, results, simulators, sweep, tables, verdicts
-from emulation.studies.dynamic_topology import DYNAMIC_TOPOLOGY, claims, cost
-from emulation.studies.dynamic_topology.figures import curves
-from emulation.studies.epidemic import EPIDEMIC
-from emulation.studies.evaluation import Panel, Series
-from emulation.studies.mobile import MOBILE
-from emulation.studies.reproduce import reproduce
-from node import schema
+from roamcast.analysis import AnalysisError
+from roamcast.emulation.studies import draw, engine, results, simulators, sweep, tables, verdicts
+from roamcast.emulation.studies.dynamic_topology import DYNAMIC_TOPOLOGY, claims, cost
+from roamcast.emulation.studies.dynamic_topology.figures import curves
+from roamcast.emulation.studies.epidemic import EPIDEMIC
+from roamcast.emulation.studies.evaluation import Panel, Series
+from roamcast.emulation.studies.mobile import MOBILE
+from roamcast.emulation.studies.reproduce import reproduce
+from roamcast.node import schema
 from tests.cli.command import here
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -105,7 +105,7 @@ def test_intervals_are_students():
 
 
 def test_figures_are_12_to_29_and_their_parameters_exist():
-    from emulation.studies.overlay import Parameters
+    from roamcast.emulation.studies.overlay import Parameters
 
     assert DYNAMIC_TOPOLOGY.figures == tuple(range(12, 30))
     told = DYNAMIC_TOPOLOGY.readings | {"memory": "told"}
@@ -311,7 +311,7 @@ def test_the_processes_of_a_sweep_end_behind_their_caller(tmp_path):
     """However it ends: nothing is left that works for nobody."""
     program = (
         f"import sys; sys.path.insert(0, {str(ROOT)!r})\n"
-        "from emulation.studies import engine, results, simulators\n"
+        "from roamcast.emulation.studies import engine, results, simulators\n"
         "from tests.studies.test_reproduction import SMALL\n"
         "runs = [SMALL | {'rate': 3, 'publish': 40.0, 'seed': seed} for seed in range(1, 200)]\n"
         "from pathlib import Path\n"
@@ -367,7 +367,7 @@ def test_an_interrupted_sweep_keeps_what_is_done(tmp_path):
     program = f"""
 import sys
 sys.path.insert(0, {str(ROOT)!r})
-from emulation.studies import reproduce
+from roamcast.emulation.studies import reproduce
 from tests.studies.test_reproduction import slow
 reproduce.reproduce(slow(), __import__("pathlib").Path({str(out)!r}), (14,), seeds=30)
 """
@@ -491,9 +491,9 @@ def test_the_totals_of_a_run_are_its_events_and_what_is_sent_once_links_break():
 def test_what_the_command_line_offers_is_what_the_simulator_knows():
     import argparse
 
-    from cli import reproduce as command
-    from emulation.studies import page
-    from emulation.studies.overlay.parameters import MEMORIES, REPLACEMENTS
+    from roamcast.cli import reproduce as command
+    from roamcast.emulation.studies import page
+    from roamcast.emulation.studies.overlay.parameters import MEMORIES, REPLACEMENTS
 
     whole = argparse.ArgumentParser()
     command.add_arguments(whole)

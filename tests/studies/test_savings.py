@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 from pytest import approx
 
-import topologies
-from emulation.studies.measure import tables_of
-from emulation.studies.savings import describe, estimate
+from roamcast import topologies
+from roamcast.emulation.studies.measure import tables_of
+from roamcast.emulation.studies.savings import describe, estimate
 from tests.bench.bench_savings import simulated
 
 FORK = {  # the radio links form a tree: 0 - 1 - 2 - 3, and 1 - 4

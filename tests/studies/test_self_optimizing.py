@@ -9,10 +9,10 @@ import numpy as np
 import pytest
 from pytest import approx
 
-from emulation.studies import draw, results, sweep, tables, verdicts
-from emulation.studies.overlay.optimizing import DEFAULTS, SEED
-from emulation.studies.reproduce import reproduce
-from emulation.studies.self_optimizing import SELF_OPTIMIZING as EVALUATION
+from roamcast.emulation.studies import draw, results, sweep, tables, verdicts
+from roamcast.emulation.studies.overlay.optimizing import DEFAULTS, SEED
+from roamcast.emulation.studies.reproduce import reproduce
+from roamcast.emulation.studies.self_optimizing import SELF_OPTIMIZING as EVALUATION
 from tests.cli.command import here
 
 

@@ -11,15 +11,15 @@ import pytest
 from pytest import approx
 from scipy.sparse.csgraph import minimum_spanning_tree
 
-from emulation.studies.overlay import jobs, underlay, world
-from emulation.studies.overlay.caches import event_id
-from emulation.studies.overlay.costs import Costs, Tree, lower_bound
-from emulation.studies.overlay.jobs import Scenario, Workload
-from emulation.studies.overlay.meter import BIN
-from emulation.studies.overlay.optimizing import TICK, Experiment, Settings
-from emulation.studies.overlay.scripted import Script
-from node import wire
-from node.broker import OPTIMIZERS
+from roamcast.emulation.studies.overlay import jobs, underlay, world
+from roamcast.emulation.studies.overlay.caches import event_id
+from roamcast.emulation.studies.overlay.costs import Costs, Tree, lower_bound
+from roamcast.emulation.studies.overlay.jobs import Scenario, Workload
+from roamcast.emulation.studies.overlay.meter import BIN
+from roamcast.emulation.studies.overlay.optimizing import TICK, Experiment, Settings
+from roamcast.emulation.studies.overlay.scripted import Script
+from roamcast.node import wire
+from roamcast.node.broker import OPTIMIZERS
 
 SMALL = Scenario(seed=1, ticks=4000, brokers=14, jobs=4, subscribers=3)
 

@@ -11,14 +11,14 @@ from pathlib import Path
 import pytest
 from pytest import approx
 
-from analysis.markov import CompleteTree
-from emulation.studies import draw, results, simulators, sweep, tables, verdicts
-from emulation.studies.overlay.hierarchy import Hierarchy, Parameters
-from emulation.studies.points import Point, Tables
-from emulation.studies.reproduce import reproduce
-from emulation.studies.self_stabilizing import SELF_STABILIZING as EVALUATION
-from emulation.studies.self_stabilizing.claims import break_even, compare
-from emulation.studies.self_stabilizing.figures import SETTINGS, SIZES
+from roamcast.analysis.markov import CompleteTree
+from roamcast.emulation.studies import draw, results, simulators, sweep, tables, verdicts
+from roamcast.emulation.studies.overlay.hierarchy import Hierarchy, Parameters
+from roamcast.emulation.studies.points import Point, Tables
+from roamcast.emulation.studies.reproduce import reproduce
+from roamcast.emulation.studies.self_stabilizing import SELF_STABILIZING as EVALUATION
+from roamcast.emulation.studies.self_stabilizing.claims import break_even, compare
+from roamcast.emulation.studies.self_stabilizing.figures import SETTINGS, SIZES
 from tests.cli.command import here
 
 SMALL = Parameters(subscriptions=20_000, lifetime=60, refresh=60, classes=2, events=5, seed=1)

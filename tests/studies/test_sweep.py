@@ -13,15 +13,15 @@ from types import ModuleType
 
 import pytest
 
-import topologies
-from analysis import AnalysisError, analyse, table
-from analysis.metrics import METRICS
-from cli import sweep as sweep_command
-from emulation import runner
-from emulation.studies import results, seeds, simulators, study
-from mobility import outside
+from roamcast import topologies
+from roamcast.analysis import AnalysisError, analyse, table
+from roamcast.analysis.metrics import METRICS
+from roamcast.cli import sweep as sweep_command
+from roamcast.emulation import runner
+from roamcast.emulation.studies import results, seeds, simulators, study
+from roamcast.mobility import outside
+from roamcast.topologies import study as studies
 from tests.cli.command import ENVIRONMENT, here, roamcast, start
-from topologies import study as studies
 
 BASE = """
 [run]
@@ -399,7 +399,7 @@ def test_a_log_or_a_model_of_other_content_is_another_run(tmp_path, monkeypatch)
     )
     monkeypatch.setenv("ROAMCAST_MOBILITY", str(tmp_path / "still.py"))
     model = (
-        "from mobility import Movement, Trajectory\nimport numpy as np\ndef "
+        "from roamcast.mobility import Movement, Trajectory\nimport numpy as np\ndef "
         "still(hosts, duration, seed):\n    return Movement([str(h) for h in range(hosts)], "
         "[Trajectory(np.zeros(1), np.array([[{}, 0.0]])) for h in range(hosts)], "
         "duration)\nMODELS = {{'still': still}}\n"

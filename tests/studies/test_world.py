@@ -3,10 +3,10 @@
 import numpy as np
 from pytest import approx
 
-from emulation.studies.overlay.events import CLIENT, Text, pattern
-from emulation.studies.overlay.world import World
-from node import wire
-from node.config import NodeConfig
+from roamcast.emulation.studies.overlay.events import CLIENT, Text, pattern
+from roamcast.emulation.studies.overlay.world import World
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
 
 DELAYS = np.array([[0, 0.01, 0.005], [0.01, 0, 0.02], [0.005, 0.02, 0]])
 

@@ -11,8 +11,8 @@ from collections import defaultdict
 from pathlib import Path
 from typing import NamedTuple
 
-from emulation import records
-from node.filters import parse
+from roamcast.emulation import records
+from roamcast.node.filters import parse
 
 KINDS = ("radio_up", "radio_down", "link_gained", "link_lost")
 

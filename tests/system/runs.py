@@ -9,8 +9,8 @@ import re
 import socket
 from pathlib import Path
 
-import topologies
-from emulation import records, runner
+from roamcast import topologies
+from roamcast.emulation import records, runner
 
 ROOT = Path(__file__).resolve().parents[2]
 LIBRARY = ROOT / "topologies"

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-import topologies
-from analysis import run as analysed
-from analysis.findings import findings
-from analysis.local import Local
-from emulation import runner
-from emulation.workload import WorkloadError
+from roamcast import topologies
+from roamcast.analysis import run as analysed
+from roamcast.analysis.findings import findings
+from roamcast.analysis.local import Local
+from roamcast.emulation import runner
+from roamcast.emulation.workload import WorkloadError
 from tests.system import runs
 
 ON = runs.CHAIN + '[node]\nadvertisements = "on"\n'

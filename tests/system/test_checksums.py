@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 import trio
 
-from emulation.collect import collect
-from emulation.fieldlog import survey
-from node.config import NodeConfig
-from node.shell.logs import FieldRecords, pieces
+from roamcast.emulation.collect import collect
+from roamcast.emulation.fieldlog import survey
+from roamcast.node.config import NodeConfig
+from roamcast.node.shell.logs import FieldRecords, pieces
 from tests.system.test_collect import a_life
 
 pytestmark = pytest.mark.usefixtures("quick_disk")

@@ -14,9 +14,9 @@ from pathlib import Path
 
 import pytest
 
-from emulation.collect import CollectError, collect
-from node.config import NodeConfig
-from node.schema import checksum
+from roamcast.emulation.collect import CollectError, collect
+from roamcast.node.config import NodeConfig
+from roamcast.node.schema import checksum
 from tests.node.field_hosts import environment
 
 
@@ -44,7 +44,7 @@ def test_files_that_cannot_be_put_together_are_one_sentence(tmp_path, make, says
     (tmp_path / "in").mkdir()
     make(tmp_path / "in")
     done = subprocess.run(
-        [sys.executable, "-P", "-m", "cli", "collect", tmp_path / "in", "--out", tmp_path / "run"],
+        [sys.executable, "-P", "-m", "roamcast.cli", "collect", tmp_path / "in", "--out", tmp_path / "run"],
         env=environment(),
         capture_output=True,
         text=True,
@@ -63,7 +63,7 @@ def test_damaged_lines_and_torn_ends_are_left_out_and_said(tmp_path):
     (tmp_path / "0.jsonl").write_text(good + damage + '{"t":4.0,"node":0,"kind":"tra')
     shutil.copy(tmp_path / "0.jsonl", tmp_path / "0.jsonl.bak")  # no piece
     done = subprocess.run(
-        [sys.executable, "-P", "-m", "cli", "collect", tmp_path / "0.jsonl", "--out", tmp_path / "run"],
+        [sys.executable, "-P", "-m", "roamcast.cli", "collect", tmp_path / "0.jsonl", "--out", tmp_path / "run"],
         env=environment(),
         capture_output=True,
         text=True,
@@ -339,7 +339,7 @@ def test_what_finds_no_room_leaves_nothing_that_looks_like_a_run(tmp_path):
         while file.tell() < 4 * longest:
             file.write(b'{"t":1e4,"node":0,"kind":"clock","wall":%d}\n' % (1.7e9 - file.tell()))
     done = subprocess.run(
-        [sys.executable, "-P", "-m", "cli", "collect", cards, "--out", tmp_path / "run"],
+        [sys.executable, "-P", "-m", "roamcast.cli", "collect", cards, "--out", tmp_path / "run"],
         env=environment(),
         capture_output=True,
         text=True,
@@ -413,7 +413,7 @@ def test_of_several_walks_one_is_taken_and_the_others_are_named_and_can_be_taken
         ):
             collect([cards], tmp_path / "none", NodeConfig(), number)
     done = subprocess.run(
-        [sys.executable, "-P", "-m", "cli", "collect", cards, "--out", tmp_path / "run", "--walk", "2"],
+        [sys.executable, "-P", "-m", "roamcast.cli", "collect", cards, "--out", tmp_path / "run", "--walk", "2"],
         env=environment(),
         capture_output=True,
         text=True,

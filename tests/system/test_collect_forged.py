@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from emulation import records
-from emulation.collect import collect
-from node import schema
+from roamcast.emulation import records
+from roamcast.emulation.collect import collect
+from roamcast.node import schema
 from tests.system.test_collect import WALK, a_life, record, write
 
 

@@ -6,14 +6,14 @@ from dataclasses import asdict
 
 import pytest
 
-from analysis import run as runs
-from analysis.findings import Findings, findings
-from analysis.local import Local
-from emulation import records
-from emulation.collect import CollectError, collect
-from node import schema
-from node.config import NodeConfig
-from node.schema.config import shared
+from roamcast.analysis import run as runs
+from roamcast.analysis.findings import Findings, findings
+from roamcast.analysis.local import Local
+from roamcast.emulation import records
+from roamcast.emulation.collect import CollectError, collect
+from roamcast.node import schema
+from roamcast.node.config import NodeConfig
+from roamcast.node.schema.config import shared
 from tests.system.test_collect import HASH, WALK, WANTED, a_life, record, write
 
 

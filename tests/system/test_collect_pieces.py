@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from emulation.collect import collect
-from emulation.fieldlog import BETWEEN, UNREPEATED
-from node.config import NodeConfig
-from node.exchange.course import FALLBACKS, REFUSALS
-from node.schema.words import words
+from roamcast.emulation.collect import collect
+from roamcast.emulation.fieldlog import BETWEEN, UNREPEATED
+from roamcast.node.config import NodeConfig
+from roamcast.node.exchange.course import FALLBACKS, REFUSALS
+from roamcast.node.schema.words import words
 from tests.system.test_collect import HASH, a_life, record, write, written
 from tests.system.test_collect_forged import with_records
 

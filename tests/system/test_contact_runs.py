@@ -10,16 +10,15 @@ import pandas as pd
 import pytest
 from pyarrow import csv
 
-import mobility
-import topologies
-from analysis import AnalysisError, over, report, sides
-from analysis import run as analysed
-from analysis.findings import findings
-from analysis.local import Local
-from analysis.summary import Summary
-from emulation import runner
-from emulation.studies import analysed as swept
-from mobility import Trajectory
+from roamcast import mobility, topologies
+from roamcast.analysis import AnalysisError, over, report, sides
+from roamcast.analysis import run as analysed
+from roamcast.analysis.findings import findings
+from roamcast.analysis.local import Local
+from roamcast.analysis.summary import Summary
+from roamcast.emulation import runner
+from roamcast.emulation.studies import analysed as swept
+from roamcast.mobility import Trajectory
 from tests.system import runs, test_netns
 
 RUN = {"duration": 30, "deadline": 2, "capture": False}

@@ -7,13 +7,13 @@ from pathlib import Path
 import pyarrow.parquet as pq
 import pytest
 
-from analysis import ingest, portion, remarks
-from analysis import run as runs
-from analysis.local import Local
-from emulation import records
-from emulation.collect import collect
-from node import schema
-from node.schema.copies import FAULTY, ONCE
+from roamcast.analysis import ingest, portion, remarks
+from roamcast.analysis import run as runs
+from roamcast.analysis.local import Local
+from roamcast.emulation import records
+from roamcast.emulation.collect import collect
+from roamcast.node import schema
+from roamcast.node.schema.copies import FAULTY, ONCE
 from tests.system.test_collect import WALK, a_life, line_of, record, write
 from tests.system.test_collect_forged import delivery, with_records
 from tests.system.test_collect_notes import reporting

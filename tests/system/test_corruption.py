@@ -8,21 +8,21 @@ import math
 import pandas as pd
 import pytest
 
-import topologies
-from analysis import flaws, healing, report, run
-from analysis.findings import findings
-from analysis.healing import HARMLESS, HEALED, LATE, NEVER, UNJUDGED
-from analysis.local import Local
-from analysis.routing import Place, Routing
-from analysis.summary import Summary
-from emulation import records, runner
-from node import journal
-from node.schema import config
-from node.shell.kinds import of_the_shell
+from roamcast import topologies
+from roamcast.analysis import flaws, healing, report, run
+from roamcast.analysis.findings import findings
+from roamcast.analysis.healing import HARMLESS, HEALED, LATE, NEVER, UNJUDGED
+from roamcast.analysis.local import Local
+from roamcast.analysis.routing import Place, Routing
+from roamcast.analysis.summary import Summary
+from roamcast.emulation import records, runner
+from roamcast.node import journal
+from roamcast.node.schema import config
+from roamcast.node.shell.kinds import of_the_shell
+from roamcast.topologies.corruption import corruptible
 from tests.analysis.test_causes import LIMITS
 from tests.system import runs
 from tests.system.test_netns import pytestmark as in_namespaces
-from topologies.corruption import corruptible
 
 TIMES = {"lease": 2, "refresh": 1, "hop_delay_max": 0.1}
 LEASED, WRAPPED = {"strategy": "leased", **TIMES}, {"strategy": "wrapped", **TIMES}

@@ -16,11 +16,11 @@ from pathlib import Path
 
 import pytest
 
-from emulation.alignment import DATAGRAMS, MACHINE, REFERENCE
-from emulation.collect import collect, lines
-from node.client import Client
-from node.config import NodeConfig
-from node.shell.logs import pieces
+from roamcast.emulation.alignment import DATAGRAMS, MACHINE, REFERENCE
+from roamcast.emulation.collect import collect, lines
+from roamcast.node.client import Client
+from roamcast.node.config import NodeConfig
+from roamcast.node.shell.logs import pieces
 from tests.node.field_hosts import Host, as_root, environment, hosts, received
 
 __all__ = ["hosts"]  # a fixture
@@ -170,7 +170,7 @@ def assert_aligned(found, cards: list[Path]) -> None:
 
 
 def assert_analysed(run: Path) -> None:
-    from analysis import analyse
+    from roamcast.analysis import analyse
 
     summary = analyse(run)
     numbers = summary.numbers[0]

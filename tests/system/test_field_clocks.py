@@ -7,12 +7,12 @@ from collections.abc import Callable, Mapping
 
 import pytest
 
-from analysis.run import read
-from emulation.alignment import Life
-from emulation.collect import Collected, collect
-from emulation.sleep import Jump, Sleeps
-from node.config import NodeConfig
-from node.shell.thinning import thin
+from roamcast.analysis.run import read
+from roamcast.emulation.alignment import Life
+from roamcast.emulation.collect import Collected, collect
+from roamcast.emulation.sleep import Jump, Sleeps
+from roamcast.node.config import NodeConfig
+from roamcast.node.shell.thinning import thin
 from tests.system.test_collect import WALK, a_life, record, write, written
 
 DELAY = 0.005  # s, of every event

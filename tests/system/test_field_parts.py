@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from emulation.collect import collect
-from node.config import NodeConfig
+from roamcast.emulation.collect import collect
+from roamcast.node.config import NodeConfig
 from tests.system.test_collect import a_life, record, reports, write
 
 

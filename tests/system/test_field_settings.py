@@ -8,12 +8,12 @@ from dataclasses import replace
 
 import pytest
 
-import topologies
-from cli import collect
-from emulation import fieldlog, runner
-from emulation.fieldsettings import SIGNS, contradictions
-from node import schema
-from node.config import NodeConfig
+from roamcast import topologies
+from roamcast.cli import collect
+from roamcast.emulation import fieldlog, runner
+from roamcast.emulation.fieldsettings import SIGNS, contradictions
+from roamcast.node import schema
+from roamcast.node.config import NodeConfig
 from tests.analysis.injections import FORK, burst, flips, scenario
 from tests.system.test_collect import a_life, reports, write
 

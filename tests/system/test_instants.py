@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-import topologies
-from emulation.worlds.sim.observe import observe
+from roamcast import topologies
+from roamcast.emulation.worlds.sim.observe import observe
 from tests.system import runs
 from tests.system.test_netns import LIMITS, _supported
 

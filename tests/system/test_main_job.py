@@ -18,11 +18,11 @@ pytestmark = pytest.mark.needs("java")
 
 
 def command(*arguments: object) -> list[str]:
-    return [sys.executable, "-m", "cli", *map(str, arguments)]
+    return [sys.executable, "-m", "roamcast.cli", *map(str, arguments)]
 
 
 def environment() -> dict[str, str]:
-    return {**os.environ, "PYTHONPATH": str(ROOT)}
+    return {**os.environ, "PYTHONPATH": f"{ROOT}/src:{ROOT}"}
 
 
 def test_a_run_ends_with_its_table_and_its_report(tmp_path):

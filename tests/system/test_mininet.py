@@ -12,14 +12,14 @@ from pathlib import Path
 
 import pytest
 
-from emulation import addresses, capture
-from emulation.linux import kernel
-from emulation.propagation import Locator
-from emulation.worlds.mininet import network
-from node import wire
+from roamcast.emulation import addresses, capture
+from roamcast.emulation.linux import kernel
+from roamcast.emulation.propagation import Locator
+from roamcast.emulation.worlds.mininet import network
+from roamcast.node import wire
+from roamcast.topologies import load
 from tests.system import runs
 from tests.system.test_port import device, node, publish
-from topologies import load
 
 PATIENCE = 300.0  # s: a station takes seconds to make on a slow machine
 RANGE = 150.0
@@ -98,7 +98,7 @@ def started(folder: Path, text: str) -> subprocess.Popen:
             sys.executable,
             "-P",
             "-m",
-            "cli",
+            "roamcast.cli",
             "run",
             str(runs.scenario_file(folder, text)),
             "--no-analysis",
@@ -108,7 +108,7 @@ def started(folder: Path, text: str) -> subprocess.Popen:
         text=True,
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
-        env={**os.environ, "PYTHONPATH": str(runs.ROOT)},
+        env={**os.environ, "PYTHONPATH": f"{runs.ROOT}/src:{runs.ROOT}"},
     )
     end = time.monotonic() + PATIENCE
     while not (folder / "run" / "live.json").exists():

@@ -17,16 +17,16 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-import mobility
-from emulation import addresses, airtime, capture, rundir
-from emulation.linux import kernel
-from emulation.realtime import probe
-from emulation.world import WorldError
-from emulation.worlds.netns.world import FABRIC
-from node import schema, wire
-from node.schema.air import AROUND, DIFS, ETHERNET_BYTES
+from roamcast import mobility
+from roamcast.emulation import addresses, airtime, capture, rundir
+from roamcast.emulation.linux import kernel
+from roamcast.emulation.realtime import probe
+from roamcast.emulation.world import WorldError
+from roamcast.emulation.worlds.netns.world import FABRIC
+from roamcast.node import schema, wire
+from roamcast.node.schema.air import AROUND, DIFS, ETHERNET_BYTES
+from roamcast.topologies.scenario import UnitDiskRadio
 from tests.system import runs
-from topologies.scenario import UnitDiskRadio
 
 PATIENCE = 300.0  # s
 LATE = 0.2  # s: later than that and it is the machine that a run shows
@@ -75,13 +75,24 @@ pytestmark = [pytest.mark.skipif(bool(_supported()), reason=_supported() or "sup
 
 
 def environment() -> dict[str, str]:
-    return {**os.environ, "PYTHONPATH": str(runs.ROOT)}
+    return {**os.environ, "PYTHONPATH": f"{runs.ROOT}/src:{runs.ROOT}"}
 
 
 @contextlib.contextmanager
 def going(scenario: Path, out: Path, *more: str):
     """`roamcast run` of a scenario in a process of its own, once its run has begun."""
-    command = [sys.executable, "-P", "-m", "cli", "run", str(scenario), "--out", str(out), "--no-analysis", *more]
+    command = [
+        sys.executable,
+        "-P",
+        "-m",
+        "roamcast.cli",
+        "run",
+        str(scenario),
+        "--out",
+        str(out),
+        "--no-analysis",
+        *more,
+    ]
     process = subprocess.Popen(command, env=environment(), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
     try:
         until(lambda: (out / "live.json").exists() or process.poll() is not None, "the run does not begin")
@@ -103,7 +114,11 @@ def until(condition, what: str):
 
 def command(*words: str) -> subprocess.CompletedProcess:
     return subprocess.run(
-        [sys.executable, "-P", "-m", "cli", *words], env=environment(), capture_output=True, text=True, timeout=PATIENCE
+        [sys.executable, "-P", "-m", "roamcast.cli", *words],
+        env=environment(),
+        capture_output=True,
+        text=True,
+        timeout=PATIENCE,
     )
 
 
@@ -334,7 +349,7 @@ def test_people_at_a_host(tmp_path):
                 sys.executable,
                 "-P",
                 "-m",
-                "cli",
+                "roamcast.cli",
                 "exec",
                 str(out),
                 "carl",
@@ -360,7 +375,7 @@ def test_people_at_a_host(tmp_path):
         assert published.returncode == 0 and published.stdout.startswith("0.1."), published
         with heard.open("w") as file:
             subscriber = subprocess.Popen(
-                [sys.executable, "-P", "-m", "cli", "sub", "--run", str(out), "--host", "carl", 'kind = "x"'],
+                [sys.executable, "-P", "-m", "roamcast.cli", "sub", "--run", str(out), "--host", "carl", 'kind = "x"'],
                 env=environment(),
                 stdout=file,
             )
@@ -481,7 +496,7 @@ def test_a_full_disk_ends_the_run_and_keeps_what_was_written(tmp_path):
     out = tmp_path / "run"
     limit = rundir.MANIFEST_BYTES + 2000  # a run whose last word does not fit is not begun
     done = subprocess.run(
-        [sys.executable, "-P", "-m", "cli", "run", str(scenario), "--out", str(out), "--no-analysis"],
+        [sys.executable, "-P", "-m", "roamcast.cli", "run", str(scenario), "--out", str(out), "--no-analysis"],
         env=environment(),
         capture_output=True,
         text=True,

@@ -13,8 +13,8 @@ from pathlib import Path
 
 import pytest
 
-from emulation.linux import kernel
-from emulation.realtime import processes
+from roamcast.emulation.linux import kernel
+from roamcast.emulation.realtime import processes
 from tests.system import runs
 from tests.system.test_netns import CHAIN, PATIENCE, environment, pytestmark  # noqa: F401 (skips where netns cannot be)
 
@@ -53,7 +53,7 @@ def run(
             sys.executable,
             "-P",
             "-m",
-            "cli",
+            "roamcast.cli",
             "run",
             scenario,
             "--no-analysis",
@@ -211,7 +211,7 @@ def test_a_command_that_cannot_be_started_or_dies_at_once(tmp_path):
 @user_namespaces
 def test_a_disk_that_fills(tmp_path):
     """On a small file system; what was recorded is copied off it and analysed."""
-    import analysis
+    from roamcast import analysis
 
     small, kept = tmp_path / "run", tmp_path / "kept"
     small.mkdir()

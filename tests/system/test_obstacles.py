@@ -8,20 +8,20 @@ import shutil
 import numpy as np
 import pytest
 
-import analysis.run
-import topologies
-from analysis import sides
-from analysis.errors import AnalysisError
-from analysis.place import place
-from emulation.realtime import probe
-from emulation.studies import study
-from emulation.studies.measure import Measure
-from mobility import Movement, Trajectory
-from mobility.geo import Origin
+from roamcast.analysis import run as analysis_run
+from roamcast import topologies
+from roamcast.analysis import sides
+from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.place import place
+from roamcast.emulation.realtime import probe
+from roamcast.emulation.studies import study
+from roamcast.emulation.studies.measure import Measure
+from roamcast.mobility import Movement, Trajectory
+from roamcast.mobility.geo import Origin
+from roamcast.topologies.obstacles import Obstacles
 from tests.emulation.air import Air, standing
 from tests.mobility.test_footprints import osm, way
 from tests.system import runs, test_netns, test_netns_conditions
-from topologies.obstacles import Obstacles
 
 SECTION = (runs.ROOT / "docs" / "scenario.md").read_text(encoding="utf-8").partition("\n## Buildings and terrain")[2]
 HOUSE, SCENARIO = re.findall(r"```\w+\n(.*?)```", SECTION, re.DOTALL)[:2]
@@ -82,13 +82,13 @@ def test_a_run_directory_runs_again_and_draws_its_map_without_the_original_file(
     (tmp_path / "house.geojson").unlink()
     second = runs.run(first / "scenario.toml", tmp_path / "second")
     assert runs.contents(first) == runs.contents(second)
-    data, notes = place(analysis.run.read(first), [0, 0, 700, 400])
+    data, notes = place(analysis_run.read(first), [0, 0, 700, 400])
     corners = {tuple(at) for at in data["footprints"][0]["outlines"][0]}
     assert corners == {(x, y) for x in (223, 445) for y in (-111, 111)} and not notes and not data["osm"]
     lines = {line["label"]: np.array(line["line"]) for line in data["graticule"]}
     assert set(lines["0.0004° E"][:, 0]) == {445} and set(lines["0.0002° S"][:, 1]) == {-221}
     (second / "footprints").write_text("{")
-    assert "the map shows no footprints" in place(analysis.run.read(second), [0, 0, 700, 400])[1][0]
+    assert "the map shows no footprints" in place(analysis_run.read(second), [0, 0, 700, 400])[1][0]
     with pytest.raises(AnalysisError, match="the obstacles differ"):
         sides.sides([first], [second], [])
 
@@ -103,7 +103,7 @@ def test_a_trace_in_degrees_gives_the_origin_and_the_run_directory_keeps_it(exam
     with pytest.raises(topologies.ScenarioError, match="but the movement has"):
         topologies.load(example, {"radio.obstacles.origin": [0, 0.002]})
     plain = runs.run(example, tmp_path / "plain", radio={"model": "unit_disk"})
-    assert place(analysis.run.read(plain), [0, 0, 700, 400])[0]["origin"] == "0.00000° N, 0.00060° E"
+    assert place(analysis_run.read(plain), [0, 0, 700, 400])[0]["origin"] == "0.00000° N, 0.00060° E"
 
 
 def test_a_sweep_knows_a_map_by_its_content(example, tmp_path):

@@ -17,9 +17,9 @@ from pathlib import Path
 
 import pytest
 
-from emulation import addresses, capture
-from emulation.linux import kernel
-from emulation.worlds.netns.world import FABRIC
+from roamcast.emulation import addresses, capture
+from roamcast.emulation.linux import kernel
+from roamcast.emulation.worlds.netns.world import FABRIC
 from tests.node import field_hosts
 from tests.system import runs
 
@@ -124,14 +124,14 @@ def _sums_in_frames() -> None:
 @contextlib.contextmanager
 def node(space: str, folder: Path):
     """`roamcast node` on the device, as host 2."""
-    environment = {**os.environ, "PYTHONPATH": str(runs.ROOT)}
+    environment = {**os.environ, "PYTHONPATH": f"{runs.ROOT}/src:{runs.ROOT}"}
     process = subprocess.Popen(
         [
             *field_hosts.inside(space),
             sys.executable,
             "-P",
             "-m",
-            "cli",
+            "roamcast.cli",
             "node",
             "--id",
             "2",
@@ -159,7 +159,7 @@ def node(space: str, folder: Path):
 
 def publish(folder: Path) -> None:
     """For ever."""
-    from node.client import Client
+    from roamcast.node.client import Client
 
     with Client(folder / "2.sock") as client:
         while True:
@@ -226,8 +226,8 @@ def test_a_port_that_goes_down_is_told_and_the_run_goes_on(tmp_path):
 def test_an_interface_that_is_not_there_is_one_sentence(tmp_path):
     scenario = runs.scenario_file(tmp_path, SCENARIO.format(port="rc-nothing", duration=3))
     done = subprocess.run(
-        [sys.executable, "-P", "-m", "cli", "run", str(scenario), "--out", str(tmp_path / "run")],
-        env={**os.environ, "PYTHONPATH": str(runs.ROOT)},
+        [sys.executable, "-P", "-m", "roamcast.cli", "run", str(scenario), "--out", str(tmp_path / "run")],
+        env={**os.environ, "PYTHONPATH": f"{runs.ROOT}/src:{runs.ROOT}"},
         capture_output=True,
         text=True,
         timeout=PATIENCE,

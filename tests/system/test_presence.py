@@ -8,16 +8,15 @@ from pathlib import Path
 
 import pytest
 
-import mobility
-import topologies
-from analysis import playback
-from analysis import run as analysed
-from analysis.findings import findings
-from analysis.local import Local
-from analysis.setting import headline
-from analysis.tally import Tally
-from emulation import runner
-from emulation.worlds.sim.observe import observe
+from roamcast import mobility, topologies
+from roamcast.analysis import playback
+from roamcast.analysis import run as analysed
+from roamcast.analysis.findings import findings
+from roamcast.analysis.local import Local
+from roamcast.analysis.setting import headline
+from roamcast.analysis.tally import Tally
+from roamcast.emulation import runner
+from roamcast.emulation.worlds.sim.observe import observe
 from tests.system import runs, test_netns
 
 LIVES = [None, [10, 30, 40, math.inf], [0, 25], [70, 80]]  # s: always, twice, leaves early, after the run

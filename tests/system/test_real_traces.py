@@ -13,11 +13,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-import mobility
-from cli.main import main
-from cli.tracetext import flag
-from mobility.geo import Origin
-from mobility.trace import CONTACTS, MOVEMENTS
+from roamcast import mobility
+from roamcast.cli.main import main
+from roamcast.cli.tracetext import flag
+from roamcast.mobility.geo import Origin
+from roamcast.mobility.trace import CONTACTS, MOVEMENTS
 from tests.system import runs
 
 TRACES = Path(__file__).resolve().parents[1] / "data" / "traces"

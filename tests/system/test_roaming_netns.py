@@ -8,8 +8,8 @@ import sys
 
 import pytest
 
-from emulation.linux import kernel
-from emulation.worlds.netns.world import FABRIC
+from roamcast.emulation.linux import kernel
+from roamcast.emulation.worlds.netns.world import FABRIC
 from tests.system import runs
 
 
@@ -82,7 +82,7 @@ def walk(tmp_path_factory):
         program=runs.ROOT / "tests" / "system" / "walker.py",
     )
     with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("PYTHONPATH", str(runs.ROOT))
+        patch.setenv("PYTHONPATH", f"{runs.ROOT}/src:{runs.ROOT}")
         directory = runs.run(runs.scenario_file(folder, text), folder / "run")
     late = runs.manifest(directory)["fidelity"]["nodes"]["p99"]
     if late > BUSY:

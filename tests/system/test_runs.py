@@ -8,11 +8,11 @@ import sys
 
 import pytest
 
-from emulation import capture, records
-from emulation.rundir import RunDirError
-from node import schema
-from node.journal import replay
-from node.schema import words
+from roamcast.emulation import capture, records
+from roamcast.emulation.rundir import RunDirError
+from roamcast.node import schema
+from roamcast.node.journal import replay
+from roamcast.node.schema import words
 from tests.system.runs import CHAIN, LIBRARY, ROOT, contents, manifest, of_kind, run, scenario_file
 
 HEADERS = 14 + 20 + 8  # bytes of Ethernet, IPv4 and UDP before a datagram

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-import topologies
+from roamcast import topologies
 
 GOOD = {
     "run": "duration = 60",

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-import topologies
-from topologies import ScenarioError, file
+from roamcast import topologies
+from roamcast.topologies import ScenarioError, file
 
 PARK = """
 [run]

@@ -9,17 +9,16 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
-import mobility
-import topologies
-from cli import tracetext
-from emulation import runner, timing, workload
-from emulation.clock import Clock
-from emulation.medium import Medium, propagation_of
-from emulation.worlds.mininet.carrier import Truth
-from emulation.worlds.sim.observe import observe
-from mobility import statistics
+from roamcast import mobility, topologies
+from roamcast.cli import tracetext
+from roamcast.emulation import runner, timing, workload
+from roamcast.emulation.clock import Clock
+from roamcast.emulation.medium import Medium, propagation_of
+from roamcast.emulation.worlds.mininet.carrier import Truth
+from roamcast.emulation.worlds.sim.observe import observe
+from roamcast.mobility import statistics
+from roamcast.topologies.scenario import Publish
 from tests.topologies.test_notes import FAR, FLOW, LOG, ROW, WANT, fault, notes
-from topologies.scenario import Publish
 
 CORRUPT = '[[faults]]\nat = 20\naction = "corrupt"\n'
 PASSING = "0 0 0 60 0 0\n0 600 0 60 0 0\n0 0 50 60 0 50\n"  # host 1 comes into range at 45 s

@@ -6,11 +6,11 @@ import random
 
 import pytest
 
-import topologies
-from emulation.studies.measure import Measure
-from mobility import Movement, Trajectory
-from topologies.churn import churn
-from topologies.faults import HostFault
+from roamcast import topologies
+from roamcast.emulation.studies.measure import Measure
+from roamcast.mobility import Movement, Trajectory
+from roamcast.topologies.churn import churn
+from roamcast.topologies.faults import HostFault
 
 NEXT = {
     "up": {"stop": "down", "crash": "down", "freeze": "frozen"},

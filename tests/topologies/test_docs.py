@@ -11,8 +11,8 @@ import pytest
 from annotated_types import Ge, Gt, Le, Lt, MaxLen, MinLen
 from pydantic_core import PydanticUndefined
 
-from mobility.models import MODELS
-from topologies import faults, mininet, motion, netns, obstacles, radio, run, workload
+from roamcast.mobility.models import MODELS
+from roamcast.topologies import faults, mininet, motion, netns, obstacles, radio, run, workload
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "scenario.md"
 

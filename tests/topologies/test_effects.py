@@ -9,20 +9,19 @@ from dataclasses import asdict
 
 import pytest
 
-import mobility
-import topologies
-from cli import node as node_command
-from emulation import runner
-from emulation.studies.overlay import Parameters
-from emulation.studies.study import _key, _tables, _values
-from emulation.workload import publications
-from emulation.worlds.sim.observe import observe
-from mobility import outside
-from mobility.models import MODELS
-from node import settings
-from node.config import NodeConfig
-from node.schema import config
-from topologies import ScenarioError, logdoubts, study
+from roamcast import mobility, topologies
+from roamcast.cli import node as node_command
+from roamcast.emulation import runner
+from roamcast.emulation.studies.overlay import Parameters
+from roamcast.emulation.studies.study import _key, _tables, _values
+from roamcast.emulation.workload import publications
+from roamcast.emulation.worlds.sim.observe import observe
+from roamcast.mobility import outside
+from roamcast.mobility.models import MODELS
+from roamcast.node import settings
+from roamcast.node.config import NodeConfig
+from roamcast.node.schema import config
+from roamcast.topologies import ScenarioError, logdoubts, study
 
 RUN = "[run]\nduration = 60\n"
 PARK = RUN + "[hosts]\ncount = 3\n[mobility]\narea = [300, 200]\n"
@@ -143,7 +142,7 @@ def test_a_model_from_outside_cannot_hide_what_its_trace_leaves_open(tmp_path, m
     (tmp_path / "a.movements").write_text(WAYS.replace("0 0 0 60", "0 0 0 1 9000 0 60"))
     assert mobility.read(tmp_path / "a.movements").trouble
     (tmp_path / "mine.py").write_text(
-        f"import mobility\nMODELS = {{'replay': lambda *_: mobility.read({str(tmp_path / 'a.movements')!r})}}\n"
+        f"from roamcast import mobility\nMODELS = {{'replay': lambda *_: mobility.read({str(tmp_path / 'a.movements')!r})}}\n"
     )
     monkeypatch.setenv("ROAMCAST_MOBILITY", str(tmp_path / "mine.py"))
     assert "replay" in outside.models()
@@ -246,7 +245,7 @@ def test_attributes_of_other_types_make_another_table(tmp_path):
 
 def test_a_model_from_outside_gets_the_same_parameters_in_a_sweep(tmp_path, monkeypatch):
     (tmp_path / "mine.py").write_text(
-        "from mobility.models import StaticGrid\n"
+        "from roamcast.mobility.models import StaticGrid\n"
         "MODELS = {'still': lambda *given, **_: StaticGrid(area=(90, 90)).movement(*given)}\n"
     )
     monkeypatch.setenv("ROAMCAST_MOBILITY", str(tmp_path / "mine.py"))

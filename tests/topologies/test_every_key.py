@@ -11,10 +11,10 @@ from functools import cache
 
 import pytest
 
-import topologies
-from emulation import runner
-from emulation.worlds.sim.observe import observe
-from node.schema import config, stabilization
+from roamcast import topologies
+from roamcast.emulation import runner
+from roamcast.emulation.worlds.sim.observe import observe
+from roamcast.node.schema import config, stabilization
 
 BASE = {
     "run": {"duration": 30, "deadline": 2, "grace": 1},

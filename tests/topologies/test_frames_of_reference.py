@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-import topologies
-from cli import tracetext
-from emulation import runner
-from mobility import read
+from roamcast import topologies
+from roamcast.cli import tracetext
+from roamcast.emulation import runner
+from roamcast.mobility import read
 
 
 def notes(tmp_path, mobility: str) -> str:

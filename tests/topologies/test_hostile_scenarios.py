@@ -8,10 +8,9 @@ import random
 
 import pytest
 
-import mobility
-import topologies
-from mobility.models import RandomWaypoint
-from topologies import check, faults, motion, netns, node, problems, radio, run, study, workload
+from roamcast import mobility, topologies
+from roamcast.mobility.models import RandomWaypoint
+from roamcast.topologies import check, faults, motion, netns, node, problems, radio, run, study, workload
 
 VALUES = [
     '"x"', '"\\u0000\\u001b<script>"', '""', "true", "-1", "0", "1e300", "-1e300", "nan", "-inf", "1e-300",
@@ -180,7 +179,7 @@ def test_damaged_traces(tmp_path, name):
 
 
 def test_a_gzip_bomb_is_not_unpacked(tmp_path, monkeypatch):
-    monkeypatch.setattr("mobility.textfile.MOST_BYTES", 1 << 20)
+    monkeypatch.setattr("roamcast.mobility.textfile.MOST_BYTES", 1 << 20)
     (tmp_path / "bomb.movements.gz").write_bytes(gzip.compress(b"0 " * (1 << 24)))
     with pytest.raises(mobility.TraceError, match="more than 1 MiB of text"):
         mobility.read(tmp_path / "bomb.movements.gz")

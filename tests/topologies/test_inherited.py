@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-import topologies
-from mobility.models import MODELS
-from topologies import file, study
-from topologies.inherited import inherited
+from roamcast import topologies
+from roamcast.mobility.models import MODELS
+from roamcast.topologies import file, study
+from roamcast.topologies.inherited import inherited
 
 BASE = """
 [run]

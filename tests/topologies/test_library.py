@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 from scipy.sparse.csgraph import connected_components
 
-import topologies
-from topologies.notes.radio import farthest
+from roamcast import topologies
+from roamcast.topologies.notes.radio import farthest
 
 FOLDER = Path(__file__).resolve().parents[2] / "topologies"
 TRACES = Path(__file__).resolve().parents[1] / "data" / "traces"

@@ -7,8 +7,8 @@ from itertools import combinations, pairwise
 
 import pytest
 
-import topologies
-from emulation.worlds.sim.observe import observe
+from roamcast import topologies
+from roamcast.emulation.worlds.sim.observe import observe
 
 HOSTS, END = range(3), 4.0
 TIMES = [second + later for second in range(4) for later in (0.0, 1e-4, 2e-3)]

@@ -11,17 +11,17 @@ from pathlib import Path
 import pytest
 import tomli_w
 
-import topologies
-from cli import pub, sub, variables
-from cli.main import OURS, main
-from emulation.guest import cache
-from emulation.studies import batch, engine
-from emulation.studies.overlay import Parameters
-from node import daemon, event
-from node.config import NodeConfig
-from node.schema import doubts, secret
-from node.shell import epoch
-from topologies import ScenarioError, study
+from roamcast import topologies
+from roamcast.cli import pub, sub, variables
+from roamcast.cli.main import OURS, main
+from roamcast.emulation.guest import cache
+from roamcast.emulation.studies import batch, engine
+from roamcast.emulation.studies.overlay import Parameters
+from roamcast.node import daemon, event
+from roamcast.node.config import NodeConfig
+from roamcast.node.schema import doubts, secret
+from roamcast.node.shell import epoch
+from roamcast.topologies import ScenarioError, study
 
 PARK = "[run]\nduration = 9000\n[hosts]\ncount = 3\n[mobility]\narea = [300, 200]\n"
 

@@ -7,10 +7,10 @@ import random
 
 import pytest
 
-from emulation import runner
+from roamcast.emulation import runner
+from roamcast.topologies import load
+from roamcast.topologies.workload import Publish
 from tests.topologies.test_notes import WAYPOINTS
-from topologies import load
-from topologies.workload import Publish
 
 
 @pytest.mark.parametrize("seed", range(20))

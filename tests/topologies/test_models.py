@@ -6,9 +6,9 @@ import tomllib
 
 import pytest
 
-import topologies
-from mobility.models import MODELS
-from topologies.problems import about
+from roamcast import topologies
+from roamcast.mobility.models import MODELS
+from roamcast.topologies.problems import about
 
 AREA = {"x": 300, "y": 200}
 

@@ -6,11 +6,11 @@ import itertools
 
 import pytest
 
-import topologies
-from cli import hosts
-from cli.errors import UserError
-from emulation import runner
-from topologies.naming import Naming, NoHost
+from roamcast import topologies
+from roamcast.cli import hosts
+from roamcast.cli.errors import UserError
+from roamcast.emulation import runner
+from roamcast.topologies.naming import Naming, NoHost
 
 NODES = (1, 2, 5)  # whose ids are 0, 1 and 2
 PLACES = {  # everywhere that a scenario names a host

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-import topologies
-from emulation import rundir, runner
-from emulation.clock import Clock
-from emulation.workload import Workload
+from roamcast import topologies
+from roamcast.emulation import rundir, runner
+from roamcast.emulation.clock import Clock
+from roamcast.emulation.workload import Workload
 
 WAYPOINTS = "[mobility]\narea = [300, 200]\n"
 FLOW = "[[workload.subscribe]]\nfilter = 'a > 1'\n[[workload.publish]]\nhosts = [0]\nevery = 5\nevent = { a = 2 }\n"
@@ -414,7 +414,7 @@ def test_the_manifest_keeps_the_notes_for_the_report_as_far_as_there_is_room(tmp
         kept == "node.gossip_interval: has no effect without node.recovery = "
         '"push", "subscriber_pull", "publisher_pull" or "combined"'
     )
-    from analysis import run as runs
+    from roamcast.analysis import run as runs
 
     assert kept in runs.read(out).notes
     many = rundir._fitting(["\u65e5" * 1000] * 50)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-import topologies
+from roamcast import topologies
 
 HEAD = "[run]\nduration = 60\n[mobility]\npositions = [[0, 0], [50, 0], [100, 0]]\n"
 

@@ -7,29 +7,29 @@ from dataclasses import asdict
 
 import pytest
 
-import topologies
-from cli import node as node_command
-from cli import overlay_run, progress
-from cli import radio as radio_command
-from cli import run as run_command
-from cli.arguments import assignments
-from cli.errors import UserError
-from cli.main import main
-from emulation.studies import measure
-from emulation.studies import study as sweep
-from emulation.studies.overlay import OverlayError, Parameters
-from emulation.studies.overlay.run import Run
-from emulation.studies.overlay.script import write
-from emulation.worlds.sim.observe import observe
-from node import settings
-from node.channel import FEWEST_TRIES
-from node.client import ClientError
-from node.config import NodeConfig
-from node.roaming.client import RoamingClient
-from node.schema import config
-from node.trees.search import HOPS
+from roamcast import topologies
+from roamcast.cli import node as node_command
+from roamcast.cli import overlay_run, progress
+from roamcast.cli import radio as radio_command
+from roamcast.cli import run as run_command
+from roamcast.cli.arguments import assignments
+from roamcast.cli.errors import UserError
+from roamcast.cli.main import main
+from roamcast.emulation.studies import measure
+from roamcast.emulation.studies import study as sweep
+from roamcast.emulation.studies.overlay import OverlayError, Parameters
+from roamcast.emulation.studies.overlay.run import Run
+from roamcast.emulation.studies.overlay.script import write
+from roamcast.emulation.worlds.sim.observe import observe
+from roamcast.node import settings
+from roamcast.node.channel import FEWEST_TRIES
+from roamcast.node.client import ClientError
+from roamcast.node.config import NodeConfig
+from roamcast.node.roaming.client import RoamingClient
+from roamcast.node.schema import config
+from roamcast.node.trees.search import HOPS
+from roamcast.topologies import study
 from tests.node.radio_world import RadioWorld
-from topologies import study
 
 PARK = "run.duration = 60\nhosts.count = 3\nmobility.area = [300, 200]\n"
 FLOOD = {"tree": "none", "strategy": "flood"}

@@ -7,9 +7,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-import mobility
-import topologies
-from topologies.scenario import HostFault, LinkFault, LogDistanceRadio, Trace, UnitDiskRadio
+from roamcast import mobility, topologies
+from roamcast.topologies.scenario import HostFault, LinkFault, LogDistanceRadio, Trace, UnitDiskRadio
 
 BASE = """
 [run]

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from topologies import ScenarioError, seeds, study
-from topologies.study import MOST_RUNS
+from roamcast.topologies import ScenarioError, seeds, study
+from roamcast.topologies.study import MOST_RUNS
 
 FOLDER = Path(__file__).resolve().parents[2] / "topologies"
 BASE = """

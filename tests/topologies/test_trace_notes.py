@@ -6,9 +6,9 @@ import json
 
 import pytest
 
-import analysis.run
-import topologies
-from emulation import runner
+from roamcast.analysis import run as analysis_run
+from roamcast import topologies
+from roamcast.emulation import runner
 
 FIRST = "$node_(0) set X_ 5\n$node_(0) set Y_ 6\n"
 
@@ -169,7 +169,7 @@ def test_notes_are_in_the_manifest_and_the_report(tmp_path):
     told = topologies.notes(scenario)
     path = runner.run(scenario, tmp_path / "run")
     assert told and json.loads((path / "manifest.json").read_text())["notes"] == told
-    assert set(told) <= set(analysis.run.read(path).notes)
+    assert set(told) <= set(analysis_run.read(path).notes)
 
 
 def test_who_is_never_heard_is_found_among_many_or_said_not_to_be_looked_for(tmp_path):

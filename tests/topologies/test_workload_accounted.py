@@ -10,11 +10,11 @@ from typing import Any
 
 import pytest
 
-import topologies
-from emulation import runner, workload
-from emulation.clock import Clock
-from emulation.worlds.sim.world import Simulated
-from node.filters import parse
+from roamcast import topologies
+from roamcast.emulation import runner, workload
+from roamcast.emulation.clock import Clock
+from roamcast.emulation.worlds.sim.world import Simulated
+from roamcast.node.filters import parse
 
 SEEDS = 40
 END = 6.3

@@ -6,9 +6,9 @@ import random
 
 import pytest
 
-import topologies
-from emulation import draws, runner
-from topologies.draws import Walk
+from roamcast import topologies
+from roamcast.emulation import draws, runner
+from roamcast.topologies.draws import Walk
 
 
 def notes(wanted="*", **publish):

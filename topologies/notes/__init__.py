@@ -8,11 +8,11 @@ the run and its report.
 
 from __future__ import annotations
 
-from topologies import idle
-from topologies.notes import node, places, radio, run, trace, unlikely, workload
-from topologies.notes.words import few
-from topologies.problems import one_line
-from topologies.scenario import Scenario
+from roamcast.topologies import idle
+from roamcast.topologies.notes import node, places, radio, run, trace, unlikely, workload
+from roamcast.topologies.notes.words import few
+from roamcast.topologies.problems import one_line
+from roamcast.topologies.scenario import Scenario
 
 __all__ = ["few", "notes"]
 

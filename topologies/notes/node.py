@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from node.schema import doubts, secret
-from topologies import corruption, idle, leases
-from topologies.churn import joining_late
-from topologies.faults import HostFault, LinkFault
-from topologies.notes.words import named
-from topologies.notes.workload import down, why_down
-from topologies.scenario import Scenario
+from roamcast.node.schema import doubts, secret
+from roamcast.topologies import corruption, idle, leases
+from roamcast.topologies.churn import joining_late
+from roamcast.topologies.faults import HostFault, LinkFault
+from roamcast.topologies.notes.words import named
+from roamcast.topologies.notes.workload import down, why_down
+from roamcast.topologies.scenario import Scenario
 
 MOST_COARSE = 0.1  # share of the measured time that one record of traffic may span
 MOST_UNCOUNTED = 0.03  # share of all hosts' time whose traffic crashes may take with them

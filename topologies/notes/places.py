@@ -10,19 +10,19 @@ from contextlib import suppress
 import numpy as np
 from scipy.spatial import cKDTree
 
-from mobility import Movement, TooDense, TraceError, Trajectory
-from mobility.contacts import effort
-from mobility.formats.marks import mercator, unknown_heights
-from mobility.models import Model
-from topologies import placing
-from topologies.faults import Corruption, LinkFault, hosts_of
-from topologies.motion import Outside, Static, Trace, kind_of
-from topologies.notes import trace
-from topologies.notes.radio import farthest, half_range
-from topologies.notes.words import named
-from topologies.notes.workload import down
-from topologies.radio import LogDistanceRadio
-from topologies.scenario import Scenario
+from roamcast.mobility import Movement, TooDense, TraceError, Trajectory
+from roamcast.mobility.contacts import effort
+from roamcast.mobility.formats.marks import mercator, unknown_heights
+from roamcast.mobility.models import Model
+from roamcast.topologies import placing
+from roamcast.topologies.faults import Corruption, LinkFault, hosts_of
+from roamcast.topologies.motion import Outside, Static, Trace, kind_of
+from roamcast.topologies.notes import trace
+from roamcast.topologies.notes.radio import farthest, half_range
+from roamcast.topologies.notes.words import named
+from roamcast.topologies.notes.workload import down
+from roamcast.topologies.radio import LogDistanceRadio
+from roamcast.topologies.scenario import Scenario
 
 FEWEST = 0.1  # neighbors of a host on average: below, next to nothing happens
 MOST_LOOKS = 10_000_000  # at hosts, to find out who ever meets whom: some seconds' work

@@ -5,13 +5,13 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
-from mobility import TraceError
-from mobility.models import Model
-from node.schema import config
-from node.schema.air import DSSS, OFDM, SLOW_RATE
-from topologies.notes import trace
-from topologies.radio import LINK_EXISTS, TAIL, LogDistanceRadio, UnitDiskRadio, link_exists
-from topologies.scenario import Scenario
+from roamcast.mobility import TraceError
+from roamcast.mobility.models import Model
+from roamcast.node.schema import config
+from roamcast.node.schema.air import DSSS, OFDM, SLOW_RATE
+from roamcast.topologies.notes import trace
+from roamcast.topologies.radio import LINK_EXISTS, TAIL, LogDistanceRadio, UnitDiskRadio, link_exists
+from roamcast.topologies.scenario import Scenario
 
 MOST_APART = 0.1  # share of the base rate's range by which the data rate's may be shorter without a word
 WIDE = 5.0  # times the diagonal of all places: then the range is no m, or the places are none

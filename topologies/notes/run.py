@@ -6,11 +6,11 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
-from topologies.faults import Corruption
-from topologies.notes.words import named
-from topologies.problems import show
-from topologies.scenario import Scenario
-from topologies.workload import Publish, Subscribe
+from roamcast.topologies.faults import Corruption
+from roamcast.topologies.notes.words import named
+from roamcast.topologies.problems import show
+from roamcast.topologies.scenario import Scenario
+from roamcast.topologies.workload import Publish, Subscribe
 
 DAY = 86_400.0  # s; a longer run was more likely meant in ms
 LONG = 120.0  # s; a longer deadline or grace was more likely meant in ms

@@ -11,19 +11,19 @@ from typing import NamedTuple
 
 import numpy as np
 
-from mobility import Movement, TraceError, Trajectory, tail
-from mobility.formats.marks import mercator
-from mobility.formats.sampling import present_at
-from mobility.geo import Origin, axes_doubt
-from mobility.statistics import twins
-from mobility.trace import is_saved
-from mobility.wholefile import fingerprint
-from topologies import publications
-from topologies.motion import Outside, Trace
-from topologies.naming import Naming
-from topologies.problems import one_line, show
-from topologies.run import NAME
-from topologies.scenario import Scenario
+from roamcast.mobility import Movement, TraceError, Trajectory, tail
+from roamcast.mobility.formats.marks import mercator
+from roamcast.mobility.formats.sampling import present_at
+from roamcast.mobility.geo import Origin, axes_doubt
+from roamcast.mobility.statistics import twins
+from roamcast.mobility.trace import is_saved
+from roamcast.mobility.wholefile import fingerprint
+from roamcast.topologies import publications
+from roamcast.topologies.motion import Outside, Trace
+from roamcast.topologies.naming import Naming
+from roamcast.topologies.problems import one_line, show
+from roamcast.topologies.run import NAME
+from roamcast.topologies.scenario import Scenario
 
 FASTEST = 300.0  # m/s; beyond, seconds or meters are meant otherwise
 SLOWEST = 0.01  # m/s; if nobody is faster, milliseconds or kilometers are more likely

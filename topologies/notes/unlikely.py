@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from itertools import pairwise
 from typing import TYPE_CHECKING
 
-from topologies import logdoubts
-from topologies.draws import (
+from roamcast.topologies import logdoubts
+from roamcast.topologies.draws import (
     Amount,
     Choice,
     Draw,
@@ -23,11 +23,11 @@ from topologies.draws import (
     mean,
     numeric,
 )
-from topologies.problems import show
-from topologies.workload import MOST_PAYLOAD, Publish, Subscribe, Workload
+from roamcast.topologies.problems import show
+from roamcast.topologies.workload import MOST_PAYLOAD, Publish, Subscribe, Workload
 
 if TYPE_CHECKING:
-    from topologies.scenario import Scenario
+    from roamcast.topologies.scenario import Scenario
 
 MUCH = 0.05  # share of draws that is more than a tail
 HOURS = 24.0  # s; a day so short was more likely meant in h

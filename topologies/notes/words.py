@@ -6,8 +6,8 @@ import re
 from collections import Counter
 from collections.abc import Iterable, Iterator
 
-from topologies.problems import one_line
-from topologies.scenario import Scenario
+from roamcast.topologies.problems import one_line
+from roamcast.topologies.scenario import Scenario
 
 MOST_ALIKE = 3  # notes of one kind that are told one by one
 MOST_NAMED = 8  # hosts in one line

@@ -8,16 +8,16 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from itertools import count, islice, takewhile
 
-from mobility import TraceError
-from node.schema.air import FRAME
-from topologies.churn import Churn, Spans, churn, joining_late
-from topologies.draws import bounds, mean
-from topologies.faults import HostFault, damaging
-from topologies.leases import brokers
-from topologies.motion import Outside, Trace
-from topologies.notes.words import MOST_NAMED, named
-from topologies.scenario import Scenario
-from topologies.workload import instant
+from roamcast.mobility import TraceError
+from roamcast.node.schema.air import FRAME
+from roamcast.topologies.churn import Churn, Spans, churn, joining_late
+from roamcast.topologies.draws import bounds, mean
+from roamcast.topologies.faults import HostFault, damaging
+from roamcast.topologies.leases import brokers
+from roamcast.topologies.motion import Outside, Trace
+from roamcast.topologies.notes.words import MOST_NAMED, named
+from roamcast.topologies.scenario import Scenario
+from roamcast.topologies.workload import instant
 
 FEWEST = 0.1  # subscribers of an event on average: below, next to nothing happens
 MOST_INSTANTS = 200_000  # of explicit events that are looked at

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import math
 
-from emulation.studies.dynamic_topology.claims import CLAIMS
-from emulation.studies.dynamic_topology.figures import PANELS
-from emulation.studies.dynamic_topology.quantities import QUANTITIES
-from emulation.studies.evaluation import Evaluation, Given, Look
+from roamcast.emulation.studies.dynamic_topology.claims import CLAIMS
+from roamcast.emulation.studies.dynamic_topology.figures import PANELS
+from roamcast.emulation.studies.dynamic_topology.quantities import QUANTITIES
+from roamcast.emulation.studies.evaluation import Evaluation, Given, Look
 
 
 def strawman(given: Given) -> Given:

@@ -8,10 +8,10 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Sequence
 
-from emulation.studies.dynamic_topology.figures import PROTOCOLS
-from emulation.studies.evaluation import Claim
-from emulation.studies.points import Point, Swept, Tables
-from emulation.studies.verdicts import (
+from roamcast.emulation.studies.dynamic_topology.figures import PROTOCOLS
+from roamcast.emulation.studies.evaluation import Claim
+from roamcast.emulation.studies.points import Point, Swept, Tables
+from roamcast.emulation.studies.verdicts import (
     Unmeasured,
     at,
     average,

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from analysis.weights import weights
-from emulation.studies.evaluation import Result, counts, parameter
+from roamcast.analysis.weights import weights
+from roamcast.emulation.studies.evaluation import Result, counts, parameter
 
 
 def parts(result: Result) -> Iterator[tuple[str, float, float]]:

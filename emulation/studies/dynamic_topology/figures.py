@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from emulation.studies.evaluation import Panel, Series, Sweep
+from roamcast.emulation.studies.evaluation import Panel, Series, Sweep
 
 PROTOCOLS = ("strawman", "timed", "notified", "informed", "path")
 

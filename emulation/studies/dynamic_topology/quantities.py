@@ -9,9 +9,9 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 
-from analysis.weights import weights
-from emulation.studies.dynamic_topology import cost
-from emulation.studies.evaluation import Quantities, Result, counts, parameter
+from roamcast.analysis.weights import weights
+from roamcast.emulation.studies.dynamic_topology import cost
+from roamcast.emulation.studies.evaluation import Quantities, Result, counts, parameter
 
 
 def _changes(result: Result) -> int:

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import math
 
-from emulation.studies.epidemic.claims import CLAIMS
-from emulation.studies.epidemic.figures import PANELS
-from emulation.studies.epidemic.quantities import QUANTITIES
-from emulation.studies.evaluation import Evaluation, Given, Look
+from roamcast.emulation.studies.epidemic.claims import CLAIMS
+from roamcast.emulation.studies.epidemic.figures import PANELS
+from roamcast.emulation.studies.epidemic.quantities import QUANTITIES
+from roamcast.emulation.studies.evaluation import Evaluation, Given, Look
 
 TUNED = ("gossip_interval", "gossip_adaptive", "cache_bytes", "cache_eviction", "gossip_forward", "gossip_subscribers")
 

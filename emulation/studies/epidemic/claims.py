@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from emulation.studies.epidemic.figures import (
+from roamcast.emulation.studies.epidemic.figures import (
     ALGORITHMS,
     BASE,
     BUFFER,
@@ -22,9 +22,9 @@ from emulation.studies.epidemic.figures import (
     RATE,
     SUBSCRIBERS,
 )
-from emulation.studies.evaluation import Claim
-from emulation.studies.points import Swept, Tables
-from emulation.studies.verdicts import at, curve, holds, near, told, worst
+from roamcast.emulation.studies.evaluation import Claim
+from roamcast.emulation.studies.points import Swept, Tables
+from roamcast.emulation.studies.verdicts import at, curve, holds, near, told, worst
 
 ALIKE = 5.0  # points
 

@@ -9,7 +9,7 @@ over radio, a scenario's keys.
 
 from __future__ import annotations
 
-from emulation.studies.evaluation import Given, Panel, Series, Sweep
+from roamcast.emulation.studies.evaluation import Given, Panel, Series, Sweep
 
 ALGORITHMS = ("none", "push", "subscriber_pull", "publisher_pull", "combined")
 PULLS = ("subscriber_pull", "publisher_pull")

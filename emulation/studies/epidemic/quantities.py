@@ -8,7 +8,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 
-from emulation.studies.evaluation import Quantities, Result, counts, parameter
+from roamcast.emulation.studies.evaluation import Quantities, Result, counts, parameter
 
 
 def _span(result: Result) -> slice:

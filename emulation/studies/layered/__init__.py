@@ -5,9 +5,9 @@ The section has no evaluation, so the figures are ours. They put its claims to t
 
 from __future__ import annotations
 
-from emulation.studies.evaluation import Evaluation, Look, Quantities
-from emulation.studies.layered.claims import CLAIMS, RULE
-from emulation.studies.layered.figures import PANELS, scalar
+from roamcast.emulation.studies.evaluation import Evaluation, Look, Quantities
+from roamcast.emulation.studies.layered.claims import CLAIMS, RULE
+from roamcast.emulation.studies.layered.figures import PANELS, scalar
 
 LAYERED = Evaluation(
     name="layered",

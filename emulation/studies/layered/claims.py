@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from emulation.studies.evaluation import Claim
-from emulation.studies.layered.figures import ORDERS, OURS, PRINTED, PROPOSALS, SIZES
-from emulation.studies.layered.runs import DAMAGE, Parameters, bound, config
-from emulation.studies.points import Tables
-from emulation.studies.verdicts import at, curve, holds, rising, told
+from roamcast.emulation.studies.evaluation import Claim
+from roamcast.emulation.studies.layered.figures import ORDERS, OURS, PRINTED, PROPOSALS, SIZES
+from roamcast.emulation.studies.layered.runs import DAMAGE, Parameters, bound, config
+from roamcast.emulation.studies.points import Tables
+from roamcast.emulation.studies.verdicts import at, curve, holds, rising, told
 
 RULE = (
     "A guarantee agrees only if no run violates it. An order of means is unsure if only means with overlapping "

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from emulation.studies.evaluation import Panel, Result, Series, Sweep
-from emulation.studies.layered.runs import DAMAGE, LONGEST, bound, config
+from roamcast.emulation.studies.evaluation import Panel, Result, Series, Sweep
+from roamcast.emulation.studies.layered.runs import DAMAGE, LONGEST, bound, config
 
 SEED = "layered.seed"
 SIZES = (5, 10, 25, 50, 100)  # brokers

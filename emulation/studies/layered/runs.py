@@ -8,16 +8,16 @@ from collections.abc import Callable, Collection
 from functools import partial
 from typing import Any, NamedTuple
 
-from analysis import order
-from emulation.studies.overlay.colors import CLIENT, CURRENT, Broker, Overlay
-from node import wire
-from node.config import NodeConfig
-from node.event import AnyEvent, id_of
-from node.filters import parse
-from node.ids import LinkId, NodeId
-from node.routing.damage import Damage
-from node.schema import stabilization
-from node.seams import COLORS
+from roamcast.analysis import order
+from roamcast.emulation.studies.overlay.colors import CLIENT, CURRENT, Broker, Overlay
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.event import AnyEvent, id_of
+from roamcast.node.filters import parse
+from roamcast.node.ids import LinkId, NodeId
+from roamcast.node.routing.damage import Damage
+from roamcast.node.schema import stabilization
+from roamcast.node.seams import COLORS
 
 FILTERS = [parse(f"x = {x}") for x in range(6)]
 SHORTEST, LONGEST = 0.01, 0.1  # s per hop; the longest is that of section 4.4.3

@@ -9,10 +9,10 @@ from __future__ import annotations
 
 import math
 
-from emulation.studies.evaluation import Evaluation, Given, Look
-from emulation.studies.mobile.claims import CLAIMS
-from emulation.studies.mobile.figures import FLOOD, PANELS
-from emulation.studies.mobile.quantities import QUANTITIES
+from roamcast.emulation.studies.evaluation import Evaluation, Given, Look
+from roamcast.emulation.studies.mobile.claims import CLAIMS
+from roamcast.emulation.studies.mobile.figures import FLOOD, PANELS
+from roamcast.emulation.studies.mobile.quantities import QUANTITIES
 
 KINDS = 20  # of events
 SIDE, HOSTS = 600.0, 30  # m: park-30's density, five neighbors a host

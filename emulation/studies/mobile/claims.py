@@ -7,10 +7,10 @@ import math
 from collections.abc import Callable
 from contextlib import suppress
 
-from emulation.studies.evaluation import Claim
-from emulation.studies.mobile.figures import FLOOD, PROTOCOLS
-from emulation.studies.points import Point, Swept, Tables
-from emulation.studies.verdicts import Unmeasured, average, curve, holds, points
+from roamcast.emulation.studies.evaluation import Claim
+from roamcast.emulation.studies.mobile.figures import FLOOD, PROTOCOLS
+from roamcast.emulation.studies.points import Point, Swept, Tables
+from roamcast.emulation.studies.verdicts import Unmeasured, average, curve, holds, points
 
 DEFERRED, CONFINED = ("timed", "notified"), ("informed", "path")
 SWEPT = ("hosts", "speed")

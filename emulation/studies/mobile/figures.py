@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from emulation.studies.evaluation import Panel, Series, Sweep
+from roamcast.emulation.studies.evaluation import Panel, Series, Sweep
 
 PROTOCOLS = ("strawman", "timed", "notified", "informed", "path")
 FLOOD = "flood"

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from emulation.studies.evaluation import Quantities, Result, counts, parameter
+from roamcast.emulation.studies.evaluation import Quantities, Result, counts, parameter
 
 
 def _minutes(result: Result) -> float:

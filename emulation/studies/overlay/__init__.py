@@ -7,7 +7,7 @@ thesis's evaluation of leases, and optimizing.py for that of trees that optimize
 
 from __future__ import annotations
 
-from emulation.studies.overlay.parameters import OverlayError, Parameters
-from emulation.studies.overlay.run import run
+from roamcast.emulation.studies.overlay.parameters import OverlayError, Parameters
+from roamcast.emulation.studies.overlay.run import run
 
 __all__ = ["OverlayError", "Parameters", "run"]

@@ -13,10 +13,10 @@ from functools import lru_cache
 import numpy as np
 from numpy.typing import NDArray
 
-from emulation.studies.overlay.costs import Groups
-from emulation.studies.overlay.jobs import Workload
-from node.ids import EventId
-from node.optimize.bloom import HASHES, Cache, Sample, digest, layout
+from roamcast.emulation.studies.overlay.costs import Groups
+from roamcast.emulation.studies.overlay.jobs import Workload
+from roamcast.node.ids import EventId
+from roamcast.node.optimize.bloom import HASHES, Cache, Sample, digest, layout
 
 Positions = NDArray[np.uint32]  # (events, HASHES): the bits of each id in a filter
 _BATCH = 10_000  # events that are hashed together

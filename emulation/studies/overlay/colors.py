@@ -11,22 +11,22 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 
-from emulation import chance
-from emulation.clock import Clock, Timer
-from node import wire
-from node.config import NodeConfig
-from node.event import AnyEvent
-from node.filters import Filter
-from node.ids import LinkId, NodeId, Peer
-from node.rhythm import Periodic
-from node.routes import Route, between
-from node.routing.colored import ColoredRouting
-from node.routing.duplicates import SeenEvents
-from node.routing.strategy import Surroundings
-from node.routing.table import FilterHash, Hop, SubscriptionTable
-from node.seams import COLORS
-from node.trees import Surroundings as TreeSurroundings
-from node.trees.colored import ColoredTree
+from roamcast.emulation import chance
+from roamcast.emulation.clock import Clock, Timer
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.event import AnyEvent
+from roamcast.node.filters import Filter
+from roamcast.node.ids import LinkId, NodeId, Peer
+from roamcast.node.rhythm import Periodic
+from roamcast.node.routes import Route, between
+from roamcast.node.routing.colored import ColoredRouting
+from roamcast.node.routing.duplicates import SeenEvents
+from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
+from roamcast.node.seams import COLORS
+from roamcast.node.trees import Surroundings as TreeSurroundings
+from roamcast.node.trees.colored import ColoredTree
 
 CLIENT = "c"  # each broker has one
 OLD, CURRENT, NEW = range(COLORS)

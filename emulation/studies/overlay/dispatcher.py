@@ -12,23 +12,23 @@ from collections.abc import Callable, Sequence
 from heapq import heappush
 from typing import NamedTuple, cast
 
-from emulation.studies.overlay.events import PatternTable, Text
-from emulation.studies.overlay.literal import Literal, Staying, on_timers
-from emulation.studies.overlay.network import End, Network, Timer, loses
-from emulation.studies.overlay.parameters import Parameters
-from node import reconcile, recovery, wire
-from node.broker import RECONCILERS, RECOVERIES, STRATEGIES
-from node.config import NodeConfig
-from node.event import AnyEvent
-from node.ids import LinkId, NodeId, Peer
-from node.reconcile import Reconciler, Routing
-from node.reconcile.strawman import Strawman
-from node.recovery import Recovery
-from node.routes import Route
-from node.routing.duplicates import SeenEvents
-from node.routing.forwarding import SubscriptionForwarding
-from node.routing.strategy import Surroundings
-from node.seams import LinkMessages, RoutedMessages, TreeStatus
+from roamcast.emulation.studies.overlay.events import PatternTable, Text
+from roamcast.emulation.studies.overlay.literal import Literal, Staying, on_timers
+from roamcast.emulation.studies.overlay.network import End, Network, Timer, loses
+from roamcast.emulation.studies.overlay.parameters import Parameters
+from roamcast.node import reconcile, recovery, wire
+from roamcast.node.broker import RECONCILERS, RECOVERIES, STRATEGIES
+from roamcast.node.config import NodeConfig
+from roamcast.node.event import AnyEvent
+from roamcast.node.ids import LinkId, NodeId, Peer
+from roamcast.node.reconcile import Reconciler, Routing
+from roamcast.node.reconcile.strawman import Strawman
+from roamcast.node.recovery import Recovery
+from roamcast.node.routes import Route
+from roamcast.node.routing.duplicates import SeenEvents
+from roamcast.node.routing.forwarding import SubscriptionForwarding
+from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.seams import LinkMessages, RoutedMessages, TreeStatus
 
 
 class Env:

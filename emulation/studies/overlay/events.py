@@ -11,10 +11,10 @@ from __future__ import annotations
 import random
 from functools import cache
 
-from node.filters import Attributes, Constraint, Filter, Index
-from node.filters.meter import UNLIMITED, Meter
-from node.ids import LinkId
-from node.routing.table import FilterHash, Hop, SubscriptionTable
+from roamcast.node.filters import Attributes, Constraint, Filter, Index
+from roamcast.node.filters.meter import UNLIMITED, Meter
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 
 NAME = "text"
 CLIENT = "client"  # the one local client of a dispatcher that subscribes

@@ -13,17 +13,17 @@ from functools import lru_cache, partial
 from itertools import count
 from typing import Any, NamedTuple
 
-from analysis import order
-from emulation.chance import stream
-from emulation.studies.overlay import graph, underlay
-from emulation.studies.overlay.events import CLIENT, Text, pattern
-from emulation.studies.overlay.world import World
-from emulation.worlds.sim.world import few_collections
-from node import wire
-from node.config import NodeConfig
-from node.event import AnyEvent
-from node.ids import NodeId
-from node.routes import Route
+from roamcast.analysis import order
+from roamcast.emulation.chance import stream
+from roamcast.emulation.studies.overlay import graph, underlay
+from roamcast.emulation.studies.overlay.events import CLIENT, Text, pattern
+from roamcast.emulation.studies.overlay.world import World
+from roamcast.emulation.worlds.sim.world import few_collections
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.event import AnyEvent
+from roamcast.node.ids import NodeId
+from roamcast.node.routes import Route
 
 LONGEST = 0.1  # s, the delay of the longest overlay link
 PROCESSING = 0.00001  # s per message; the thesis's upper limit, added to each link's delay

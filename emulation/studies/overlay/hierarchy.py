@@ -14,21 +14,21 @@ from collections.abc import Callable, Sequence
 from functools import cache, partial
 from typing import Any, NamedTuple
 
-from analysis.markov import CompleteTree
-from emulation import chance
-from emulation.clock import Clock, Timer
-from emulation.studies.overlay.events import PatternTable, Text, pattern
-from emulation.worlds.sim.world import few_collections
-from node import wire
-from node.config import NodeConfig
-from node.event import AnyEvent
-from node.filters import Filter
-from node.ids import LinkId, Peer
-from node.rhythm import Periodic
-from node.routing.duplicates import SeenEvents
-from node.routing.leased import Leased
-from node.routing.strategy import Surroundings
-from node.seams import TreeStatus
+from roamcast.analysis.markov import CompleteTree
+from roamcast.emulation import chance
+from roamcast.emulation.clock import Clock, Timer
+from roamcast.emulation.studies.overlay.events import PatternTable, Text, pattern
+from roamcast.emulation.worlds.sim.world import few_collections
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.event import AnyEvent
+from roamcast.node.filters import Filter
+from roamcast.node.ids import LinkId, Peer
+from roamcast.node.rhythm import Periodic
+from roamcast.node.routing.duplicates import SeenEvents
+from roamcast.node.routing.leased import Leased
+from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.seams import TreeStatus
 
 TREE = CompleteTree(0)
 DELAY = 0.025  # s per hop

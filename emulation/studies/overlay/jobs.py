@@ -12,9 +12,9 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from emulation import chance
-from emulation.studies.overlay import underlay
-from emulation.studies.overlay.costs import Costs, Floats, Groups
+from roamcast.emulation import chance
+from roamcast.emulation.studies.overlay import underlay
+from roamcast.emulation.studies.overlay.costs import Costs, Floats, Groups
 
 PUBLICATION_INTERVAL = 5  # of a job, on average
 REASSIGNMENT_INTERVAL = 2500  # likewise

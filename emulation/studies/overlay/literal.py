@@ -19,17 +19,17 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from node import reconcile, wire
-from node.event import AnyEvent
-from node.filters import Filter
-from node.ids import LinkId
-from node.reconcile import Everything, Routing
-from node.reconcile.informed import Informed
-from node.routing.forwarding import SubscriptionForwarding
-from node.routing.strategy import Surroundings
-from node.routing.table import FilterHash, Hop
-from node.routing.told import Told
-from node.seams import Channels
+from roamcast.node import reconcile, wire
+from roamcast.node.event import AnyEvent
+from roamcast.node.filters import Filter
+from roamcast.node.ids import LinkId
+from roamcast.node.reconcile import Everything, Routing
+from roamcast.node.reconcile.informed import Informed
+from roamcast.node.routing.forwarding import SubscriptionForwarding
+from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.table import FilterHash, Hop
+from roamcast.node.routing.told import Told
+from roamcast.node.seams import Channels
 
 
 class Literal(SubscriptionForwarding):

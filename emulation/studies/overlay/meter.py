@@ -10,8 +10,8 @@ from collections import defaultdict
 
 import numpy as np
 
-from emulation.studies.overlay.costs import Costs, Floats, Tree, lower_bound
-from emulation.studies.overlay.jobs import Reassignment, Workload
+from roamcast.emulation.studies.overlay.costs import Costs, Floats, Tree, lower_bound
+from roamcast.emulation.studies.overlay.jobs import Reassignment, Workload
 
 BIN = 1000  # ticks between measurements
 

@@ -16,10 +16,10 @@ from collections.abc import Callable
 from heapq import heappop, heappush
 from typing import Any
 
-from emulation.studies.overlay.sizes import SINGLE, numbers, patterns
-from node import wire
-from node.ids import LinkId
-from node.seams import LinkMessages
+from roamcast.emulation.studies.overlay.sizes import SINGLE, numbers, patterns
+from roamcast.node import wire
+from roamcast.node.ids import LinkId
+from roamcast.node.seams import LinkMessages
 
 MOST = 50_000_000  # actions in a run: more is a storm
 INVOLVING = (wire.Sub, wire.Unsub, wire.SubFlush, wire.Rec, wire.Snapshot)  # section V-C.5

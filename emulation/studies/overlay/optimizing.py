@@ -12,23 +12,23 @@ from collections import Counter
 from functools import cache, partial
 from typing import Any, NamedTuple
 
-from emulation.studies.overlay.caches import caches
-from emulation.studies.overlay.costs import Tree
-from emulation.studies.overlay.events import CLIENT
-from emulation.studies.overlay.jobs import LONGEST_DELAY, Conditions, Reassignment, Scenario, Workload
-from emulation.studies.overlay.meter import BIN, Meter
-from emulation.studies.overlay.world import World
-from emulation.worlds.sim.world import few_collections
-from node import optimize, wire
-from node.broker import OPTIMIZERS
-from node.config import NodeConfig
-from node.filters import Constraint, Filter
-from node.ids import NodeId
-from node.optimize.ci import CostAndInterest
-from node.optimize.consensus import Consensus
-from node.optimize.cycle import Heuristic
-from node.optimize.mit import MaximumInterestTree
-from node.routing.table import SubscriptionTable
+from roamcast.emulation.studies.overlay.caches import caches
+from roamcast.emulation.studies.overlay.costs import Tree
+from roamcast.emulation.studies.overlay.events import CLIENT
+from roamcast.emulation.studies.overlay.jobs import LONGEST_DELAY, Conditions, Reassignment, Scenario, Workload
+from roamcast.emulation.studies.overlay.meter import BIN, Meter
+from roamcast.emulation.studies.overlay.world import World
+from roamcast.emulation.worlds.sim.world import few_collections
+from roamcast.node import optimize, wire
+from roamcast.node.broker import OPTIMIZERS
+from roamcast.node.config import NodeConfig
+from roamcast.node.filters import Constraint, Filter
+from roamcast.node.ids import NodeId
+from roamcast.node.optimize.ci import CostAndInterest
+from roamcast.node.optimize.consensus import Consensus
+from roamcast.node.optimize.cycle import Heuristic
+from roamcast.node.optimize.mit import MaximumInterestTree
+from roamcast.node.routing.table import SubscriptionTable
 
 SEED = "optimizing.seed"
 TICK = 0.01  # s, as in section 4.4.3

@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from difflib import get_close_matches
 from typing import Any
 
-from node.schema import config, doubts
-from node.schema.keys import Keys
+from roamcast.node.schema import config, doubts
+from roamcast.node.schema.keys import Keys
 
 NODE = Keys()  # with its defaults
 PROTOCOLS = tuple(config.keys()["reconcile"].choices)

@@ -13,16 +13,16 @@ from functools import partial
 from itertools import count
 from typing import Any
 
-from emulation.studies.overlay import scripted
-from emulation.studies.overlay.dispatcher import Dispatcher, reading
-from emulation.studies.overlay.events import CLIENT, Text, draw, pattern, useful
-from emulation.studies.overlay.graph import Graph
-from emulation.studies.overlay.network import Network
-from emulation.studies.overlay.parameters import BIN, RECOVERY, Parameters
-from emulation.studies.overlay.script import Reconfiguration, Script, Subscription, stream, write
-from node import wire
-from node.config import NodeConfig
-from node.ids import LinkId
+from roamcast.emulation.studies.overlay import scripted
+from roamcast.emulation.studies.overlay.dispatcher import Dispatcher, reading
+from roamcast.emulation.studies.overlay.events import CLIENT, Text, draw, pattern, useful
+from roamcast.emulation.studies.overlay.graph import Graph
+from roamcast.emulation.studies.overlay.network import Network
+from roamcast.emulation.studies.overlay.parameters import BIN, RECOVERY, Parameters
+from roamcast.emulation.studies.overlay.script import Reconfiguration, Script, Subscription, stream, write
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.ids import LinkId
 
 _NONE: frozenset[bytes] = frozenset()
 Counts = Mapping[str, Sequence[float]]  # message type -> how many messages, and of what they hold

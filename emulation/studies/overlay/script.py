@@ -13,8 +13,8 @@ from __future__ import annotations
 import random
 from typing import NamedTuple
 
-from emulation.studies.overlay.graph import Edge, Graph, balanced, kruskal, labelled, renamed, scattered
-from emulation.studies.overlay.parameters import Parameters
+from roamcast.emulation.studies.overlay.graph import Edge, Graph, balanced, kruskal, labelled, renamed, scattered
+from roamcast.emulation.studies.overlay.parameters import Parameters
 
 
 class Reconfiguration(NamedTuple):

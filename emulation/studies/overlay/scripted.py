@@ -13,10 +13,10 @@ from collections.abc import Callable, Iterable, Iterator
 from itertools import pairwise
 from typing import Any
 
-from node.ids import LinkId, NodeId
-from node.seams import TreeNotices, TreeStatus
-from node.trees import Plan
-from node.trees.still import Still
+from roamcast.node.ids import LinkId, NodeId
+from roamcast.node.seams import TreeNotices, TreeStatus
+from roamcast.node.trees import Plan
+from roamcast.node.trees.still import Still
 
 Edge = tuple[NodeId, NodeId]
 Notify = Callable[[NodeId, str, tuple[Any, ...]], None]  # node, notice of the core, its arguments

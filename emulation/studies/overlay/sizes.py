@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable
 from typing import Any
 
-from node import wire
+from roamcast.node import wire
 
 # Where a message's patterns stand in it, and which of them the paper sends one by one.
 PATTERNS = {wire.Sub: 0, wire.Unsub: 0, wire.SubFlush: 0, wire.Snapshot: 2, wire.Rec: 1, wire.InformedActivate: 3}

@@ -15,7 +15,7 @@ from numpy.typing import NDArray
 from scipy.sparse import csr_array
 from scipy.sparse.csgraph import dijkstra
 
-from emulation.studies.overlay.parameters import OverlayError
+from roamcast.emulation.studies.overlay.parameters import OverlayError
 
 DOMAINS = ROUTERS = 100  # N of both levels
 PLANE, SQUARE = 1000.0, 100.0  # HS and LS: the sides of the plane and of the squares that it is divided into

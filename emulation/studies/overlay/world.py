@@ -11,23 +11,23 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import Any
 
-from emulation import chance
-from emulation.clock import Clock, Timer
-from emulation.studies.overlay.events import PatternTable
-from emulation.studies.overlay.scripted import Edge, Script, Scripted
-from emulation.studies.overlay.underlay import Floats
-from node import exchange, wire
-from node.config import NodeConfig
-from node.event import AnyEvent
-from node.exchange.coordinated import Exchange
-from node.exchange.gate import Gate
-from node.ids import Epoch, LinkId, NodeId, Peer
-from node.routes import Route
-from node.routing.duplicates import SeenEvents
-from node.routing.forwarding import SubscriptionForwarding
-from node.routing.strategy import Surroundings
-from node.routing.table import SubscriptionTable
-from node.seams import LinkMessages
+from roamcast.emulation import chance
+from roamcast.emulation.clock import Clock, Timer
+from roamcast.emulation.studies.overlay.events import PatternTable
+from roamcast.emulation.studies.overlay.scripted import Edge, Script, Scripted
+from roamcast.emulation.studies.overlay.underlay import Floats
+from roamcast.node import exchange, wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.event import AnyEvent
+from roamcast.node.exchange.coordinated import Exchange
+from roamcast.node.exchange.gate import Gate
+from roamcast.node.ids import Epoch, LinkId, NodeId, Peer
+from roamcast.node.routes import Route
+from roamcast.node.routing.duplicates import SeenEvents
+from roamcast.node.routing.forwarding import SubscriptionForwarding
+from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.table import SubscriptionTable
+from roamcast.node.seams import LinkMessages
 
 EVENTS = frozenset({wire.Event, wire.Gray})
 

@@ -5,9 +5,9 @@ overlay/exchanges.py does the runs.
 
 from __future__ import annotations
 
-from emulation.studies.evaluation import Evaluation
-from emulation.studies.planned.claims import CLAIMS, RULE
-from emulation.studies.planned.figures import LOOKS, PANELS, QUANTITIES
+from roamcast.emulation.studies.evaluation import Evaluation
+from roamcast.emulation.studies.planned.claims import CLAIMS, RULE
+from roamcast.emulation.studies.planned.figures import LOOKS, PANELS, QUANTITIES
 
 PLANNED = Evaluation(
     name="planned",

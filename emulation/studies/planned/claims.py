@@ -11,10 +11,10 @@ from functools import partial
 import numpy as np
 from scipy.special import stdtrit
 
-from emulation.studies.evaluation import Claim
-from emulation.studies.planned.figures import SHORT, SMALLER
-from emulation.studies.points import Point, Tables
-from emulation.studies.verdicts import Unmeasured, curve, holds, rising, told, worst
+from roamcast.emulation.studies.evaluation import Claim
+from roamcast.emulation.studies.planned.figures import SHORT, SMALLER
+from roamcast.emulation.studies.points import Point, Tables
+from roamcast.emulation.studies.verdicts import Unmeasured, curve, holds, rising, told, worst
 
 RULE = (
     "A curve rises if the slope of its least-squares line is above zero with 95% confidence; it is unsure if the "

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections import defaultdict
 from functools import partial
 
-from emulation.studies.evaluation import Given, Look, Panel, Quantities, Result, Series
-from emulation.studies.overlay.exchanges import SHARES
+from roamcast.emulation.studies.evaluation import Given, Look, Panel, Quantities, Result, Series
+from roamcast.emulation.studies.overlay.exchanges import SHARES
 
 LONGEST = 24  # brokers; longer cycles are too rare for a point, and count only in the totals
 ALGORITHMS = ("strawman", "fifo", "causal")

@@ -5,10 +5,10 @@ The runs are in overlay/optimizing.py.
 
 from __future__ import annotations
 
-from emulation.studies.evaluation import Evaluation
-from emulation.studies.self_optimizing.claims import CLAIMS
-from emulation.studies.self_optimizing.figures import LOOKS, PANELS, next_cache, plain
-from emulation.studies.self_optimizing.quantities import QUANTITIES
+from roamcast.emulation.studies.evaluation import Evaluation
+from roamcast.emulation.studies.self_optimizing.claims import CLAIMS
+from roamcast.emulation.studies.self_optimizing.figures import LOOKS, PANELS, next_cache, plain
+from roamcast.emulation.studies.self_optimizing.quantities import QUANTITIES
 
 SELF_OPTIMIZING = Evaluation(
     name="self-optimizing",

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from functools import partial
 
-from emulation.studies.evaluation import Claim
-from emulation.studies.points import Point, Tables
-from emulation.studies.self_optimizing.figures import (
+from roamcast.emulation.studies.evaluation import Claim
+from roamcast.emulation.studies.points import Point, Tables
+from roamcast.emulation.studies.self_optimizing.figures import (
     AFTER,
     BEFORE,
     CHANGING,
@@ -23,8 +23,8 @@ from emulation.studies.self_optimizing.figures import (
     RIVALS,
     SETTLED,
 )
-from emulation.studies.self_optimizing.quantities import window
-from emulation.studies.verdicts import Unmeasured, at, curve, holds, near, rising, told, worst
+from roamcast.emulation.studies.self_optimizing.quantities import window
+from roamcast.emulation.studies.verdicts import Unmeasured, at, curve, holds, near, rising, told, worst
 
 Judged = tuple[str, str]  # what we found, and the verdict
 Ticks = tuple[int, int]

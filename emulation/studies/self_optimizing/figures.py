@@ -6,10 +6,10 @@ own, because every run charges its events to them as well.
 
 from __future__ import annotations
 
-from emulation.studies.evaluation import Given, Look, Panel, Series, Sweep
-from emulation.studies.overlay.jobs import ABRUPT, SLOW
-from emulation.studies.overlay.optimizing import DEFAULTS, SEED
-from emulation.studies.self_optimizing.quantities import window
+from roamcast.emulation.studies.evaluation import Given, Look, Panel, Series, Sweep
+from roamcast.emulation.studies.overlay.jobs import ABRUPT, SLOW
+from roamcast.emulation.studies.overlay.optimizing import DEFAULTS, SEED
+from roamcast.emulation.studies.self_optimizing.quantities import window
 
 HEURISTICS = {"CI": "ci", "lMST": "mst", "lMIT": "mit"}
 RIVALS = {"associativity": "associativity", "CI": "ci", "lMIT": "mit"}

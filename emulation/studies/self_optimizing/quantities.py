@@ -6,9 +6,9 @@ from functools import partial
 
 import numpy as np
 
-from emulation.studies.evaluation import Quantities, Result
-from emulation.studies.overlay.costs import Floats
-from emulation.studies.overlay.meter import BIN
+from roamcast.emulation.studies.evaluation import Quantities, Result
+from roamcast.emulation.studies.overlay.costs import Floats
+from roamcast.emulation.studies.overlay.meter import BIN
 
 
 def binned(name: str, result: Result) -> Floats:

@@ -5,9 +5,9 @@ Figures 3.2 and 3.3 are simulated (overlay/hierarchy.py); the others come from t
 
 from __future__ import annotations
 
-from emulation.studies.evaluation import Evaluation, Quantities
-from emulation.studies.self_stabilizing.claims import CLAIMS, RULE
-from emulation.studies.self_stabilizing.figures import PANELS, scalar
+from roamcast.emulation.studies.evaluation import Evaluation, Quantities
+from roamcast.emulation.studies.self_stabilizing.claims import CLAIMS, RULE
+from roamcast.emulation.studies.self_stabilizing.figures import PANELS, scalar
 
 SELF_STABILIZING = Evaluation(
     name="self-stabilizing",

@@ -12,12 +12,12 @@ import numpy as np
 from scipy.optimize import brentq, minimize_scalar
 from scipy.special import stdtrit
 
-from emulation.studies.evaluation import Claim, Formula
-from emulation.studies.overlay.hierarchy import TREE, config
-from emulation.studies.points import Point, Tables
-from emulation.studies.self_stabilizing.figures import RATES, SETTINGS, SIZES, formula, saved, spent
-from emulation.studies.verdicts import Unmeasured, at, curve, holds
-from node.schema import stabilization
+from roamcast.emulation.studies.evaluation import Claim, Formula
+from roamcast.emulation.studies.overlay.hierarchy import TREE, config
+from roamcast.emulation.studies.points import Point, Tables
+from roamcast.emulation.studies.self_stabilizing.figures import RATES, SETTINGS, SIZES, formula, saved, spent
+from roamcast.emulation.studies.verdicts import Unmeasured, at, curve, holds
+from roamcast.node.schema import stabilization
 
 RULE = (
     "A number agrees if it is within 1% of ours or within the simulation's 95% interval; otherwise it differs. A curve "

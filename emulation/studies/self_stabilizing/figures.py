@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
-from analysis.markov import CompleteTree
-from emulation.studies.evaluation import Formula, Given, Panel, Result, Series
-from emulation.studies.overlay.hierarchy import TREE
+from roamcast.analysis.markov import CompleteTree
+from roamcast.emulation.studies.evaluation import Formula, Given, Panel, Result, Series
+from roamcast.emulation.studies.overlay.hierarchy import TREE
 
 SIZES = (0, 25_000, 50_000, 100_000, 150_000, 200_000, 300_000, 400_000, 500_000)
 RATES = (1000, 100)  # publications per second

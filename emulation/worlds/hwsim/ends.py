@@ -12,14 +12,14 @@ from collections.abc import Sequence
 from os import write
 from pathlib import Path
 
-from emulation import radiotap
-from emulation.capture import RADIOTAP, Captures
-from emulation.linux import genetlink, port
-from emulation.medium import Frame
-from emulation.realtime.carrier import Power, RadioModel, device_drops
-from emulation.realtime.plan import Setting
-from emulation.records import AppendOnly
-from emulation.worlds.hwsim import frames, radio
+from roamcast.emulation import radiotap
+from roamcast.emulation.capture import RADIOTAP, Captures
+from roamcast.emulation.linux import genetlink, port
+from roamcast.emulation.medium import Frame
+from roamcast.emulation.realtime.carrier import Power, RadioModel, device_drops
+from roamcast.emulation.realtime.plan import Setting
+from roamcast.emulation.records import AppendOnly
+from roamcast.emulation.worlds.hwsim import frames, radio
 
 
 class RadioFrame(Frame):

@@ -10,9 +10,9 @@ import struct
 import sys
 from typing import NamedTuple
 
-from emulation.linux.genetlink import HEADS, attributes, message
-from node.schema.air import OFDM
-from node.shell.netlink import HEADER, NLMSG_ERROR, attribute
+from roamcast.emulation.linux.genetlink import HEADS, attributes, message
+from roamcast.node.schema.air import OFDM
+from roamcast.node.shell.netlink import HEADER, NLMSG_ERROR, attribute
 
 FRAME, TX_INFO_FRAME = 2, 3
 RECEIVER, TRANSMITTER, DATA, FLAGS, RX_RATE, SIGNAL, TX_INFO, COOKIE = 1, 2, 3, 4, 5, 6, 7, 8

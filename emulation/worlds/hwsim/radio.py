@@ -17,12 +17,12 @@ import struct
 import subprocess
 import time
 
-from emulation import addresses
-from emulation.linux import genetlink, kernel, netlink
-from emulation.realtime.plan import Plan
-from emulation.worlds.hwsim import frames
-from node.shell.netlink import attribute
-from topologies.radio import LogDistanceRadio, UnitDiskRadio
+from roamcast.emulation import addresses
+from roamcast.emulation.linux import genetlink, kernel, netlink
+from roamcast.emulation.realtime.plan import Plan
+from roamcast.emulation.worlds.hwsim import frames
+from roamcast.node.shell.netlink import attribute
+from roamcast.topologies.radio import LogDistanceRadio, UnitDiskRadio
 
 MODULE = "mac80211_hwsim"
 HWSIM, NL80211 = "MAC80211_HWSIM", "nl80211"  # families of generic netlink

@@ -19,24 +19,24 @@ from functools import partial
 from os import read, write
 from typing import Any
 
-from emulation import addresses
-from emulation.capture import ETHERNET, file_header
-from emulation.linux import kernel, port
-from emulation.linux.sniffer import Ring
-from emulation.medium import propagation_of
-from emulation.neighborhood import Neighborhood
-from emulation.realtime.carrier import BATCH, LONGEST, device_drops
-from emulation.realtime.channel import Channel
-from emulation.realtime.clock import RealTime
-from emulation.realtime.plan import Plan, Setting
-from emulation.records import AppendOnly
-from emulation.scheduler import Scheduler
-from emulation.worlds.hwsim import radio
-from emulation.worlds.mininet import loop, station
-from emulation.worlds.mininet.custom import Observed
-from emulation.worlds.mininet.drops import Drops
-from emulation.worlds.mininet.monitors import Monitors
-from emulation.worlds.mininet.wmediumd import Moves
+from roamcast.emulation import addresses
+from roamcast.emulation.capture import ETHERNET, file_header
+from roamcast.emulation.linux import kernel, port
+from roamcast.emulation.linux.sniffer import Ring
+from roamcast.emulation.medium import propagation_of
+from roamcast.emulation.neighborhood import Neighborhood
+from roamcast.emulation.realtime.carrier import BATCH, LONGEST, device_drops
+from roamcast.emulation.realtime.channel import Channel
+from roamcast.emulation.realtime.clock import RealTime
+from roamcast.emulation.realtime.plan import Plan, Setting
+from roamcast.emulation.records import AppendOnly
+from roamcast.emulation.scheduler import Scheduler
+from roamcast.emulation.worlds.hwsim import radio
+from roamcast.emulation.worlds.mininet import loop, station
+from roamcast.emulation.worlds.mininet.custom import Observed
+from roamcast.emulation.worlds.mininet.drops import Drops
+from roamcast.emulation.worlds.mininet.monitors import Monitors
+from roamcast.emulation.worlds.mininet.wmediumd import Moves
 
 STEP = 0.1  # s between two places of a station
 LEAVING = 0.1  # s for what a host that stops has sent last to leave its radio

@@ -9,11 +9,11 @@ from typing import Any
 
 import numpy as np
 
-import mobility
-from emulation.realtime.plan import Plan
-from emulation.worlds.mininet.links import Links
-from emulation.worlds.mininet.wmediumd import MOVED
-from mobility.trace import MOVEMENTS
+from roamcast import mobility
+from roamcast.emulation.realtime.plan import Plan
+from roamcast.emulation.worlds.mininet.links import Links
+from roamcast.emulation.worlds.mininet.wmediumd import MOVED
+from roamcast.mobility.trace import MOVEMENTS
 
 MOST_WAYPOINTS = 2_000_000  # of all stations together
 Places = Sequence[Sequence[float] | None]  # [x, y, z] in m by host

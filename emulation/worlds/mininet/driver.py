@@ -1,7 +1,7 @@
 """The calls into Mininet-WiFi: builds a network, describes it, and moves its stations on request.
 
 This file runs in the Python that has Mininet-WiFi, which need not be ours, so it uses only Mininet-WiFi and the
-standard library of Python 3.9. `network.py` starts it as a program; `cli/attach.py` loads it into a user's script.
+standard library of Python 3.9. `network.py` starts it as a program; `roamcast.mininet` loads it into a user's script.
 
 It exchanges JSON objects over one socket. It first receives the order (`network._order`), and sends {"station": number}
 with the descriptor of each station's namespace. Then {"at": [[number, x, y, z], ..]} moves stations, and

@@ -14,15 +14,15 @@ import struct
 import time
 from contextlib import suppress
 
-from emulation import radiotap
-from emulation.capture import AIR, RADIOTAP, file_header
-from emulation.linux import kernel
-from emulation.linux.sniffer import Monitor, Ring, SnifferError, open_ring
-from emulation.realtime.plan import PathLoss, Plan
-from emulation.records import AppendOnly
-from emulation.worlds.mininet import wmediumd
-from topologies import Scenario
-from topologies.radio import UnitDiskRadio
+from roamcast.emulation import radiotap
+from roamcast.emulation.capture import AIR, RADIOTAP, file_header
+from roamcast.emulation.linux import kernel
+from roamcast.emulation.linux.sniffer import Monitor, Ring, SnifferError, open_ring
+from roamcast.emulation.realtime.plan import PathLoss, Plan
+from roamcast.emulation.records import AppendOnly
+from roamcast.emulation.worlds.mininet import wmediumd
+from roamcast.topologies import Scenario
+from roamcast.topologies.radio import UnitDiskRadio
 
 INTERFACE = "air0"
 BLOCKS = 8  # of 256 KiB, in which a station's frames wait

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import socket
 
-from emulation import addresses
-from emulation.linux import kernel, netlink
-from emulation.linux.sniffer import open_ring
-from emulation.realtime.plan import Plan
-from emulation.worlds.hwsim.radio import PATIENCE, NotJoined, await_carrier
-from emulation.worlds.mininet import loop, monitors
+from roamcast.emulation import addresses
+from roamcast.emulation.linux import kernel, netlink
+from roamcast.emulation.linux.sniffer import open_ring
+from roamcast.emulation.realtime.plan import Plan
+from roamcast.emulation.worlds.hwsim.radio import PATIENCE, NotJoined, await_carrier
+from roamcast.emulation.worlds.mininet import loop, monitors
 
 BLOCKS = 8  # of 256 KiB, which a host's frames wait in
 RETIRE, PORT_RETIRE = 50, 2  # ms that a frame waits there at most; where it has to go on to a device

@@ -11,9 +11,9 @@ from itertools import count, product
 
 import numpy as np
 
-from emulation.realtime.probe import places
-from mobility import Movement
-from node.schema.air import DSSS, OFDM
+from roamcast.emulation.realtime.probe import places
+from roamcast.mobility import Movement
+from roamcast.node.schema.air import DSSS, OFDM
 
 MOVED = 0.01  # m from what was told last; a smaller step is not told
 GRID = 0.1  # m to which Mininet-WiFi rounds the first places

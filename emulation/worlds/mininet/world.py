@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from emulation.realtime.caller import RealTimeWorld
-from emulation.realtime.plan import Fabric
-from emulation.worlds.mininet import monitors, network, station
-from emulation.worlds.mininet.carrier import Watcher
+from roamcast.emulation.realtime.caller import RealTimeWorld
+from roamcast.emulation.realtime.plan import Fabric
+from roamcast.emulation.worlds.mininet import monitors, network, station
+from roamcast.emulation.worlds.mininet.carrier import Watcher
 
 FABRIC = Fabric(
     network.check,

@@ -6,14 +6,14 @@ from __future__ import annotations
 from os import write
 from pathlib import Path
 
-from emulation.capture import Captures
-from emulation.linux import port
-from emulation.medium import Frame
-from emulation.realtime.carrier import Power, RadioModel, device_drops
-from emulation.realtime.fidelity import REACHED, TAKEN
-from emulation.realtime.plan import Setting
-from node import wire
-from node.schema.air import AROUND
+from roamcast.emulation.capture import Captures
+from roamcast.emulation.linux import port
+from roamcast.emulation.medium import Frame
+from roamcast.emulation.realtime.carrier import Power, RadioModel, device_drops
+from roamcast.emulation.realtime.fidelity import REACHED, TAKEN
+from roamcast.emulation.realtime.plan import Setting
+from roamcast.node import wire
+from roamcast.node.schema.air import AROUND
 
 KNOWN = {b"\x08\x00", b"\x08\x06", b"\x86\xdd"}  # IPv4, ARP, IPv6
 _OUR_PORT, _UDP = wire.PORT.to_bytes(2), 17

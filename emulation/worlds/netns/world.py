@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from emulation import addresses
-from emulation.linux import kernel, netlink
-from emulation.realtime.caller import RealTimeWorld
-from emulation.realtime.plan import Fabric, Plan
-from emulation.worlds.netns.taps import carrier
+from roamcast.emulation import addresses
+from roamcast.emulation.linux import kernel, netlink
+from roamcast.emulation.realtime.caller import RealTimeWorld
+from roamcast.emulation.realtime.plan import Fabric, Plan
+from roamcast.emulation.worlds.netns.taps import carrier
 
 
 def check() -> None:

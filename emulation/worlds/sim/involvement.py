@@ -11,13 +11,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from node import wire
-from node.broker import Broker
-from node.config import NodeConfig
-from node.environment import Environment, Timer
-from node.ids import LinkId, NodeId
-from node.links import Links
-from node.station import Decode
+from roamcast.node import wire
+from roamcast.node.broker import Broker
+from roamcast.node.config import NodeConfig
+from roamcast.node.environment import Environment, Timer
+from roamcast.node.ids import LinkId, NodeId
+from roamcast.node.links import Links
+from roamcast.node.station import Decode
 
 INVOLVING = (
     wire.Sub,

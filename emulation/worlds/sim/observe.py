@@ -10,12 +10,12 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from emulation.clock import Clock
-from emulation.runner import check
-from emulation.worlds.sim.involvement import Involvement
-from emulation.worlds.sim.world import Simulated, few_collections
-from node.broker import Broker
-from topologies import Scenario
+from roamcast.emulation.clock import Clock
+from roamcast.emulation.runner import check
+from roamcast.emulation.worlds.sim.involvement import Involvement
+from roamcast.emulation.worlds.sim.world import Simulated, few_collections
+from roamcast.node.broker import Broker
+from roamcast.topologies import Scenario
 
 # t (s, to the microsecond), node (-1: the world), kind, fields
 Listener = Callable[[float, int, str, dict[str, Any]], None]

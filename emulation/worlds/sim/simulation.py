@@ -11,14 +11,14 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from emulation import chance
-from emulation.clock import Clock, Timer
-from emulation.medium import Capture, Frame, Medium
-from mobility import Movement
-from node import wire
-from node.broker import Broker
-from node.config import NodeConfig
-from topologies.radio import LogDistanceRadio, UnitDiskRadio
+from roamcast.emulation import chance
+from roamcast.emulation.clock import Clock, Timer
+from roamcast.emulation.medium import Capture, Frame, Medium
+from roamcast.mobility import Movement
+from roamcast.node import wire
+from roamcast.node.broker import Broker
+from roamcast.node.config import NodeConfig
+from roamcast.topologies.radio import LogDistanceRadio, UnitDiskRadio
 
 
 class Port:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 
-from mobility.formats.bonnmotion import movements, writing
-from mobility.formats.format import Format, Head, Holds, Match
-from mobility.textfile import companion
+from roamcast.mobility.formats.bonnmotion import movements, writing
+from roamcast.mobility.formats.format import Format, Head, Holds, Match
+from roamcast.mobility.textfile import companion
 
 _WIDEST_TABLE = 12  # columns; a longer line of numbers is a path
 

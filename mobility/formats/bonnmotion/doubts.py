@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 
 import numpy as np
 
-from mobility.trajectory import Trajectory
+from roamcast.mobility.trajectory import Trajectory
 
 _ORDINALS = ("first", "second", "third", "fourth")
 _ENOUGH = 5  # waypoints of one host whose coordinate rises throughout: one way out of 120 does so by chance

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Mapping, Set
 from contextlib import suppress
 
-from mobility.formats.values import quoted
+from roamcast.mobility.formats.values import quoted
 
 # What the models of BonnMotion 3 write. They say how the waypoints were made, not how to read them. A list of dangerous
 # or misspelt keys would never be complete.

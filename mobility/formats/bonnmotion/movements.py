@@ -21,15 +21,15 @@ from pathlib import Path
 
 import numpy as np
 
-from mobility import tail
-from mobility.formats import lookalikes, marks
-from mobility.formats.area import outside, too_fast
-from mobility.formats.bonnmotion import doubts, keys
-from mobility.formats.unread import Unread, heading
-from mobility.formats.values import is_number
-from mobility.movement import Movement
-from mobility.options import Options
-from mobility.textfile import (
+from roamcast.mobility import tail
+from roamcast.mobility.formats import lookalikes, marks
+from roamcast.mobility.formats.area import outside, too_fast
+from roamcast.mobility.formats.bonnmotion import doubts, keys
+from roamcast.mobility.formats.unread import Unread, heading
+from roamcast.mobility.formats.values import is_number
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.options import Options
+from roamcast.mobility.textfile import (
     FARTHEST,
     MOST_NODES,
     NotUnderstood,
@@ -37,7 +37,7 @@ from mobility.textfile import (
     companion,
     read_lines,
 )
-from mobility.trajectory import Trajectory
+from roamcast.mobility.trajectory import Trajectory
 
 LEAVES, RETURNS = 2.0, 1.0
 PRESENT = "#roamcast-present"

@@ -6,12 +6,12 @@ import math
 
 import numpy as np
 
-from mobility.formats.bonnmotion.movements import LEAVES, PRESENT, RETURNS
-from mobility.formats.format import Files, Target
-from mobility.formats.sampling import outset
-from mobility.movement import Movement
-from mobility.textfile import base_name
-from mobility.trajectory import Trajectory
+from roamcast.mobility.formats.bonnmotion.movements import LEAVES, PRESENT, RETURNS
+from roamcast.mobility.formats.format import Files, Target
+from roamcast.mobility.formats.sampling import outset
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.textfile import base_name
+from roamcast.mobility.trajectory import Trajectory
 
 
 def write(movement: Movement, target: Target) -> Files:

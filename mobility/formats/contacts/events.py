@@ -8,10 +8,10 @@ from collections.abc import Iterable, Iterator
 
 import numpy as np
 
-from mobility.formats.contacts.sightings import ID, NAME, Sightings, declarations, named
-from mobility.formats.format import Format, Head, Holds, Match, Source
-from mobility.formats.values import is_number, quoted
-from mobility.movement import Movement
+from roamcast.mobility.formats.contacts.sightings import ID, NAME, Sightings, declarations, named
+from roamcast.mobility.formats.format import Format, Head, Holds, Match, Source
+from roamcast.mobility.formats.values import is_number, quoted
+from roamcast.mobility.movement import Movement
 
 _MESSAGES = ("C", "S", "DE", "A", "DR", "R")  # the other actions in The ONE's StandardEvents files
 _Event = tuple[str, str, str, str]  # time, host, host, state

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from mobility.formats.contacts.sightings import (
+from roamcast.mobility.formats.contacts.sightings import (
     DECLARES,
     ID,
     NAME,
@@ -19,10 +19,10 @@ from mobility.formats.contacts.sightings import (
     named,
     words_of,
 )
-from mobility.formats.format import Files, Format, Head, Holds, Match, Source, Target
-from mobility.formats.values import is_number
-from mobility.movement import Movement
-from mobility.textfile import natural
+from roamcast.mobility.formats.format import Files, Format, Head, Holds, Match, Source, Target
+from roamcast.mobility.formats.values import is_number
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.textfile import natural
 
 _TIME = r"-?\d+(?:\.\d*)?(?:[eE][-+]?\d+)?"
 _SPAN = re.compile(f"({_TIME})-({_TIME})")  # Java writes small times as 1.5E-4

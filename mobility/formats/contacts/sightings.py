@@ -14,16 +14,16 @@ from itertools import pairwise
 
 import numpy as np
 
-from mobility.contacts import CONTACT
-from mobility.formats import marks
-from mobility.formats.format import Source
-from mobility.formats.samples import in_order
-from mobility.formats.unread import heading
-from mobility.formats.values import is_number, number, quoted
-from mobility.movement import Movement
-from mobility.options import SECONDS
-from mobility.textfile import MOST_NODES, NotUnderstood, TraceError, natural, read_lines
-from mobility.trajectory import ALWAYS, Trajectory
+from roamcast.mobility.contacts import CONTACT
+from roamcast.mobility.formats import marks
+from roamcast.mobility.formats.format import Source
+from roamcast.mobility.formats.samples import in_order
+from roamcast.mobility.formats.unread import heading
+from roamcast.mobility.formats.values import is_number, number, quoted
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.options import SECONDS
+from roamcast.mobility.textfile import MOST_NODES, NotUnderstood, TraceError, natural, read_lines
+from roamcast.mobility.trajectory import ALWAYS, Trajectory
 
 MOST_RECORDS = 3_000_000
 NAME = r"(?!-?\d*\.\d+$)[\w.:-]{1,64}"  # a fraction is more likely a time in the wrong column

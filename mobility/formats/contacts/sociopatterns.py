@@ -4,11 +4,19 @@ from __future__ import annotations
 
 import math
 
-from mobility.formats.contacts.sightings import ID, MOST_RECORDS, Sightings, is_header, misnamed, named, words_of
-from mobility.formats.format import Files, Format, Head, Holds, Match, Source, Target
-from mobility.formats.values import is_number
-from mobility.movement import Movement
-from mobility.textfile import TraceError
+from roamcast.mobility.formats.contacts.sightings import (
+    ID,
+    MOST_RECORDS,
+    Sightings,
+    is_header,
+    misnamed,
+    named,
+    words_of,
+)
+from roamcast.mobility.formats.format import Files, Format, Head, Holds, Match, Source, Target
+from roamcast.mobility.formats.values import is_number
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.textfile import TraceError
 
 SLOT = 20  # s
 

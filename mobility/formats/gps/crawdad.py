@@ -11,14 +11,14 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-from mobility.formats import marks
-from mobility.formats.format import Format, Head, Match
-from mobility.formats.gps.reading import Fix, Reading, read_logs
-from mobility.formats.gps.writing import LOGS, Rows, write_logs
-from mobility.formats.samples import RECORDED
-from mobility.formats.unread import heading
-from mobility.formats.values import is_number, number
-from mobility.textfile import NotUnderstood, TraceError, read_lines
+from roamcast.mobility.formats import marks
+from roamcast.mobility.formats.format import Format, Head, Match
+from roamcast.mobility.formats.gps.reading import Fix, Reading, read_logs
+from roamcast.mobility.formats.gps.writing import LOGS, Rows, write_logs
+from roamcast.mobility.formats.samples import RECORDED
+from roamcast.mobility.formats.unread import heading
+from roamcast.mobility.formats.values import is_number, number
+from roamcast.mobility.textfile import NotUnderstood, TraceError, read_lines
 
 
 def _numbers(reading: Reading, columns: str, short: str) -> Iterator[tuple[int, list[float]]]:

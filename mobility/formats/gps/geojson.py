@@ -12,12 +12,12 @@ from typing import Any
 
 import numpy as np
 
-from mobility.formats.format import Format, Head, Match
-from mobility.formats.gps.reading import JOINED, Reading, Track, read_tracks, tidy
-from mobility.formats.samples import RECORDED
-from mobility.formats.values import is_nested, members, quoted
-from mobility.geo import crs_problem, within_bounds
-from mobility.textfile import NotUnderstood, TraceError, open_bytes
+from roamcast.mobility.formats.format import Format, Head, Match
+from roamcast.mobility.formats.gps.reading import JOINED, Reading, Track, read_tracks, tidy
+from roamcast.mobility.formats.samples import RECORDED
+from roamcast.mobility.formats.values import is_nested, members, quoted
+from roamcast.mobility.geo import crs_problem, within_bounds
+from roamcast.mobility.textfile import NotUnderstood, TraceError, open_bytes
 
 MOST_JSON = 1 << 24  # bytes: the file is parsed as a whole
 _NAMES = ("node", "host", "name", "id")

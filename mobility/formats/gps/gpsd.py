@@ -10,13 +10,13 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from mobility.formats.format import Format, Head, Match
-from mobility.formats.gps import nmea
-from mobility.formats.gps.reading import FLAT_FIX, TORN, UNMEASURED, Fix, Reading, read_logs
-from mobility.formats.gps.writing import LOGS, Rows, write_logs
-from mobility.formats.samples import RECORDED
-from mobility.formats.values import is_number, iso, members
-from mobility.textfile import TraceError, read_lines
+from roamcast.mobility.formats.format import Format, Head, Match
+from roamcast.mobility.formats.gps import nmea
+from roamcast.mobility.formats.gps.reading import FLAT_FIX, TORN, UNMEASURED, Fix, Reading, read_logs
+from roamcast.mobility.formats.gps.writing import LOGS, Rows, write_logs
+from roamcast.mobility.formats.samples import RECORDED
+from roamcast.mobility.formats.values import is_number, iso, members
+from roamcast.mobility.textfile import TraceError, read_lines
 
 _OTHER = re.compile(r'"class": ?"(VERSION|DEVICES?|WATCH|SKY|PPS|TOFF|GST|ATT)"')
 _FLAT = re.compile(r"\{[^{}\[\]]{1,4096}\}")  # a TPV report has nothing nested in it

@@ -7,12 +7,12 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from mobility.formats.format import Format, Head, Match, Source
-from mobility.formats.samples import RECORDED, Samples
-from mobility.formats.simulators.common import SKIPPED, coarse, fixed_step, usual_step
-from mobility.formats.values import number
-from mobility.movement import Movement
-from mobility.textfile import NotUnderstood, TraceError, read_lines
+from roamcast.mobility.formats.format import Format, Head, Match, Source
+from roamcast.mobility.formats.samples import RECORDED, Samples
+from roamcast.mobility.formats.simulators.common import SKIPPED, coarse, fixed_step, usual_step
+from roamcast.mobility.formats.values import number
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.textfile import NotUnderstood, TraceError, read_lines
 
 _ROW = re.compile(r"([^\t]+)\t(\d{4}-\d\d-\d\d \d\d:\d\d:[\d.]+(?:[-+]\d\d:\d\d)?)\t(\S+)\t(\S+)\t(\d+)\t[-+.\deE]+")
 _STATUS = "70"  # in every row that SUMO writes

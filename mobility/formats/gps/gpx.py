@@ -6,14 +6,14 @@ import math
 from functools import partial
 from html import escape
 
-from mobility.formats.format import Files, Format, Match, Target
-from mobility.formats.gps.reading import JOINED, Reading, Track, read_tracks, tidy
-from mobility.formats.gps.writing import TRACKS, waypoints
-from mobility.formats.samples import RECORDED
-from mobility.formats.values import iso
-from mobility.formats.xmlfile import Element, Shape, elements
-from mobility.movement import Movement
-from mobility.textfile import TraceError
+from roamcast.mobility.formats.format import Files, Format, Match, Target
+from roamcast.mobility.formats.gps.reading import JOINED, Reading, Track, read_tracks, tidy
+from roamcast.mobility.formats.gps.writing import TRACKS, waypoints
+from roamcast.mobility.formats.samples import RECORDED
+from roamcast.mobility.formats.values import iso
+from roamcast.mobility.formats.xmlfile import Element, Shape, elements
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.textfile import TraceError
 
 # GPX 1.0 and 1.1, and the extensions of Garmin and of sports watches
 _ABOUT = "~cmt ~desc ~src ~link ~url ~urlname ~type extensions"

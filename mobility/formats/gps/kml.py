@@ -9,14 +9,14 @@ from collections.abc import Iterator
 from functools import partial
 from html import escape
 
-from mobility.formats.format import Files, Format, Match, Target
-from mobility.formats.gps.reading import JOINED, Reading, Track, read_tracks, tidy
-from mobility.formats.gps.writing import TRACKS, waypoints
-from mobility.formats.samples import MOST_SAMPLES, RECORDED
-from mobility.formats.values import Timestamps, iso
-from mobility.formats.xmlfile import Element, Shape, elements
-from mobility.movement import Movement
-from mobility.textfile import TraceError
+from roamcast.mobility.formats.format import Files, Format, Match, Target
+from roamcast.mobility.formats.gps.reading import JOINED, Reading, Track, read_tracks, tidy
+from roamcast.mobility.formats.gps.writing import TRACKS, waypoints
+from roamcast.mobility.formats.samples import MOST_SAMPLES, RECORDED
+from roamcast.mobility.formats.values import Timestamps, iso
+from roamcast.mobility.formats.xmlfile import Element, Shape, elements
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.textfile import TraceError
 
 Events = Iterator[tuple[bool, Element]]
 _GROUND = "heights are taken as written, although their altitudeMode is not absolute"

@@ -15,11 +15,11 @@ from pathlib import Path
 
 import numpy as np
 
-from mobility.formats.format import Format, Head, Match
-from mobility.formats.gps.reading import TORN, UNMEASURED, Fix, Reading, read_logs
-from mobility.formats.gps.writing import LOGS, Rows, write_logs
-from mobility.formats.samples import RECORDED
-from mobility.textfile import TraceError, read_lines
+from roamcast.mobility.formats.format import Format, Head, Match
+from roamcast.mobility.formats.gps.reading import TORN, UNMEASURED, Fix, Reading, read_logs
+from roamcast.mobility.formats.gps.writing import LOGS, Rows, write_logs
+from roamcast.mobility.formats.samples import RECORDED
+from roamcast.mobility.textfile import TraceError, read_lines
 
 SIGN = re.compile(r"(?m)^[^,\n]{0,80}\$[A-Z]{2}(RMC|GGA|GLL),")
 TPV = re.compile(r'"class": ?"TPV"')  # gpsd's own positions, which gpspipe may mix with the sentences

@@ -10,14 +10,14 @@ from pathlib import Path
 
 import numpy as np
 
-from mobility.formats.format import Source
-from mobility.formats.marks import DEEPEST
-from mobility.formats.samples import MOST_NAME, MOST_SAMPLES, Samples
-from mobility.formats.values import is_number, number, quoted
-from mobility.geo import within_bounds
-from mobility.movement import Movement
-from mobility.options import SECONDS
-from mobility.textfile import MOST_NODES, NotUnderstood, TraceError
+from roamcast.mobility.formats.format import Source
+from roamcast.mobility.formats.marks import DEEPEST
+from roamcast.mobility.formats.samples import MOST_NAME, MOST_SAMPLES, Samples
+from roamcast.mobility.formats.values import is_number, number, quoted
+from roamcast.mobility.geo import within_bounds
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.options import SECONDS
+from roamcast.mobility.textfile import MOST_NODES, NotUnderstood, TraceError
 
 Fix = tuple[int, float, float, float, float]  # line, time, x or longitude, y or latitude, height; NaN if unknown
 FLAT_FIX = "heights of 2D fixes are read as unknown"

@@ -8,13 +8,13 @@ from pathlib import Path
 
 import numpy as np
 
-from mobility.formats.format import Files, Holds, Target
-from mobility.formats.samples import MOST_NAME
-from mobility.formats.sampling import extent, instants, points_at, present_at, segments
-from mobility.formats.values import quoted
-from mobility.geo import Origin
-from mobility.movement import Movement
-from mobility.textfile import TraceError, base_name
+from roamcast.mobility.formats.format import Files, Holds, Target
+from roamcast.mobility.formats.samples import MOST_NAME
+from roamcast.mobility.formats.sampling import extent, instants, points_at, present_at, segments
+from roamcast.mobility.formats.values import quoted
+from roamcast.mobility.geo import Origin
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.textfile import TraceError, base_name
 
 Rows = list[list[float]]  # time, latitude, longitude and perhaps height; or time, x and y
 TRACKS = Holds(

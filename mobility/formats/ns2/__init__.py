@@ -6,9 +6,9 @@ import re
 from dataclasses import replace
 from functools import partial
 
-from mobility.formats.format import Format, Head, Holds, Match
-from mobility.formats.ns2 import script, writer
-from mobility.textfile import companion
+from roamcast.mobility.formats.format import Format, Head, Holds, Match
+from roamcast.mobility.formats.ns2 import script, writer
+from roamcast.mobility.textfile import companion
 
 _COMMAND = re.compile(r'(?m)^[ \t]*\$\w+(?:(?:\(\S{1,64}\))?\s+set\s+[XYZ]_\s|\s+at\s+\S+\s+["{])')
 _CORE = re.compile(r"(?m)^# *nodes: *\d+, *max time:")

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import numpy as np
 
-from mobility.formats.area import outside, too_fast
-from mobility.formats.ns2 import tcl
-from mobility.trajectory import Trajectory
+from roamcast.mobility.formats.area import outside, too_fast
+from roamcast.mobility.formats.ns2 import tcl
+from roamcast.mobility.trajectory import Trajectory
 
 _NODES = re.compile(r"\s*#+\s*nodes:\s*(\d{1,9})\s*(?:$|,)(?:.*?\bmax time:\s*([^,\s]+))?", re.IGNORECASE)
 _AREA = re.compile(r"\s*#.*\bmax\s+x\s*[:=]\s*([0-9.eE+]+)\s*,\s*max\s+y\s*[:=]\s*([0-9.eE+]+)", re.IGNORECASE)

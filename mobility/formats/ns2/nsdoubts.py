@@ -8,10 +8,10 @@ from collections.abc import Iterator, Mapping, Sequence
 
 import numpy as np
 
-from mobility.formats import marks
-from mobility.formats.ns2.legs import LINE, TIME, X, Y
-from mobility.formats.simulators.common import coarse, fixed_step
-from mobility.trajectory import Trajectory
+from roamcast.mobility.formats import marks
+from roamcast.mobility.formats.ns2.legs import LINE, TIME, X, Y
+from roamcast.mobility.formats.simulators.common import coarse, fixed_step
+from roamcast.mobility.trajectory import Trajectory
 
 _FEW = 3  # legs, from which on something is said of all of them
 _STEPS = 10  # times with legs; a script with fewer may be written by hand

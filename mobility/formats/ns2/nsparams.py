@@ -11,11 +11,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from mobility.formats.area import outside
-from mobility.formats.ns2 import tcl
-from mobility.formats.unread import Unread
-from mobility.textfile import TraceError, companion, read_lines
-from mobility.trajectory import Trajectory
+from roamcast.mobility.formats.area import outside
+from roamcast.mobility.formats.ns2 import tcl
+from roamcast.mobility.formats.unread import Unread
+from roamcast.mobility.textfile import TraceError, companion, read_lines
+from roamcast.mobility.trajectory import Trajectory
 
 _SET = re.compile(r'set\s+(?:(?:\w+\((\w+)\))|(\w+))\s+(?:"([^"]*)"|\{([^{}]*)\}|(\S+))')
 _KNOWN = re.compile(r"set\s+(?:\w+\((?:duration|stop|nn|x|y|z)\)|duration)(?:\s|$)")

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 
 import numpy as np
 
-from mobility.trajectory import Trajectory
+from roamcast.mobility.trajectory import Trajectory
 
 _NUMBER = r"(-?\d{1,20}(?:\.\d{1,30})?(?:E-?\d{1,2})?)"
 _PAUSE = re.compile(rf'# \$ns_ at {_NUMBER} "\$node_\((\d{{1,9}})\) setdest {_NUMBER} {_NUMBER}(?: \S{{1,60}})? 0\.0"')

@@ -24,15 +24,15 @@ from pathlib import Path
 
 import numpy as np
 
-from mobility import tail
-from mobility.formats.format import Source
-from mobility.formats.ns2 import nsdoubts, nsparams, tcl
-from mobility.formats.ns2.header import Header
-from mobility.formats.ns2.legs import BLOCK, COLUMNS, FOURTH, LINE, THIRD, TIME, Bulk, X
-from mobility.formats.ns2.pauses import Pauses
-from mobility.formats.unread import Unread
-from mobility.movement import Movement
-from mobility.textfile import (
+from roamcast.mobility import tail
+from roamcast.mobility.formats.format import Source
+from roamcast.mobility.formats.ns2 import nsdoubts, nsparams, tcl
+from roamcast.mobility.formats.ns2.header import Header
+from roamcast.mobility.formats.ns2.legs import BLOCK, COLUMNS, FOURTH, LINE, THIRD, TIME, Bulk, X
+from roamcast.mobility.formats.ns2.pauses import Pauses
+from roamcast.mobility.formats.unread import Unread
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.textfile import (
     FARTHEST,
     MOST_NODES,
     NotUnderstood,
@@ -42,7 +42,7 @@ from mobility.textfile import (
     read_blocks,
     read_lines,
 )
-from mobility.trajectory import Trajectory
+from roamcast.mobility.trajectory import Trajectory
 
 _MOBILITY = re.compile("mobility", re.IGNORECASE)  # in the name of SUMO's file of movement
 _LAST_MOBILITY = re.compile("mobility(?!.*mobility)", re.IGNORECASE)

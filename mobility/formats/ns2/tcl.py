@@ -12,8 +12,8 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from mobility.formats.unread import Unread
-from mobility.textfile import FARTHEST, NotUnderstood, TraceError
+from roamcast.mobility.formats.unread import Unread
+from roamcast.mobility.textfile import FARTHEST, NotUnderstood, TraceError
 
 MOST_JOINED = 1 << 20  # characters
 PLAIN = (

@@ -8,12 +8,12 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from mobility.formats.format import Files, Target
-from mobility.formats.ns2.script import activity_file
-from mobility.formats.sampling import outset, segments
-from mobility.movement import Movement
-from mobility.textfile import FARTHEST, base_name
-from mobility.trajectory import Trajectory
+from roamcast.mobility.formats.format import Files, Target
+from roamcast.mobility.formats.ns2.script import activity_file
+from roamcast.mobility.formats.sampling import outset, segments
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.textfile import FARTHEST, base_name
+from roamcast.mobility.trajectory import Trajectory
 
 
 def write(movement: Movement, target: Target) -> Files:

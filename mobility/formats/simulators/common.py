@@ -10,15 +10,15 @@ from pathlib import Path
 
 import numpy as np
 
-from mobility.formats.area import outside
-from mobility.formats.format import Match, Target
-from mobility.formats.samples import Samples, after
-from mobility.formats.sampling import instants, points_at, present_at
-from mobility.formats.values import number, quoted
-from mobility.formats.xmlfile import Element
-from mobility.movement import Movement
-from mobility.options import Options
-from mobility.textfile import MOST_NODES, NotUnderstood, TraceError, read_lines
+from roamcast.mobility.formats.area import outside
+from roamcast.mobility.formats.format import Match, Target
+from roamcast.mobility.formats.samples import Samples, after
+from roamcast.mobility.formats.sampling import instants, points_at, present_at
+from roamcast.mobility.formats.values import number, quoted
+from roamcast.mobility.formats.xmlfile import Element
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.options import Options
+from roamcast.mobility.textfile import MOST_NODES, NotUnderstood, TraceError, read_lines
 
 FROM_0, FROM_1 = r"0|[1-9][0-9]{0,8}", r"[1-9][0-9]{0,8}"  # host names that are node numbers
 SHOWN = 8  # names in a note

@@ -9,9 +9,9 @@ from dataclasses import replace
 from itertools import pairwise
 from pathlib import Path
 
-from mobility.formats.format import Files, Format, Holds, Source, Target
-from mobility.formats.samples import Samples
-from mobility.formats.simulators.common import (
+from roamcast.mobility.formats.format import Files, Format, Holds, Source, Target
+from roamcast.mobility.formats.samples import Samples
+from roamcast.mobility.formats.simulators.common import (
     FROM_1,
     SHOWN,
     all_lines,
@@ -20,10 +20,10 @@ from mobility.formats.simulators.common import (
     sure,
     unexpected,
 )
-from mobility.formats.values import is_number, number, quoted
-from mobility.formats.xmlfile import Element, Shape, elements
-from mobility.movement import Movement
-from mobility.textfile import MOST_NODES, TraceError
+from roamcast.mobility.formats.values import is_number, number, quoted
+from roamcast.mobility.formats.xmlfile import Element, Shape, elements
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.textfile import MOST_NODES, TraceError
 
 _NETWORKS = ("wlan", "lanswitch", "hub", "rj45", "tunnel", "ktunnel", "pseudo")  # .imn types that are not hosts
 _HOSTS = ("router", "host", "pc", "docker", "lxc")

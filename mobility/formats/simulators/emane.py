@@ -5,12 +5,12 @@ from __future__ import annotations
 import math
 import re
 
-from mobility.formats.format import Files, Format, Holds, Source, Target
-from mobility.formats.samples import OPTIONS, Samples
-from mobility.formats.simulators.common import SHOWN, ignored, lines, numbers, sampled, sure, unexpected
-from mobility.formats.values import number, quoted
-from mobility.movement import Movement
-from mobility.textfile import TraceError
+from roamcast.mobility.formats.format import Files, Format, Holds, Source, Target
+from roamcast.mobility.formats.samples import OPTIONS, Samples
+from roamcast.mobility.formats.simulators.common import SHOWN, ignored, lines, numbers, sampled, sure, unexpected
+from roamcast.mobility.formats.values import number, quoted
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.textfile import TraceError
 
 _EVENT = re.compile(r"(\S+)\s+nem:([0-9]{1,9})\s+(\w+)\s*([^#]*)")
 _LOCATION = re.compile(r"gps\s+([^,\s]+),([^,\s]+),([^,\s]+)(?:,(msl|agl))?\s*")

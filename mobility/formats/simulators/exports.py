@@ -7,10 +7,10 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
-from mobility import tail
-from mobility.formats.format import Format, Head, Match, Source
-from mobility.formats.samples import OPTIONS, RECORDED, Samples
-from mobility.formats.simulators.common import (
+from roamcast.mobility import tail
+from roamcast.mobility.formats.format import Format, Head, Match, Source
+from roamcast.mobility.formats.samples import OPTIONS, RECORDED, Samples
+from roamcast.mobility.formats.simulators.common import (
     all_lines,
     left_out,
     lines,
@@ -22,11 +22,11 @@ from mobility.formats.simulators.common import (
     until,
     within,
 )
-from mobility.formats.unread import heading
-from mobility.formats.values import number, quoted
-from mobility.formats.xmlfile import Element, Shape, elements
-from mobility.movement import Movement
-from mobility.textfile import TraceError, base_name, find_beside
+from roamcast.mobility.formats.unread import heading
+from roamcast.mobility.formats.values import number, quoted
+from roamcast.mobility.formats.xmlfile import Element, Shape, elements
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.textfile import TraceError, base_name, find_beside
 
 _UNITS = {"NS": 1e-9, "US": 1e-6, "MS": 1e-3, "S": 1.0, "M": 60.0, "H": 3600.0, "D": 86400.0, "": 1.0}
 _WAYPOINT = re.compile(rf"([0-9]+)\s+(\S+?)({'|'.join(_UNITS)})\s+\(([^,]+),([^,]+),([^,)]+)\)([-\d.\s]*)")

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import re
 
-from mobility.formats.format import Files, Format, Holds, Match, Source, Target
-from mobility.formats.samples import Samples
-from mobility.formats.sampling import instants, points_at
-from mobility.formats.simulators.common import FROM_0, ignored, lines, numbers, unexpected
-from mobility.formats.unread import heading
-from mobility.movement import Movement
-from mobility.textfile import TraceError, base_name
+from roamcast.mobility.formats.format import Files, Format, Holds, Match, Source, Target
+from roamcast.mobility.formats.samples import Samples
+from roamcast.mobility.formats.sampling import instants, points_at
+from roamcast.mobility.formats.simulators.common import FROM_0, ignored, lines, numbers, unexpected
+from roamcast.mobility.formats.unread import heading
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.textfile import TraceError, base_name
 
 _MEASURED = re.compile("rssi|throughput|bandwidth", re.IGNORECASE)  # these also have two numbers per line
 _UNCOUNTED = "blank lines and comments between positions take no time, so later positions come a step earlier for each"

@@ -8,13 +8,13 @@ from typing import NamedTuple
 
 import numpy as np
 
-from mobility.formats.format import Files, Format, Holds, Source, Target
-from mobility.formats.samples import Samples
-from mobility.formats.sampling import extent, segments
-from mobility.formats.simulators.common import FROM_0, lines, numbers, sure, unexpected
-from mobility.formats.values import number
-from mobility.movement import Movement
-from mobility.textfile import TraceError
+from roamcast.mobility.formats.format import Files, Format, Holds, Source, Target
+from roamcast.mobility.formats.samples import Samples
+from roamcast.mobility.formats.sampling import extent, segments
+from roamcast.mobility.formats.simulators.common import FROM_0, lines, numbers, sure, unexpected
+from roamcast.mobility.formats.values import number
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.textfile import TraceError
 
 _VECTOR = r"([^:\s]+):([^:\s]+):([^:\s]+)"
 _LINE = re.compile(rf"now=(\S+)ns\s+node=([0-9]+)\s+pos={_VECTOR}\s+vel={_VECTOR}")

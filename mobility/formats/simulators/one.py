@@ -8,10 +8,10 @@ from pathlib import Path
 
 import numpy as np
 
-from mobility.formats.format import Files, Format, Head, Holds, Match, Source, Target
-from mobility.formats.samples import MOST_NAME, RECORDED, Samples
-from mobility.formats.sampling import extent
-from mobility.formats.simulators.common import (
+from roamcast.mobility.formats.format import Files, Format, Head, Holds, Match, Source, Target
+from roamcast.mobility.formats.samples import MOST_NAME, RECORDED, Samples
+from roamcast.mobility.formats.sampling import extent
+from roamcast.mobility.formats.simulators.common import (
     Snapshot,
     collect,
     left_out,
@@ -23,9 +23,9 @@ from mobility.formats.simulators.common import (
     unexpected,
     until,
 )
-from mobility.formats.unread import heading
-from mobility.formats.values import is_number, number
-from mobility.movement import Movement
+from roamcast.mobility.formats.unread import heading
+from roamcast.mobility.formats.values import is_number, number
+from roamcast.mobility.movement import Movement
 
 _SLACK = 0.01  # m by which a rounded position may exceed the bounds
 

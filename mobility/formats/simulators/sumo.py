@@ -12,9 +12,9 @@ from functools import partial
 from html import escape
 from pathlib import Path
 
-from mobility.formats.format import Files, Format, Head, Holds, Source, Target
-from mobility.formats.samples import MOST_NAME, Samples
-from mobility.formats.simulators.common import (
+from roamcast.mobility.formats.format import Files, Format, Head, Holds, Source, Target
+from roamcast.mobility.formats.samples import MOST_NAME, Samples
+from roamcast.mobility.formats.simulators.common import (
     Snapshot,
     coarse,
     collect,
@@ -27,10 +27,10 @@ from mobility.formats.simulators.common import (
     unexpected,
     usual_step,
 )
-from mobility.formats.values import is_number, number, quoted
-from mobility.formats.xmlfile import Element, Shape, elements
-from mobility.movement import Movement
-from mobility.textfile import TraceError, Truncated
+from roamcast.mobility.formats.values import is_number, number, quoted
+from roamcast.mobility.formats.xmlfile import Element, Shape, elements
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.textfile import TraceError, Truncated
 
 _KINDS = ("vehicle", "person")
 _HEADER = "timestep_time;vehicle_id;vehicle_x;vehicle_y"

@@ -23,7 +23,7 @@ from typing import Any
 
 __all__ = ["AttachError", "attach"]
 
-_ROOT = Path(__file__).resolve().parent.parent
+_PACKAGE = Path(__file__).resolve().parent
 _REFUSED = 2  # exit code: nothing was started
 
 
@@ -75,7 +75,7 @@ def attach(
 
 def _driver() -> ModuleType:
     """The driver, loaded by path because its packages import Roamcast's dependencies."""
-    spec = importlib.util.spec_from_file_location("driver", _ROOT / "emulation/worlds/mininet/driver.py")
+    spec = importlib.util.spec_from_file_location("driver", _PACKAGE / "emulation/worlds/mininet/driver.py")
     assert spec is not None and spec.loader is not None
     module = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)
@@ -84,8 +84,8 @@ def _driver() -> ModuleType:
 
 def _command() -> list[str]:
     """The launcher of a checkout, or the installed package."""
-    launcher = _ROOT / "roamcast"
-    return [str(launcher)] if launcher.is_file() else [sys.executable, "-P", "-m", str(__package__)]
+    launcher = _PACKAGE.parents[1] / "roamcast"
+    return [str(launcher)] if launcher.is_file() else [sys.executable, "-P", "-m", "roamcast.cli"]
 
 
 def _serve(
