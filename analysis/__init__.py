@@ -60,7 +60,7 @@ def analyse(
     from roamcast.analysis.findings import findings
     from roamcast.analysis.report import write
     from roamcast.analysis.summary import Summary
-    from roamcast.mobility.stages import stage
+    from roamcast.util.stages import stage
 
     with stage("start Spark"):
         spark = started()
@@ -101,7 +101,7 @@ def prepare(master: str | None = None) -> None:
 
 def _may_write(path: Path) -> None:
     """Before the work begins. Raises AnalysisError."""
-    from roamcast.mobility.wholefile import check_place
+    from roamcast.util.atomic_write import check_place
 
     try:
         check_place(path)
@@ -121,7 +121,7 @@ def title(run: Run) -> str:
 
 def _save(path: Path, run: Run, summary: Summary) -> None:
     from roamcast.analysis.sides import captures, inputs
-    from roamcast.mobility.wholefile import sealed, write_whole
+    from roamcast.util.atomic_write import sealed, write_whole
 
     numbers = {k: None if math.isnan(v) else v for k, v in summary.numbers[0].items()}
     content = sealed(

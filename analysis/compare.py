@@ -26,9 +26,9 @@ from roamcast.analysis.metrics import FORMS, METRICS, Metric
 from roamcast.analysis.sides import REAL_TIME, TRACE, Side, differing, sides
 from roamcast.analysis.statistics import CONFIDENCE, Difference, Estimate, difference, estimate, holm
 from roamcast.analysis.summary import SAFETY, UNSAFE, notes_cell
-from roamcast.mobility.trace import CONTACTS
-from roamcast.mobility.wholefile import write_whole
-from roamcast.topologies.problems import one_line
+from roamcast.mobility.io.trace import CONTACTS
+from roamcast.topologies.errors import one_line
+from roamcast.util.atomic_write import write_whole
 
 ALPHA = 1 - CONFIDENCE
 DIFFERS, UNCLEAR, NOISE = "differs", "unclear", "noise"

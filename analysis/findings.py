@@ -66,7 +66,7 @@ from roamcast.analysis.local import Context
 from roamcast.analysis.losses import WITHOUT_RADIO
 from roamcast.analysis.outsiders import Outsiders, outsiders
 from roamcast.analysis.run import Run, some, with_end
-from roamcast.mobility.stages import stage
+from roamcast.util.stages import stage
 
 # kinds of facts that a run may lack; their metrics are nan then
 MAY_LACK = (Exchanges, Ordered, Signals, Fades, Roaming, Recovery, Healing, Repairs, Tree, Waits, Shape)

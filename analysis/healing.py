@@ -22,7 +22,7 @@ from roamcast.analysis.routing import Routing
 from roamcast.analysis.run import Run, some
 from roamcast.node.schema import config, stabilization
 from roamcast.node.schema.bounds import TABLE_POLL
-from roamcast.topologies import corruption
+from roamcast.topologies.validation import corruption
 
 TOGETHER = 1.0  # s; faults that follow each other this closely are judged as one
 MOST_FILTERS = 2000  # distinct ones in a run; comparing them takes quadratic time

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from roamcast.analysis.frames import capture
-from roamcast.mobility.wholefile import CHUNK, FINGERPRINT, SEAL, fingerprint, fingerprint_unpacked, unbroken
+from roamcast.util.atomic_write import CHUNK, FINGERPRINT, SEAL, fingerprint, fingerprint_unpacked, unbroken
 
 DRAWN = ("outcomes", "radio_links", "tree_links")  # tables that figures read again
 EDITED = "manifest.json was changed after the run ended: what it says of the run may be wrong"

@@ -13,7 +13,7 @@ import pandas as pd
 
 from roamcast.analysis.ingest import Ingest
 from roamcast.analysis.run import Run, some
-from roamcast.topologies.notes.node import MOST_UNCOUNTED
+from roamcast.topologies.lint.settings import MOST_UNCOUNTED
 
 HOLE = 3.0  # of these intervals between two such reports: some are missing, or the host stood still
 WORLD_QUIET = 3.0  # s that a world may be without a record if it tells of its radio each second ...

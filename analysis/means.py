@@ -13,7 +13,7 @@ from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.metrics import METRICS, Metric
 from roamcast.analysis.statistics import CONFIDENCE
 from roamcast.analysis.summary import UNSAFE, Summary, notes_cell
-from roamcast.mobility.wholefile import check_place, write_whole
+from roamcast.util.atomic_write import check_place, write_whole
 
 FORMATS = (".json", ".csv")
 PAGE = ".html"  # several.py writes it

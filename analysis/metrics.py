@@ -38,7 +38,7 @@ from roamcast.analysis.facts import (
     share,
 )
 from roamcast.analysis.losses import REASONS
-from roamcast.mobility import outside
+from roamcast.mobility import plugins
 from roamcast.node.schema import messages
 
 F = TypeVar("F")
@@ -387,19 +387,19 @@ OURS = tuple(METRICS)  # without those from outside the checkout
 def _from_outside() -> list[Metric]:
     """The metrics of others (docs/extending.md). Raises OutsideError."""
     found: list[Metric] = []
-    for part in outside.parts(outside.METRICS):
+    for part in plugins.parts(plugins.METRICS):
         for metric in part.value if isinstance(part.value, list | tuple) else [part.value]:
             if not isinstance(metric, Metric):
-                raise outside.OutsideError(
+                raise plugins.OutsideError(
                     f"{part.source}: found {type(metric).__name__} among its metrics; expected Metric"
                 )
             if metric.form not in FORMS or metric.key in (known.key for known in (*OURS, *found)):
-                raise outside.OutsideError(
+                raise plugins.OutsideError(
                     f"{part.source}: {metric.key}: found an unknown form, or a key that is taken; use one of the "
                     f"forms {', '.join(FORMS)} and another key"
                 )
             if (group := metric.computed.facts) not in (groups := {known.computed.facts for known in OURS}):
-                raise outside.OutsideError(
+                raise plugins.OutsideError(
                     f"{part.source}: {metric.key}: found {getattr(group, '__name__', group)}, which is not a group of "
                     f"facts; give `of` one of {', '.join(sorted(known.__name__ for known in groups))}"
                 )

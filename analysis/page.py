@@ -11,7 +11,7 @@ import jinja2
 
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.summary import seconds
-from roamcast.mobility.wholefile import write_whole
+from roamcast.util.atomic_write import write_whole
 
 _TEMPLATES = Path(__file__).parent / "templates"
 

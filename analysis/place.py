@@ -11,7 +11,7 @@ from matplotlib.ticker import MaxNLocator
 from roamcast.analysis.run import Run
 from roamcast.mobility import TraceError
 from roamcast.mobility.geo import Origin
-from roamcast.topologies.obstacles import FOOTPRINTS, Obstacles
+from roamcast.topologies.schema.obstacles import FOOTPRINTS, Obstacles
 
 MAX_CORNERS = 200_000  # that the page holds
 

@@ -27,7 +27,7 @@ from roamcast.analysis.metrics import BY_KEY, FORMS, Metric  # noqa: E402
 from roamcast.analysis.statistics import difference, estimate  # noqa: E402
 from roamcast.analysis.summary import SAFETY, notes_cell  # noqa: E402
 from roamcast.analysis.table import EDITED, Table  # noqa: E402
-from roamcast.mobility.wholefile import check_place, write_whole  # noqa: E402
+from roamcast.util.atomic_write import check_place, write_whole  # noqa: E402
 
 COLUMN = 3.5  # inches: a column of a paper with two
 MOST_LINES, MOST_SETTINGS, MOST_TICKS = 8, 30, 8  # that can be told apart in a figure

@@ -24,7 +24,7 @@ from urllib.parse import quote, unquote_to_bytes
 
 from roamcast.analysis import RULES, page
 from roamcast.analysis.errors import AnalysisError
-from roamcast.mobility.wholefile import SEAL
+from roamcast.util.atomic_write import SEAL
 
 HOST = "127.0.0.1"
 PATIENCE = 10.0  # s that a browser may take to ask

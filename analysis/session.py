@@ -31,13 +31,13 @@ from pyspark.java_gateway import launch_gateway
 
 from roamcast.analysis import machine
 from roamcast.analysis.errors import AnalysisError
-from roamcast.mobility.stages import PROGRESS
+from roamcast.util.stages import PROGRESS
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
 
 EMBEDDED = "local[*]"
-CLASSES = "java.jsa"  # in the environment: classes that Java need not look for again, see cli/java.py
+CLASSES = "java.jsa"  # in the environment: classes that Java need not look for again, see cli/bootstrap/java.py
 _STARTING, _LOADING = threading.Lock(), threading.Lock()  # one Spark at a time
 _loaded: set[tuple[str, object]] = set()  # applications, and what told their workers to load what they need
 # as SparkContext reads them (its regular expressions, and the schemes of its cluster managers)

@@ -7,7 +7,7 @@ from typing import Any
 
 from roamcast.analysis.run import LONGEST, Run
 from roamcast.analysis.sides import flat, moves_by_seed
-from roamcast.mobility.trace import CONTACTS, MOVEMENTS
+from roamcast.mobility.io.trace import CONTACTS, MOVEMENTS
 
 WORLDS = {
     "sim": "simulated (sim)",

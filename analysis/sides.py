@@ -23,12 +23,12 @@ from roamcast.analysis.facts import Families, Sent
 from roamcast.analysis.metrics import FAMILIES
 from roamcast.analysis.run import Run, read, some, version_notes
 from roamcast.analysis.summary import SAFETY, UNSAFE
-from roamcast.mobility import outside
+from roamcast.mobility import plugins
+from roamcast.mobility.io.trace import CONTACTS
 from roamcast.mobility.models import MODELS
-from roamcast.mobility.trace import CONTACTS
-from roamcast.mobility.wholefile import fingerprint, unbroken
-from roamcast.topologies.mininet import TOPOLOGY
-from roamcast.topologies.obstacles import FOOTPRINTS
+from roamcast.topologies.schema.mininet import TOPOLOGY
+from roamcast.topologies.schema.obstacles import FOOTPRINTS
+from roamcast.util.atomic_write import fingerprint, unbroken
 
 if TYPE_CHECKING:
     from roamcast.analysis.table import Table
@@ -485,7 +485,7 @@ def inputs(run: Run) -> str:
     """A digest of what decides a run's numbers besides its scenario: its records, its manifest, its movement, and the
     code of metrics from outside. The tables cannot vouch for a summary, because `ingest` renews them without it."""
     logs = [(log.name, fingerprint(log)) for log in (*run.logs, run.path / TRACE)]
-    code = sorted(map(outside.code, outside.parts(outside.METRICS)))
+    code = sorted(map(plugins.code, plugins.parts(plugins.METRICS)))
     during = run.manifest.get("fidelity", {}).get("notes")
     manifest = [*map(run.manifest.get, DECIDING), during, run.invalid_because, run.links_unknown, run.began]
     manifest += [note for note in run.notes if note in (intact.EDITED, intact.UNSEALED)]

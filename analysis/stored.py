@@ -28,8 +28,8 @@ from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.frames import capture
 from roamcast.analysis.local import Context
 from roamcast.analysis.run import Run, some
-from roamcast.mobility.wholefile import SCRATCH, sealed, unbroken, write_whole
 from roamcast.node import schema
+from roamcast.util.atomic_write import SCRATCH, sealed, unbroken, write_whole
 
 FORM = 23  # of what is stored
 STATE, HANDED, FRAMES = "ingested.json", "ingested.parquet", "frames.parquet"

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from roamcast.analysis.metrics import FORMS, METRICS, Metric
 from roamcast.analysis.statistics import Estimate, estimate
-from roamcast.topologies.problems import one_line
+from roamcast.topologies.errors import one_line
 
 SAFETY = [metric.key for metric in METRICS if metric.section == "Correctness"]
 UNSAFE = "safety (nothing twice, unpublished, unsubscribed) is VIOLATED"

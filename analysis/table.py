@@ -23,7 +23,7 @@ import pyarrow.parquet as pq
 
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.metrics import METRICS, UNITS
-from roamcast.mobility.wholefile import write_whole
+from roamcast.util.atomic_write import write_whole
 
 NAME = "runs.parquet"
 SETTING, SEED, FAILED, NOTES = "setting", "seed", "failed", "notes"

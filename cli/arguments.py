@@ -146,7 +146,7 @@ def assignments(texts: Iterable[str], example: str, given: Mapping[str, object] 
     """The values of `--set KEY=VALUE` by key, added to those `given` by other options. Raises UserError."""
     from roamcast.node.schema.secret import STAND_IN
     from roamcast.topologies import ScenarioError
-    from roamcast.topologies.file import has_secret, names_of, value_of
+    from roamcast.topologies.loader import has_secret, names_of, value_of
 
     found = dict(given)
     for text in texts:

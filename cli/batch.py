@@ -24,8 +24,8 @@ def run_batch(file: str, out: Path, name: str, at_once: int | None = None) -> in
     """The lines of `file` ("-": standard input) through the simulator of that name, into `out`. 0, or FAILED; UserError
     for what cannot be read or written."""
     from roamcast.analysis import AnalysisError
+    from roamcast.emulation.reproduction.overlay import OverlayError
     from roamcast.emulation.studies.batch import batch
-    from roamcast.emulation.studies.overlay import OverlayError
 
     try:
         given = file if file != "-" else sys.stdin.fileno() if sys.stdin else os.devnull

@@ -45,8 +45,8 @@ def lines(path: Path) -> Iterator[str]:
 def _line(packet: Packet, link: int) -> str:
     from roamcast.analysis.frames import datagrams, layers
     from roamcast.analysis.frames.table import datagram_of
-    from roamcast.emulation import dissect
-    from roamcast.topologies.problems import one_line
+    from roamcast.emulation.capture import dissect
+    from roamcast.topologies.errors import one_line
 
     when = "(no time)"
     if packet.time is not None:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from roamcast.cli.progress import say
 
 if TYPE_CHECKING:
-    from roamcast.topologies.naming import Naming
+    from roamcast.topologies.hosts import Naming
 
 
 # where a node of this host is, unless said otherwise
@@ -24,7 +24,7 @@ def host_of(run: Path, text: str) -> int:
     Where names are numbers that are not their ids, a person is told which host it is.
     """
     from roamcast.cli.errors import UserError
-    from roamcast.topologies.naming import NoHost
+    from roamcast.topologies.hosts import NoHost
 
     naming = _naming(run)
     if naming is None:
@@ -63,7 +63,7 @@ def _naming(run: Path) -> Naming | None:
         hosts = tomllib.loads((run / "scenario.toml").read_text(encoding="utf-8"))["hosts"]
     except (OSError, ValueError, KeyError, RecursionError):
         return None
-    from roamcast.topologies.fill import naming_of  # a host that has the node alone has no runs, and lacks this
+    from roamcast.topologies.defaults import naming_of  # a host that has the node alone has no runs, and lacks this
 
     naming = naming_of(hosts if isinstance(hosts, dict) else {})
     return naming if naming.count else None

@@ -10,6 +10,7 @@ import argparse
 import errno
 import importlib
 import os
+import pkgutil
 import sys
 from collections.abc import Sequence
 from pathlib import Path
@@ -133,9 +134,9 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 def commands() -> list[str]:
-    """The subcommands: the files of this package that say HELP, without importing them."""
-    files = Path(__file__).parent.glob("*.py")
-    return sorted(file.stem for file in files if "\nHELP = " in file.read_text(encoding="utf-8"))
+    """Return the names of the subcommands, without importing their modules."""
+    modules = pkgutil.iter_modules([str(Path(__file__).with_name("commands"))])
+    return sorted(module.name for module in modules if not module.name.startswith("_"))
 
 
 def _dispatch(arguments: list[str]) -> int:
@@ -166,7 +167,7 @@ def _dispatch(arguments: list[str]) -> int:
 
 
 def _command(name: str) -> Command:
-    return cast(Command, importlib.import_module(f"{__package__}.{name}"))
+    return cast(Command, importlib.import_module(f"roamcast.cli.commands.{name}"))
 
 
 def _nearest(name: str, known: list[str]) -> str:

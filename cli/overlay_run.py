@@ -31,7 +31,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def _keys() -> str:
     """The keys and their defaults; nothing where help is asked for before there is an environment to import them in."""
     try:
-        from roamcast.emulation.studies.overlay import Parameters
+        from roamcast.emulation.reproduction.overlay import Parameters
     except ModuleNotFoundError:
         return ""
     return (
@@ -43,8 +43,8 @@ def _keys() -> str:
 
 def run(parameters: list[str], as_json: bool, batch: str | None, out: Path | None) -> int:
     """0: done; 1: a run of the batch failed, which its file tells; 2: nothing could be started."""
-    from roamcast.emulation.studies.overlay import OverlayError
-    from roamcast.emulation.studies.overlay.network import Storm
+    from roamcast.emulation.reproduction.overlay import OverlayError
+    from roamcast.emulation.reproduction.overlay.network import Storm
 
     if batch is not None:
         if out is None or parameters or as_json:
@@ -62,8 +62,8 @@ def run(parameters: list[str], as_json: bool, batch: str | None, out: Path | Non
 
 def _single(parameters: list[str], as_json: bool) -> int:
     # before the run: what is not installed is said at once
-    from roamcast.emulation.studies import overlay
-    from roamcast.emulation.studies.dynamic_topology import cost
+    from roamcast.emulation.reproduction import overlay
+    from roamcast.emulation.reproduction.papers.dynamic_topology import cost
 
     values: dict[str, object] = {}
     for given in parameters:
@@ -87,7 +87,7 @@ def _single(parameters: list[str], as_json: bool) -> int:
 def _told(result: Mapping[str, Any], costs: list[tuple[str, float, float]], normalized: float, involved: float) -> str:
     """What a person wants to know of one run. `costs`: (message type, messages, normalized cost), in all `normalized`;
     `involved`: mean share of the dispatchers that a reconfiguration involves."""
-    from roamcast.emulation.studies.overlay.parameters import TREES, Parameters
+    from roamcast.emulation.reproduction.overlay.parameters import TREES, Parameters
 
     parameters, changes = result["parameters"], result["reconfigurations"]
     each = "per reconfiguration" if changes else f"from {parameters['first']:g} s on"

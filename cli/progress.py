@@ -15,10 +15,10 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import TYPE_CHECKING, TextIO
 
 if TYPE_CHECKING:
-    from roamcast.emulation.world import Progress, Report
+    from roamcast.emulation.worlds.base import Progress, Report
 
 LINES = 10  # of a run whose output is no terminal
-STAGES = logging.getLogger("roamcast.stages")  # mobility/stages.py
+STAGES = logging.getLogger("roamcast.stages")  # src/roamcast/util/stages.py
 PROGRESS = logging.getLogger("roamcast.progress")  # likewise
 _quiet = False
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from roamcast.emulation.world import Progress, Report
+    from roamcast.emulation.worlds.base import Progress, Report
 
 
 @contextmanager

@@ -24,7 +24,7 @@ class Arguments(argparse.Namespace):
 
 def add_model(parser: argparse.ArgumentParser) -> None:
     from roamcast.mobility.models import MODELS
-    from roamcast.topologies.run import MOST_HOSTS
+    from roamcast.topologies.schema.run import MOST_HOSTS
     from roamcast.topologies.seeds import LARGEST
 
     parser.add_argument("model", choices=list(MODELS), metavar="MODEL", help="%(choices)s")
@@ -55,7 +55,7 @@ def generate(args: Arguments) -> Movement:
     from roamcast.mobility.geo import Origin
     from roamcast.mobility.models import MODELS
     from roamcast.topologies import ScenarioError, build
-    from roamcast.topologies.notes.places import model_notes
+    from roamcast.topologies.lint.places import model_notes
 
     parameters = assignments(args.parameters, "x=600")
     for key, cure in {"model": "give it as MODEL only", "trace": "use `roamcast trace convert` for a file"}.items():

@@ -129,7 +129,7 @@ def remarks(movement: Movement, speeds_told: bool = False) -> list[str]:
     """A line for each note and each trouble. `speeds_told`: the caller prints `outliers` itself."""
     from roamcast.mobility import tail
     from roamcast.mobility.statistics import legs, period
-    from roamcast.topologies.notes.trace import misplaced, spikes
+    from roamcast.topologies.lint.mobility import misplaced, spikes
 
     notes = (*movement.notes, *tail.notes(movement, *period(movement)), *misplaced(movement))
     speeds = []
@@ -177,7 +177,7 @@ def outliers(legs: Legs | None, network: Network | None) -> list[str]:
 def scenario(movement: Movement, keys: Mapping[str, object], radius: float | None) -> list[str]:
     """A scenario with `keys` in [mobility], and a commented-out line for each choice that is still open."""
     from roamcast.mobility import tail
-    from roamcast.mobility.options import flags
+    from roamcast.mobility.io.options import flags
     from roamcast.mobility.statistics import period
 
     choices = {one.name: [f'"{choice}"' for choice in one.choices or ()] for one in flags()}

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, TextIO
 
 if TYPE_CHECKING:
-    from roamcast.emulation.world import Progress, Report
+    from roamcast.emulation.worlds.base import Progress, Report
 
 HEAD = f"{'host':<12} {'state':<9} {'life':>4} {'neighbors':>9} {'published':>9} {'delivered':>9} {'unsent':>6}"
 

@@ -11,21 +11,21 @@ from collections.abc import Callable, Collection, Iterator
 from functools import partial
 from pathlib import Path
 
-from roamcast.emulation import chance
 from roamcast.emulation.clock import Clock
+from roamcast.emulation.radio import keyed_random
 from roamcast.node.broker import Broker
 from roamcast.node.injection import Injection, Saved, save
 from roamcast.topologies import Scenario
-from roamcast.topologies.faults import Corruption, HostFault, damaging
-from roamcast.topologies.leases import brokers
-from roamcast.topologies.notes.workload import down
+from roamcast.topologies.lint.workload import down
+from roamcast.topologies.schema.faults import Corruption, HostFault, damaging
+from roamcast.topologies.validation.stabilization import brokers
 
 LEAD = 1.0  # s before the first fault at which brokers start recording their tables
 
 
 def _hit(seed: int, number: int, fault: Corruption, host: int) -> random.Random | None:
     """The stream that decides the damage at a host; None if chance or `hosts` spares it."""
-    draws = chance.stream(seed, "corruption", number, host)
+    draws = keyed_random.stream(seed, "corruption", number, host)
     return draws if (fault.hosts is None or host in fault.hosts) and draws.random() < fault.chance else None
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from roamcast.emulation import chance
+from roamcast.emulation.radio import keyed_random
 from roamcast.node import wire
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
@@ -15,7 +15,7 @@ from roamcast.node.station import Decode
 
 def key(seed: int, host: int) -> bytes:
     """What the device derives its keys for brokers from, the same in all lives of the host."""
-    return chance.stream(seed, "device", host).randbytes(16)
+    return keyed_random.stream(seed, "device", host).randbytes(16)
 
 
 def maker(seed: int, roaming: frozenset[int], make_broker: Callable[..., Broker] = Broker) -> Callable[..., object]:

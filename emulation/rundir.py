@@ -23,10 +23,10 @@ from datetime import UTC, datetime
 from importlib import metadata
 from pathlib import Path
 
-from roamcast.emulation.capture import Captures, datagrams
+from roamcast.emulation.capture.pcap import Captures, datagrams
 from roamcast.emulation.records import CUT, AppendOnly, DiskFull, RecordWriter, flush_all, is_full
-from roamcast.mobility.wholefile import fingerprint, sealed
 from roamcast.node import __version__
+from roamcast.util.atomic_write import fingerprint, sealed
 
 MANIFEST_BYTES = 1 << 14  # reserved when the run starts, so that a full disk cannot hinder the last word
 MOST_NOTES, LONGEST_NOTE = 20, 300  # on the scenario, in the manifest; bytes of each

@@ -15,26 +15,27 @@ from pathlib import Path
 from typing import Any
 
 from roamcast import mobility, topologies
-from roamcast.emulation import corruption, floodrate, futile, killed, rundir, worlds
-from roamcast.emulation.propagation import TRUTH_INTERVAL
+from roamcast.emulation import corruption, rundir, watchdog, worlds
+from roamcast.emulation.radio.propagation import TRUTH_INTERVAL
 from roamcast.emulation.records import DiskFull, is_full
 from roamcast.emulation.rundir import RunDirectory
-from roamcast.emulation.workload import check_advertisements, check_log, check_workload
-from roamcast.emulation.workload import notes as workload_notes
-from roamcast.emulation.world import Refusal, Report, Run, Say, World, WorldError
-from roamcast.mobility import outside
-from roamcast.mobility.stages import stage
-from roamcast.mobility.trace import CONTACTS, MOVEMENTS
+from roamcast.emulation.workload import floodrate, lint
+from roamcast.emulation.workload.driver import check_advertisements, check_log, check_workload
+from roamcast.emulation.workload.driver import notes as workload_notes
+from roamcast.emulation.worlds.base import Refusal, Report, Run, Say, World, WorldError
+from roamcast.mobility import plugins
+from roamcast.mobility.io.trace import CONTACTS, MOVEMENTS
 from roamcast.node import trial
 from roamcast.node.config import NodeConfig
 from roamcast.node.schema import config
 from roamcast.topologies import Scenario
 from roamcast.topologies.churn import churn
-from roamcast.topologies.mininet import TOPOLOGY
-from roamcast.topologies.motion import Outside, Trace
-from roamcast.topologies.notes import few
-from roamcast.topologies.obstacles import FOOTPRINTS
-from roamcast.topologies.radio import LINK_EXISTS
+from roamcast.topologies.lint import few
+from roamcast.topologies.schema.mininet import TOPOLOGY
+from roamcast.topologies.schema.mobility import Outside, Trace
+from roamcast.topologies.schema.obstacles import FOOTPRINTS
+from roamcast.topologies.schema.radio import LINK_EXISTS
+from roamcast.util.stages import stage
 
 LOG = "publications.csv"  # in a run directory: the log that is replayed
 
@@ -52,7 +53,7 @@ def notes(scenario: Scenario) -> list[str]:
     """What a person should know of a sound scenario (topologies.notes, and what needs the node). Raises
     mobility.TraceError."""
     told = [*topologies.notes(scenario), *workload_notes(scenario), *few(corruption.notes(scenario))]
-    return [*told, *floodrate.notes(scenario), *futile.notes(scenario, told)]
+    return [*told, *floodrate.notes(scenario), *lint.notes(scenario, told)]
 
 
 def run(
@@ -89,7 +90,7 @@ def run(
     outcome, reason, refused = rundir.FAILED, None, False
     watch = ExitStack()
     try:
-        watch.enter_context(killed.watched(path))
+        watch.enter_context(watchdog.watched(path))
         _keep_parts(scenario, directory)
         _write_trace(movement, path / trace)
         if scenario.workload.log is not None:
@@ -142,11 +143,11 @@ def _keep_parts(scenario: Scenario, directory: RunDirectory) -> None:
     found = {f"node.{key}": part for key, part in config.from_outside(scenario.node.model_dump()).items()}
     given: dict[str, dict[str, object]] = {}  # by key: what only the manifest has
     if isinstance(scenario.mobility, Outside):
-        found["mobility.name"] = outside.models()[scenario.mobility.name]
+        found["mobility.name"] = plugins.models()[scenario.mobility.name]
         parameters = json.loads(json.dumps(scenario.mobility.parameters, default=str))  # a date of TOML is none of JSON
         given["mobility.name"] = {"parameters": parameters}
     for key, part in found.items():
-        if (code := outside.code(part)) != part.sha256:
+        if (code := plugins.code(part)) != part.sha256:
             given.setdefault(key, {})["code"] = code
     if found:
         directory.manifest["parts"] = [{"key": key, **given.get(key, {}), **part.told()} for key, part in found.items()]

@@ -1,14 +1,14 @@
 """Host movement: mobility models, trace files, positions and contacts."""
 
 from roamcast.mobility.contacts import CONTACT, TooDense
-from roamcast.mobility.detect import files_of, format_of
-from roamcast.mobility.formats.registry import FORMATS
-from roamcast.mobility.losses import Loss
+from roamcast.mobility.io.conversion import Loss
+from roamcast.mobility.io.detect import files_of, format_of
+from roamcast.mobility.io.options import Options
+from roamcast.mobility.io.registry import FORMATS
+from roamcast.mobility.io.textfile import TraceError
+from roamcast.mobility.io.trace import read, write
 from roamcast.mobility.models.waypoint import random_waypoint
 from roamcast.mobility.movement import Movement, Trouble
-from roamcast.mobility.options import Options
-from roamcast.mobility.textfile import TraceError
-from roamcast.mobility.trace import read, write
 from roamcast.mobility.trajectory import Trajectory
 
 __all__ = [

@@ -14,7 +14,7 @@ from typing import NamedTuple
 import numpy as np
 from scipy.spatial import cKDTree
 
-from roamcast.mobility.pieces import Pieces
+from roamcast.mobility.segments import Pieces
 
 CONTACT = np.dtype([("i", np.int32), ("j", np.int32), ("up", np.float64), ("down", np.float64)])
 

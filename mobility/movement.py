@@ -12,7 +12,7 @@ from scipy.spatial import cKDTree
 
 from roamcast.mobility.contacts import TooDense, clipped, effort, find_contacts, united
 from roamcast.mobility.geo import Origin
-from roamcast.mobility.pieces import Pieces, pieces
+from roamcast.mobility.segments import Pieces, pieces
 from roamcast.mobility.trajectory import Trajectory, shifted
 
 GLANCES = 4  # instants

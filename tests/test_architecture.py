@@ -134,7 +134,11 @@ OUTSIDE_WORLD = {
     "secrets",
     "uuid",
 }
-BEFORE_THE_ENVIRONMENT = {"cli/bootstrap.py", "cli/debian.py", "cli/java.py"}  # run by a bare Python
+BEFORE_THE_ENVIRONMENT = {
+    "cli/bootstrap/environment.py",
+    "cli/bootstrap/debian.py",
+    "cli/bootstrap/java.py",
+}  # run by a bare Python
 SEALED = (
     "node/reconcile/*.py",
     "emulation/studies/**/*.py",

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from roamcast.mobility import Movement, Trajectory
-from roamcast.topologies.faults import AnyFault, Corruption, HostFault, LinkFault
+from roamcast.topologies.schema.faults import AnyFault, Corruption, HostFault, LinkFault
 
 SHORTEST = 1e-5  # s: a shorter life is left out, because records could not tell its start from its end
 _LEAVES, _FAULT, _ARRIVES = range(3)  # the order within one instant, so that no host starts only to stop at once

@@ -12,10 +12,10 @@ from typing import Any
 
 from roamcast.mobility.models import MODELS
 from roamcast.node.schema.config import spells_out
-from roamcast.topologies import file, fill
-from roamcast.topologies.motion import Trace, kind_of
-from roamcast.topologies.radio import AnyRadio, LogDistanceRadio
-from roamcast.topologies.run import Run
+from roamcast.topologies import defaults, loader
+from roamcast.topologies.schema.mobility import Trace, kind_of
+from roamcast.topologies.schema.radio import AnyRadio, LogDistanceRadio
+from roamcast.topologies.schema.run import Run
 from roamcast.topologies.spelling import PAIRS
 
 FILES = ("trace", "file")  # keys whose values are paths
@@ -45,32 +45,32 @@ class Inherited:
     notes: tuple[str, ...] = field(default=(), compare=False)
 
 
-def inherited(layers: Sequence[tuple[Path, file.Tables]]) -> Inherited:
+def inherited(layers: Sequence[tuple[Path, loader.Tables]]) -> Inherited:
     """`layers`: as from `file.layers`, the topmost first."""
     notes: list[str] = []
-    below: file.Tables = {}
+    below: loader.Tables = {}
     folder = layers[0][0].parent  # the paths of bases are absolute
-    direct: list[file.Tables] = []  # what the scenario would be if all layers above each one were a single file
+    direct: list[loader.Tables] = []  # what the scenario would be if all layers above each one were a single file
     for at, (_, own) in reversed(list(enumerate(layers))):
-        above = file.whole(layers[: at + 1])
+        above = loader.whole(layers[: at + 1])
         # a layer above may have settled a note, or want what this one's model had no use for
-        keys = {_key(note) for note in _of_layer(below, own, folder)} | {f"{name}.model" for name in file.KINDS}
+        keys = {_key(note) for note in _of_layer(below, own, folder)} | {f"{name}.model" for name in loader.KINDS}
         notes += (note for note in _of_layer(below, above, folder) if _key(note) in keys)
-        direct.append(file.on_top(below, above))
+        direct.append(loader.on_top(below, above))
         if _is_other_source(_table(below, "mobility"), _table(above, "mobility"), folder):
             del direct[-1]["mobility"]
-        below = file.on_top(below, own)
-    for name in file.KINDS:
+        below = loader.on_top(below, own)
+    for name in loader.KINDS:
         notes += _dropped(name, [_table(tables, name) for tables in direct], _table(below, name))
     return Inherited(tuple(dict.fromkeys(notes)))
 
 
-def _is_other_source(old: file.Tables, new: file.Tables, folder: Path) -> bool:
+def _is_other_source(old: loader.Tables, new: loader.Tables, folder: Path) -> bool:
     """Whether another trace or model from outside replaces the one that the old keys describe."""
     return any(key in old and key in new and _differ(key, old[key], new[key], folder) for key in ("trace", "name"))
 
 
-def _dropped(name: str, direct: Sequence[file.Tables], real: file.Tables) -> Iterator[str]:
+def _dropped(name: str, direct: Sequence[loader.Tables], real: loader.Tables) -> Iterator[str]:
     """Keys that the last model would inherit, but for another model in between."""
     given = {"model", *real}
     for pair, halves in PAIRS.items():
@@ -88,9 +88,9 @@ def _key(note: str) -> str:
     return note.partition(": ")[0]
 
 
-def _of_layer(below: file.Tables, own: file.Tables, folder: Path) -> Iterator[str]:
+def _of_layer(below: loader.Tables, own: loader.Tables, folder: Path) -> Iterator[str]:
     if below and own:
-        merged = file.on_top(below, own)
+        merged = loader.on_top(below, own)
         yield from _notes(below, own, merged, folder, ())
         for kind in (_model, _radio, _generator, _ends, _window, _programs, _names, _numbers):
             yield from kind(below, own, merged)
@@ -102,7 +102,7 @@ def _notes(
     for name, new in above.items():
         if name not in below and name not in DEFAULTS:
             continue
-        old, key = below.get(name, DEFAULTS.get(name)), file.dotted((*place, name))
+        old, key = below.get(name, DEFAULTS.get(name)), loader.dotted((*place, name))
         if place and old and isinstance(old, dict) and new == {}:  # a heading such as [node] may well stand alone
             yield f"{key}: an empty table removes nothing, so it inherits {', '.join(list(old)[:3])}; leave it out"
         elif isinstance(old, dict) and isinstance(new, dict):
@@ -121,7 +121,7 @@ def _notes(
                 )
 
 
-def _model(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterator[str]:
+def _model(below: loader.Tables, own: loader.Tables, merged: loader.Tables) -> Iterator[str]:
     """Speeds and pauses that a new model has other keys for, and so takes its defaults; pauses that it lacks."""
     old, new = _table(below, "mobility"), _table(merged, "mobility")
     if kind_of(new) == "outside" and "parameters" not in new and kind_of(old) in MODELS and old:
@@ -140,7 +140,7 @@ def _model(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterato
         yield f"mobility.model: the new model never pauses, so it drops {', '.join(pauses)}"
 
 
-def _radio(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterator[str]:
+def _radio(below: loader.Tables, own: loader.Tables, merged: loader.Tables) -> Iterator[str]:
     """How far the base's radio reaches, which another model says with other keys."""
     old, new = (
         [key for key in _table(tables, "radio") if key != "model" and key not in AnyRadio.model_fields]
@@ -156,14 +156,14 @@ def _radio(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterato
         )
 
 
-def _generator(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterator[str]:
+def _generator(below: loader.Tables, own: loader.Tables, merged: loader.Tables) -> Iterator[str]:
     old, new = _table(below, "workload"), _table(merged, "workload")
-    if "kinds" not in new and fill.is_explicit(old) != fill.is_explicit(new):
+    if "kinds" not in new and defaults.is_explicit(old) != defaults.is_explicit(new):
         yield (
-            f"workload: this switches {'off' if fill.is_explicit(new) else 'on'} the generator, because it inherits "
+            f"workload: this switches {'off' if defaults.is_explicit(new) else 'on'} the generator, because it inherits "
             "no workload.kinds; give kinds = 20 to have the generator's events, or 0 for none"
         )
-    is_added = fill.is_explicit(new) and not fill.is_explicit(old) and "kinds" not in _table(own, "workload")
+    is_added = defaults.is_explicit(new) and not defaults.is_explicit(old) and "kinds" not in _table(own, "workload")
     if is_added and new.get("kinds"):
         yield (
             f"workload: the generator stays on, because it inherits kinds = {new['kinds']}; give kinds = 0 and "
@@ -177,7 +177,7 @@ def _generator(below: file.Tables, own: file.Tables, merged: file.Tables) -> Ite
         )
 
 
-def _ends(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterator[str]:
+def _ends(below: loader.Tables, own: loader.Tables, merged: loader.Tables) -> Iterator[str]:
     """Times at which measuring, publishing or subscribing ends, which were chosen for a shorter run."""
     old, new = (_table(tables, "run").get("duration") for tables in (below, merged))
     if isinstance(old, int | float) and isinstance(new, int | float) and new > old:
@@ -191,7 +191,7 @@ def _ends(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterator
             )
 
 
-def _window(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterator[str]:
+def _window(below: loader.Tables, own: loader.Tables, merged: loader.Tables) -> Iterator[str]:
     """A window that does not widen as the default one would. One that is too wide has a note of its own."""
     old, new = _table(below, "run"), _table(own, "run")
     if "window" not in old or "window" in new or _is_written_out(merged):
@@ -202,7 +202,7 @@ def _window(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterat
             yield f"run.{key}: the inherited run.window stays as it is, so no more events are measured; give a window"
 
 
-def _end_keys(tables: file.Tables) -> list[str]:
+def _end_keys(tables: loader.Tables) -> list[str]:
     workload = _table(tables, "workload")
     places = {"run": (_table(tables, "run"), "window"), "workload": (workload, "until")}
     for name in ("publish", "subscribe"):
@@ -211,19 +211,19 @@ def _end_keys(tables: file.Tables) -> list[str]:
     return [f"{place}.{key}" for place, (table, key) in places.items() if isinstance(table, dict) and key in table]
 
 
-def _programs(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterator[str]:
+def _programs(below: loader.Tables, own: loader.Tables, merged: loader.Tables) -> Iterator[str]:
     """Exceptions for single hosts, which also hold against a new value for all."""
     old, new = _table(below, "hosts"), _table(own, "hosts")
     for key in ("command", "node"):
         kept = [host for host in old if key in _table(old, host) and key not in _table(new, host)]
         if kept and key in new and new[key] != old.get(key):
             yield (
-                f"hosts.{key}: the inherited {', '.join(file.dotted(('hosts', host, key)) for host in kept[:3])} still "
+                f"hosts.{key}: the inherited {', '.join(loader.dotted(('hosts', host, key)) for host in kept[:3])} still "
                 f"{'overrides' if len(kept) == 1 else 'override'} the new value; repeat or change the exceptions"
             )
 
 
-def _names(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterator[str]:
+def _names(below: loader.Tables, own: loader.Tables, merged: loader.Tables) -> Iterator[str]:
     old, new = _table(below, "hosts"), _table(merged, "hosts")
     if "names" in old and "names" not in new:
         yield "hosts.count: the hosts do not inherit their names; give hosts.names instead to keep them"
@@ -236,27 +236,27 @@ def _names(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterato
                 "whatever names that host by number; keep the order, and add new names at the end"
             )
     is_assumed = new.get("numbers") == "ids" and "numbers" not in _table(own, "hosts") and _is_written_out(below)
-    if is_assumed and (bare := fill.numbered(own)):
+    if is_assumed and (bare := defaults.numbered(own)):
         yield (
             f"{bare[0]}: a number is an id here, because a scenario with all defaults written out passes on "
             'hosts.numbers = "ids"; put names in quotes, or repeat hosts.numbers'
         )
 
 
-def _numbers(below: file.Tables, own: file.Tables, merged: file.Tables) -> Iterator[str]:
+def _numbers(below: loader.Tables, own: loader.Tables, merged: loader.Tables) -> Iterator[str]:
     old, new = (_table(tables, "hosts").get("numbers") == "names" for tables in (below, merged))
-    if old != new and (kept := sorted(set(fill.numbered(merged)) - set(fill.numbered(own)))):
+    if old != new and (kept := sorted(set(defaults.numbered(merged)) - set(defaults.numbered(own)))):
         yield (
             f"hosts.numbers: the inherited {', '.join(kept[:3])} now {'means' if len(kept) == 1 else 'mean'} "
             f"{'names, not ids' if new else 'ids, not names'}; give those hosts again, or put their names in quotes"
         )
 
 
-def _is_written_out(tables: file.Tables) -> bool:
+def _is_written_out(tables: loader.Tables) -> bool:
     return spells_out(_table(tables, "node"))
 
 
-def _table(tables: file.Tables, name: str) -> file.Tables:
+def _table(tables: loader.Tables, name: str) -> loader.Tables:
     table = tables.get(name)
     return table if isinstance(table, dict) else {}
 

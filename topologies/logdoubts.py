@@ -10,10 +10,10 @@ from itertools import chain
 
 import numpy as np
 
-from roamcast.mobility.formats.marks import MARKS, clock_times
-from roamcast.mobility.formats.names import is_rounded
-from roamcast.mobility.formats.values import Thousands
-from roamcast.topologies.problems import show
+from roamcast.mobility.io.marks import MARKS, clock_times
+from roamcast.mobility.io.names import is_rounded
+from roamcast.mobility.io.values import Thousands
+from roamcast.topologies.errors import show
 
 _TRUTHS = frozenset(("true", "false"))
 _MISSING = frozenset(("na", "n/a", "#n/a", "<na>", "nan", "null", "none", "nil", "\\n", "-", "--", "?"))

@@ -22,8 +22,8 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from roamcast.node.schema.numbers import beyond_doubles
 from roamcast.topologies import logdoubts
-from roamcast.topologies.naming import Naming, NoHost
-from roamcast.topologies.problems import show
+from roamcast.topologies.errors import show
+from roamcast.topologies.hosts import Naming, NoHost
 
 if TYPE_CHECKING:
     from roamcast.topologies.scenario import Scenario

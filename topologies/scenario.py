@@ -19,21 +19,22 @@ from roamcast import mobility
 from roamcast.mobility import Movement
 from roamcast.mobility.models import RandomWaypoint
 from roamcast.node.schema import config, secret
-from roamcast.topologies import check, file, fill
-from roamcast.topologies.faults import Fault, Faults, HostFault, LinkFault
+from roamcast.topologies import defaults, loader
+from roamcast.topologies.errors import ScenarioError, from_validation, line
+from roamcast.topologies.hosts import Naming
 from roamcast.topologies.inherited import Inherited, inherited
-from roamcast.topologies.mininet import Mininet
-from roamcast.topologies.motion import Mobility, Outside, Static, Trace, reader_options
-from roamcast.topologies.naming import Naming
-from roamcast.topologies.netns import Fidelity, Netns
-from roamcast.topologies.node import Node
-from roamcast.topologies.obstacles import Obstacles
-from roamcast.topologies.problems import ScenarioError, from_validation, line
-from roamcast.topologies.radio import LogDistanceRadio, Radio, RadioLink, UnitDiskRadio
-from roamcast.topologies.run import Hosts, Run
-from roamcast.topologies.section import Section
+from roamcast.topologies.schema.base import Section
+from roamcast.topologies.schema.faults import Fault, Faults, HostFault, LinkFault
+from roamcast.topologies.schema.mininet import Mininet
+from roamcast.topologies.schema.mobility import Mobility, Outside, Static, Trace, reader_options
+from roamcast.topologies.schema.netns import Fidelity, Netns
+from roamcast.topologies.schema.node import Node
+from roamcast.topologies.schema.obstacles import Obstacles
+from roamcast.topologies.schema.radio import LogDistanceRadio, Radio, RadioLink, UnitDiskRadio
+from roamcast.topologies.schema.run import Hosts, Run
+from roamcast.topologies.schema.workload import Publish, Subscribe, Workload
 from roamcast.topologies.spelling import Spelling
-from roamcast.topologies.workload import Publish, Subscribe, Workload
+from roamcast.topologies.validation import scenario as check
 
 __all__ = [
     "Fault",
@@ -188,19 +189,19 @@ def load(path: str | Path, overrides: Mapping[str, Any] = {}) -> Scenario:
     Raises ScenarioError with every problem found, one line each: file, key, finding, cure.
     """
     path = Path(path)
-    return extend(path, file.layers(path), overrides)
+    return extend(path, loader.layers(path), overrides)
 
 
 def extend(
-    path: Path, below: Sequence[tuple[Path, file.Tables]], values: Mapping[str, Any], source: str = "override"
+    path: Path, below: Sequence[tuple[Path, loader.Tables]], values: Mapping[str, Any], source: str = "override"
 ) -> Scenario:
     """The scenario of `file.layers` with other values on top, whose paths are relative to `path`. `source` names them
     in errors. Raises ScenarioError, as `load` does."""
-    layers = [(path, file.layer(values, file.whole(below), source)), *below]
+    layers = [(path, loader.layer(values, loader.whole(below), source)), *below]
     try:
-        scenario = build(file.whole(layers), path)
+        scenario = build(loader.whole(layers), path)
     except ScenarioError as error:
-        raise file.blamed(error, layers) from None
+        raise loader.blamed(error, layers) from None
     scenario._inherited = inherited(layers)
     return scenario
 
@@ -210,7 +211,7 @@ def build(tables: dict[str, Any], path: Path = Path("scenario"), notes: Sequence
 
     `notes`: `Scenario.inherited` of the scenario that the tables spell out. Raises ScenarioError, as `load` does.
     """
-    problems, broken = fill.defaults(path, tables, _trace_of)
+    problems, broken = defaults.defaults(path, tables, _trace_of)
     spelling = Spelling(tables["mobility"])
     if spelling.conflicts:
         problems += [line(path, *conflict) for conflict in spelling.conflicts]

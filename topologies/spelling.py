@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator
 from typing import Any
 
 from roamcast.mobility.models import MODELS
-from roamcast.topologies.motion import kind_of
+from roamcast.topologies.schema.mobility import kind_of
 
 PAIRS = {"area": ("x", "y"), "speed": ("minspeed", "maxspeed"), "pause": ("minpause", "maxpause")}
 PAIR_OF = {name: pair for pair, names in PAIRS.items() for name in names}

@@ -24,10 +24,10 @@ from typing import Any, NamedTuple
 from pydantic import Field, ValidationError
 
 from roamcast.node.schema import secret
-from roamcast.topologies import file
-from roamcast.topologies.problems import ScenarioError, from_validation, line, show
+from roamcast.topologies import loader
+from roamcast.topologies.errors import ScenarioError, from_validation, line, show
 from roamcast.topologies.scenario import Scenario, extend
-from roamcast.topologies.section import Section
+from roamcast.topologies.schema.base import Section
 from roamcast.topologies.seeds import FORM, LARGEST, seeds
 
 MOST_SETTINGS = 1_000  # each is checked before the first run
@@ -87,13 +87,13 @@ class Study(NamedTuple):
 
 def is_study(path: Path) -> bool:
     """Whether a file is a study and no scenario. Raises ScenarioError for what is neither."""
-    return not file.read(path).keys().isdisjoint(TABLES)
+    return not loader.read(path).keys().isdisjoint(TABLES)
 
 
 def load(path: str | Path) -> Study:
     """Read a study and check all its settings. Raises ScenarioError with every problem found, one line each."""
     path = Path(path)
-    tables = file.read(path)
+    tables = loader.read(path)
     if not any(name in tables for name in TABLES):
         raise ScenarioError(
             [f"{path}: found no seeds, no grid and no settings; give a study (docs/studies.md), not a scenario"]
@@ -152,17 +152,17 @@ def _settings(path: Path, written: Written, numbers: int) -> list[tuple[str, dic
         )
     try:
         for key in itertools.chain(written.grid or (), *(written.settings or ())):
-            file.names_of(key)
+            loader.names_of(key)
     except ScenarioError as error:
         raise ScenarioError([f"{path}: {error}"]) from None
     values = (
         _grid(path, written.grid, numbers) if written.grid is not None else _list(path, written.settings or [], numbers)
     )
     keys = list(dict.fromkeys(key for _, one in values for key in one))
-    for key in (key for _, one in values for key, _ in file.flat(one)):
+    for key in (key for _, one in values for key, _ in loader.flat(one)):
         if key in RESERVED:
             raise ScenarioError([line(path, key, "a value for each setting", f"leave it out; {RESERVED[key]}")])
-    if any(file.has_secret(one) for _, one in values):
+    if any(loader.has_secret(one) for _, one in values):
         cure = f'give "" or "{secret.STAND_IN}", because a study\'s table shows its values'
         raise ScenarioError([line(path, "node.secret", "a secret", cure)])
     short = _short(keys)
@@ -176,7 +176,7 @@ def _settings(path: Path, written: Written, numbers: int) -> list[tuple[str, dic
 
 
 def _grid(path: Path, grid: Mapping[str, Any], numbers: int) -> list[tuple[str | None, dict[str, Any]]]:
-    lists = _once(path, file.flat(grid), whole=False)
+    lists = _once(path, loader.flat(grid), whole=False)
     if not lists:
         raise ScenarioError([line(path, "grid", "nothing in it", "give a key of the scenario with a list of values")])
     for key, value in lists.items():
@@ -208,7 +208,7 @@ def _list(path: Path, settings: Sequence[Mapping[str, Any]], numbers: int) -> li
                     )
                 ]
             )
-        found.append((label, _once(path, file.flat({key: value for key, value in given.items() if key != "label"}))))
+        found.append((label, _once(path, loader.flat({key: value for key, value in given.items() if key != "label"}))))
     return found
 
 
@@ -217,7 +217,7 @@ def _once(path: Path, values: Iterable[tuple[str, Any]], whole: bool = True) -> 
     among them count with their keys."""
     pairs = list(values)
     again = next((key for key, times in Counter(key for key, _ in pairs).items() if times > 1), None)
-    if key := again or (file.twice(pairs) if whole else None):
+    if key := again or (loader.twice(pairs) if whole else None):
         raise ScenarioError([line(path, key, "its value twice", "give it once")])
     return dict(pairs)
 
@@ -231,7 +231,7 @@ def _count(path: Path, settings: int, numbers: int) -> None:
 
 def _short(keys: Sequence[str]) -> dict[str, str]:
     """The last part of each key, or the whole key where two end alike."""
-    last = {key: file.names_of(key)[-1] for key in keys}
+    last = {key: loader.names_of(key)[-1] for key in keys}
     ends = Counter(last.values())
     return {key: key if ends[name] > 1 else name for key, name in last.items()}
 
@@ -248,7 +248,7 @@ def word(value: object) -> str:
 
 def _checked(path: Path, base: str, settings: Sequence[tuple[str, dict[str, Any]]], seed: int) -> Iterator[Setting]:
     """Each setting with its scenario for this seed; no two may be the same. Raises ScenarioError."""
-    below = file.layers_below(path, base)
+    below = loader.layers_below(path, base)
     known: dict[str, str] = {}
     for label, values in settings:
         scenario = extend(path, below, values | {"run.seed": seed}, str(path))

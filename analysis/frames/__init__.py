@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from roamcast.mobility.stages import stage
+from roamcast.util.stages import stage
 
 if TYPE_CHECKING:
     from roamcast.analysis.run import Run

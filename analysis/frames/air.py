@@ -2,7 +2,7 @@
 
 Where a capture tells the rate, the table of frames has the time (modulation.py). Other frames are timed by
 IEEE 802.11-2020: as DSSS with the long preamble or as OFDM at their rates, and as HT at any other. The emulated medium
-(emulation/airtime.py) times every rate as OFDM.
+(emulation/radio/airtime.py) times every rate as OFDM.
 """
 
 from __future__ import annotations

@@ -26,7 +26,7 @@ from roamcast.analysis.frames.packet import Part
 from roamcast.analysis.frames.walk import doubled, doubts, notes, walk
 from roamcast.analysis.run import Run
 from roamcast.analysis.signals import ASTRAY, LEAST_AGAIN
-from roamcast.topologies.problems import one_line
+from roamcast.topologies.errors import one_line
 
 NOTES = "notes.txt"  # beside the tables that --out writes
 MOST = job.FIRST - 1  # rows of a table that are printed

@@ -18,9 +18,9 @@ from roamcast.emulation import runner, worlds
 from roamcast.emulation.guest.relay import Mailbox
 from roamcast.emulation.linux import kernel
 from roamcast.emulation.realtime import virtual
-from roamcast.emulation.realtime.caller import RealTimeWorld
+from roamcast.emulation.realtime.launcher import RealTimeWorld
 from roamcast.emulation.records import DiskFull
-from roamcast.emulation.world import Progress, Refusal, WorldError
+from roamcast.emulation.worlds.base import Progress, Refusal, WorldError
 from roamcast.mobility import Movement
 from roamcast.topologies import Scenario
 

@@ -15,10 +15,10 @@ from roamcast.emulation.guest import GuestError, cache, job, machine, session
 from roamcast.emulation.guest.cache import Kind
 from roamcast.emulation.guest.relay import Mailbox
 from roamcast.emulation.linux import kernel
-from roamcast.emulation.realtime import caller, virtual
+from roamcast.emulation.realtime import launcher, virtual
 from roamcast.emulation.records import DiskFull
 from roamcast.emulation.rundir import RunDirectory
-from roamcast.emulation.world import Progress, Refusal, Report, Say, World, WorldError
+from roamcast.emulation.worlds.base import Progress, Refusal, Report, Say, World, WorldError
 from roamcast.emulation.worlds.hwsim import radio
 from roamcast.emulation.worlds.mininet import network
 from roamcast.emulation.worlds.sim.world import EPOCH
@@ -106,7 +106,7 @@ class GuestRun:
         except GuestError as error:
             raise Refusal(str(error)) from None
         finally:
-            caller.tidy(path)
+            launcher.tidy(path)
         if self._status.error is not None:
             raise self._status.error
 

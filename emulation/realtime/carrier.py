@@ -13,11 +13,11 @@ from os import read
 from pathlib import Path
 from typing import Protocol
 
-from roamcast.emulation.medium import Capture, Frame, Medium
+from roamcast.emulation.radio.medium import Capture, Frame, Medium
 from roamcast.emulation.realtime import probe
 from roamcast.emulation.realtime.clock import RealTime
-from roamcast.emulation.realtime.decisions import Decisions
 from roamcast.emulation.realtime.fidelity import Tally
+from roamcast.emulation.realtime.frame_log import Decisions
 from roamcast.emulation.realtime.plan import Setting
 from roamcast.emulation.records import AppendOnly
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import os
 import signal
 
-from roamcast.emulation.linux import kernel, watch
+from roamcast.emulation.linux import kernel, link_monitor
 from roamcast.emulation.realtime import live, node, probe
-from roamcast.emulation.realtime.channel import Channel
+from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.realtime.plan import Plan
 
 SELF = "/proc/self/ns/net"
@@ -16,7 +16,7 @@ SELF = "/proc/self/ns/net"
 def make(plan: Plan, host: int, channel: Channel) -> None:
     """Make the host, hand out its device's other end, its namespace and the way to watch its interfaces, and do as the
     supervisor says."""
-    handed = plan.fabric.make(plan, host), os.open(SELF, os.O_RDONLY), watch.open_watch()
+    handed = plan.fabric.make(plan, host), os.open(SELF, os.O_RDONLY), link_monitor.open_watch()
     channel.send({"made": host}, handed)
     for descriptor in handed:
         os.close(descriptor)

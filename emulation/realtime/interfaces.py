@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 
 from roamcast.emulation import addresses
 from roamcast.emulation.linux import netlink, port
-from roamcast.emulation.linux.watch import Link, Watch
+from roamcast.emulation.linux.link_monitor import Link, Watch
 from roamcast.emulation.realtime.fidelity import few
 from roamcast.emulation.realtime.plan import Plan
 

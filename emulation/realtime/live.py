@@ -12,7 +12,7 @@ import time
 from pathlib import Path
 
 from roamcast.emulation.linux import kernel
-from roamcast.emulation.realtime.channel import select_one
+from roamcast.emulation.realtime.ipc import select_one
 
 ENDING = 2.0  # s that a process may take to end
 LOOK = 1.0  # s after which a SIGTERM is heeded at the latest that came just before a wait

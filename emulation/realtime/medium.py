@@ -16,13 +16,13 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from roamcast.emulation.linux import kernel
-from roamcast.emulation.realtime.channel import Channel
 from roamcast.emulation.realtime.clock import RealTime
 from roamcast.emulation.realtime.fidelity import NEIGHBORS
+from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.realtime.plan import Plan, Setting
 from roamcast.emulation.realtime.stations import Stations
 from roamcast.emulation.records import DiskFull, Flushable, RecordWriter, flush_all
-from roamcast.topologies.faults import LinkFault
+from roamcast.topologies.schema.faults import LinkFault
 
 NAP = 0.5  # s of sleep at most
 TICK = 1.0  # s between two records of the traffic

@@ -16,11 +16,11 @@ from pathlib import Path
 
 import trio
 
-from roamcast.emulation import chance, devices
+from roamcast.emulation import devices
 from roamcast.emulation.clock import Clock
 from roamcast.emulation.corruption import Corrupter
 from roamcast.emulation.linux import kernel
-from roamcast.emulation.realtime.channel import Channel
+from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.realtime.fidelity import (
     CALLED,
     DELIVERED,
@@ -33,9 +33,10 @@ from roamcast.emulation.realtime.fidelity import (
     UNSENT,
     Tally,
 )
+from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.realtime.live import control_socket
 from roamcast.emulation.realtime.plan import Plan
-from roamcast.emulation.workload import Workload
+from roamcast.emulation.workload.driver import Workload
 from roamcast.node import daemon
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
@@ -140,7 +141,7 @@ def _port(settings: Settings, radio: Radio, epoch: int, plan: Plan, began: float
         wall = time.time() - (time.monotonic() - began)
         port = daemon.Port(replace(settings, began=wall), radio, epoch)
         wrong = port.tick() - (time.monotonic() - began)
-    port.random = chance.stream(plan.scenario.run.seed, "node", settings.node, epoch)
+    port.random = keyed_random.stream(plan.scenario.run.seed, "node", settings.node, epoch)
     port.records = _Records(Path("nodes", f"{settings.node}.jsonl"), settings.node)
     port.late = lambda seconds: tally.late_at(port.now(), seconds)
     return port

@@ -9,9 +9,9 @@ from pathlib import Path
 from typing import NamedTuple, Protocol
 
 from roamcast.emulation import addresses
-from roamcast.emulation.realtime.channel import Channel
 from roamcast.emulation.realtime.clock import RealTime
 from roamcast.emulation.realtime.fidelity import Tally, tallies
+from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.realtime.stations import Stations
 from roamcast.emulation.records import AppendOnly
 from roamcast.mobility import Movement

@@ -16,9 +16,9 @@ import numpy as np
 
 from roamcast import mobility
 from roamcast.emulation import addresses
-from roamcast.emulation.propagation import LogDistance, UnitDisk
-from roamcast.emulation.realtime.channel import select_one
-from roamcast.topologies.radio import LogDistanceRadio, UnitDiskRadio
+from roamcast.emulation.radio.propagation import LogDistance, UnitDisk
+from roamcast.emulation.realtime.ipc import select_one
+from roamcast.topologies.schema.radio import LogDistanceRadio, UnitDiskRadio
 
 PORT = 4711  # UDP; nothing else runs yet
 MAGIC = b"roamcast probe "

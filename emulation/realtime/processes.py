@@ -16,8 +16,8 @@ from typing import Any
 
 from roamcast.emulation.linux import kernel, port
 from roamcast.emulation.realtime import host as host_process
-from roamcast.emulation.realtime.channel import Channel, close_all_but
 from roamcast.emulation.realtime.fidelity import SEEN, THAWED, few
+from roamcast.emulation.realtime.ipc import Channel, close_all_but
 from roamcast.emulation.realtime.node import COUNT, ENDS
 from roamcast.emulation.realtime.plan import Plan
 

@@ -19,10 +19,9 @@ from heapq import heappop, heappush
 from typing import Any
 
 from roamcast.emulation.linux import kernel
-from roamcast.emulation.linux.watch import Watch
-from roamcast.emulation.medium import propagation_of
+from roamcast.emulation.linux.link_monitor import Watch
+from roamcast.emulation.radio.medium import propagation_of
 from roamcast.emulation.realtime import fidelity, medium, probe
-from roamcast.emulation.realtime.channel import Channel, HasFileno
 from roamcast.emulation.realtime.fidelity import (
     DELIVERED,
     NEIGHBORS,
@@ -34,6 +33,7 @@ from roamcast.emulation.realtime.fidelity import (
     Part,
 )
 from roamcast.emulation.realtime.interfaces import Interfaces
+from roamcast.emulation.realtime.ipc import Channel, HasFileno
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.realtime.processes import Failed, Hosts, fork, reaped, wait_for
 from roamcast.node.keyring import Keyring

@@ -11,12 +11,12 @@ from os.path import exists, samefile
 from pathlib import Path
 from typing import Any
 
+from roamcast.emulation.reproduction.overlay import OverlayError, Parameters
 from roamcast.emulation.studies import engine, results
-from roamcast.emulation.studies.overlay import OverlayError, Parameters
 from roamcast.emulation.studies.simulators import done
 from roamcast.node.schema.once import Twice, once
 from roamcast.topologies import ScenarioError, inexact
-from roamcast.topologies.file import PATHS, flat, has_secret
+from roamcast.topologies.loader import PATHS, flat, has_secret
 
 NAMED = 10  # runs that a note names
 _KEY = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,99}")  # the stem of a file in the folder, and nowhere else

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from roamcast.analysis.errors import AnalysisError
 from roamcast.emulation.studies import results
-from roamcast.mobility.wholefile import check_place
+from roamcast.util.atomic_write import check_place
 
 
 @contextmanager

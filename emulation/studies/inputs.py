@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
-from roamcast.mobility.detect import files_of
+from roamcast.mobility.io.detect import files_of
 
 
 class Inputs:

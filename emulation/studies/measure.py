@@ -17,7 +17,7 @@ from roamcast.emulation import runner
 from roamcast.emulation.worlds.sim.involvement import Involvement
 from roamcast.emulation.worlds.sim.observe import observe
 from roamcast.topologies import Scenario
-from roamcast.topologies.file import names_of
+from roamcast.topologies.loader import names_of
 
 
 class MeasureError(Exception):

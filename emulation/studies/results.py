@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from roamcast.analysis.errors import AnalysisError
-from roamcast.mobility.wholefile import SCRATCH, write_whole
+from roamcast.util.atomic_write import SCRATCH, write_whole
 
 # in front of the digest: the form of these files, whichever simulator did the run, and its version
 FORMAT = "roamcast-overlay 1"
@@ -49,7 +49,7 @@ def keep(path: Path, result: dict[str, Any]) -> None:
 
 
 def remove_scratch(folder: Path) -> None:
-    """Remove what a process left that was ended while it wrote: .HEX.part of mobility/wholefile.py, and KEY.PID, as
+    """Remove what a process left that was ended while it wrote: .HEX.part of src/roamcast/util/atomic_write.py, and KEY.PID, as
     earlier versions named it."""
     for path in folder.iterdir():
         if _LEFT.fullmatch(path.name):

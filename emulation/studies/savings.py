@@ -16,14 +16,15 @@ from scipy.sparse import csr_array
 from scipy.sparse.csgraph import breadth_first_order
 
 from roamcast.analysis.markov.recursive import Array, Traffic, Tree
-from roamcast.emulation import chance, timing, workload
+from roamcast.emulation.radio import keyed_random
+from roamcast.emulation.workload import driver, schedule
 from roamcast.mobility import Movement, TraceError
 from roamcast.mobility.models import Model, ParameterError
 from roamcast.node.filters import Attributes, Filter, Index, parse
 from roamcast.topologies import Scenario
-from roamcast.topologies.notes.radio import half_range
-from roamcast.topologies.radio import LogDistanceRadio
-from roamcast.topologies.workload import planned_events
+from roamcast.topologies.lint.radio import half_range
+from roamcast.topologies.schema.radio import LogDistanceRadio
+from roamcast.topologies.schema.workload import planned_events
 
 COVERED = {  # by the model; covering and merging route events as identity does
     "strategy": ("subscription", "hierarchical", "leased"),
@@ -106,7 +107,7 @@ def _check(scenario: Scenario) -> None:
     changes = sum(row.changes(duration) * len(row.hosts or range(hosts)) for row in plan.subscribe)
     _limit(hosts, MOST_HOSTS, "hosts")
     _limit(hosts * plan.subscriptions + changes, MOST_CHANGES, "subscriptions and unsubscriptions")
-    _limit(planned_events(scenario), workload.MOST_COUNTED, "publications")
+    _limit(planned_events(scenario), driver.MOST_COUNTED, "publications")
     if isinstance(scenario.mobility, Model) and scenario.mobility.speeds():
         try:
             scenario.mobility.check(hosts * MOVEMENT_FACTOR, duration)
@@ -119,16 +120,16 @@ def _limit(found: float, most: int, what: str) -> None:
         raise NoEstimate(f"it would take too long with more than {most:,} {what}")
 
 
-def _holdings(scenario: Scenario) -> Iterator[tuple[int, timing.Holding]]:
+def _holdings(scenario: Scenario) -> Iterator[tuple[int, schedule.Holding]]:
     """Each host's subscriptions, as the run will draw them."""
     plan, seed, end = scenario.workload, scenario.run.seed, scenario.run.duration
     everybody = range(len(scenario.names))
     for host in everybody if plan.hosts is None else plan.hosts:
-        yield host, timing.Holding(plan.start, None, tuple(workload.generated(plan, host, seed, end)[0]))
+        yield host, schedule.Holding(plan.start, None, tuple(driver.generated(plan, host, seed, end)[0]))
     for number, row in enumerate(plan.subscribe):
         hosts = everybody if row.hosts is None else row.hosts
         for host in hosts:
-            yield from ((host, held) for held in timing.holdings(row, number, host, len(hosts), seed, end))
+            yield from ((host, held) for held in schedule.holdings(row, number, host, len(hosts), seed, end))
 
 
 def _subscriptions(scenario: Scenario) -> tuple[list[Filter], Array, Array]:
@@ -160,10 +161,10 @@ def _events(scenario: Scenario, filters: list[Filter]) -> tuple[Array, Array]:
     Returns which filters match, as 0 or 1 of shape (filters, classes), and events per second of shape (hosts, classes).
     """
     low, high = scenario.run.window
-    events = [(host, event[1]) for host, event in workload.by_publisher(scenario) if low <= event[0] < high]
+    events = [(host, event[1]) for host, event in driver.by_publisher(scenario) if low <= event[0] < high]
     if not events:
         raise NoEstimate("the workload publishes nothing in the measured window")
-    sample = chance.stream(scenario.run.seed, "savings").sample(events, min(len(events), MOST_MATCHED))
+    sample = keyed_random.stream(scenario.run.seed, "savings").sample(events, min(len(events), MOST_MATCHED))
     index = Index()
     for row, one in enumerate(filters):
         index.add(one, row)

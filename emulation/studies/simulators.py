@@ -58,27 +58,28 @@ def simulator(name: str) -> Simulator:
     from roamcast import node
 
     if name == "overlay":
-        from roamcast.emulation.studies import overlay
+        from roamcast.emulation.reproduction import overlay
 
         return Simulator(lambda given: overlay.run(overlay.Parameters.of(given)), code(node, overlay))
     if name == "exchanges":
-        from roamcast.emulation.studies import overlay
-        from roamcast.emulation.studies.overlay import exchanges
+        from roamcast.emulation.reproduction import overlay
+        from roamcast.emulation.reproduction.overlay import exchanges
 
         return Simulator(exchanges.run, code(node, overlay))
     if name == "optimizing":
-        from roamcast.emulation.studies import overlay
-        from roamcast.emulation.studies.overlay import optimizing
+        from roamcast.emulation.reproduction import overlay
+        from roamcast.emulation.reproduction.overlay import optimizing
 
         return Simulator(optimizing.run, code(node, overlay))
     if name == "layered":
-        from roamcast.emulation.studies import layered, overlay
-        from roamcast.emulation.studies.layered import runs
+        from roamcast.emulation.reproduction import overlay
+        from roamcast.emulation.reproduction.papers import layered
+        from roamcast.emulation.reproduction.papers.layered import runs
 
         return Simulator(runs.run, code(node, overlay, layered))
     if name == "hierarchy":
-        from roamcast.emulation.studies import overlay
-        from roamcast.emulation.studies.overlay import hierarchy
+        from roamcast.emulation.reproduction import overlay
+        from roamcast.emulation.reproduction.overlay import hierarchy
 
         return Simulator(hierarchy.run, code(node, overlay))
     from roamcast import analysis, emulation, mobility, topologies

@@ -22,21 +22,21 @@ from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.metrics import BY_KEY
 from roamcast.analysis.statistics import estimate
 from roamcast.emulation import runner
+from roamcast.emulation.reproduction.sweep import Report
 from roamcast.emulation.studies import engine, measure, results, simulators
 from roamcast.emulation.studies.folder import alone
 from roamcast.emulation.studies.inputs import Inputs, files_in
-from roamcast.emulation.studies.sweep import Report
-from roamcast.mobility import outside
-from roamcast.mobility.detect import files_of
-from roamcast.mobility.stages import stage
-from roamcast.mobility.wholefile import check_place
+from roamcast.mobility import plugins
+from roamcast.mobility.io.detect import files_of
 from roamcast.node.schema import config
-from roamcast.topologies.file import names_of
-from roamcast.topologies.problems import about, one_line, show
+from roamcast.topologies.errors import about, one_line, show
+from roamcast.topologies.loader import names_of
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.seeds import doubt as seeds_doubt
 from roamcast.topologies.spelling import PAIRS
 from roamcast.topologies.study import Setting, Stop, Study
+from roamcast.util.atomic_write import check_place
+from roamcast.util.stages import stage
 
 WIDEST = 0.25  # half of an interval, as a share of all that a metric can be: wider ones say nothing
 OTHER_CODE = "other code made this run: its worker has another checkout, or the code changed during the sweep"
@@ -283,12 +283,12 @@ def _key(scenario: dict[str, Any]) -> str:
     if any(names != sorted(names) for names in drawn):  # attributes are drawn in their order, which a key would lose
         workload["order"] = drawn
     if motion.get("model") == "outside":
-        motion["sha256"] = outside.code(outside.models()[motion["name"]])
+        motion["sha256"] = plugins.code(plugins.models()[motion["name"]])
         if files := list(files_in(motion.get("parameters"))):
             motion["files"] = [_digest(named, beside=True) for named in files]
     if parts := config.from_outside(scenario["node"]):
-        scenario = scenario | {"parts": {part.name: outside.code(part) for part in parts.values()}}
-    metrics = sorted(map(outside.code, outside.parts(outside.METRICS)))
+        scenario = scenario | {"parts": {part.name: plugins.code(part) for part in parts.values()}}
+    metrics = sorted(map(plugins.code, plugins.parts(plugins.METRICS)))
     return results.key(
         scenario | {"mobility": motion, "workload": workload} | ({"metrics": metrics} if metrics else {})
     )

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from roamcast.emulation.world import World
+from roamcast.emulation.worlds.base import World
 
 
 def named(name: str) -> World:

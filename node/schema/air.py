@@ -1,6 +1,6 @@
 """What IEEE 802.11-2020 says about how long a frame occupies the air: data, for whoever counts airtime.
 
-node/airtime.py weighs broadcasts against unicasts by it, emulation/airtime.py times the frames of the medium, and
+node/airtime.py weighs broadcasts against unicasts by it, emulation/radio/airtime.py times the frames of the medium, and
 analysis/frames/ the frames of captures. OFDM is clause 17 (20 MHz, 5 GHz timing), what the nodes' radios are taken to
 use; DSSS, clauses 15 and 16, and HT, clause 19, occur in captures.
 """

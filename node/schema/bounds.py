@@ -1,6 +1,6 @@
 """What a field of a record can hold, by its name, whatever the kind of the record: ranges of numbers, forms of texts.
 
-records.toml has the types. Who reads logs that may be damaged or mixed up checks them by this: emulation/fieldlog.py
+records.toml has the types. Who reads logs that may be damaged or mixed up checks them by this: emulation/field/logs.py
 line by line, as they came off a card, and analysis/records.py column by column. Both may know more, and refuse more.
 No range may be narrower than what a hostile datagram can make a node write.
 """

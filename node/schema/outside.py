@@ -3,7 +3,7 @@ text.
 
 A part is code that runs with the user's rights. So a scenario and a node's file name a part and never a file: code is
 found in an installed package that declares it (entry points of a group), or in files that the user names in an
-environment variable. Models of movement and metrics are found by this, too (mobility/outside.py).
+environment variable. Models of movement and metrics are found by this, too (mobility/plugins.py).
 """
 
 from __future__ import annotations

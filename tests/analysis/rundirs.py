@@ -17,8 +17,8 @@ from roamcast import mobility
 from roamcast.analysis import intact, sides
 from roamcast.analysis import run as runs
 from roamcast.analysis.lives import MEDIA
-from roamcast.mobility.wholefile import sealed
 from roamcast.node import schema
+from roamcast.util.atomic_write import sealed
 
 
 class Log:

@@ -15,7 +15,8 @@ from roamcast.analysis.frames import capture, layers, show
 from roamcast.analysis.frames.layers import MORE, RESTART, VENDOR
 from roamcast.analysis.local import Local
 from roamcast.cli import dissecttext
-from roamcast.emulation import airtime, radiotap
+from roamcast.emulation.capture import radiotap
+from roamcast.emulation.radio import airtime
 from tests.analysis import captures as made
 from tests.analysis.rundirs import Log
 from tests.analysis.test_frames import of_hosts, rows

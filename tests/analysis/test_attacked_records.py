@@ -12,7 +12,7 @@ from roamcast.analysis import records, report, run
 from roamcast.analysis.findings import findings
 from roamcast.analysis.local import Local
 from roamcast.analysis.summary import Summary
-from roamcast.emulation import fieldlog
+from roamcast.emulation.field import logs
 from roamcast.node import schema
 from roamcast.node.optimize.consensus import DEAREST_ESTIMATE
 from roamcast.node.schema.bounds import HOSTS
@@ -61,7 +61,7 @@ def test_collect_reads_the_extremes_of_every_kind(tmp_path):
     lines = [json.dumps({"t": 1.0, "node": 0, "kind": kind, **fields(kind)}) + "\n" for kind in KINDS]
     for text in lines:  # each alone, because `continued` makes claims about the lines around it
         (tmp_path / "0.jsonl").write_text(text)
-        assert not [line for line in fieldlog.read(tmp_path / "0.jsonl") if line.record is None]
+        assert not [line for line in logs.read(tmp_path / "0.jsonl") if line.record is None]
 
 
 @pytest.mark.parametrize("kind", [kind for kind in schema.records() if kind not in KINDS and kind != "radio_traffic"])

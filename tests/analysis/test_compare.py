@@ -34,7 +34,7 @@ from roamcast.analysis.sides import flat
 from roamcast.analysis.statistics import difference, estimate, holm
 from roamcast.analysis.summary import SAFETY
 from roamcast.cli.main import main
-from roamcast.mobility.wholefile import sealed
+from roamcast.util.atomic_write import sealed
 from tests.analysis.rundirs import summarize
 
 SCENARIO = {

@@ -8,7 +8,7 @@ from roamcast.analysis import run as runs
 from roamcast.analysis.findings import findings
 from roamcast.analysis.frames import capture, show
 from roamcast.analysis.local import Local
-from roamcast.emulation import radiotap
+from roamcast.emulation.capture import radiotap
 from tests.analysis import captures as made
 from tests.analysis.rundirs import Log
 

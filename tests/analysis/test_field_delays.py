@@ -11,7 +11,7 @@ import pytest
 
 from roamcast.analysis import analyse
 from roamcast.analysis.run import Rules
-from roamcast.emulation.collect import collect
+from roamcast.emulation.field.collect import collect
 from roamcast.node.config import NodeConfig
 from tests.system.test_collect import HASH, WALK, WANTED, record, write
 

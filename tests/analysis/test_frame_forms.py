@@ -18,7 +18,7 @@ from roamcast.analysis.frames import air, capture, show, table
 from roamcast.analysis.local import Local
 from roamcast.cli import dissecttext
 from roamcast.emulation import records, runner
-from roamcast.emulation.capture import ethernet_frame
+from roamcast.emulation.capture.pcap import ethernet_frame
 from tests.analysis.captures import (
     SECOND,
     block,

@@ -20,7 +20,8 @@ from roamcast.analysis.frames import agree, capture, job, show, store
 from roamcast.analysis.frames.flat import Asked
 from roamcast.analysis.frames.walk import Walk, walk
 from roamcast.cli.main import main
-from roamcast.emulation import airtime, runner
+from roamcast.emulation import runner
+from roamcast.emulation.radio import airtime
 from roamcast.node import __version__
 from tests.analysis import captures as made
 from tests.analysis.rundirs import Log

@@ -24,11 +24,11 @@ from roamcast.analysis.local import Local
 from roamcast.analysis.summary import SAFETY, UNSAFE, Summary
 from roamcast.analysis.tally import Tally
 from roamcast.cli import dissecttext, hosts
-from roamcast.cli.runs import look
+from roamcast.cli.commands.runs import look
 from roamcast.emulation import runner
+from roamcast.emulation.reproduction.points import Tables
 from roamcast.emulation.studies.measure import Measure
-from roamcast.emulation.studies.points import Tables
-from roamcast.mobility.wholefile import CHUNK, SEAL, fingerprint, fingerprint_unpacked, sealed
+from roamcast.util.atomic_write import CHUNK, SEAL, fingerprint, fingerprint_unpacked, sealed
 from tests.analysis import test_compare, test_signals
 from tests.analysis.rundirs import summarize
 from tests.analysis.test_read_again import analysed, chain

@@ -15,7 +15,7 @@ import pytest
 from roamcast.analysis import AnalysisError, analyse, compare, means
 from roamcast.analysis.summary import Summary
 from roamcast.emulation.rundir import RunDirectory
-from roamcast.mobility.wholefile import write_whole
+from roamcast.util.atomic_write import write_whole
 from tests.analysis.rundirs import network
 from tests.cli.command import ENVIRONMENT, roamcast
 

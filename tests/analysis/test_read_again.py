@@ -23,7 +23,8 @@ from roamcast.analysis.frames import capture, show
 from roamcast.analysis.local import Local
 from roamcast.analysis.summary import Summary
 from roamcast.emulation import runner
-from roamcast.mobility import outside, wholefile
+from roamcast.mobility import plugins
+from roamcast.util import atomic_write
 from tests.analysis import test_compare, test_over, test_roaming, test_signals
 from tests.analysis.rundirs import Log
 from tests.cli.command import here
@@ -66,12 +67,12 @@ def damage(file: Path) -> None:
 
 @pytest.mark.parametrize("settled", [-1.0, 60.0])
 def test_a_fingerprint_covers_every_byte(tmp_path, monkeypatch, settled):
-    monkeypatch.setattr(wholefile, "SETTLED", settled)
-    (file := tmp_path / "a").write_bytes(b"1" * 3 * wholefile.CHUNK)
-    before, changed = wholefile.fingerprint(file), file.stat().st_ctime_ns
+    monkeypatch.setattr(atomic_write, "SETTLED", settled)
+    (file := tmp_path / "a").write_bytes(b"1" * 3 * atomic_write.CHUNK)
+    before, changed = atomic_write.fingerprint(file), file.stat().st_ctime_ns
     while file.stat().st_ctime_ns == changed:
         damage(file)
-    assert wholefile.fingerprint(file) != before
+    assert atomic_write.fingerprint(file) != before
 
 
 def test_tables_of_a_damaged_copy_do_not_outlast_it(two, tmp_path):
@@ -217,10 +218,10 @@ def test_two_clocks_may_be_apart_by_both_their_errors(tmp_path):
 def test_a_summary_is_stale_when_a_metric_from_outside_has_other_code(tmp_path, monkeypatch):
     path = test_over.chain(1, tmp_path / "run")
     for name in ("first", "second"):
-        (tmp_path / f"{name}.py").write_text(f"{outside.METRICS[2]} = []  # {name}\n")
-    monkeypatch.setenv(outside.METRICS[1], str(tmp_path / "first.py"))
+        (tmp_path / f"{name}.py").write_text(f"{plugins.METRICS[2]} = []  # {name}\n")
+    monkeypatch.setenv(plugins.METRICS[1], str(tmp_path / "first.py"))
     assert sides._summary(runs.read(analysed(path)), ()) is not None
-    monkeypatch.setenv(outside.METRICS[1], str(tmp_path / "second.py"))
+    monkeypatch.setenv(plugins.METRICS[1], str(tmp_path / "second.py"))
     assert sides._summary(runs.read(path), ()) is None
 
 

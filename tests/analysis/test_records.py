@@ -11,7 +11,7 @@ import pytest
 
 from roamcast.analysis import AnalysisError, analyse, records
 from roamcast.analysis.ingest import ingest
-from roamcast.emulation import fieldlog
+from roamcast.emulation.field import logs
 from roamcast.node import schema
 from roamcast.node.schema import parse_record_type
 from tests.analysis.rundirs import Log
@@ -186,7 +186,7 @@ def test_what_a_field_can_hold_is_the_same_for_who_collects_and_who_analyses(tmp
     zeros = np.zeros(len(lines), dtype=np.int64)
     analysed = [kind is not None for kind in records.parse(records.Lines(lines, zeros, zeros, zeros)).kind]
     (tmp_path / "0.jsonl").write_bytes(b"\n".join(lines) + b"\n")
-    collected = [line.record is not None for line in fieldlog.read(tmp_path / "0.jsonl")]
+    collected = [line.record is not None for line in logs.read(tmp_path / "0.jsonl")]
     assert analysed == collected == [True] * len(values) + [False] * len(beyond)
 
 

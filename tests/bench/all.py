@@ -15,7 +15,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from roamcast.emulation.studies import overlay  # noqa: E402
+from roamcast.emulation.reproduction import overlay  # noqa: E402
 from roamcast.node import wire  # noqa: E402
 from tests.bench import bench_filters, bench_medium, bench_sim, bench_wire, measured  # noqa: E402
 

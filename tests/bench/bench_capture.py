@@ -1,4 +1,4 @@
-"""What a capture loses: the ring of emulation/linux/sniffer.py and scapy's sniffer (to a pcap file, nothing dissected),
+"""What a capture loses: the ring of emulation/capture/sniffer.py and scapy's sniffer (to a pcap file, nothing dissected),
 side by side.
 
 Frames go over a pair of virtual interfaces in a network namespace of its own, at a steady pace and as fast as one
@@ -22,7 +22,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from roamcast.emulation import capture  # noqa: E402
+from roamcast.emulation.capture import pcap  # noqa: E402
 from roamcast.emulation.linux import kernel  # noqa: E402
 
 SCAPY = """
@@ -41,7 +41,7 @@ writer.close()
 RING = """
 import signal, sys
 from pathlib import Path
-from roamcast.emulation.linux.sniffer import Sniffer
+from roamcast.emulation.capture.sniffer import Sniffer
 stop = []
 signal.signal(signal.SIGTERM, lambda *_: stop.append(1))
 sniffer = Sniffer(sys.argv[1], Path(sys.argv[2]))
@@ -78,7 +78,7 @@ def measure(program: str, frames: int, pace: float, folder: Path) -> tuple[float
     process.wait()
     after = resource.getrusage(resource.RUSAGE_CHILDREN)
     spent = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime - started
-    seen = sum(frame[12:14] == KIND for _, frame in capture.read(path))
+    seen = sum(frame[12:14] == KIND for _, frame in pcap.read(path))
     path.unlink()
     return 1.0 - seen / frames, 1e6 * spent / frames
 

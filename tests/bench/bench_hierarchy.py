@@ -18,7 +18,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
 from roamcast.analysis.markov import CompleteTree  # noqa: E402
-from roamcast.emulation.studies.overlay.hierarchy import Hierarchy, Parameters  # noqa: E402
+from roamcast.emulation.reproduction.overlay.hierarchy import Hierarchy, Parameters  # noqa: E402
 from roamcast.emulation.worlds.sim.world import few_collections  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
@@ -26,7 +26,7 @@ PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_hierarchy.
 SIZE, LIFETIME, REFRESH = 300_000, 600, 60
 SAMPLE = 0.01  # s of processor time
 PARTS = {  # the first match counts
-    "matching and tables": ("node/filters/", "node/routing/table", "emulation/studies/overlay/events"),
+    "matching and tables": ("node/filters/", "node/routing/table", "emulation/reproduction/overlay/events"),
     "duplicate detection": ("node/routing/duplicates", "node/window"),
     "leases": ("node/routing/lease", "node/routing/renewals", "node/routing/told"),
     "forwarding": ("node/",),

@@ -17,11 +17,11 @@ sys.path.insert(0, str(ROOT))
 
 from roamcast import topologies  # noqa: E402
 from roamcast.cli.progress import for_runs  # noqa: E402
-from roamcast.emulation.studies.layered import LAYERED  # noqa: E402
+from roamcast.emulation.reproduction.papers.layered import LAYERED  # noqa: E402
+from roamcast.emulation.reproduction.runner import reproduce  # noqa: E402
+from roamcast.emulation.reproduction.tables import mean  # noqa: E402
+from roamcast.emulation.reproduction.verdicts import told  # noqa: E402
 from roamcast.emulation.studies.measure import Measure  # noqa: E402
-from roamcast.emulation.studies.reproduce import reproduce  # noqa: E402
-from roamcast.emulation.studies.tables import mean  # noqa: E402
-from roamcast.emulation.studies.verdicts import told  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 DOCS, COMMAND = ROOT / "docs", "tests/bench/bench_layered.py --write"

@@ -14,9 +14,9 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from roamcast import mobility
-from roamcast.emulation import chance
 from roamcast.emulation.clock import Clock
-from roamcast.emulation.medium import Medium
+from roamcast.emulation.radio import keyed_random
+from roamcast.emulation.radio.medium import Medium
 from roamcast.topologies.scenario import UnitDiskRadio
 
 NS3 = {30: 116.0, 100: 32.0, 300: 7.3}  # times real time, 802.11a ad hoc, on one core of a 2-core machine
@@ -33,7 +33,7 @@ def run(hosts: int, seconds: float) -> dict[str, float]:
         clock, movement, UnitDiskRadio(range=150.0), 1, lambda receiver, frame: None, lambda kind, **fields: None
     )
     beacon, message = b"b" * 100, b"m" * 200
-    random = chance.stream(1, "bench")
+    random = keyed_random.stream(1, "bench")
 
     def every(interval: float, sender: int | None, payload: bytes) -> None:
         def send() -> None:

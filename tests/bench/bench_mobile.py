@@ -14,9 +14,9 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from roamcast.emulation.studies.mobile import MOBILE  # noqa: E402
-from roamcast.emulation.studies.points import Tables  # noqa: E402
-from roamcast.emulation.studies.reproduce import reproduce  # noqa: E402
+from roamcast.emulation.reproduction.papers.mobile import MOBILE  # noqa: E402
+from roamcast.emulation.reproduction.points import Tables  # noqa: E402
+from roamcast.emulation.reproduction.runner import reproduce  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_mobile.py --write"

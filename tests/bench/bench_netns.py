@@ -20,7 +20,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from roamcast import topologies
 from roamcast.emulation import runner
-from roamcast.emulation.realtime.forecast import forecast
+from roamcast.emulation.realtime.capacity import forecast
 
 RUNS = ("30", "100", "200:5", "200", "300:5", "500:1")
 EVENTS = 20.0  # a second, all hosts together

@@ -14,8 +14,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from roamcast.emulation.studies import overlay  # noqa: E402
-from roamcast.emulation.studies.epidemic.figures import ALGORITHMS, BASE  # noqa: E402
+from roamcast.emulation.reproduction import overlay  # noqa: E402
+from roamcast.emulation.reproduction.papers.epidemic.figures import ALGORITHMS, BASE  # noqa: E402
 
 RUNS = [
     ("Table I, no events", {}),

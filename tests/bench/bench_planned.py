@@ -15,9 +15,9 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
 from roamcast.cli.progress import for_runs  # noqa: E402
+from roamcast.emulation.reproduction.papers.planned import PLANNED  # noqa: E402
+from roamcast.emulation.reproduction.runner import reproduce  # noqa: E402
 from roamcast.emulation.studies import results, simulators  # noqa: E402
-from roamcast.emulation.studies.planned import PLANNED  # noqa: E402
-from roamcast.emulation.studies.reproduce import reproduce  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_planned.py --write"

@@ -20,11 +20,12 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
 from roamcast.cli.progress import for_runs  # noqa: E402
-from roamcast.emulation.studies import results, sweep  # noqa: E402
-from roamcast.emulation.studies.evaluation import Evaluation, Given  # noqa: E402
-from roamcast.emulation.studies.overlay.optimizing import DEFAULTS, SEED  # noqa: E402
-from roamcast.emulation.studies.reproduce import reproduce  # noqa: E402
-from roamcast.emulation.studies.self_optimizing import SELF_OPTIMIZING  # noqa: E402
+from roamcast.emulation.reproduction import sweep  # noqa: E402
+from roamcast.emulation.reproduction.evaluation import Evaluation, Given  # noqa: E402
+from roamcast.emulation.reproduction.overlay.optimizing import DEFAULTS, SEED  # noqa: E402
+from roamcast.emulation.reproduction.papers.self_optimizing import SELF_OPTIMIZING  # noqa: E402
+from roamcast.emulation.reproduction.runner import reproduce  # noqa: E402
+from roamcast.emulation.studies import results  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_self_optimizing.py --write"

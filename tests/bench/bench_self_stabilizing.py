@@ -15,8 +15,8 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
 from roamcast.cli.progress import for_runs  # noqa: E402
-from roamcast.emulation.studies.reproduce import reproduce  # noqa: E402
-from roamcast.emulation.studies.self_stabilizing import SELF_STABILIZING  # noqa: E402
+from roamcast.emulation.reproduction.papers.self_stabilizing import SELF_STABILIZING  # noqa: E402
+from roamcast.emulation.reproduction.runner import reproduce  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_self_stabilizing.py --write"

@@ -15,9 +15,9 @@ import numpy as np
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from roamcast.emulation.studies.overlay.underlay import Underlay, generate  # noqa: E402
-from roamcast.emulation.studies.tables import mean  # noqa: E402
-from roamcast.emulation.studies.verdicts import told  # noqa: E402
+from roamcast.emulation.reproduction.overlay.underlay import Underlay, generate  # noqa: E402
+from roamcast.emulation.reproduction.tables import mean  # noqa: E402
+from roamcast.emulation.reproduction.verdicts import told  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_underlay.py --write FILE.brite ..."

@@ -14,8 +14,8 @@ import tomli_w
 
 from roamcast import topologies
 from roamcast.emulation import runner
-from roamcast.mobility.wholefile import sealed
 from roamcast.node import schema
+from roamcast.util.atomic_write import sealed
 
 FILE_HEAD, PACKET_HEAD, UP_TO_UDP = 24, 16, 42  # bytes of pcap's headers, and of Ethernet, IPv4 and UDP
 _BEFORE_EPOCH = takewhile(lambda field: field[0] != "epoch", schema.header().fields)

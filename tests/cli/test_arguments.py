@@ -60,7 +60,7 @@ def found(parser: argparse.ArgumentParser) -> set[str]:
 
 @pytest.mark.parametrize("name", main.commands())
 def test_what_a_command_finds_is_what_it_says(name):
-    command, parser = importlib.import_module(f"roamcast.cli.{name}"), argparse.ArgumentParser()
+    command, parser = importlib.import_module(f"roamcast.cli.commands.{name}"), argparse.ArgumentParser()
     command.add_arguments(parser)
     assert found(parser) == typing.get_type_hints(command.Arguments).keys() - {"others"}
 
@@ -77,7 +77,7 @@ def valued(parser: argparse.ArgumentParser) -> typing.Iterator[tuple[argparse.Ar
 
 @pytest.mark.parametrize("name", main.commands())
 def test_no_argument_takes_what_a_shell_did_not_fill_in(name):
-    importlib.import_module(f"roamcast.cli.{name}").add_arguments(whole := Parser("roamcast", ""))
+    importlib.import_module(f"roamcast.cli.commands.{name}").add_arguments(whole := Parser("roamcast", ""))
     for parser, action in valued(whole):
         for text in ("", *["--"] * bool(action.option_strings), *["~", "~/runs"] * (action.type is Path)):
             with pytest.raises(argparse.ArgumentError, match=f'found "{text}"'):

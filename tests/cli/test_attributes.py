@@ -6,8 +6,8 @@ import io
 
 import pytest
 
+from roamcast.cli.commands.pub import doubts, events, parse_attributes
 from roamcast.cli.errors import UserError
-from roamcast.cli.pub import doubts, events, parse_attributes
 
 
 def test_texts_numbers_and_truths():

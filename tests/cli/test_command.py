@@ -13,7 +13,8 @@ import time
 import pytest
 
 from roamcast.cli.main import commands
-from roamcast.emulation import capture, records
+from roamcast.emulation import records
+from roamcast.emulation.capture import pcap
 from tests.cli.command import ENVIRONMENT, ROOT, here, roamcast, start
 from tests.own_mounts import own_mounts
 
@@ -158,7 +159,7 @@ def test_a_journaled_run_replays_and_its_captures_are_shown(tmp_path):
 
 
 def test_the_dissector_is_written_where_it_is_wanted(tmp_path):
-    from roamcast.emulation.dissect import wireshark_lua
+    from roamcast.emulation.capture.dissect import wireshark_lua
 
     shown = here("dissect", "--out", "roamcast.lua", cwd=tmp_path)
     assert shown.returncode == 0 and "tshark -X lua_script:roamcast.lua" in shown.stdout
@@ -188,7 +189,7 @@ def test_ctrl_c_keeps_what_was_recorded(tmp_path, number):
     assert found["ended"] - 2 < last <= found["ended"]
     for host in range(12):
         text = (tmp_path / "run" / "nodes" / f"{host}.jsonl").read_bytes()
-        assert text.endswith(b"\n") and len(list(capture.read(tmp_path / "run" / "captures" / f"{host}.pcap"))) > 5
+        assert text.endswith(b"\n") and len(list(pcap.read(tmp_path / "run" / "captures" / f"{host}.pcap"))) > 5
 
 
 @pytest.fixture
@@ -216,7 +217,7 @@ def test_a_full_disk_ends_the_run_and_keeps_what_was_written(tmp_path, small_dis
     assert times == sorted(times) and times
     for file in (small_disk / "run" / "captures").iterdir():
         if file.stat().st_size >= 24:
-            list(capture.read(file))
+            list(pcap.read(file))
 
 
 @pytest.mark.usefixtures("no_bytecode")

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcast.cli.sub import doubts
+from roamcast.cli.commands.sub import doubts
 from roamcast.node.filters import FilterError, parse
 
 

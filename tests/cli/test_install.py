@@ -24,7 +24,7 @@ from pathlib import Path
 import pytest
 from packaging.requirements import Requirement
 
-from roamcast.cli import bootstrap
+from roamcast.cli.bootstrap import environment
 from roamcast.cli.main import commands
 from tests.node.field_hosts import own_port
 from tests.test_architecture import MAY_IMPORT, ROOT, committed, imports
@@ -109,7 +109,7 @@ def installed(tmp_path_factory, checkout) -> Path:
     venv = folder / "venv"
     subprocess.run([sys.executable, "-I", "-m", "venv", "--without-pip", venv], check=True)
     done = subprocess.run(
-        [*bootstrap._pip(venv, folder), "install", "-q", "--no-index", "--find-links", wheel.parent, "roamcast"],
+        [*environment._pip(venv, folder), "install", "-q", "--no-index", "--find-links", wheel.parent, "roamcast"],
         capture_output=True,
         text=True,
         env=isolated(folder) | {"PIP_CONFIG_FILE": os.devnull},

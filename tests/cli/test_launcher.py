@@ -22,7 +22,8 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.cli import bootstrap, debian, java
+from roamcast.cli.bootstrap import debian, java
+from roamcast.cli.bootstrap import environment as bootstrap
 from roamcast.cli.main import commands
 from roamcast.node import __version__
 from tests.own_mounts import own_mounts
@@ -502,14 +503,14 @@ def test_without_java_the_cure_is_said(no_java, tmp_path):
 
 
 def test_a_missing_java_stops_only_analyses(ready):
-    (ready / "cli/java.py").write_text(
-        (ready / "cli/java.py")
+    (ready / "cli/bootstrap/java.py").write_text(
+        (ready / "cli/bootstrap/java.py")
         .read_text()
         .replace("OLDEST = 17", "OLDEST = 1700")
         .replace('"/usr/lib/jvm"', '"/nowhere"')
     )
-    (ready / "cli/debian.py").write_text(
-        (ready / "cli/debian.py").read_text().replace('("apt-get", "dpkg-deb")', '("no-apt-get",)')
+    (ready / "cli/bootstrap/debian.py").write_text(
+        (ready / "cli/bootstrap/debian.py").read_text().replace('("apt-get", "dpkg-deb")', '("no-apt-get",)')
     )
     (ready / ".venv/java").unlink()
     done = start(ready, "echo")

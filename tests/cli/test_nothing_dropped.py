@@ -9,15 +9,15 @@ from pathlib import Path
 import pytest
 
 from roamcast import mobility, topologies
-from roamcast.cli import node, radio, reproduce, run, runs
 from roamcast.cli.arguments import Parser
+from roamcast.cli.commands import node, radio, reproduce, run, runs
 from roamcast.cli.errors import UserError
 from roamcast.emulation import runner
-from roamcast.emulation.collect import collect
+from roamcast.emulation.field.collect import collect
+from roamcast.emulation.reproduction.overlay import OverlayError
 from roamcast.emulation.studies import batch, measure
 from roamcast.emulation.studies import study as sweep
-from roamcast.emulation.studies.overlay import OverlayError
-from roamcast.topologies import ScenarioError, file, study
+from roamcast.topologies import ScenarioError, loader, study
 from tests.cli.command import here
 
 STILL = "run.duration = 60\nmobility.positions = [[0, 0], [90, 5], [170, 40]]\n"
@@ -58,7 +58,7 @@ def test_a_table_of_another_kind_keeps_what_is_set_in_it():
 
 
 def test_only_the_table_hosts_loses_its_count_to_names():
-    found = file.on_top({"own": {"hosts": {"count": 1}}}, {"own": {"hosts": {"names": 2}}})
+    found = loader.on_top({"own": {"hosts": {"count": 1}}}, {"own": {"hosts": {"names": 2}}})
     assert found == {"own": {"hosts": {"count": 1, "names": 2}}}
 
 
@@ -99,7 +99,7 @@ def test_a_batch_refuses_pairs_in_place_of_an_object():
 
 
 def test_a_reading_that_none_of_the_figures_uses_is_refused(monkeypatch):
-    monkeypatch.setattr("roamcast.emulation.studies.reproduce._reproduce", lambda *_: pytest.fail("it runs"))
+    monkeypatch.setattr("roamcast.emulation.reproduction.runner._reproduce", lambda *_: pytest.fail("it runs"))
     with pytest.raises(UserError, match="--replacement uniform: found together with figure radio"):
         reproduce.run(arguments(reproduce, "epidemic --figure radio --replacement uniform"))
 

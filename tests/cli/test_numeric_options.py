@@ -69,7 +69,7 @@ def parser(command: str) -> Parser:
     """Of a command, or of a study that a command names."""
     command, _, study = command.partition(" ")
     found = Parser(f"roamcast {command}", "")
-    importlib.import_module(f"roamcast.cli.{command}").add_arguments(found)
+    importlib.import_module(f"roamcast.cli.commands.{command}").add_arguments(found)
     return studies(found)[study] if study else found
 
 

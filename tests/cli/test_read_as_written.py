@@ -15,7 +15,8 @@ from roamcast.analysis import ingest, local, signals
 from roamcast.analysis.frames import capture, layers, table
 from roamcast.analysis.frames.pcapng import BYTE_ORDER, FILTERED, SECTION
 from roamcast.analysis.run import Run
-from roamcast.cli import collect, dissecttext, pub, radio, run
+from roamcast.cli import dissecttext
+from roamcast.cli.commands import collect, pub, radio, run
 from roamcast.cli.errors import UserError
 from roamcast.emulation.studies import measure
 from roamcast.emulation.studies import study as sweep

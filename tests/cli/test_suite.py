@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.cli import test as test_command
+from roamcast.cli.commands import test as test_command
 
 ROOT = Path(__file__).resolve().parents[2]
 

@@ -32,7 +32,7 @@ STAGE = re.compile(r"^roamcast: (.+): \d+\.\d\d s$", re.MULTILINE)
 def test_the_commands_that_talk_while_they_work_have_both_options_and_no_other_has():
     for name in main.commands():
         parser = Parser(name, "")
-        importlib.import_module(f"roamcast.cli.{name}").add_arguments(parser)
+        importlib.import_module(f"roamcast.cli.commands.{name}").add_arguments(parser)
         found = [
             parser,
             *(

@@ -12,8 +12,9 @@ import pytest
 
 from roamcast import mobility
 from roamcast.analysis import run, setting, traceplot
-from roamcast.cli import sweep, tracetext
+from roamcast.cli import tracetext
 from roamcast.cli.batch import run_batch
+from roamcast.cli.commands import sweep
 from roamcast.emulation.studies import engine
 from roamcast.mobility import statistics
 from tests.cli.command import ROOT, here

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from roamcast.emulation.clock import Clock
-from roamcast.emulation.medium import Frame, Medium
+from roamcast.emulation.radio.medium import Frame, Medium
 from roamcast.mobility import Movement, Trajectory
 from roamcast.topologies.scenario import LogDistanceRadio, RadioLink, UnitDiskRadio
 

@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcast.emulation.alignment import DATAGRAMS, MACHINE, ONE_WAY, REFERENCE, WALL, Life, align
+from roamcast.emulation.field.clocks.alignment import DATAGRAMS, MACHINE, ONE_WAY, REFERENCE, WALL, Life, align
 
 WALL_CLOCK = 1_700_000_000.0  # unix time at which the fields here begin
 

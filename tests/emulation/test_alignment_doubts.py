@@ -7,8 +7,8 @@ import re
 
 import pytest
 
-from roamcast.emulation import clockdoubts
-from roamcast.emulation.alignment import ONE_WAY, align
+from roamcast.emulation.field import clockdoubts
+from roamcast.emulation.field.clocks.alignment import ONE_WAY, align
 from tests.emulation.test_alignment import WALL_CLOCK, Field, a_stroll
 
 A, B, C = (0, 1), (1, 1), (2, 1)

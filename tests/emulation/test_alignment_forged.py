@@ -7,7 +7,7 @@ import random
 
 import pytest
 
-from roamcast.emulation.alignment import DATAGRAMS, align
+from roamcast.emulation.field.clocks.alignment import DATAGRAMS, align
 from tests.emulation.test_alignment import Field, a_stroll
 from tests.emulation.test_alignment_doubts import A, B, C, field_of, meet
 

@@ -12,8 +12,9 @@ from hypothesis import strategies as st
 from scapy.all import IP, UDP, Ether, rdpcap
 
 from roamcast import topologies
-from roamcast.emulation import addresses, capture, runner
-from roamcast.emulation.capture import read
+from roamcast.emulation import addresses, runner
+from roamcast.emulation.capture import pcap
+from roamcast.emulation.capture.pcap import read
 from tests.emulation.air import Air, line
 
 EPOCH = 1_767_225_600.0
@@ -23,7 +24,7 @@ PORT = 4710
 @pytest.fixture
 def captured(tmp_path):
     """Three hosts on a line: a broadcast of host 1, then a unicast from 1 to 2."""
-    captures = capture.Captures(tmp_path, 3, EPOCH, capture.datagrams(PORT))
+    captures = pcap.Captures(tmp_path, 3, EPOCH, pcap.datagrams(PORT))
     air = Air(line(3), capture=captures)
     air.at(1.5, 1, None, b"to all")
     air.at(2.25, 1, 2, b"odd")
@@ -46,8 +47,8 @@ def test_scapy_reads_what_each_radio_saw(captured):
 
 
 def test_times_are_virtual_and_exact(captured):
-    [(sent, _), _] = capture.read(captured / "1.pcap")
-    [(received, _)] = capture.read(captured / "0.pcap")
+    [(sent, _), _] = pcap.read(captured / "1.pcap")
+    [(received, _)] = pcap.read(captured / "0.pcap")
     assert sent == int(EPOCH + 1) * 10**9 + 500_000_000
     assert 0 < received - sent < 10**6
 
@@ -55,7 +56,7 @@ def test_times_are_virtual_and_exact(captured):
 @settings(max_examples=50, deadline=None)
 @given(st.binary(max_size=1200), st.integers(0, 2**24 - 3), st.none() | st.integers(0, 2**24 - 3))
 def test_checksums_are_those_that_scapy_computes(datagram, sender, destination):
-    frame = Ether(capture.ethernet_frame(sender, destination, PORT, datagram))
+    frame = Ether(pcap.ethernet_frame(sender, destination, PORT, datagram))
     again = frame.copy()
     del again[IP].chksum, again[UDP].chksum
     again = Ether(bytes(again))
@@ -97,17 +98,17 @@ def test_tshark_finds_nothing_wrong(captured):
 def test_whole_packets_of_a_cut_file_are_read(captured):
     path = captured / "1.pcap"
     whole = path.read_bytes()
-    packets = list(capture.read(path))
+    packets = list(pcap.read(path))
     lengths = []
     for size in range(24, len(whole) + 1):
         path.write_bytes(whole[:size])
-        found = list(capture.read(path))
+        found = list(pcap.read(path))
         assert found == packets[: len(found)]
         lengths.append(len(found))
     assert lengths == sorted(lengths) and lengths[-1] == 2
     path.write_bytes(b"no capture, but long enough for a header")
     with pytest.raises(ValueError, match="pcap"):
-        list(capture.read(path))
+        list(pcap.read(path))
 
 
 def test_a_capture_that_reaches_its_cap_ends_with_a_whole_frame_and_the_run_says_so(tmp_path):

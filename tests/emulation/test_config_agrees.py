@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from roamcast import topologies
+from roamcast.cli.commands.pub import parse_attributes
 from roamcast.cli.errors import UserError
-from roamcast.cli.pub import parse_attributes
 from roamcast.node import schema, settings
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig

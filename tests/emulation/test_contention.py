@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from roamcast.emulation.airtime import frame_time
+from roamcast.emulation.radio.airtime import frame_time
 from roamcast.node.schema.air import DIFS, OVERHEAD_BYTES, SLOT
 from tests.emulation.air import Air, line
 from tests.emulation.contention import in_the_standard, on_the_medium

@@ -8,7 +8,7 @@ from collections import Counter
 
 import pytest
 
-from roamcast.emulation.realtime.decisions import Decisions
+from roamcast.emulation.realtime.frame_log import Decisions
 from tests.emulation.air import Air, line
 
 FRAMES = 400

@@ -13,8 +13,8 @@ import pytest
 from scapy.all import ARP, IP, UDP, Ether, Raw, rdpcap, wrpcap, wrpcapng
 
 from roamcast.cli import dissecttext
-from roamcast.emulation import dissect
-from roamcast.emulation.capture import ETHERNET, file_header
+from roamcast.emulation.capture import dissect
+from roamcast.emulation.capture.pcap import ETHERNET, file_header
 from roamcast.node import filters, schema, wire
 from roamcast.node.ids import Peer
 from tests.analysis import captures

@@ -22,7 +22,7 @@ from roamcast.emulation.guest.relay import Mailbox
 from roamcast.emulation.guest.world import GuestRun
 from roamcast.emulation.realtime.live import NotLive
 from roamcast.emulation.rundir import RunDirectory
-from roamcast.emulation.world import Refusal
+from roamcast.emulation.worlds.base import Refusal
 
 CONTENT = bytes(range(251)) * 10_000
 PAIR = '[run]\nduration = 60\n[mobility]\nmodel = "static"\npositions = [[0, 0], [9, 0]]\n'

@@ -14,11 +14,12 @@ from hypothesis import strategies as st
 from scapy.layers.dot11 import RadioTap
 
 from roamcast.cli import dissecttext
-from roamcast.emulation import addresses, capture, radiotap
-from roamcast.emulation.capture import RADIOTAP, Captures
+from roamcast.emulation import addresses
+from roamcast.emulation.capture import pcap, radiotap
+from roamcast.emulation.capture.pcap import RADIOTAP, Captures
 from roamcast.emulation.clock import Clock
 from roamcast.emulation.linux import genetlink
-from roamcast.emulation.medium import Frame, Medium
+from roamcast.emulation.radio.medium import Frame, Medium
 from roamcast.emulation.worlds.hwsim import frames, radio
 from roamcast.emulation.worlds.hwsim.ends import RadioFrame
 from roamcast.topologies.scenario import LogDistanceRadio, RadioLink, UnitDiskRadio
@@ -261,20 +262,20 @@ def test_the_radiotap_header_is_read_by_scapy(rate, frequency, signal):
 
 
 def test_a_capture_of_radios_is_dissected_with_its_signals(tmp_path):
-    captures = Captures(tmp_path, 1, 1.0, capture.datagrams(4710), RADIOTAP)
-    ethernet = capture.ethernet_frame(1, None, 4710, b"something")
+    captures = Captures(tmp_path, 1, 1.0, pcap.datagrams(4710), RADIOTAP)
+    ethernet = pcap.ethernet_frame(1, None, 4710, b"something")
     body = data_frame(1, None, 0) + bytes.fromhex("aaaa03000000") + ethernet[12:]
     captures.note(0, 0.5, radiotap.header(6_000_000, 5180, -61) + body)
     captures.note(0, 0.75, radiotap.header(6_000_000, 5180) + body)
     captures.flush()
-    assert [data for _, data in capture.read(tmp_path / "0.air.pcap")][1].endswith(body)
+    assert [data for _, data in pcap.read(tmp_path / "0.air.pcap")][1].endswith(body)
     heard, sent = dissecttext.lines(tmp_path / "0.air.pcap")
     assert heard.startswith("00:00:01.500000 ") and "10.0.0.2" in heard and heard.endswith(" -61 dBm")
     assert sent.startswith("00:00:01.750000 ") and not sent.endswith("dBm")
 
 
 def test_frames_of_other_worlds_stay_as_they_are(tmp_path):
-    captures = Captures(tmp_path, 1, 0.0, capture.datagrams(4710))
+    captures = Captures(tmp_path, 1, 0.0, pcap.datagrams(4710))
     captures.sent(Frame(0, None, b"x"), 0.0)
     captures.flush()
     assert (tmp_path / "0.pcap").read_bytes()[20:24] == struct.pack("<I", 1)

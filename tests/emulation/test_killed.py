@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from roamcast.emulation import killed
+from roamcast.emulation import watchdog
 from tests.system.test_netns import until
 
 DIES = """
@@ -19,7 +19,7 @@ with runpy.run_path(sys.argv[1])["watched"](pathlib.Path(sys.argv[2])):
 def test_a_kill_of_the_whole_process_group_is_recorded(tmp_path):
     (tmp_path / "manifest.json").write_text('{"outcome": "running", "world": "sim"}'.ljust(500))
     (tmp_path / "live.json").touch()
-    subprocess.run([sys.executable, "-c", DIES, killed.__file__, tmp_path], start_new_session=True)
+    subprocess.run([sys.executable, "-c", DIES, watchdog.__file__, tmp_path], start_new_session=True)
     until(lambda: not (tmp_path / "live.json").exists(), "the killed run still looks live")
     manifest = json.loads((tmp_path / "manifest.json").read_text())
     assert (manifest["outcome"], manifest["world"]) == ("killed", "sim")
@@ -27,7 +27,7 @@ def test_a_kill_of_the_whole_process_group_is_recorded(tmp_path):
 
 def test_leaving_in_order_is_not_a_kill(tmp_path):
     (tmp_path / "manifest.json").write_text('{"outcome": "running"}')
-    with pytest.raises(KeyError), killed.watched(tmp_path):
+    with pytest.raises(KeyError), watchdog.watched(tmp_path):
         raise KeyError
     assert (tmp_path / "manifest.json").read_text() == '{"outcome": "running"}'
 
@@ -35,5 +35,5 @@ def test_leaving_in_order_is_not_a_kill(tmp_path):
 @pytest.mark.parametrize("text", ['{"outcome": "complete"}', '{"outcome": "runn'])
 def test_a_finished_or_torn_manifest_is_left_alone(tmp_path, text):
     (tmp_path / "manifest.json").write_text(text)
-    killed.mark(tmp_path)
+    watchdog.mark(tmp_path)
     assert (tmp_path / "manifest.json").read_text() == text

@@ -9,11 +9,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from roamcast.emulation import airtime, chance
-from roamcast.emulation.neighborhood import contact_changes
+from roamcast.emulation.radio import airtime, keyed_random
+from roamcast.emulation.radio.neighborhood import contact_changes
 from roamcast.mobility import random_waypoint
 from roamcast.node.schema import air as standard
-from roamcast.topologies.radio import LINK_EXISTS
+from roamcast.topologies.schema.radio import LINK_EXISTS
 from tests.emulation.air import Air, line, standing
 
 
@@ -288,9 +288,9 @@ def test_the_channel_depends_on_the_moment_and_not_on_what_was_sent_before():
 
 
 def test_keyed_draws_are_uniform_and_independent_of_neighboring_keys():
-    draws = [chance.uniform(chance.key(1, "t", a), moment) for a in range(50) for moment in range(200)]
+    draws = [keyed_random.uniform(keyed_random.key(1, "t", a), moment) for a in range(50) for moment in range(200)]
     for bucket in range(10):
         assert sum(bucket / 10 <= d < (bucket + 1) / 10 for d in draws) == pytest.approx(1000, abs=150)
     pairs = [(draws[i] - 0.5) * (draws[i + 200] - 0.5) for i in range(9800)]
     assert abs(sum(pairs) / len(pairs)) < 0.004
-    assert chance.key(1, "a" * 20, 0) != chance.key(1, "a" * 21, 0) != chance.key(2, "a" * 21, 0)
+    assert keyed_random.key(1, "a" * 20, 0) != keyed_random.key(1, "a" * 21, 0) != keyed_random.key(2, "a" * 21, 0)

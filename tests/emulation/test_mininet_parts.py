@@ -20,13 +20,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcast import topologies
-from roamcast.emulation import addresses, capture
+from roamcast.emulation import addresses
+from roamcast.emulation.capture import pcap
 from roamcast.emulation.linux import kernel
-from roamcast.emulation.medium import propagation_of
+from roamcast.emulation.radio.medium import propagation_of
 from roamcast.emulation.realtime import probe
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.realtime.processes import Failed
-from roamcast.emulation.world import WorldError
+from roamcast.emulation.worlds.base import WorldError
 from roamcast.emulation.worlds.mininet import loop, network, station, wmediumd
 from roamcast.emulation.worlds.mininet.drops import Drops
 from roamcast.emulation.worlds.mininet.world import WORLD
@@ -287,9 +288,9 @@ def test_a_run_moves_captures_and_strikes_its_faults(tmp_path):
     assert {r["node"] for r in delivered} == {0, 2} and len([r for r in delivered if r["node"] == 0]) > 8
     assert any(r["t"] > 2.7 for r in delivered if r["node"] == 2)  # it is on the air again
     for host in range(3):
-        stamps = [at / 1e9 - manifest["epoch"] for at, _ in capture.read(out / "captures" / f"{host}.pcap")]
+        stamps = [at / 1e9 - manifest["epoch"] for at, _ in pcap.read(out / "captures" / f"{host}.pcap")]
         assert len(stamps) > 20 and 0.0 <= min(stamps) and max(stamps) < 5.0 + fidelity["nodes"]["worst"]
-    senders = {frame[6:12] for _, frame in capture.read(out / "captures" / "0.pcap")}
+    senders = {frame[6:12] for _, frame in pcap.read(out / "captures" / "0.pcap")}
     assert senders >= {addresses.mac(host) for host in range(3)}
 
 

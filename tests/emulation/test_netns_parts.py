@@ -17,10 +17,10 @@ from hypothesis import strategies as st
 from roamcast import topologies
 from roamcast.emulation import addresses
 from roamcast.emulation.linux import kernel, netlink
-from roamcast.emulation.medium import propagation_of
-from roamcast.emulation.realtime import fidelity, forecast, probe
-from roamcast.emulation.realtime.channel import Channel
+from roamcast.emulation.radio.medium import propagation_of
+from roamcast.emulation.realtime import capacity, fidelity, probe
 from roamcast.emulation.realtime.clock import RealTime
+from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.realtime.live import LiveRun, NotLive
 from roamcast.emulation.realtime.supervisor import clocks_said
 from roamcast.topologies.scenario import Fidelity, LogDistanceRadio, RadioLink, UnitDiskRadio
@@ -246,9 +246,9 @@ def test_what_was_said_before_an_end_is_heard():
 
 
 def test_the_forecast_grows_with_hosts_and_events():
-    def expected(path: str, **changes) -> forecast.Forecast:
+    def expected(path: str, **changes) -> capacity.Forecast:
         scenario = topologies.load(path, {key.replace("__", "."): value for key, value in changes.items()})
-        return forecast.forecast(scenario, scenario.movement(), speed=1.0)
+        return capacity.forecast(scenario, scenario.movement(), speed=1.0)
 
     park = os.path.join(os.path.dirname(topologies.__file__), "park-30.toml")
     usual, busy = expected(park), expected(park, workload__publish_interval=0.01)

@@ -12,9 +12,10 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.emulation import addresses, capture
+from roamcast.emulation import addresses
+from roamcast.emulation.capture import pcap
+from roamcast.emulation.capture.sniffer import BLOCK, BLOCKS, Monitor, Sniffer, SnifferError
 from roamcast.emulation.linux import kernel, netlink
-from roamcast.emulation.linux.sniffer import BLOCK, BLOCKS, Monitor, Sniffer, SnifferError
 from tests.emulation.spaces import elsewhere
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -28,7 +29,7 @@ def frame(number: int, size: int = 60) -> bytes:
 
 
 def seen(path: Path) -> list[int]:
-    return [int.from_bytes(data[14:18]) for _, data in capture.read(path) if data[12:14] == b"\x88\xb5"]
+    return [int.from_bytes(data[14:18]) for _, data in pcap.read(path) if data[12:14] == b"\x88\xb5"]
 
 
 def device() -> int:
@@ -49,7 +50,7 @@ def test_every_frame_is_in_the_file_once_in_order_and_whole(tmp_path):
                 sniffer.take()
         sniffer.close()
         assert sniffer.dropped == 0 and sniffer.frames >= 3000
-        found = [(at, data) for at, data in capture.read(tmp_path / "all.pcap") if data[12:14] == b"\x88\xb5"]
+        found = [(at, data) for at, data in pcap.read(tmp_path / "all.pcap") if data[12:14] == b"\x88\xb5"]
         assert [data for _, data in found] == [frame(number, 46 + number % 1400) for number in range(3000)]
         stamps = [at for at, _ in found]
         assert stamps == sorted(stamps) and before <= stamps[0] and stamps[-1] <= time.time_ns()
@@ -158,7 +159,7 @@ def test_the_command(tmp_path):
         assert done.returncode == 0 and "frames of lo; 0 dropped by the kernel" in done.stdout, done
 
     assert elsewhere(job) == ""
-    list(capture.read(tmp_path / "lo.pcap"))
+    list(pcap.read(tmp_path / "lo.pcap"))
     for words, sign in (
         (("lo", "--out", out, "--seconds", "0.2"), "exists already"),
         (("nothing0", "--out", out + "2"), "there is no interface nothing0"),

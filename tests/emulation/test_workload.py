@@ -6,11 +6,11 @@ import pytest
 from pydantic import ValidationError
 
 from roamcast.emulation.clock import Clock
-from roamcast.emulation.workload import Workload, WorkloadError, check_workload
+from roamcast.emulation.workload.driver import Workload, WorkloadError, check_workload
 from roamcast.node.clients import MAX_FILTERS_PER_CLIENT, MAX_PAYLOAD
 from roamcast.topologies.scenario import Publish, Subscribe
-from roamcast.topologies.workload import MOST_FILTERS
-from roamcast.topologies.workload import Workload as Table
+from roamcast.topologies.schema.workload import MOST_FILTERS
+from roamcast.topologies.schema.workload import Workload as Table
 
 
 def table(**keys) -> Table:

@@ -15,10 +15,18 @@ from pathlib import Path
 import pytest
 
 from roamcast import topologies
-from roamcast.emulation import runner, timing
-from roamcast.emulation.workload import WorkloadError, by_publisher, check_workload, expected, planned, publications
+from roamcast.emulation import runner
+from roamcast.emulation.workload import schedule
+from roamcast.emulation.workload.driver import (
+    WorkloadError,
+    by_publisher,
+    check_workload,
+    expected,
+    planned,
+    publications,
+)
 from roamcast.topologies import ScenarioError
-from roamcast.topologies.workload import Publish, Subscribe, planned_events
+from roamcast.topologies.schema.workload import Publish, Subscribe, planned_events
 from tests.emulation.test_workload import diary, table
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "workload.md"
@@ -99,7 +107,7 @@ def test_on_and_off_leave_silence():
 def test_as_many_hosts_are_on_at_the_start_as_later(on, off, share):
     hosts = 3000
     row = Subscribe.model_validate({"filter": "a = 1", "on": on, "off": off})
-    held = [one for host in range(hosts) for one in timing.holdings(row, 0, host, hosts, 1, 100.0)]
+    held = [one for host in range(hosts) for one in schedule.holdings(row, 0, host, hosts, 1, 100.0)]
     for time in (0.0, 15.0, 60.0):
         assert near(sum(one.begin <= time < (one.until or math.inf) for one in held), share * hosts)
 

@@ -10,7 +10,7 @@ from typing import get_args
 import pytest
 
 from roamcast.emulation import worlds
-from roamcast.topologies.run import Run
+from roamcast.topologies.schema.run import Run
 
 ROOT = Path(__file__).resolve().parents[2]
 

@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 from roamcast.cli.main import main
-from roamcast.emulation.realtime.caller import RealTimeWorld
+from roamcast.emulation.realtime.launcher import RealTimeWorld
 from roamcast.emulation.worlds.hwsim import radio
 from roamcast.emulation.worlds.mininet import network, world
 

@@ -16,9 +16,10 @@ from pathlib import Path
 from typing import NamedTuple
 
 from roamcast import topologies
-from roamcast.emulation import addresses, capture
-from roamcast.emulation.medium import propagation_of
-from roamcast.emulation.propagation import Locator
+from roamcast.emulation import addresses
+from roamcast.emulation.capture import pcap
+from roamcast.emulation.radio.medium import propagation_of
+from roamcast.emulation.radio.propagation import Locator
 from roamcast.node import wire
 
 FIRST, LAST = 1.0, 1.0  # s at both ends of a run that are left out
@@ -107,7 +108,7 @@ def _broadcasts(run: Path, sender: int, duration: float):
         note = json.loads(line)
         if note["from"] == sender and note["to"] is None:
             notes[round(note["t"], 6)] = note
-    for at, data in capture.read(run / "captures" / f"{sender}.air.pcap"):
+    for at, data in pcap.read(run / "captures" / f"{sender}.air.pcap"):
         frame = data[int.from_bytes(data[2:4], "little") :]
         time = round(at / 1e9 - epoch, 6)
         ours = frame[:1] == b"\x08" and frame[10:16] == addresses.mac(sender) and frame[4] & 1

@@ -20,7 +20,7 @@ from roamcast.analysis.frames import capture, table
 from roamcast.analysis.local import Local
 from roamcast.emulation import addresses
 from roamcast.emulation.linux.kernel import Unsupported
-from roamcast.emulation.medium import propagation_of
+from roamcast.emulation.radio.medium import propagation_of
 from roamcast.emulation.worlds.mininet import network
 from tests.system import runs
 from tests.system.test_presence import times

@@ -8,8 +8,8 @@ import pytest
 
 from roamcast import mobility
 from roamcast.mobility import TraceError
-from roamcast.mobility.footprints import site
 from roamcast.mobility.geo import Origin
+from roamcast.mobility.obstacles import site
 
 MOVE = "<node_id>0</node_id><start_time>0</start_time><end_time>9</end_time><xpos>5</xpos><ypos>5</ypos>"
 PLACE = "<nodeid>0</nodeid><time>0</time><xpos>500</xpos><ypos>5</ypos>"

@@ -15,7 +15,8 @@ from pathlib import Path
 import pytest
 
 from roamcast import mobility
-from roamcast.mobility import TraceError, textfile
+from roamcast.mobility import TraceError
+from roamcast.mobility.io import textfile
 
 ROOT = Path(__file__).resolve().parents[2]
 MEGABYTE = 1 << 20
@@ -123,6 +124,6 @@ def test_a_long_line_in_pieces_is_the_same(tmp_path, monkeypatch):
     numbers = " ".join(f"{t} {t % 7}.25 -{t % 5}e1" for t in range(3000))
     (tmp_path / "x.movements").write_text(numbers)
     whole = mobility.read(tmp_path / "x.movements").trajectories[0]
-    monkeypatch.setattr("roamcast.mobility.formats.bonnmotion.movements._AT_ONCE", 100)
+    monkeypatch.setattr("roamcast.mobility.io.bonnmotion.reader._AT_ONCE", 100)
     parts = mobility.read(tmp_path / "x.movements").trajectories[0]
     assert (whole.times == parts.times).all() and (whole.points == parts.points).all()

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from roamcast import mobility
 from roamcast.mobility import Movement, Trajectory, random_waypoint
 from roamcast.mobility.contacts import find_contacts
-from roamcast.mobility.textfile import read_lines
+from roamcast.mobility.io.textfile import read_lines
 
 TRACES = Path(__file__).resolve().parents[1] / "data" / "traces"
 NAMES = ["gm25", "manh30", "rpgm40", "rwp100_strip", "rwp3d_15", "rwp50_ped", "ssrwp30", "static20"]

@@ -11,7 +11,7 @@ import pytest
 
 from roamcast import mobility
 from roamcast.mobility import TraceError
-from roamcast.mobility.formats.gps.nmea import _checksum
+from roamcast.mobility.io.gps.nmea import _checksum
 
 
 def _cab(latitude: float, first: int) -> str:

@@ -19,9 +19,9 @@ from hypothesis import strategies as st
 
 from roamcast import mobility
 from roamcast.mobility import FORMATS, Movement, TraceError, Trajectory
-from roamcast.mobility.formats.format import Head, Match
 from roamcast.mobility.geo import Origin
-from roamcast.mobility.textfile import open_bytes
+from roamcast.mobility.io.base import Head, Match
+from roamcast.mobility.io.textfile import open_bytes
 
 ROOT = Path(__file__).resolve().parents[2]
 TRACES = ROOT / "tests" / "data" / "traces"

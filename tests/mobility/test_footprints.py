@@ -17,9 +17,9 @@ from hypothesis import strategies as st
 from pyproj import Geod
 
 from roamcast.mobility import TraceError
-from roamcast.mobility.footprints import site
-from roamcast.mobility.footprints.shadows import Footprint, Shadows
 from roamcast.mobility.geo import Origin
+from roamcast.mobility.obstacles import site
+from roamcast.mobility.obstacles.attenuation import Footprint, Shadows
 
 VILLAGE = Path(__file__).parents[1] / "data" / "maps" / "village.osm.gz"
 UNIT = 11.131949  # m in 0.0001 degrees along the equator

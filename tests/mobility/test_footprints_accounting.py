@@ -9,8 +9,8 @@ from xml.etree import ElementTree
 import pytest
 
 from roamcast.mobility import TraceError
-from roamcast.mobility.footprints import site
 from roamcast.mobility.geo import Origin
+from roamcast.mobility.obstacles import site
 from tests.mobility.test_footprints import HOUSE, HUT, VILLAGE, collection, feature, osm, read, relation, square, way
 
 KINDS = [("material=glass", (1.0, 0.1))]

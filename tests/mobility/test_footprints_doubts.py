@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 
 from roamcast.mobility import TraceError
-from roamcast.mobility.footprints import overlaps, site
 from roamcast.mobility.geo import Origin
+from roamcast.mobility.obstacles import overlaps, site
 from tests.mobility.test_footprints import HOUSE, HUT, collection, feature, osm, read, relation, square, way, yard
 
 RING, BOTH = [10, 11, 12, 13, 10], (1.0, 1.0)

@@ -8,12 +8,12 @@ import numpy as np
 import pytest
 
 from roamcast.mobility import FORMATS, Movement, Options, TraceError, Trajectory
-from roamcast.mobility.formats.format import Holds, Source, Target
-from roamcast.mobility.formats.samples import Samples
-from roamcast.mobility.formats.values import Timestamps, iso
-from roamcast.mobility.formats.xmlfile import elements
-from roamcast.mobility.losses import fit
-from roamcast.mobility.textfile import write_files
+from roamcast.mobility.io.base import Holds, Source, Target
+from roamcast.mobility.io.conversion import fit
+from roamcast.mobility.io.samples import Samples
+from roamcast.mobility.io.textfile import write_files
+from roamcast.mobility.io.values import Timestamps, iso
+from roamcast.mobility.io.xmlfile import elements
 
 BAD_XML = {
     ":2: found a DOCTYPE": '\n<!DOCTYPE a [<!ENTITY b SYSTEM "other">]><a>&b;</a>',

@@ -11,7 +11,7 @@ import pyarrow.parquet as pq
 import pytest
 
 from roamcast import mobility
-from roamcast.mobility.formats.gps.nmea import _checksum
+from roamcast.mobility.io.gps.nmea import _checksum
 
 EARLY, LATE = "2020-12-18T06:15:50Z", "2020-12-18T06:15:55Z"
 RMC = "GPRMC,081437,A,5205.30,N,00653.10,E,0.0,0.0,230808,1.1,W,A,V"

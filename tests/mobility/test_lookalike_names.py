@@ -8,8 +8,8 @@ import pytest
 
 from roamcast import mobility
 from roamcast.mobility import TraceError
-from roamcast.mobility.formats.gps.nmea import _checksum
 from roamcast.mobility.geo import crs_problem
+from roamcast.mobility.io.gps.nmea import _checksum
 from tests.mobility.test_footprints import HOUSE, HUT, collection, osm, read, way
 
 RING = [10, 11, 12, 13, 10]

@@ -13,9 +13,9 @@ import pytest
 
 from roamcast import mobility
 from roamcast.mobility import Movement, TraceError, Trajectory
-from roamcast.mobility.formats import parquetpages
-from roamcast.mobility.formats.gps.nmea import _checksum
 from roamcast.mobility.geo import Origin
+from roamcast.mobility.io import parquetpages
+from roamcast.mobility.io.gps.nmea import _checksum
 
 HEAD = "node,time,x,y\n"
 POINT = {"type": "Feature", "properties": {"time": 0, "bus": 4}, "geometry": {"type": "Point", "coordinates": [7, 50]}}

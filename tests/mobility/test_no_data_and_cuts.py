@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from roamcast import mobility
-from roamcast.mobility.footprints import site
 from roamcast.mobility.geo import Origin
+from roamcast.mobility.obstacles import site
 
 
 def notes(folder, files, **options):

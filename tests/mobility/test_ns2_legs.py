@@ -6,12 +6,12 @@ import numpy as np
 import pytest
 
 from roamcast import mobility
-from roamcast.mobility.formats.ns2.legs import Bulk
+from roamcast.mobility.io.ns2.legs import Bulk
 
 
 @pytest.mark.parametrize("numbers", [3, 4])
 def test_usual_lines_read_like_indented_ones(tmp_path, monkeypatch, numbers):
-    monkeypatch.setattr("roamcast.mobility.formats.ns2.script.BLOCK", 1000)
+    monkeypatch.setattr("roamcast.mobility.io.ns2.reader.BLOCK", 1000)
     rows = np.random.default_rng(1).uniform(0.1, 900, (300, 1 + numbers)).tolist()
     legs = [f'$ns_ at {t} "$node_({k % 3}) setdest {" ".join(map(str, to))}"' for k, (t, *to) in enumerate(rows)]
     assert [line for _, line in Bulk().sift([legs])] == [*legs[:3], ""]

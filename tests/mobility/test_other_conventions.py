@@ -10,9 +10,9 @@ from pyproj import Proj
 
 from roamcast import mobility, topologies
 from roamcast.mobility import TraceError
-from roamcast.mobility.footprints import site
 from roamcast.mobility.geo import Origin, axes_doubt
-from roamcast.mobility.wholefile import fingerprint
+from roamcast.mobility.obstacles import site
+from roamcast.util.atomic_write import fingerprint
 from tests.mobility.test_footprints import (
     HOUSE,
     HUT,

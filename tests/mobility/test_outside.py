@@ -20,7 +20,7 @@ from roamcast.analysis.run import read
 from roamcast.analysis.seeds import samples
 from roamcast.emulation import runner
 from roamcast.emulation.studies import study
-from roamcast.mobility import outside
+from roamcast.mobility import plugins
 from roamcast.node.schema import outside as finding
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -121,13 +121,13 @@ def test_a_model_from_an_installed_package_has_its_version(parts, monkeypatch):
     (parts / "site" / "walks_of_mine.py").write_text(example("circle.py"))
     monkeypatch.syspath_prepend(str(parts / "site"))
     monkeypatch.setenv("ROAMCAST_MOBILITY", "")
-    outside.loaded.cache_clear()
-    part = outside.models()["round"]
+    plugins.loaded.cache_clear()
+    part = plugins.models()["round"]
     assert (
         part.told() | {"sha256": ""} == {"name": "round", "from": "walks 1.2", "file": "walks_of_mine.py", "sha256": ""}
         and len(part.sha256) == 64
     )
-    outside.loaded.cache_clear()
+    plugins.loaded.cache_clear()
 
 
 @pytest.mark.parametrize(
@@ -152,11 +152,11 @@ def test_what_is_wrong_with_a_model_is_told(parts, text, more, told):
             (parts / "circle.toml").write_text(example("circle.toml").replace("parameters", "# parameters"))
     else:
         (parts / "circle.toml").write_text(example("circle.toml").replace("speed = 2.0", "sped = 2.0"))
-    outside.loaded.cache_clear()
+    plugins.loaded.cache_clear()
     with pytest.raises(topologies.ScenarioError) as error:
         topologies.load(parts / "circle.toml")
     assert told in str(error.value) and "\n" not in str(error.value) and "mobility.name: found " in str(error.value)
-    outside.loaded.cache_clear()
+    plugins.loaded.cache_clear()
 
 
 def test_a_metric_from_a_file_is_measured_and_a_bad_one_is_refused(parts):
@@ -196,7 +196,7 @@ def site(tmp_path, monkeypatch):
         for name in [name for name in sys.modules if name.startswith("my_")]:
             del sys.modules[name]
         importlib.invalidate_caches()
-        for cached in (outside.loaded, finding._imported, study._digest):
+        for cached in (plugins.loaded, finding._imported, study._digest):
             cached.cache_clear()
 
     def write(files: dict[str, str]) -> Path:

@@ -7,7 +7,7 @@ import pyarrow.parquet as pq
 import pytest
 
 from roamcast import mobility
-from roamcast.mobility.formats.parquetpages import footer_size
+from roamcast.mobility.io.parquetpages import footer_size
 
 
 @pytest.mark.parametrize("index", [False, True])

@@ -12,7 +12,7 @@ import numpy as np
 import pytest
 
 from roamcast import mobility
-from roamcast.mobility.textfile import read_lines
+from roamcast.mobility.io.textfile import read_lines
 
 DATA = Path(__file__).resolve().parents[1] / "data"
 TRACES = DATA / "traces"

@@ -14,9 +14,9 @@ import pytest
 
 from roamcast import mobility
 from roamcast.mobility import TraceError
-from roamcast.mobility.footprints import site
-from roamcast.mobility.formats.gps.nmea import _checksum
 from roamcast.mobility.geo import Origin
+from roamcast.mobility.io.gps.nmea import _checksum
+from roamcast.mobility.obstacles import site
 
 WALK = [(20 * k, host, 100 + 30 * host + 5.3 * k, 200 + 7 * host + 2.1 * k) for k in range(20) for host in range(3)]
 DICE = random.Random(1)

@@ -13,7 +13,7 @@ from roamcast import mobility, topologies
 from roamcast.emulation import runner
 from roamcast.emulation.studies import study
 from roamcast.mobility import TraceError
-from roamcast.mobility.options import flags
+from roamcast.mobility.io.options import flags
 
 HEAD = "time_s,node,x_m,y_m "
 NAN = float("nan")

@@ -112,7 +112,7 @@ class Field(RadioWorld):
     def __init__(self, seed: int, keyed: bool, chosen: dict[str, Any] | None = None) -> None:
         self.chosen = chosen or configuration(random.Random(seed), keyed)
         self.air: deque[Overheard] = deque(maxlen=256)
-        roaming = not self.chosen.keys() & {"tree", "advertisements"}  # as topologies/check.py has it
+        roaming = not self.chosen.keys() & {"tree", "advertisements"}  # as topologies/validation/scenario.py has it
         self.hosts = NODES + (DEVICES if roaming else 0)
         super().__init__(0, seed, make=_node, **TIMES | self.chosen)
         self.records, self.decode = History(keyed), wire.decode

@@ -14,7 +14,7 @@ from roamcast.node import wire
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.ids import Peer
-from roamcast.topologies.radio import UnitDiskRadio
+from roamcast.topologies.schema.radio import UnitDiskRadio
 
 APP = "app"
 

@@ -25,7 +25,7 @@ from roamcast.node.ids import EventId
 from roamcast.node.roaming import proofs
 from roamcast.node.roaming.device import Attachment, Device
 from roamcast.node.roaming.session import Session
-from roamcast.topologies.radio import UnitDiskRadio
+from roamcast.topologies.schema.radio import UnitDiskRadio
 
 APP = "app"
 

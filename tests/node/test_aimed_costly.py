@@ -7,8 +7,8 @@ from collections import Counter
 
 import pytest
 
-from roamcast.emulation.collect import lines
-from roamcast.emulation.fieldlog import survey
+from roamcast.emulation.field.collect import lines
+from roamcast.emulation.field.logs import survey
 from roamcast.node import intake, wire
 from roamcast.node.allowance import STEPS
 from roamcast.node.event import version_of

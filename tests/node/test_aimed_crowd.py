@@ -9,8 +9,8 @@ from random import Random
 
 import pytest
 
-from roamcast.emulation.collect import lines
-from roamcast.emulation.fieldlog import survey
+from roamcast.emulation.field.collect import lines
+from roamcast.emulation.field.logs import survey
 from roamcast.node import wire
 from roamcast.node.filters import parse
 from roamcast.node.routing import backlog, crowd, room

@@ -13,7 +13,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcast.emulation.medium import Frame
+from roamcast.emulation.radio.medium import Frame
 from roamcast.node import passing, wire
 from roamcast.node.ids import Peer
 from roamcast.node.journal import JournaledBroker, replay

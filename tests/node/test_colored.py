@@ -8,9 +8,9 @@ from itertools import pairwise
 import pytest
 
 from roamcast import topologies
-from roamcast.emulation.studies.layered import runs
-from roamcast.emulation.studies.layered.runs import FILTERS, LONGEST, SHORTEST, bound, config, settled
-from roamcast.emulation.studies.overlay.colors import CLIENT, CURRENT, NEW, Overlay
+from roamcast.emulation.reproduction.overlay.colors import CLIENT, CURRENT, NEW, Overlay
+from roamcast.emulation.reproduction.papers.layered import runs
+from roamcast.emulation.reproduction.papers.layered.runs import FILTERS, LONGEST, SHORTEST, bound, config, settled
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.ids import LinkId, Peer

@@ -7,8 +7,17 @@ from functools import partial
 
 import pytest
 
-from roamcast.emulation.studies.layered import runs
-from roamcast.emulation.studies.layered.runs import KINDS, LONGEST, SHORTEST, Load, bound, config, corrupt, settled
+from roamcast.emulation.reproduction.papers.layered import runs
+from roamcast.emulation.reproduction.papers.layered.runs import (
+    KINDS,
+    LONGEST,
+    SHORTEST,
+    Load,
+    bound,
+    config,
+    corrupt,
+    settled,
+)
 
 FLAWLESS = dict.fromkeys(("lost", "twice", "unwanted", "timeouts", "unasked"), 0)
 # The rule for FIFO keeps causal order too: a path without a new link is also a path of the old tree.

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.cli.node import add_arguments
+from roamcast.cli.commands.node import add_arguments
 from roamcast.node.client import Client
 from roamcast.node.config import NodeConfig
 from roamcast.node.settings import SettingsError, read
@@ -230,8 +230,8 @@ BAD = {  # what node.toml says, what the error names
 def test_an_error_in_the_file_names_file_key_finding_and_cure(tmp_path, text):
     path = tmp_path / "node.toml"
     path.write_text(text)
+    from roamcast.cli.commands.node import run
     from roamcast.cli.errors import UserError
-    from roamcast.cli.node import run
 
     with pytest.raises(UserError) as caught:
         run(_parsed("--config", str(path)))

@@ -8,7 +8,7 @@ from functools import partial
 
 import pytest
 
-from roamcast.cli import replay as command
+from roamcast.cli.commands import replay as command
 from roamcast.cli.errors import UserError
 from roamcast.node import __version__
 from roamcast.node.broker import Broker

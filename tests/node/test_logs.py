@@ -11,8 +11,8 @@ from types import SimpleNamespace
 import pytest
 import trio
 
-from roamcast.emulation.collect import lines
-from roamcast.emulation.fieldlog import survey
+from roamcast.emulation.field.collect import lines
+from roamcast.emulation.field.logs import survey
 from roamcast.node.journal import JournaledBroker, replay
 from roamcast.node.shell import logs, thinning
 from roamcast.node.shell.logs import FieldRecords, Journal, pieces

@@ -7,7 +7,7 @@ from typing import get_args
 import pytest
 
 from roamcast.node import settings
-from roamcast.topologies.radio import Radio
+from roamcast.topologies.schema.radio import Radio
 
 
 @pytest.mark.parametrize(

@@ -14,7 +14,7 @@ import pytest
 from roamcast import topologies
 from roamcast.analysis.frames import datagrams
 from roamcast.emulation import runner
-from roamcast.emulation.dissect import Roamcast
+from roamcast.emulation.capture.dissect import Roamcast
 from roamcast.node import signing, wire
 from roamcast.node.client import Client, ClientError
 from roamcast.node.config import NodeConfig

@@ -8,7 +8,7 @@ import io
 
 import pytest
 
-from roamcast.cli import sub as sub_command
+from roamcast.cli.commands import sub as sub_command
 from roamcast.node.client import Client
 from tests.node.test_programs import Node
 

@@ -329,7 +329,7 @@ def test_what_is_not_said_or_not_installed(radio_command, tmp_path):
 
 
 def test_root_is_asked_for(monkeypatch, radio_command, tmp_path):
-    from roamcast.cli import radio
+    from roamcast.cli.commands import radio
     from roamcast.cli.errors import UserError
 
     monkeypatch.setenv("PATH", f"{tmp_path}:/usr/bin:/bin")

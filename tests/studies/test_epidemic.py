@@ -9,12 +9,13 @@ import re
 import pytest
 
 from roamcast import topologies
-from roamcast.emulation.studies import simulators, sweep, tables, verdicts
-from roamcast.emulation.studies.epidemic import EPIDEMIC, claims, figures
-from roamcast.emulation.studies.epidemic.quantities import QUANTITIES
-from roamcast.emulation.studies.evaluation import Panel
-from roamcast.emulation.studies.overlay import Parameters
-from roamcast.emulation.studies.reproduce import reproduce
+from roamcast.emulation.reproduction import sweep, tables, verdicts
+from roamcast.emulation.reproduction.evaluation import Panel
+from roamcast.emulation.reproduction.overlay import Parameters
+from roamcast.emulation.reproduction.papers.epidemic import EPIDEMIC, claims, figures
+from roamcast.emulation.reproduction.papers.epidemic.quantities import QUANTITIES
+from roamcast.emulation.reproduction.runner import reproduce
+from roamcast.emulation.studies import simulators
 from tests.cli.command import here
 
 

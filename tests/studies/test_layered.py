@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.emulation.studies import simulators, sweep
-from roamcast.emulation.studies.layered import LAYERED
-from roamcast.emulation.studies.layered.figures import PRINTED, scalar
-from roamcast.emulation.studies.points import Point, Tables
-from roamcast.emulation.studies.verdicts import judge
+from roamcast.emulation.reproduction import sweep
+from roamcast.emulation.reproduction.papers.layered import LAYERED
+from roamcast.emulation.reproduction.papers.layered.figures import PRINTED, scalar
+from roamcast.emulation.reproduction.points import Point, Tables
+from roamcast.emulation.reproduction.verdicts import judge
+from roamcast.emulation.studies import simulators
 
 
 def test_a_small_run_of_each_panel_has_its_quantity():

@@ -10,11 +10,12 @@ import math
 import pytest
 
 from roamcast import topologies
-from roamcast.emulation.studies import results, simulators, sweep, tables, verdicts
-from roamcast.emulation.studies.mobile import MOBILE, plain
-from roamcast.emulation.studies.mobile.figures import panels
-from roamcast.emulation.studies.mobile.quantities import SCALAR
-from roamcast.emulation.studies.reproduce import reproduce
+from roamcast.emulation.reproduction import sweep, tables, verdicts
+from roamcast.emulation.reproduction.papers.mobile import MOBILE, plain
+from roamcast.emulation.reproduction.papers.mobile.figures import panels
+from roamcast.emulation.reproduction.papers.mobile.quantities import SCALAR
+from roamcast.emulation.reproduction.runner import reproduce
+from roamcast.emulation.studies import results, simulators
 from tests.cli.command import here
 
 SMALL = dataclasses.replace(MOBILE, panels=panels("hosts", "number of hosts", ("hosts", (6, 9)), "hosts", True))

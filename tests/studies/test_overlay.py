@@ -9,14 +9,14 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from roamcast.emulation.studies import overlay
-from roamcast.emulation.studies.overlay import Parameters
-from roamcast.emulation.studies.overlay.events import CLIENT, PatternTable, Text, pattern, useful
-from roamcast.emulation.studies.overlay.graph import Graph, balanced, renamed, scattered
-from roamcast.emulation.studies.overlay.network import Network, Storm, loses
-from roamcast.emulation.studies.overlay.run import Run
-from roamcast.emulation.studies.overlay.script import write
-from roamcast.emulation.studies.overlay.sizes import COUNTED, numbers
+from roamcast.emulation.reproduction import overlay
+from roamcast.emulation.reproduction.overlay import Parameters
+from roamcast.emulation.reproduction.overlay.events import CLIENT, PatternTable, Text, pattern, useful
+from roamcast.emulation.reproduction.overlay.graph import Graph, balanced, renamed, scattered
+from roamcast.emulation.reproduction.overlay.network import Network, Storm, loses
+from roamcast.emulation.reproduction.overlay.run import Run
+from roamcast.emulation.reproduction.overlay.script import write
+from roamcast.emulation.reproduction.overlay.sizes import COUNTED, numbers
 from roamcast.node import wire
 from roamcast.node.broker import RECOVERIES
 from roamcast.node.ids import LinkId
@@ -178,7 +178,7 @@ def test_effects_have_the_cause_of_what_set_them_off():
 
 
 def test_a_storm_is_ended(monkeypatch):
-    monkeypatch.setattr("roamcast.emulation.studies.overlay.network.MOST", 50)
+    monkeypatch.setattr("roamcast.emulation.reproduction.overlay.network.MOST", 50)
     with pytest.raises(Storm, match="never stop"):
         overlay.run(Parameters(**SMALL))
 
@@ -371,7 +371,7 @@ def test_bad_parameters_are_told(values, said):
 
 def test_no_type_of_message_escapes_the_count():
     """What carries patterns is known as such, so that a new message cannot be weighed as an empty one."""
-    from roamcast.emulation.studies.overlay.sizes import PATTERNS
+    from roamcast.emulation.reproduction.overlay.sizes import PATTERNS
     from roamcast.node import schema
 
     carrying = {

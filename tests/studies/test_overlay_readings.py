@@ -9,11 +9,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from roamcast.emulation.studies import overlay
-from roamcast.emulation.studies.overlay import Parameters
-from roamcast.emulation.studies.overlay.graph import Graph, kruskal, labelled, scattered
-from roamcast.emulation.studies.overlay.run import Run
-from roamcast.emulation.studies.overlay.script import Reconfiguration, Script, Subscription, write
+from roamcast.emulation.reproduction import overlay
+from roamcast.emulation.reproduction.overlay import Parameters
+from roamcast.emulation.reproduction.overlay.graph import Graph, kruskal, labelled, scattered
+from roamcast.emulation.reproduction.overlay.run import Run
+from roamcast.emulation.reproduction.overlay.script import Reconfiguration, Script, Subscription, write
 
 LINE = [(0, 1), (1, 2), (2, 3)]  # A, B, C, D; D subscribes, so C, B and A know it from the right
 SHARED = Reconfiguration(3.0, (1, 2), 3.1, (1, 3, 2), 0)  # B loses C and finds D

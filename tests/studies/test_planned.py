@@ -8,13 +8,14 @@ from dataclasses import replace
 import pytest
 from pytest import approx
 
-from roamcast.emulation.studies import results, simulators, sweep, tables, verdicts
-from roamcast.emulation.studies.overlay.events import pattern
-from roamcast.emulation.studies.overlay.exchanges import Experiment, Parameters
-from roamcast.emulation.studies.planned import PLANNED
-from roamcast.emulation.studies.planned.figures import by_length
-from roamcast.emulation.studies.points import Point, Tables
-from roamcast.emulation.studies.reproduce import reproduce
+from roamcast.emulation.reproduction import sweep, tables, verdicts
+from roamcast.emulation.reproduction.overlay.events import pattern
+from roamcast.emulation.reproduction.overlay.exchanges import Experiment, Parameters
+from roamcast.emulation.reproduction.papers.planned import PLANNED
+from roamcast.emulation.reproduction.papers.planned.figures import by_length
+from roamcast.emulation.reproduction.points import Point, Tables
+from roamcast.emulation.reproduction.runner import reproduce
+from roamcast.emulation.studies import results, simulators
 from roamcast.node import wire
 from roamcast.node.exchange.colors import Colors
 from roamcast.node.exchange.course import Course

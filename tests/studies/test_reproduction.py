@@ -20,13 +20,14 @@ import pytest
 from scipy import stats
 
 from roamcast.analysis import AnalysisError
-from roamcast.emulation.studies import draw, engine, results, simulators, sweep, tables, verdicts
-from roamcast.emulation.studies.dynamic_topology import DYNAMIC_TOPOLOGY, claims, cost
-from roamcast.emulation.studies.dynamic_topology.figures import curves
-from roamcast.emulation.studies.epidemic import EPIDEMIC
-from roamcast.emulation.studies.evaluation import Panel, Series
-from roamcast.emulation.studies.mobile import MOBILE
-from roamcast.emulation.studies.reproduce import reproduce
+from roamcast.emulation.reproduction import plots, sweep, tables, verdicts
+from roamcast.emulation.reproduction.evaluation import Panel, Series
+from roamcast.emulation.reproduction.papers.dynamic_topology import DYNAMIC_TOPOLOGY, claims, cost
+from roamcast.emulation.reproduction.papers.dynamic_topology.figures import curves
+from roamcast.emulation.reproduction.papers.epidemic import EPIDEMIC
+from roamcast.emulation.reproduction.papers.mobile import MOBILE
+from roamcast.emulation.reproduction.runner import reproduce
+from roamcast.emulation.studies import engine, results, simulators
 from roamcast.node import schema
 from tests.cli.command import here
 
@@ -105,7 +106,7 @@ def test_intervals_are_students():
 
 
 def test_figures_are_12_to_29_and_their_parameters_exist():
-    from roamcast.emulation.studies.overlay import Parameters
+    from roamcast.emulation.reproduction.overlay import Parameters
 
     assert DYNAMIC_TOPOLOGY.figures == tuple(range(12, 30))
     told = DYNAMIC_TOPOLOGY.readings | {"memory": "told"}
@@ -214,7 +215,7 @@ def test_the_legend_covers_nothing_and_no_word_is_cut_off(evaluation):
                 for x in panel.sweep[1]
             }
         )
-        figure = draw.chart(evaluation, panel, filled)
+        figure = plots.chart(evaluation, panel, filled)
         figure.draw_without_rendering()
         (axes,), whole = figure.axes, figure.bbox
         for word in (axes.yaxis.label, axes.xaxis.label, axes.title, *figure.legends):
@@ -491,14 +492,14 @@ def test_the_totals_of_a_run_are_its_events_and_what_is_sent_once_links_break():
 def test_what_the_command_line_offers_is_what_the_simulator_knows():
     import argparse
 
-    from roamcast.cli import reproduce as command
-    from roamcast.emulation.studies import page
-    from roamcast.emulation.studies.overlay.parameters import MEMORIES, REPLACEMENTS
+    from roamcast.cli.commands import reproduce as command
+    from roamcast.emulation.reproduction import report
+    from roamcast.emulation.reproduction.overlay.parameters import MEMORIES, REPLACEMENTS
 
     whole = argparse.ArgumentParser()
     command.add_arguments(whole)
     parser = whole._subparsers._group_actions[0].choices["dynamic-topology"]
-    assert set(REPLACEMENTS) == set(page.RULES) and set(MEMORIES) == set(page.MEMORIES)
+    assert set(REPLACEMENTS) == set(report.RULES) and set(MEMORIES) == set(report.MEMORIES)
     for option, known in (("--replacement", REPLACEMENTS), ("--memory", MEMORIES)):
         (choices,) = (action.choices for action in parser._actions if option in action.option_strings)
         assert list(choices) == sorted(known, key=choices.index) and len(choices) == len(known)

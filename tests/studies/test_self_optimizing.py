@@ -9,10 +9,11 @@ import numpy as np
 import pytest
 from pytest import approx
 
-from roamcast.emulation.studies import draw, results, sweep, tables, verdicts
-from roamcast.emulation.studies.overlay.optimizing import DEFAULTS, SEED
-from roamcast.emulation.studies.reproduce import reproduce
-from roamcast.emulation.studies.self_optimizing import SELF_OPTIMIZING as EVALUATION
+from roamcast.emulation.reproduction import plots, sweep, tables, verdicts
+from roamcast.emulation.reproduction.overlay.optimizing import DEFAULTS, SEED
+from roamcast.emulation.reproduction.papers.self_optimizing import SELF_OPTIMIZING as EVALUATION
+from roamcast.emulation.reproduction.runner import reproduce
+from roamcast.emulation.studies import results
 from tests.cli.command import here
 
 
@@ -119,9 +120,9 @@ def test_figures_share_their_runs():
 
 def test_curves_keep_their_names_and_degrees_end_at_the_highest(ideal):
     panels = {panel.name: panel for panel in EVALUATION.panels}
-    (axes,) = draw.chart(EVALUATION, panels["5.8"], ideal).axes
+    (axes,) = plots.chart(EVALUATION, panels["5.8"], ideal).axes
     assert axes.get_legend_handles_labels()[1] == ["CI", "lMST", "lMIT", "static", "lower bound"]
-    (axes,) = draw.chart(EVALUATION, panels["5.12"], ideal).axes
+    (axes,) = plots.chart(EVALUATION, panels["5.12"], ideal).axes
     assert [line.get_xdata()[-1] for line in axes.lines] == [21, 19, 18, 2]
 
 

@@ -11,13 +11,13 @@ import pytest
 from pytest import approx
 from scipy.sparse.csgraph import minimum_spanning_tree
 
-from roamcast.emulation.studies.overlay import jobs, underlay, world
-from roamcast.emulation.studies.overlay.caches import event_id
-from roamcast.emulation.studies.overlay.costs import Costs, Tree, lower_bound
-from roamcast.emulation.studies.overlay.jobs import Scenario, Workload
-from roamcast.emulation.studies.overlay.meter import BIN
-from roamcast.emulation.studies.overlay.optimizing import TICK, Experiment, Settings
-from roamcast.emulation.studies.overlay.scripted import Script
+from roamcast.emulation.reproduction.overlay import jobs, underlay, world
+from roamcast.emulation.reproduction.overlay.caches import event_id
+from roamcast.emulation.reproduction.overlay.costs import Costs, Tree, lower_bound
+from roamcast.emulation.reproduction.overlay.jobs import Scenario, Workload
+from roamcast.emulation.reproduction.overlay.meter import BIN
+from roamcast.emulation.reproduction.overlay.optimizing import TICK, Experiment, Settings
+from roamcast.emulation.reproduction.overlay.scripted import Script
 from roamcast.node import wire
 from roamcast.node.broker import OPTIMIZERS
 

@@ -12,13 +12,14 @@ import pytest
 from pytest import approx
 
 from roamcast.analysis.markov import CompleteTree
-from roamcast.emulation.studies import draw, results, simulators, sweep, tables, verdicts
-from roamcast.emulation.studies.overlay.hierarchy import Hierarchy, Parameters
-from roamcast.emulation.studies.points import Point, Tables
-from roamcast.emulation.studies.reproduce import reproduce
-from roamcast.emulation.studies.self_stabilizing import SELF_STABILIZING as EVALUATION
-from roamcast.emulation.studies.self_stabilizing.claims import break_even, compare
-from roamcast.emulation.studies.self_stabilizing.figures import SETTINGS, SIZES
+from roamcast.emulation.reproduction import plots, sweep, tables, verdicts
+from roamcast.emulation.reproduction.overlay.hierarchy import Hierarchy, Parameters
+from roamcast.emulation.reproduction.papers.self_stabilizing import SELF_STABILIZING as EVALUATION
+from roamcast.emulation.reproduction.papers.self_stabilizing.claims import break_even, compare
+from roamcast.emulation.reproduction.papers.self_stabilizing.figures import SETTINGS, SIZES
+from roamcast.emulation.reproduction.points import Point, Tables
+from roamcast.emulation.reproduction.runner import reproduce
+from roamcast.emulation.studies import results, simulators
 from tests.cli.command import here
 
 SMALL = Parameters(subscriptions=20_000, lifetime=60, refresh=60, classes=2, events=5, seed=1)
@@ -117,7 +118,7 @@ def test_a_simulation_that_is_off_differs(renewals, explained):
 
 
 def test_points_are_drawn_with_their_intervals():
-    (axes,) = draw.chart(EVALUATION, EVALUATION.panels[1], ideal(half=0.1)).axes
+    (axes,) = plots.chart(EVALUATION, EVALUATION.panels[1], ideal(half=0.1)).axes
     assert axes.get_ylim() == (0, 3000) and len(axes.containers) == 6
     assert axes.containers[-1][2][0].get_segments()[0][:, 1] == approx([0.9 * 11_600, 1.1 * 11_600])
 

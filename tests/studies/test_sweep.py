@@ -16,10 +16,10 @@ import pytest
 from roamcast import topologies
 from roamcast.analysis import AnalysisError, analyse, table
 from roamcast.analysis.metrics import METRICS
-from roamcast.cli import sweep as sweep_command
+from roamcast.cli.commands import sweep as sweep_command
 from roamcast.emulation import runner
 from roamcast.emulation.studies import results, seeds, simulators, study
-from roamcast.mobility import outside
+from roamcast.mobility import plugins
 from roamcast.topologies import study as studies
 from tests.cli.command import ENVIRONMENT, here, roamcast, start
 
@@ -408,10 +408,10 @@ def test_a_log_or_a_model_of_other_content_is_another_run(tmp_path, monkeypatch)
     for place, value in ((1, 1), (2, 1), (2, 2), (2, 2)):
         (tmp_path / "still.py").write_text(model.format(place))
         (tmp_path / "log.csv").write_text(f"time,host,a\n1,0,{value}\n")
-        for cached in (outside.loaded, study._digest):
+        for cached in (plugins.loaded, study._digest):
             cached.cache_clear()
         keys.append(study._key(study._tables(topologies.load(tmp_path / "x.toml"))))
-    outside.loaded.cache_clear()
+    plugins.loaded.cache_clear()
     study._digest.cache_clear()
     assert len(set(keys)) == 3 and keys[2] == keys[3]
     (tmp_path / "more.py").write_text("METRICS = []\n")

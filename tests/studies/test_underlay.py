@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 from scipy.sparse.csgraph import floyd_warshall
 
-from roamcast.emulation.studies.overlay import OverlayError, underlay
+from roamcast.emulation.reproduction.overlay import OverlayError, underlay
 
 
 def test_the_thesis_underlay_has_two_links_a_node_on_both_levels():

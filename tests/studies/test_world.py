@@ -3,8 +3,8 @@
 import numpy as np
 from pytest import approx
 
-from roamcast.emulation.studies.overlay.events import CLIENT, Text, pattern
-from roamcast.emulation.studies.overlay.world import World
+from roamcast.emulation.reproduction.overlay.events import CLIENT, Text, pattern
+from roamcast.emulation.reproduction.overlay.world import World
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 

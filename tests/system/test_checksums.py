@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 import trio
 
-from roamcast.emulation.collect import collect
-from roamcast.emulation.fieldlog import survey
+from roamcast.emulation.field.collect import collect
+from roamcast.emulation.field.logs import survey
 from roamcast.node.config import NodeConfig
 from roamcast.node.shell.logs import FieldRecords, pieces
 from tests.system.test_collect import a_life

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.emulation.collect import CollectError, collect
+from roamcast.emulation.field.collect import CollectError, collect
 from roamcast.node.config import NodeConfig
 from roamcast.node.schema import checksum
 from tests.node.field_hosts import environment

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from roamcast.emulation import records
-from roamcast.emulation.collect import collect
+from roamcast.emulation.field.collect import collect
 from roamcast.node import schema
 from tests.system.test_collect import WALK, a_life, record, write
 

@@ -10,7 +10,7 @@ from roamcast.analysis import run as runs
 from roamcast.analysis.findings import Findings, findings
 from roamcast.analysis.local import Local
 from roamcast.emulation import records
-from roamcast.emulation.collect import CollectError, collect
+from roamcast.emulation.field.collect import CollectError, collect
 from roamcast.node import schema
 from roamcast.node.config import NodeConfig
 from roamcast.node.schema.config import shared

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.emulation.collect import collect
-from roamcast.emulation.fieldlog import BETWEEN, UNREPEATED
+from roamcast.emulation.field.collect import collect
+from roamcast.emulation.field.logs import BETWEEN, UNREPEATED
 from roamcast.node.config import NodeConfig
 from roamcast.node.exchange.course import FALLBACKS, REFUSALS
 from roamcast.node.schema.words import words

@@ -11,7 +11,7 @@ from roamcast.analysis import ingest, portion, remarks
 from roamcast.analysis import run as runs
 from roamcast.analysis.local import Local
 from roamcast.emulation import records
-from roamcast.emulation.collect import collect
+from roamcast.emulation.field.collect import collect
 from roamcast.node import schema
 from roamcast.node.schema.copies import FAULTY, ONCE
 from tests.system.test_collect import WALK, a_life, line_of, record, write

@@ -19,7 +19,7 @@ from roamcast.emulation import records, runner
 from roamcast.node import journal
 from roamcast.node.schema import config
 from roamcast.node.shell.kinds import of_the_shell
-from roamcast.topologies.corruption import corruptible
+from roamcast.topologies.validation.corruption import corruptible
 from tests.analysis.test_causes import LIMITS
 from tests.system import runs
 from tests.system.test_netns import pytestmark as in_namespaces

@@ -16,8 +16,8 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.emulation.alignment import DATAGRAMS, MACHINE, REFERENCE
-from roamcast.emulation.collect import collect, lines
+from roamcast.emulation.field.clocks.alignment import DATAGRAMS, MACHINE, REFERENCE
+from roamcast.emulation.field.collect import collect, lines
 from roamcast.node.client import Client
 from roamcast.node.config import NodeConfig
 from roamcast.node.shell.logs import pieces

@@ -8,9 +8,9 @@ from collections.abc import Callable, Mapping
 import pytest
 
 from roamcast.analysis.run import read
-from roamcast.emulation.alignment import Life
-from roamcast.emulation.collect import Collected, collect
-from roamcast.emulation.sleep import Jump, Sleeps
+from roamcast.emulation.field.clocks.alignment import Life
+from roamcast.emulation.field.clocks.suspend import Jump, Sleeps
+from roamcast.emulation.field.collect import Collected, collect
 from roamcast.node.config import NodeConfig
 from roamcast.node.shell.thinning import thin
 from tests.system.test_collect import WALK, a_life, record, write, written

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.emulation.collect import collect
+from roamcast.emulation.field.collect import collect
 from roamcast.node.config import NodeConfig
 from tests.system.test_collect import a_life, record, reports, write
 

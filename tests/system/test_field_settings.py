@@ -9,9 +9,10 @@ from dataclasses import replace
 import pytest
 
 from roamcast import topologies
-from roamcast.cli import collect
-from roamcast.emulation import fieldlog, runner
-from roamcast.emulation.fieldsettings import SIGNS, contradictions
+from roamcast.cli.commands import collect
+from roamcast.emulation import runner
+from roamcast.emulation.field import logs
+from roamcast.emulation.field.fieldsettings import SIGNS, contradictions
 from roamcast.node import schema
 from roamcast.node.config import NodeConfig
 from tests.analysis.injections import FORK, burst, flips, scenario
@@ -41,7 +42,7 @@ def lives_of(node, out, **workload):
     tables["run"] |= {"duration": 25, "window": [1, 20]}
     given = topologies.build(tables)
     path = runner.run(given, out)
-    lives = {host: fieldlog.survey(path / "nodes" / f"{host}.jsonl", host).lives for host in range(len(FORK))}
+    lives = {host: logs.survey(path / "nodes" / f"{host}.jsonl", host).lives for host in range(len(FORK))}
     return lives, NodeConfig(**given.node.model_dump())
 
 

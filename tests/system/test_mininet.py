@@ -12,9 +12,10 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.emulation import addresses, capture
+from roamcast.emulation import addresses
+from roamcast.emulation.capture import pcap
 from roamcast.emulation.linux import kernel
-from roamcast.emulation.propagation import Locator
+from roamcast.emulation.radio.propagation import Locator
 from roamcast.emulation.worlds.mininet import network
 from roamcast.node import wire
 from roamcast.topologies import load
@@ -150,7 +151,7 @@ def _heard(out: Path, epoch: float) -> tuple[list[int], list[int]]:
     seen = [
         {
             frame[28:]: at / 1e9 - epoch
-            for at, frame in capture.read(out / "captures" / f"{host}.pcap")
+            for at, frame in pcap.read(out / "captures" / f"{host}.pcap")
             if frame[36:38] == wire.PORT.to_bytes(2, "big") and frame[0] & 1
         }
         for host in hosts
@@ -159,7 +160,7 @@ def _heard(out: Path, epoch: float) -> tuple[list[int], list[int]]:
     for sender in hosts:
         sent = [
             (at, frame)
-            for at, frame in capture.read(out / "captures" / f"{sender}.pcap")
+            for at, frame in pcap.read(out / "captures" / f"{sender}.pcap")
             if frame[6:12] == addresses.mac(sender) and frame[36:38] == wire.PORT.to_bytes(2, "big") and frame[0] & 1
         ]
         for at, frame in sent:
@@ -182,7 +183,7 @@ def test_a_station_that_crashes_is_off_the_air_and_joins_again(tmp_path):
     assert not any(6.0 < t < 9.0 for t in times)  # host 1 is the only way
     away = [
         at / 1e9 - manifest["epoch"]
-        for at, frame in capture.read(out / "captures" / "0.pcap")
+        for at, frame in pcap.read(out / "captures" / "0.pcap")
         if frame[6:12] == addresses.mac(1)
     ]
     assert not any(5.5 < t < 8.9 for t in away) and max(away) > 12.0
@@ -219,5 +220,5 @@ def test_a_real_device_takes_a_stations_place(tmp_path):
     }
     delivered = [record for record in runs.of_kind(tmp_path / "run", "delivered") if record["node"] == 0]
     assert len(delivered) >= 4 and {record["event"].partition(".")[0] for record in delivered} == {"2"}
-    at_port = {frame[6:12] for _, frame in capture.read(tmp_path / "run" / "captures" / "2.pcap")}
+    at_port = {frame[6:12] for _, frame in pcap.read(tmp_path / "run" / "captures" / "2.pcap")}
     assert at_port == {addresses.mac(1), addresses.mac(2)}

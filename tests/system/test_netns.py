@@ -18,10 +18,12 @@ import numpy as np
 import pytest
 
 from roamcast import mobility
-from roamcast.emulation import addresses, airtime, capture, rundir
+from roamcast.emulation import addresses, rundir
+from roamcast.emulation.capture import pcap
 from roamcast.emulation.linux import kernel
+from roamcast.emulation.radio import airtime
 from roamcast.emulation.realtime import probe
-from roamcast.emulation.world import WorldError
+from roamcast.emulation.worlds.base import WorldError
 from roamcast.emulation.worlds.netns.world import FABRIC
 from roamcast.node import schema, wire
 from roamcast.node.schema.air import AROUND, DIFS, ETHERNET_BYTES
@@ -193,8 +195,8 @@ def test_a_run_leaves_what_the_simulator_leaves(tmp_path):
 
 def test_captures_hold_whole_frames_and_the_mediums_decisions(tmp_path):
     ours = runs.run(runs.scenario_file(tmp_path, CHAIN + "[radio]\nloss = 0.2\n"), tmp_path / "run")
-    seen = [[frame for _, frame in capture.read(ours / "captures" / f"{host}.pcap")] for host in range(3)]
-    stamps = [at for at, _ in capture.read(ours / "captures" / "1.pcap")]
+    seen = [[frame for _, frame in pcap.read(ours / "captures" / f"{host}.pcap")] for host in range(3)]
+    stamps = [at for at, _ in pcap.read(ours / "captures" / "1.pcap")]
     epoch = runs.manifest(ours)["epoch"]
     end = 5.1 + worst(runs.manifest(ours)["fidelity"])
     assert all(0 <= at / 1e9 - epoch <= end for at in stamps) and any(at % 1000 for at in stamps)
@@ -311,7 +313,7 @@ def test_two_runs_side_by_side_and_ctrl_c(tmp_path):
             assert len(runs.of_kind(out, "node_started")) == 3
             last = {record["node"]: record["t"] for record in runs.of_kind(out, "traffic")}
             assert len(last) == 3 and min(last.values()) > manifest["ended"] - 0.2
-            heard = {frame[6:12] for _, frame in capture.read(out / "captures" / "0.pcap")}
+            heard = {frame[6:12] for _, frame in pcap.read(out / "captures" / "0.pcap")}
             assert heard == {addresses.mac(0), addresses.mac(1)}
         assert gone(processes)
 
@@ -425,7 +427,7 @@ def test_addresses_are_resolved_on_the_air_or_known_from_the_start(tmp_path, nei
     ours = runs.run(runs.scenario_file(tmp_path, CHAIN + FLOW + text), tmp_path / "run")
     assert (ours / "programs" / "1.log").read_text() == "b'hello'\n"
     assert {record["node"] for record in runs.of_kind(ours, "delivered")} == {2}
-    frames = [frame for _, frame in capture.read(ours / "captures" / "1.pcap")]
+    frames = [frame for _, frame in pcap.read(ours / "captures" / "1.pcap")]
     arp = sum(frame[12:14] == b"\x08\x06" for frame in frames)
     solicitations = sum(frame[12:14] == b"\x86\xdd" and (frame[20], frame[54]) == (58, 135) for frame in frames)
     assert (arp > 0, solicitations > 0) == (neighbors == "frames",) * 2

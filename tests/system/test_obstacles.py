@@ -8,8 +8,8 @@ import shutil
 import numpy as np
 import pytest
 
-from roamcast.analysis import run as analysis_run
 from roamcast import topologies
+from roamcast.analysis import run as analysis_run
 from roamcast.analysis import sides
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.place import place
@@ -18,7 +18,7 @@ from roamcast.emulation.studies import study
 from roamcast.emulation.studies.measure import Measure
 from roamcast.mobility import Movement, Trajectory
 from roamcast.mobility.geo import Origin
-from roamcast.topologies.obstacles import Obstacles
+from roamcast.topologies.schema.obstacles import Obstacles
 from tests.emulation.air import Air, standing
 from tests.mobility.test_footprints import osm, way
 from tests.system import runs, test_netns, test_netns_conditions

@@ -17,7 +17,8 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.emulation import addresses, capture
+from roamcast.emulation import addresses
+from roamcast.emulation.capture import pcap
 from roamcast.emulation.linux import kernel
 from roamcast.emulation.worlds.netns.world import FABRIC
 from tests.node import field_hosts
@@ -199,9 +200,9 @@ def test_a_real_device_is_a_host_among_others(tmp_path):
     delivered = [r for r in runs.of_kind(ours, "delivered") if r["node"] == 0]
     # by way of host 1: 2 is out of 0's range
     assert len(delivered) >= 4 and {r["event"].partition(".")[0] for r in delivered} == {"2"}
-    heard = {frame[6:12] for _, frame in capture.read(ours / "captures" / "0.pcap")}
+    heard = {frame[6:12] for _, frame in pcap.read(ours / "captures" / "0.pcap")}
     assert bytes.fromhex(address.replace(":", "")) not in heard and addresses.mac(1) in heard
-    at_port = [frame for _, frame in capture.read(ours / "captures" / "2.pcap")]
+    at_port = [frame for _, frame in pcap.read(ours / "captures" / "2.pcap")]
     assert {frame[6:12] for frame in at_port} == {bytes.fromhex(address.replace(":", "")), addresses.mac(1)}
 
 

@@ -17,7 +17,7 @@ from roamcast import mobility
 from roamcast.cli.main import main
 from roamcast.cli.tracetext import flag
 from roamcast.mobility.geo import Origin
-from roamcast.mobility.trace import CONTACTS, MOVEMENTS
+from roamcast.mobility.io.trace import CONTACTS, MOVEMENTS
 from tests.system import runs
 
 TRACES = Path(__file__).resolve().parents[1] / "data" / "traces"

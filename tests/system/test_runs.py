@@ -8,7 +8,8 @@ import sys
 
 import pytest
 
-from roamcast.emulation import capture, records
+from roamcast.emulation import records
+from roamcast.emulation.capture import pcap
 from roamcast.emulation.rundir import RunDirError
 from roamcast.node import schema
 from roamcast.node.journal import replay
@@ -73,7 +74,7 @@ def test_the_run_directory_is_complete(park):
     assert found["workload"]["delivered"] == len(of_kind(park, "delivered"))
     assert found["fidelity"]["receptions"] > 1000 and found["fidelity"]["speed"] > 1
     for host in range(12):
-        assert len(list(capture.read(park / "captures" / f"{host}.pcap"))) > 100
+        assert len(list(pcap.read(park / "captures" / f"{host}.pcap"))) > 100
 
 
 def test_traffic_records_reach_to_the_end_and_add_up_to_the_captures(chain, park):
@@ -87,7 +88,7 @@ def test_traffic_records_reach_to_the_end_and_add_up_to_the_captures(chain, park
             datagrams += record["datagrams_received"]
         for node, sums in told.items():
             seen = [0, 0]
-            for _, frame in capture.read(directory / "captures" / f"{node}.pcap"):
+            for _, frame in pcap.read(directory / "captures" / f"{node}.pcap"):
                 seen[frame[8:12] != node.to_bytes(4, "big")] += len(frame) - HEADERS
             assert sums == seen
         on_the_air = of_kind(directory, "radio_traffic")

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from roamcast import topologies
-from roamcast.topologies import ScenarioError, file
+from roamcast.topologies import ScenarioError, loader
 
 PARK = """
 [run]
@@ -129,11 +129,11 @@ def test_what_is_no_base_is_one_sentence(folder, base, said):
 
 
 def test_a_tower_of_bases_has_an_end(folder):
-    for at in range(file.MOST_BASES + 1):
+    for at in range(loader.MOST_BASES + 1):
         (folder / f"{at}.toml").write_text(f'base = "{f"{at - 1}.toml" if at else "park.toml"}"')
-    assert load(folder, f'base = "{file.MOST_BASES - 2}.toml"').run.duration == 60
-    [problem] = refused(folder, f'base = "{file.MOST_BASES}.toml"')
-    assert problem == f"1.toml: base: found more than {file.MOST_BASES} scenarios one on top of another; give fewer"
+    assert load(folder, f'base = "{loader.MOST_BASES - 2}.toml"').run.duration == 60
+    [problem] = refused(folder, f'base = "{loader.MOST_BASES}.toml"')
+    assert problem == f"1.toml: base: found more than {loader.MOST_BASES} scenarios one on top of another; give fewer"
 
 
 def test_a_problem_names_the_file_that_has_the_key(folder):

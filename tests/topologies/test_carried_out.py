@@ -11,9 +11,10 @@ import pytest
 
 from roamcast import mobility, topologies
 from roamcast.cli import tracetext
-from roamcast.emulation import runner, timing, workload
+from roamcast.emulation import runner
 from roamcast.emulation.clock import Clock
-from roamcast.emulation.medium import Medium, propagation_of
+from roamcast.emulation.radio.medium import Medium, propagation_of
+from roamcast.emulation.workload import driver, schedule
 from roamcast.emulation.worlds.mininet.carrier import Truth
 from roamcast.emulation.worlds.sim.observe import observe
 from roamcast.mobility import statistics
@@ -112,7 +113,7 @@ def test_a_trace_is_judged_by_what_is_replayed(tmp_path, last, more, told):
     ({"every": 0.3, "on": 0.9, "off": 1.2}, [0, 0.3, 0.6, 2.1, 2.4, 2.7]),
 ])  # fmt: skip
 def test_rounding_puts_no_event_before_the_end_at_which_it_is_due(keys, times):
-    assert list(timing.publications(Publish(event={"a": 1}, **keys), 0, 0, 0, 1, 1, 4.0)) == times
+    assert list(schedule.publications(Publish(event={"a": 1}, **keys), 0, 0, 0, 1, 1, 4.0)) == times
 
 
 def test_a_link_that_passes_a_tenth_of_the_frames_exists():
@@ -144,7 +145,7 @@ def test_mininet_keeps_the_radio_of_a_host_that_restarts_at_once(restarts):
 def test_check_counts_no_events_of_hosts_without_a_node():
     tables = {"run": {"duration": 60, "world": "netns"}, "mobility": {"positions": [[0, 0], [9, 0]]}}
     tables |= {"hosts": {"1": {"node": False}}, "workload": {"publish": [{"event": {"a": 1}}]}}
-    assert workload.expected(topologies.build(tables)) == "1 publication"
+    assert driver.expected(topologies.build(tables)) == "1 publication"
 
 
 def test_mininet_has_no_medium_to_be_late(tmp_path):

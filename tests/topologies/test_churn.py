@@ -10,7 +10,7 @@ from roamcast import topologies
 from roamcast.emulation.studies.measure import Measure
 from roamcast.mobility import Movement, Trajectory
 from roamcast.topologies.churn import churn
-from roamcast.topologies.faults import HostFault
+from roamcast.topologies.schema.faults import HostFault
 
 NEXT = {
     "up": {"stop": "down", "crash": "down", "freeze": "frozen"},

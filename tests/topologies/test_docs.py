@@ -12,7 +12,7 @@ from annotated_types import Ge, Gt, Le, Lt, MaxLen, MinLen
 from pydantic_core import PydanticUndefined
 
 from roamcast.mobility.models import MODELS
-from roamcast.topologies import faults, mininet, motion, netns, obstacles, radio, run, workload
+from roamcast.topologies.schema import faults, mininet, mobility, netns, obstacles, radio, run, workload
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "scenario.md"
 
@@ -23,9 +23,9 @@ SECTIONS = {
     "[hosts]": (run.Hosts, {}),
     "[hosts.N]": (run.HostPrograms, {}),
     **{f"[mobility] with {name}": (model, {}) for name, model in MODELS.items()},
-    "[mobility] with static": (motion.Static, {}),
-    "[mobility] with outside": (motion.Outside, {}),
-    "[mobility] with a trace": (motion.Trace, {"format": "by its content"}),
+    "[mobility] with static": (mobility.Static, {}),
+    "[mobility] with outside": (mobility.Outside, {}),
+    "[mobility] with a trace": (mobility.Trace, {"format": "by its content"}),
     "[radio] with unit_disk": (radio.UnitDiskRadio, {}),
     "[radio] with log_distance": (radio.LogDistanceRadio, {"data_sensitivity": "`sensitivity`"}),
     "[[radio.links]]": (radio.RadioLink, {}),

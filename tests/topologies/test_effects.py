@@ -10,13 +10,13 @@ from dataclasses import asdict
 import pytest
 
 from roamcast import mobility, topologies
-from roamcast.cli import node as node_command
+from roamcast.cli.commands import node as node_command
 from roamcast.emulation import runner
-from roamcast.emulation.studies.overlay import Parameters
+from roamcast.emulation.reproduction.overlay import Parameters
 from roamcast.emulation.studies.study import _key, _tables, _values
-from roamcast.emulation.workload import publications
+from roamcast.emulation.workload.driver import publications
 from roamcast.emulation.worlds.sim.observe import observe
-from roamcast.mobility import outside
+from roamcast.mobility import plugins
 from roamcast.mobility.models import MODELS
 from roamcast.node import settings
 from roamcast.node.config import NodeConfig
@@ -145,7 +145,7 @@ def test_a_model_from_outside_cannot_hide_what_its_trace_leaves_open(tmp_path, m
         f"from roamcast import mobility\nMODELS = {{'replay': lambda *_: mobility.read({str(tmp_path / 'a.movements')!r})}}\n"
     )
     monkeypatch.setenv("ROAMCAST_MOBILITY", str(tmp_path / "mine.py"))
-    assert "replay" in outside.models()
+    assert "replay" in plugins.models()
     with pytest.raises(ScenarioError, match="moves faster than 350 m/s"):
         load(tmp_path, RUN + '[hosts]\ncount = 3\n[mobility]\nmodel = "outside"\nname = "replay"')
 

@@ -10,7 +10,10 @@ import pytest
 
 from roamcast import mobility, topologies
 from roamcast.mobility.models import RandomWaypoint
-from roamcast.topologies import check, faults, motion, netns, node, problems, radio, run, study, workload
+from roamcast.topologies import errors, study
+from roamcast.topologies.schema import faults, netns, node, radio, run, workload
+from roamcast.topologies.schema import mobility as motion
+from roamcast.topologies.validation import scenario as check
 
 VALUES = [
     '"x"', '"\\u0000\\u001b<script>"', '""', "true", "-1", "0", "1e300", "-1e300", "nan", "-inf", "1e-300",
@@ -179,7 +182,7 @@ def test_damaged_traces(tmp_path, name):
 
 
 def test_a_gzip_bomb_is_not_unpacked(tmp_path, monkeypatch):
-    monkeypatch.setattr("roamcast.mobility.textfile.MOST_BYTES", 1 << 20)
+    monkeypatch.setattr("roamcast.mobility.io.textfile.MOST_BYTES", 1 << 20)
     (tmp_path / "bomb.movements.gz").write_bytes(gzip.compress(b"0 " * (1 << 24)))
     with pytest.raises(mobility.TraceError, match="more than 1 MiB of text"):
         mobility.read(tmp_path / "bomb.movements.gz")
@@ -222,7 +225,7 @@ ENTRIES = ", ".join(f'"n{k}"' for k in range(MANY))
 def test_of_very_many_problems_only_those_are_put_into_words_that_are_read(tmp_path, text):
     """Each takes a search among all known words: 400,000 unknown keys took minutes."""
     (tmp_path / "x.toml").write_text(text)
-    assert len(outcome(tmp_path / "x.toml")) <= 2 * problems.MOST_TOLD + check.MOST_FOUND
+    assert len(outcome(tmp_path / "x.toml")) <= 2 * errors.MOST_TOLD + check.MOST_FOUND
 
 
 def test_telling_a_study_from_a_scenario_reads_the_file_once(monkeypatch):

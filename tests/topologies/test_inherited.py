@@ -9,7 +9,7 @@ import pytest
 
 from roamcast import topologies
 from roamcast.mobility.models import MODELS
-from roamcast.topologies import file, study
+from roamcast.topologies import loader, study
 from roamcast.topologies.inherited import inherited
 
 BASE = """
@@ -253,7 +253,7 @@ def test_a_key_that_two_models_have_is_inherited_or_named():
     for old, new in itertools.permutations(MODELS, 2):
         for key in MODELS[old].model_fields.keys() & MODELS[new].model_fields.keys() - {"model"}:
             layers = [(Path("a"), {"mobility": table}) for table in ({"model": new}, {"model": old, key: 1})]
-            assert key in file.whole(layers)["mobility"] or key in "".join(inherited(layers).notes), (old, new)
+            assert key in loader.whole(layers)["mobility"] or key in "".join(inherited(layers).notes), (old, new)
 
 
 def test_a_model_from_outside_says_that_it_inherits_nothing():

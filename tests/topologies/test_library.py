@@ -9,7 +9,7 @@ import pytest
 from scipy.sparse.csgraph import connected_components
 
 from roamcast import topologies
-from roamcast.topologies.notes.radio import farthest
+from roamcast.topologies.lint.radio import farthest
 
 FOLDER = Path(__file__).resolve().parents[2] / "topologies"
 TRACES = Path(__file__).resolve().parents[1] / "data" / "traces"

@@ -244,6 +244,6 @@ LONG = "time,host,kind\n" + "".join(f"{10 + n / 100},bob,{'a' if n < 1500 else '
     ],
 )
 def test_notes_see_the_end_of_a_long_log(tmp_path, monkeypatch, pairs, subscriber, told):
-    monkeypatch.setattr("roamcast.emulation.doubts.MOST_PAIRS", pairs)
+    monkeypatch.setattr("roamcast.emulation.workload.doubts.MOST_PAIRS", pairs)
     tail = f"[[workload.subscribe]]\nhosts = ['{subscriber}']\nfilter = 'kind = \"a\"'\n"
     assert told in "\n".join(notes(tmp_path, LONG, tail))

@@ -12,11 +12,12 @@ import pytest
 import tomli_w
 
 from roamcast import topologies
-from roamcast.cli import pub, sub, variables
+from roamcast.cli import variables
+from roamcast.cli.commands import pub, sub
 from roamcast.cli.main import OURS, main
 from roamcast.emulation.guest import cache
+from roamcast.emulation.reproduction.overlay import Parameters
 from roamcast.emulation.studies import batch, engine
-from roamcast.emulation.studies.overlay import Parameters
 from roamcast.node import daemon, event
 from roamcast.node.config import NodeConfig
 from roamcast.node.schema import doubts, secret

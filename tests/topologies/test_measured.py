@@ -9,7 +9,7 @@ import pytest
 
 from roamcast.emulation import runner
 from roamcast.topologies import load
-from roamcast.topologies.workload import Publish
+from roamcast.topologies.schema.workload import Publish
 from tests.topologies.test_notes import WAYPOINTS
 
 

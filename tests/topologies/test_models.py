@@ -8,7 +8,7 @@ import pytest
 
 from roamcast import topologies
 from roamcast.mobility.models import MODELS
-from roamcast.topologies.problems import about
+from roamcast.topologies.errors import about
 
 AREA = {"x": 300, "y": 200}
 

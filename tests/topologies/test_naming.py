@@ -10,7 +10,7 @@ from roamcast import topologies
 from roamcast.cli import hosts
 from roamcast.cli.errors import UserError
 from roamcast.emulation import runner
-from roamcast.topologies.naming import Naming, NoHost
+from roamcast.topologies.hosts import Naming, NoHost
 
 NODES = (1, 2, 5)  # whose ids are 0, 1 and 2
 PLACES = {  # everywhere that a scenario names a host

@@ -10,7 +10,7 @@ import pytest
 from roamcast import topologies
 from roamcast.emulation import rundir, runner
 from roamcast.emulation.clock import Clock
-from roamcast.emulation.workload import Workload
+from roamcast.emulation.workload.driver import Workload
 
 WAYPOINTS = "[mobility]\narea = [300, 200]\n"
 FLOW = "[[workload.subscribe]]\nfilter = 'a > 1'\n[[workload.publish]]\nhosts = [0]\nevery = 5\nevent = { a = 2 }\n"

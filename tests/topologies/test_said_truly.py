@@ -8,18 +8,18 @@ from dataclasses import asdict
 import pytest
 
 from roamcast import topologies
-from roamcast.cli import node as node_command
 from roamcast.cli import overlay_run, progress
-from roamcast.cli import radio as radio_command
-from roamcast.cli import run as run_command
 from roamcast.cli.arguments import assignments
+from roamcast.cli.commands import node as node_command
+from roamcast.cli.commands import radio as radio_command
+from roamcast.cli.commands import run as run_command
 from roamcast.cli.errors import UserError
 from roamcast.cli.main import main
+from roamcast.emulation.reproduction.overlay import OverlayError, Parameters
+from roamcast.emulation.reproduction.overlay.run import Run
+from roamcast.emulation.reproduction.overlay.script import write
 from roamcast.emulation.studies import measure
 from roamcast.emulation.studies import study as sweep
-from roamcast.emulation.studies.overlay import OverlayError, Parameters
-from roamcast.emulation.studies.overlay.run import Run
-from roamcast.emulation.studies.overlay.script import write
 from roamcast.emulation.worlds.sim.observe import observe
 from roamcast.node import settings
 from roamcast.node.channel import FEWEST_TRIES

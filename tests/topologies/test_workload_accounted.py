@@ -11,8 +11,9 @@ from typing import Any
 import pytest
 
 from roamcast import topologies
-from roamcast.emulation import runner, workload
+from roamcast.emulation import runner
 from roamcast.emulation.clock import Clock
+from roamcast.emulation.workload import driver
 from roamcast.emulation.worlds.sim.world import Simulated
 from roamcast.node.filters import parse
 
@@ -98,7 +99,7 @@ def test_the_records_and_the_notes_account_for_every_table(seed):
     run, notes, records = scenario.run, runner.notes(scenario), simulate(scenario)
     events = [(r["attributes"][0]["value"]["n"], r["host"], r["t"]) for r in records if r["kind"] == "published"]
     measured = [event for event in events if run.window[0] <= event[2] <= run.last_measured]
-    planned = Counter(attributes["table"] for _, attributes, _ in workload.publications(scenario))
+    planned = Counter(attributes["table"] for _, attributes, _ in driver.publications(scenario))
     nobody = any("all hosts are down" in note for note in notes)
 
     def says(key: str, words: re.Pattern[str]) -> bool:

@@ -12,10 +12,10 @@ from collections.abc import Sequence
 from os import write
 from pathlib import Path
 
-from roamcast.emulation import radiotap
-from roamcast.emulation.capture import RADIOTAP, Captures
+from roamcast.emulation.capture import radiotap
+from roamcast.emulation.capture.pcap import RADIOTAP, Captures
 from roamcast.emulation.linux import genetlink, port
-from roamcast.emulation.medium import Frame
+from roamcast.emulation.radio.medium import Frame
 from roamcast.emulation.realtime.carrier import Power, RadioModel, device_drops
 from roamcast.emulation.realtime.plan import Setting
 from roamcast.emulation.records import AppendOnly

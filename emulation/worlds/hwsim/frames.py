@@ -17,7 +17,7 @@ from roamcast.node.shell.netlink import HEADER, NLMSG_ERROR, attribute
 FRAME, TX_INFO_FRAME = 2, 3
 RECEIVER, TRANSMITTER, DATA, FLAGS, RX_RATE, SIGNAL, TX_INFO, COOKIE = 1, 2, 3, 4, 5, 6, 7, 8
 ACKNOWLEDGED = 4  # a flag
-FREQUENCY = 5180  # MHz: the timing of emulation/airtime.py is that of 5 GHz
+FREQUENCY = 5180  # MHz: the timing of emulation/radio/airtime.py is that of 5 GHz
 RATES = tuple(int(rate) for rate in OFDM)  # bit/s, as indexed
 CELL = bytes.fromhex("02726f616d63")  # the BSSID of all; where it is given nobody searches, and all join at once
 DATA_FRAME, HEADER_BYTES = 0x08, 24  # first byte of a plain data frame in ad hoc mode; bytes of its header

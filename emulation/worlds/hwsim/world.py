@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from roamcast.emulation.realtime.caller import RealTimeWorld
+from roamcast.emulation.realtime.launcher import RealTimeWorld
 from roamcast.emulation.realtime.plan import Fabric, PathLoss
 from roamcast.emulation.worlds.hwsim import radio
 from roamcast.emulation.worlds.hwsim.ends import carrier
 from roamcast.topologies import Scenario
-from roamcast.topologies.radio import LogDistanceRadio
+from roamcast.topologies.schema.radio import LogDistanceRadio
 
 
 def _path_loss(scenario: Scenario) -> PathLoss | None:

@@ -20,14 +20,14 @@ from os import read, write
 from typing import Any
 
 from roamcast.emulation import addresses
-from roamcast.emulation.capture import ETHERNET, file_header
+from roamcast.emulation.capture.pcap import ETHERNET, file_header
+from roamcast.emulation.capture.sniffer import Ring
 from roamcast.emulation.linux import kernel, port
-from roamcast.emulation.linux.sniffer import Ring
-from roamcast.emulation.medium import propagation_of
-from roamcast.emulation.neighborhood import Neighborhood
+from roamcast.emulation.radio.medium import propagation_of
+from roamcast.emulation.radio.neighborhood import Neighborhood
 from roamcast.emulation.realtime.carrier import BATCH, LONGEST, device_drops
-from roamcast.emulation.realtime.channel import Channel
 from roamcast.emulation.realtime.clock import RealTime
+from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.realtime.plan import Plan, Setting
 from roamcast.emulation.records import AppendOnly
 from roamcast.emulation.scheduler import Scheduler

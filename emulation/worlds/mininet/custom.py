@@ -13,7 +13,7 @@ from roamcast import mobility
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.worlds.mininet.links import Links
 from roamcast.emulation.worlds.mininet.wmediumd import MOVED
-from roamcast.mobility.trace import MOVEMENTS
+from roamcast.mobility.io.trace import MOVEMENTS
 
 MOST_WAYPOINTS = 2_000_000  # of all stations together
 Places = Sequence[Sequence[float] | None]  # [x, y, z] in m by host

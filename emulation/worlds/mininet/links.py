@@ -12,7 +12,7 @@ from typing import Any
 import numpy as np
 
 from roamcast.emulation.worlds.mininet.wmediumd import FIRST, LEAST
-from roamcast.topologies.radio import LINK_EXISTS
+from roamcast.topologies.schema.radio import LINK_EXISTS
 
 CHANNEL_1 = 2.412  # GHz
 LINGER = 1.0  # s after a link has ended in which its frames may still be read

@@ -14,15 +14,15 @@ import struct
 import time
 from contextlib import suppress
 
-from roamcast.emulation import radiotap
-from roamcast.emulation.capture import AIR, RADIOTAP, file_header
+from roamcast.emulation.capture import radiotap
+from roamcast.emulation.capture.pcap import AIR, RADIOTAP, file_header
+from roamcast.emulation.capture.sniffer import Monitor, Ring, SnifferError, open_ring
 from roamcast.emulation.linux import kernel
-from roamcast.emulation.linux.sniffer import Monitor, Ring, SnifferError, open_ring
 from roamcast.emulation.realtime.plan import PathLoss, Plan
 from roamcast.emulation.records import AppendOnly
 from roamcast.emulation.worlds.mininet import wmediumd
 from roamcast.topologies import Scenario
-from roamcast.topologies.radio import UnitDiskRadio
+from roamcast.topologies.schema.radio import UnitDiskRadio
 
 INTERFACE = "air0"
 BLOCKS = 8  # of 256 KiB, in which a station's frames wait

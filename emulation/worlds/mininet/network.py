@@ -18,13 +18,13 @@ from pathlib import Path
 
 from roamcast.emulation import addresses
 from roamcast.emulation.linux import kernel
-from roamcast.emulation.realtime.channel import Channel
+from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.realtime.plan import Interface, Plan
 from roamcast.emulation.realtime.processes import Failed, Refused, fork
 from roamcast.emulation.worlds.hwsim import radio
 from roamcast.emulation.worlds.mininet import driver, loop, prompt
 from roamcast.emulation.worlds.mininet.wmediumd import Moves, broadcast_rate, path_loss
-from roamcast.topologies.radio import UnitDiskRadio
+from roamcast.topologies.schema.radio import UnitDiskRadio
 
 PROGRAMS = {"wmediumd": "-l", "hwsim_mgmt": "-W", "mnexec": "-n", "iw": "-W"}  # and what of its install.sh brings them
 PYTHONS = ("/usr/bin/python3", "/usr/local/bin/python3")  # besides ours: where its install.sh installs for

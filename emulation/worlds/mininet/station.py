@@ -5,8 +5,8 @@ from __future__ import annotations
 import socket
 
 from roamcast.emulation import addresses
+from roamcast.emulation.capture.sniffer import open_ring
 from roamcast.emulation.linux import kernel, netlink
-from roamcast.emulation.linux.sniffer import open_ring
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.worlds.hwsim.radio import PATIENCE, NotJoined, await_carrier
 from roamcast.emulation.worlds.mininet import loop, monitors

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from roamcast.emulation.realtime.caller import RealTimeWorld
+from roamcast.emulation.realtime.launcher import RealTimeWorld
 from roamcast.emulation.realtime.plan import Fabric
 from roamcast.emulation.worlds.mininet import monitors, network, station
 from roamcast.emulation.worlds.mininet.carrier import Watcher

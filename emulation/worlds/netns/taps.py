@@ -6,9 +6,9 @@ from __future__ import annotations
 from os import write
 from pathlib import Path
 
-from roamcast.emulation.capture import Captures
+from roamcast.emulation.capture.pcap import Captures
 from roamcast.emulation.linux import port
-from roamcast.emulation.medium import Frame
+from roamcast.emulation.radio.medium import Frame
 from roamcast.emulation.realtime.carrier import Power, RadioModel, device_drops
 from roamcast.emulation.realtime.fidelity import REACHED, TAKEN
 from roamcast.emulation.realtime.plan import Setting

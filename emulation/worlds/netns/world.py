@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from roamcast.emulation import addresses
 from roamcast.emulation.linux import kernel, netlink
-from roamcast.emulation.realtime.caller import RealTimeWorld
+from roamcast.emulation.realtime.launcher import RealTimeWorld
 from roamcast.emulation.realtime.plan import Fabric, Plan
 from roamcast.emulation.worlds.netns.taps import carrier
 

@@ -3,7 +3,7 @@
 Involved in a reconfiguration are the ends of the lost and of the new link, and whoever receives SUB, UNSUB or REC
 that it caused. Each notice of the tree has a cause: the lost link, or the new one of a merge or a join that replaces
 none. What a broker sends and the timers it sets meanwhile inherit it, so overlapping reconfigurations are told apart as
-in the overlay (emulation/studies/overlay/network.py). Nothing of it is on the wire: a message in a channel is known by
+in the overlay (emulation/reproduction/overlay/network.py). Nothing of it is on the wire: a message in a channel is known by
 the position that both of its ends count, and what is relayed off the tree names its reconfiguration itself.
 """
 

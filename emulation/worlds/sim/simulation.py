@@ -11,21 +11,21 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from roamcast.emulation import chance
 from roamcast.emulation.clock import Clock, Timer
-from roamcast.emulation.medium import Capture, Frame, Medium
+from roamcast.emulation.radio import keyed_random
+from roamcast.emulation.radio.medium import Capture, Frame, Medium
 from roamcast.mobility import Movement
 from roamcast.node import wire
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
-from roamcast.topologies.radio import LogDistanceRadio, UnitDiskRadio
+from roamcast.topologies.schema.radio import LogDistanceRadio, UnitDiskRadio
 
 
 class Port:
     """node.environment.Environment for one life of one host."""
 
     def __init__(self, simulation: Simulation, host: int, epoch: int) -> None:
-        self.random = chance.stream(simulation.seed, "node", host, epoch)
+        self.random = keyed_random.stream(simulation.seed, "node", host, epoch)
         self.host = host
         self.alive = True
         self.now = simulation.clock.now

@@ -11,13 +11,13 @@ from typing import Protocol
 
 from roamcast import mobility
 from roamcast.emulation import devices
-from roamcast.emulation.capture import Captures
+from roamcast.emulation.capture.pcap import Captures
 from roamcast.emulation.clock import Clock
 from roamcast.emulation.corruption import Corrupter
 from roamcast.emulation.records import AppendOnly
 from roamcast.emulation.rundir import RunDirectory
-from roamcast.emulation.workload import Workload
-from roamcast.emulation.world import Progress, Report, Say, WorldError
+from roamcast.emulation.workload.driver import Workload
+from roamcast.emulation.worlds.base import Progress, Report, Say, WorldError
 from roamcast.emulation.worlds.sim.simulation import Simulation
 from roamcast.node import wire
 from roamcast.node.broker import Broker
@@ -25,7 +25,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.journal import JournaledBroker
 from roamcast.topologies import Scenario, publications
 from roamcast.topologies.churn import Churn, churn
-from roamcast.topologies.faults import HostFault, LinkFault
+from roamcast.topologies.schema.faults import HostFault, LinkFault
 
 EPOCH = 1_767_225_600.0  # 2026-01-01T00:00:00Z: the wall clock of virtual time 0, in captures
 TICK = 1.0  # s between two records of the medium's traffic, and two reports of progress

@@ -1,0 +1,1 @@
+"""The launcher's first-time set-up. Standard library only."""

@@ -1,0 +1,65 @@
+"""`roamcast compare`: runs of one scenario side by side, and which differences are noise."""
+
+from __future__ import annotations
+
+import argparse
+from pathlib import Path
+
+from roamcast.cli.commands.run import INVALID
+from roamcast.cli.errors import UserError, visible
+from roamcast.cli.progress import say
+
+HELP = "compare runs of one scenario and separate real differences from noise"
+
+
+class Arguments(argparse.Namespace):
+    runs: list[Path]
+    right: list[Path]
+    out: Path | None
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument(
+        "runs",
+        type=Path,
+        nargs="+",
+        metavar="RUN",
+        help="run directories of one scenario, or a study's folder; two runs are compared directly; more are grouped "
+        "by world and node settings, and each group is compared with the first",
+    )
+    parser.add_argument(
+        "--with",
+        dest="right",
+        type=Path,
+        nargs="+",
+        default=[],
+        metavar="RUN",
+        help="runs for the right-hand side, if both sides have the same settings",
+    )
+    parser.add_argument(
+        "--out",
+        type=Path,
+        metavar="FILE",
+        help="also write the numbers, as .json or .csv, or one report of all runs, as .html",
+    )
+
+
+def run(args: Arguments) -> int:
+    """0: done; 2: not runs to compare; 3: a run was not valid (see `roamcast run`), and so is the comparison."""
+    from roamcast.analysis import AnalysisError, compare, means
+    from roamcast.node import __version__
+
+    try:
+        if args.out is not None:
+            means.check_name(args.out, (*means.FORMATS, means.PAGE))
+        found = compare.compare(args.runs, args.right, say, __version__)
+        print(visible("\n\n".join(map(compare.table, found))))
+        if args.out is not None and args.out.suffix == means.PAGE:
+            from roamcast.analysis import several
+
+            several.write_sides(found, args.out)
+        elif args.out is not None:
+            compare.write(found, args.out)
+    except AnalysisError as error:
+        raise UserError(str(error)) from None
+    return 0 if all(one.valid for one in found) else INVALID

@@ -1,0 +1,1 @@
+"""Packet captures: writing pcap files, sniffing interfaces and dissecting frames."""

@@ -1,0 +1,1 @@
+"""Collection of the logs of real devices into a run directory."""

@@ -1,0 +1,1 @@
+"""Offline synchronization of the devices' clocks."""

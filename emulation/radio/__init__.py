@@ -1,0 +1,1 @@
+"""The radio model: propagation, airtime and the shared medium."""

@@ -1,0 +1,266 @@
+"""The node's colored tree and routing in an overlay where any broker reaches any other, and the oracle for them.
+
+jaeger-self-managing-thesis, section 4.5.3. Links are FIFO, and a message takes a random time between `hop_delay_min`
+and `hop_delay_max`. As in the thesis, nobody learns that a message went over a link that the far end does not know.
+"""
+
+from __future__ import annotations
+
+import random
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
+
+from roamcast.emulation.clock import Clock, Timer
+from roamcast.emulation.radio import keyed_random
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.event import AnyEvent
+from roamcast.node.filters import Filter
+from roamcast.node.ids import LinkId, NodeId, Peer
+from roamcast.node.rhythm import Periodic
+from roamcast.node.routes import Route, between
+from roamcast.node.routing.colored import ColoredRouting
+from roamcast.node.routing.duplicates import SeenEvents
+from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
+from roamcast.node.seams import COLORS
+from roamcast.node.trees import Surroundings as TreeSurroundings
+from roamcast.node.trees.colored import ColoredTree
+
+CLIENT = "c"  # each broker has one
+OLD, CURRENT, NEW = range(COLORS)
+
+
+class Broker:
+    """The two parts and all their surroundings (`node.seams`), wired as in node/broker.py."""
+
+    keyed = False
+
+    alive = True
+    counter = 0
+
+    def __init__(self, node: NodeId, world: Overlay, brokers: int) -> None:
+        self.me, self.config, self.env, self._world = Peer(node, 1), world.config, self, world
+        self.random: random.Random = keyed_random.stream(world.seed, "colors", node)
+        self.two_way = {other: Peer(other, 1) for other in range(brokers) if other != node}
+        self.subscriptions: dict[Filter, float] = {}  # -> since when (s)
+        self.tree = ColoredTree(TreeSurroundings(self, self, _Direct(node, world), self, self))
+        self.tree.proposals.allowed = True
+        around = Surroundings(self, self, self.tree, self, SubscriptionTable(), SeenEvents(), None, quiet=True)
+        self.routing = ColoredRouting(around)
+        self._handlers = self.routing.link_messages | self.tree.link_messages
+
+    def start(self) -> None:
+        self.tree.start()
+        Periodic(self, self.config.refresh, self._refresh).set(self.random.random())
+
+    def _refresh(self) -> None:
+        self.routing.refresh([(CLIENT, wanted) for wanted in self.subscriptions])
+
+    def subscribe(self, wanted: Filter) -> None:
+        self.subscriptions[wanted] = self.now()
+        self.routing.subscribe(CLIENT, wanted)
+
+    def unsubscribe(self, wanted: Filter) -> None:
+        del self.subscriptions[wanted]
+        self.routing.unsubscribe(CLIENT, wanted.hash)
+
+    def deliver(self, client: str, event: AnyEvent, born: float | None = None) -> bool:
+        self._world.delivered(self.me.node, event)
+        return True
+
+    # ---- channels ---------------------------------------------------------------------------------
+    def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
+        for link in links:
+            self._world.send(self.me.node, link, message)
+
+    def receive(self, link: LinkId, message: wire.Message) -> None:
+        if link not in self.routing.links and self.tree.link_pending(link):
+            self.tree.link_heard(link)
+        if link in self.routing.links:
+            self._handlers[type(message)](link, message)
+        else:
+            self.dropped("dead_link")
+
+    def serves_tree(self, link: LinkId) -> bool:
+        return link in self.routing.links
+
+    def sent_position(self, link: LinkId) -> int:
+        """Only replay and digests use positions, and colored routing has neither."""
+        return 0
+
+    received_position = acknowledged_position = sent_position
+
+    # ---- notices of the tree ----------------------------------------------------------------------
+    def gained(self, link: LinkId) -> None:
+        self.routing.add_link(link)
+
+    def lost(self, link: LinkId, reason: str) -> None:
+        self._world.lost[reason] += 1
+        self.routing.remove_link(link)
+
+    def tree_changed(self) -> None:
+        self.routing.tree_changed()
+
+    def replaced(self, rid: LinkId, lost: LinkId, new: LinkId, path: Route | None, role: str) -> None:
+        raise NotImplementedError("the colored tree repairs no links")
+
+    def abandoned(self, rid: LinkId) -> None:
+        raise NotImplementedError("the colored tree repairs no links")
+
+    # ---- port and station -------------------------------------------------------------------------
+    def now(self) -> float:
+        return self._world.clock.time
+
+    def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
+        return self._world.clock.timer(self, delay, action)
+
+    def record(self, kind: str, **fields: object) -> None:
+        self._world.records[kind] += 1
+
+    def dropped(self, reason: str) -> None:
+        self._world.dropped[reason] += 1
+
+    def broadcast(self, *messages: wire.Message) -> None:
+        raise NotImplementedError("the overlay has no radio")
+
+    def unicast(self, to: NodeId, *messages: wire.Message) -> None:
+        raise NotImplementedError("the overlay has no radio")
+
+    acknowledge = handshake = unicast
+
+    def answer(self, to: NodeId, message: wire.Message) -> bool:
+        raise NotImplementedError("the overlay has no radio")
+
+    def answered(self, by: NodeId, unicast_at: Iterable[float]) -> None:
+        raise NotImplementedError("the overlay has no radio")
+
+    def slowness(self) -> int:
+        return 1
+
+    def vouches_for(self, to: NodeId) -> bool:
+        raise NotImplementedError("the overlay has no radio")
+
+    def repeating(self, to: NodeId) -> None:
+        raise NotImplementedError("the overlay has no radio")
+
+
+class _Direct:
+    """Takes a message to any broker, outside the links."""
+
+    def __init__(self, node: NodeId, world: Overlay) -> None:
+        self._node, self._world = node, world
+
+    def send(
+        self,
+        to: NodeId,
+        message: wire.Message,
+        failed: Callable[[], None] | None = None,
+        last_word: bool = False,
+        tries: int = 1,
+    ) -> None:
+        self._world.send_directly(self._node, to, message)
+
+
+class Overlay:
+    """All brokers start at time 0 and build their tree by joining."""
+
+    def __init__(self, brokers: int, config: NodeConfig, seed: int) -> None:
+        for wrong in config.mismatches():
+            raise ValueError("{}: found {}; {}".format(*wrong))
+        self.config, self.seed, self.clock = config, seed, Clock()
+        self.draw = keyed_random.stream(seed, "colors")
+        self.delay: Callable[[], float] = partial(self.draw.uniform, config.hop_delay_min, config.hop_delay_max)
+        self.delivered: Callable[[NodeId, AnyEvent], None] = lambda node, event: None
+        self.sent: Counter[str] = Counter()  # by message type
+        self.dropped: Counter[str] = Counter()  # by reason
+        self.lost: Counter[str] = Counter()  # ends of links, by reason
+        self.records: Counter[str] = Counter()  # by kind
+        self.in_flight: dict[int, Callable[[], None]] = {}  # what is removed from here never arrives
+        self._number = 0
+        self._last: dict[tuple[NodeId, LinkId], float] = defaultdict(float)  # the latest arrival (s) from a sender
+        self.brokers = [Broker(node, self, brokers) for node in range(brokers)]
+        self.root = self.brokers[config.root]
+        for broker in self.brokers:
+            broker.start()
+
+    def run(self, seconds: float) -> None:
+        self.clock.run(self.clock.time + seconds)
+
+    def send(self, sender: NodeId, link: LinkId, message: wire.Message) -> None:
+        at = self._last[sender, link] = max(self.clock.time + self.delay(), self._last[sender, link])
+        self._launch(at, message, partial(self.brokers[link.far_end(sender)].receive, link, message))
+
+    def send_directly(self, sender: NodeId, to: NodeId, message: wire.Message) -> None:
+        handle = self.brokers[to].tree.relayed_messages[type(message)]
+        self._launch(self.clock.time + self.delay(), message, partial(handle, Peer(sender, 1), message))
+
+    def _launch(self, at: float, message: wire.Message, arrive: Callable[[], None]) -> None:
+        self.sent[message.name] += 1
+        self._number += 1
+        self.in_flight[self._number] = arrive
+        self.clock.call_at(at, partial(self._land, self._number))
+
+    def _land(self, number: int) -> None:
+        if (arrive := self.in_flight.pop(number, None)) is not None:
+            arrive()
+
+    # ---- the oracle -------------------------------------------------------------------------------
+    def _index(self, broker: Broker, age: int) -> int:
+        """Where a broker keeps the color that the root has at `age` (OLD, CURRENT or NEW)."""
+        return (age + self.root.tree.color - broker.tree.color) % COLORS
+
+    def parents(self, age: int) -> dict[NodeId, LinkId] | None:
+        """The links to the parents in one of the root's colors, from the top down; None unless they span all brokers
+        and every pointer has its counterpart."""
+        layers = [broker.tree.layers[self._index(broker, age)] for broker in self.brokers]
+        found: dict[NodeId, LinkId] = {}
+        reached = [self.config.root]
+        for node in reached:
+            if layers[node].parent != found.get(node):
+                return None
+            for link in sorted(layers[node].children):
+                child = link.far_end(node)
+                if child in found or child == self.config.root:
+                    return None
+                found[child] = link
+                reached.append(child)
+        return found if len(reached) == len(self.brokers) else None
+
+    def path(self, start: NodeId, end: NodeId) -> Route:
+        """In the new tree, by the pointers that the brokers have right now."""
+        return between(self._root_path(start), self._root_path(end))
+
+    def _root_path(self, node: NodeId) -> Route:
+        path = [node]
+        while (up := self.brokers[path[-1]].tree.new.parent) is not None and len(path) <= len(self.brokers):
+            path.append(up.far_end(path[-1]))
+        return tuple(path)
+
+    def flaw(self) -> str | None:
+        """Why the state is not legal. It is legal if the root's old and current colors are spanning trees, the current
+        tables equal those computed from scratch, and the old ones hold nothing else. For identity forwarding, while
+        subscriptions are steady."""
+        if any(self._index(broker, CURRENT) == OLD for broker in self.brokers):
+            return "a color that is neither the root's nor the one before"
+        for age, name in ((CURRENT, "current"), (OLD, "old")):
+            parents = self.parents(age)
+            if parents is None:
+                return f"the {name} tree"
+            for broker, right in zip(self.brokers, self._tables(parents)):
+                held = broker.routing.tables[self._index(broker, age)].inner.snapshot()
+                entries = {(hop, key) for hop, filters in held.items() for key in filters}
+                if not (entries == right if age == CURRENT else entries <= right):
+                    return f"the {name} table of broker {broker.me.node}"
+        return None
+
+    def _tables(self, parents: dict[NodeId, LinkId]) -> list[set[tuple[Hop, FilterHash]]]:
+        below = [Counter(wanted.hash for wanted in broker.subscriptions) for broker in self.brokers]
+        tables: list[set[tuple[Hop, FilterHash]]] = [{(CLIENT, key) for key in own} for own in below]
+        for node, link in reversed(parents.items()):
+            below[link.far_end(node)] += below[node]
+        for node, link in parents.items():
+            tables[link.far_end(node)] |= {(link, key) for key in below[node]}
+            tables[node] |= {(link, key) for key in below[self.config.root] - below[node]}
+        return tables

@@ -1,0 +1,1 @@
+"""The figures and claims of each evaluation, one package each."""

@@ -1,0 +1,25 @@
+"""Trees that optimize themselves: jaeger-self-managing-thesis, section 5.6, and associativity on the same work.
+
+The runs are in overlay/optimizing.py.
+"""
+
+from __future__ import annotations
+
+from roamcast.emulation.reproduction.evaluation import Evaluation
+from roamcast.emulation.reproduction.papers.self_optimizing.claims import CLAIMS
+from roamcast.emulation.reproduction.papers.self_optimizing.figures import LOOKS, PANELS, next_cache, plain
+from roamcast.emulation.reproduction.papers.self_optimizing.quantities import QUANTITIES
+
+SELF_OPTIMIZING = Evaluation(
+    name="self-optimizing",
+    title="Trees that optimize themselves",
+    place="the evaluation",
+    panels=PANELS,
+    quantities=QUANTITIES,
+    claims=CLAIMS,
+    looks=LOOKS,
+    expense=lambda given: 1.0,  # in the order of the figures, runs that take alike come together
+    rival=next_cache,
+    plain=plain,
+    readings={},
+)

@@ -1,0 +1,1 @@
+"""A scenario's subscriptions and publications, drawn from the seed and carried out at each host."""

@@ -1,7 +1,0 @@
-"""Contact traces, which say when hosts are in range of each other but not where they are."""
-
-from roamcast.mobility.formats.contacts.events import CONN, DTNSIM2
-from roamcast.mobility.formats.contacts.intervals import HAGGLE, LINKDUMP, PLAIN
-from roamcast.mobility.formats.contacts.sociopatterns import SOCIOPATTERNS
-
-FORMATS = (PLAIN, HAGGLE, SOCIOPATTERNS, CONN, DTNSIM2, LINKDUMP)

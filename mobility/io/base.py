@@ -1,0 +1,139 @@
+"""The description of a trace format: all that the rest of the package knows about it (docs/extending.md)."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Collection, Iterable, Mapping
+from dataclasses import dataclass, field
+from enum import Enum
+from functools import cached_property
+from pathlib import Path
+from typing import Literal
+
+from roamcast.mobility.io.options import Options
+from roamcast.mobility.io.textfile import open_bytes
+from roamcast.mobility.io.unread import Unread
+from roamcast.mobility.io.values import is_number
+from roamcast.mobility.movement import Movement
+
+HEAD_BYTES, HEAD_LINES = 1 << 16, 40
+Files = Mapping[Path, str | bytes]
+
+
+class Match(Enum):
+    """Whether a file has a format. MAYBE is for tables that could mean something else: the name or the user decides."""
+
+    NO = 0
+    MAYBE = 1
+    SURE = 2
+
+
+class Head:
+    """The first 64 KiB of a file, unpacked, for recognizing its format. Raises TraceError."""
+
+    def __init__(self, path: Path) -> None:
+        with open_bytes(path) as stream:
+            self.data = stream.read(HEAD_BYTES)
+        self.cut = len(self.data) == HEAD_BYTES  # the last line may be incomplete
+        self.text = re.sub(r"\r\n?", "\n", self.data.decode("utf-8-sig", errors="replace"))
+
+    @cached_property
+    def lines(self) -> list[str]:
+        """The first 40 lines that are neither blank nor `#` comments, stripped."""
+        text = self.text.rstrip("+-.eE") if self.cut else self.text  # half a number is still a number
+        return [line for line in map(str.strip, text.split("\n")) if line and line[0] != "#"][:HEAD_LINES]
+
+    @cached_property
+    def numbers(self) -> list[list[float]]:
+        """`lines` as rows of numbers; empty unless all their words are numbers."""
+        rows = [line.split() for line in self.lines]
+        return [list(map(float, row)) for row in rows] if all(is_number(word) for row in rows for word in row) else []
+
+    @cached_property
+    def tags(self) -> list[str]:
+        """The start tags of an XML file in order, without prefixes; empty for other files."""
+        text = re.sub(r"(?s)<!--.*?(?:-->|\Z)", "", self.text).lstrip()
+        return re.findall(r"<(?:[\w.-]+:)?(\w[\w.-]*)", text) if text.startswith("<") else []
+
+
+@dataclass(frozen=True)
+class Source:
+    """What a reader gets. `files` is (path,), or the files of the format in the folder `path`.
+
+    The reader tells `unread` all that it neither reads nor knows to be harmless. It adds "times" or "lengths" to
+    `stated` if the trace leaves no doubt about the unit of any of them.
+    """
+
+    path: Path
+    files: tuple[Path, ...]
+    options: Options
+    unread: Unread = field(default_factory=Unread)
+    stated: set[str] = field(default_factory=set)
+
+
+@dataclass(frozen=True)
+class Target:
+    """What a writer gets besides the movement. `step` (s) is for formats that hold samples or steps."""
+
+    path: Path
+    step: float
+
+
+@dataclass(frozen=True, kw_only=True)
+class Holds:
+    """What survives writing. `losses.fit` removes the rest before the writer sees it, and states each loss."""
+
+    # samples: at a fixed step, joined by lines; steps: likewise, but each position holds until the next
+    motion: Literal["waypoints", "samples", "steps", "static", "contacts"] = "waypoints"
+    names: str | None = None  # a pattern; unless all names match, hosts are numbered from `first_id`
+    first_id: int = 0
+    file_per_host: bool = False  # names and their order come from the names of the files
+    idle: bool = True  # the time before the first host comes and after the last one leaves
+    heights: bool = False
+    absences: Literal["none", "ends", "any"] = "none"  # ends: a host may come late and leave early, but not return
+    commented_3d: bool = False  # absences in 3D are written as comments
+    odd_heights: str = ""  # a sentence, if other programs that read the format do not understand ours
+    odd_absences: str = ""  # likewise
+    odd_places: str = ""  # likewise, for x or y below 0
+    after_end: bool = False  # waypoints after the duration
+    before_zero: bool = True  # negative times
+    jumps: bool = False  # two positions at one time
+    duration: bool = True
+    host_list: bool = True  # otherwise hosts appear only in their contacts
+    slot: float = 0.0  # s: contacts begin and end at multiples of it
+    degrees: Literal["never", "if known", "always"] = "never"  # written as latitude and longitude
+    rounding: float = 0.0  # m: the largest error that the written digits cause, if above a micrometer
+
+
+@dataclass(frozen=True, kw_only=True)
+class Format:
+    """`read` and `write` raise TraceError. `read` raises NotUnderstood if the file may have another format.
+
+    `write` returns the content of each file: `target.path` and its side files, or files in the folder `target.path`.
+    """
+
+    name: str  # in scenarios, and in docs/formats/README.md
+    title: str  # completes "looks like ..."
+    endings: tuple[str, ...]  # lower case, without .gz or .xz
+    recognize: Callable[[Head], Match]
+    read: Callable[[Source], Movement]
+    write: Callable[[Movement, Target], Files] | None = None
+    holds: Holds = field(default_factory=Holds)
+    options: tuple[str, ...] = ()  # besides those of `takes`; gaps are looked for only if "gaps" is among them
+    asks_absent: bool = False  # the format leaves open whether a host exists outside its records
+    lists_present: bool = False  # it says that a host does not, unless the option `absent` overrules that
+    folder: bool = False  # a trace may be a folder with a file per host
+    side_files: Callable[[Path], Iterable[Path | None]] | None = None  # what `read` looks for next to a file
+
+    def takes(self, option: str) -> bool:
+        """Whether a reader option applies to this format."""
+        of_positions = () if self.holds.motion == "contacts" else ("dimensions", "origin", "teleports", "max_speed")
+        return option in ("time_zero", *of_positions, *self.options)
+
+    def units(self, options: Options, stated: Collection[str] = ()) -> str:
+        """What bare numbers mean, or "" if there are none. No reader can tell minutes from s, or feet from m."""
+        times = "" if "times" in stated else f"times without a unit are read as {options.time_unit or 's'}"
+        if self.holds.motion == "contacts" or "lengths" in stated:
+            return times
+        unit = options.length_unit or "m"
+        return f"{times}, and lengths as {unit}" if times else f"lengths without a unit are read as {unit}"

@@ -1,0 +1,48 @@
+"""BonnMotion's .movements files: docs/formats/bonnmotion.md."""
+
+from __future__ import annotations
+
+import re
+
+from roamcast.mobility.io.base import Format, Head, Holds, Match
+from roamcast.mobility.io.bonnmotion import reader, writer
+from roamcast.mobility.io.textfile import companion
+
+_WIDEST_TABLE = 12  # columns; a longer line of numbers is a path
+
+
+def _recognize(head: Head) -> Match:
+    rows = head.numbers
+    widths = set(map(len, rows))
+    if widths == {1}:  # DisasterArea's `t x y status`
+        return Match.SURE if len(rows) >= 8 and all(row[0] in (0, 1, 2) for row in rows[3::4]) else Match.MAYBE
+    whole = rows[:-1] if head.cut else rows
+    if not rows or not any(
+        all(len(row) % width == 0 for row in whole) and all(row[::width] == sorted(row[::width]) for row in whole)
+        for width in (3, 4)
+    ):
+        return Match.NO
+    paths = max(widths) > _WIDEST_TABLE and (len(widths) > 1 or len({row[0] for row in rows}) == 1)
+    return Match.SURE if paths or re.match(r"#[23]D\n", head.text) else Match.MAYBE
+
+
+FORMAT = Format(
+    name="bonnmotion",
+    title="a BonnMotion file",
+    endings=(".movements",),
+    recognize=_recognize,
+    read=lambda source: reader.read(source.path, source.options, source.unread),
+    write=writer.write,
+    holds=Holds(
+        heights=True,
+        absences="any",
+        commented_3d=True,
+        jumps=True,
+        after_end=True,
+        odd_absences="absences are written in DisasterArea's dialect, which is not for programs that expect a line "
+        "per host",
+    ),
+    options=("absent",),
+    asks_absent=True,
+    side_files=lambda path: [companion(path, ".params", ".movements")],
+)

@@ -1,0 +1,70 @@
+"""Writes BonnMotion's .movements and .params files: docs/formats/bonnmotion.md."""
+
+from __future__ import annotations
+
+import math
+
+import numpy as np
+
+from roamcast.mobility.io.base import Files, Target
+from roamcast.mobility.io.bonnmotion.reader import LEAVES, PRESENT, RETURNS
+from roamcast.mobility.io.sampling import outset
+from roamcast.mobility.io.textfile import base_name
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.trajectory import Trajectory
+
+
+def write(movement: Movement, target: Target) -> Files:
+    """The trace and its .params. Numbers read back exactly.
+
+    Absences are written in the DisasterArea dialect. It has no heights, so in 3D they are written as comments.
+    """
+    path, ways, first = target.path, movement.trajectories, outset(movement)
+    if movement.dimensions == 3:
+        lines = ["#3D", *(line for way in ways for line in _commented_lines(way, first))]
+    elif all(way.always_present for way in ways):
+        lines = [_line(way.times, way.points) for way in ways]
+    else:
+        lines = [line for way in ways for line in _status_lines(way, first, movement.duration)]
+    parameters = [f"nn={len(movement)}", f"duration={movement.duration!r}", f"J={movement.dimensions}D"]
+    beside = path.with_name(base_name(path, ".movements") + ".params")
+    return {path: "\n".join(lines) + "\n", beside: "\n".join(parameters) + "\n"}
+
+
+def _line(times: np.ndarray, points: np.ndarray) -> str:
+    return " ".join(map(repr, np.column_stack((times, points)).ravel().tolist()))
+
+
+def _commented_lines(way: Trajectory, first: float) -> list[str]:
+    """A host's line, after a comment with its lives if it is ever absent.
+
+    Such a line is extended to run from the trace's `first` time to the host's last departure. Otherwise the reader
+    would ask what the host does outside its records.
+    """
+    times, points = way.times, way.points
+    if way.always_present:
+        return [_line(times, points)]
+    lives = way.lives[way.lives[:, 1] > first].ravel()
+    lives[lives <= first] = -math.inf
+    if first < times[0]:
+        times, points = np.append(first, times), np.vstack((points[0], points))
+    if len(lives) and times[-1] < lives[-1] < math.inf:
+        times, points = np.append(times, lives[-1]), np.vstack((points, points[-1]))
+    return [" ".join((PRESENT, *map(repr, lives.tolist()))), _line(times, points)]
+
+
+def _status_lines(trajectory: Trajectory, first: float, duration: float) -> list[str]:
+    """`t x y status`, one a line; a waypoint more at `first`, at the end and at each coming and going."""
+    marks = {first: 0.0 if trajectory.present(first) else LEAVES}
+    for since, until in trajectory.lives.tolist():
+        marks |= {t: status for t, status in ((since, RETURNS), (until, LEAVES)) if first < t < math.inf}
+    end = max(duration, trajectory.times[-1])
+    end += end == first  # or the next node would not show
+    extra = [t for t in {*marks, end} if t not in trajectory.times]
+    times = np.concatenate((trajectory.times, extra))
+    points = np.vstack([trajectory.points, *(trajectory.held(t)[None] for t in extra)])
+    order = np.argsort(times, kind="stable")
+    numbers = []
+    for t, point in zip(times[order].tolist(), points[order].tolist()):
+        numbers += [t, *point, marks.pop(t, 0.0)]
+    return list(map(repr, numbers))

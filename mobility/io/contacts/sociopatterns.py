@@ -1,0 +1,77 @@
+"""SocioPatterns' contact lists (sociopatterns.org): `t i j` means contact during the 20 s that end at t."""
+
+from __future__ import annotations
+
+import math
+
+from roamcast.mobility.io.base import Files, Format, Head, Holds, Match, Source, Target
+from roamcast.mobility.io.contacts.sightings import (
+    ID,
+    MOST_RECORDS,
+    Sightings,
+    is_header,
+    misnamed,
+    named,
+    words_of,
+)
+from roamcast.mobility.io.textfile import TraceError
+from roamcast.mobility.io.values import is_number
+from roamcast.mobility.movement import Movement
+
+SLOT = 20  # s
+
+
+def _recognize(head: Head) -> Match:
+    """Sure only with the two columns of groups, because three whole numbers could be anything."""
+    rows = [words_of(line) for line in head.lines]
+    rows = rows[1:] if rows and is_header(rows[0]) else rows
+    if not rows or not all(len(row) >= 3 and all(word.isdecimal() for word in row[:3]) for row in rows):
+        return Match.NO
+    if len({len(row) for row in rows}) > 1 or len(rows[0]) > 5 or any(row[1] == row[2] for row in rows):
+        return Match.NO
+    grouped = all(
+        len(row) == 5 and all(any(map(str.isalpha, word)) and not is_number(word) for word in row[3:]) for row in rows
+    )
+    return Match.SURE if grouped and len({float(row[0]) % SLOT for row in rows}) == 1 else Match.MAYBE
+
+
+def _read(source: Source) -> Movement:
+    found, slot, width = Sightings(source, "TIME HOST HOST"), source.options.step or SLOT, 0
+    if not source.options.step:
+        found.notes.append(f"each line is a contact during the {SLOT} s before its time; use step for another length")
+    for words in found.rows(header=True):
+        width = width or len(words)
+        if len(words) != width or width < 3 or not is_number(words[0]):
+            raise found.misfit()
+        if width > 3:
+            found.note("further columns are ignored")
+        end = found.time(words[0])
+        # rounded, so that consecutive slots of 0.1 s touch
+        found.add(found.host(words[1]), found.host(words[2]), round(end - slot, 6), round(end, 6))
+    movement = found.movement(slot=slot)
+    return movement.replace(notes=(*movement.notes, *misnamed(movement)))
+
+
+def _write(movement: Movement, target: Target) -> Files:
+    spans = []
+    for a, b, up, down in named(movement):
+        first = math.floor(up / SLOT) + 1
+        spans.append((int(a), int(b), range(first, max(first, math.ceil(down / SLOT)) + 1)))
+    if sum(len(slots) for _, _, slots in spans) > MOST_RECORDS:
+        raise TraceError(
+            target.path, None, f'the contacts need more than {MOST_RECORDS:,} lines; use format "contacts"'
+        )
+    rows = sorted({(slot * SLOT, a, b) for a, b, slots in spans for slot in slots})
+    return {target.path: "".join(f"{time}\t{a}\t{b}\n" for time, a, b in rows)}
+
+
+SOCIOPATTERNS = Format(
+    name="sociopatterns",
+    title="SocioPatterns' contacts, `t i j Ci Cj`",
+    endings=(".tij",),
+    recognize=_recognize,
+    read=_read,
+    write=_write,
+    holds=Holds(motion="contacts", names=ID, duration=False, host_list=False, slot=SLOT),
+    options=("step", "time_unit"),
+)

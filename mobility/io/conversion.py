@@ -1,0 +1,269 @@
+"""Reduces a movement to what a format can hold, and states what is lost."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Literal
+
+import numpy as np
+
+from roamcast.mobility.io.base import Format, Holds, Target
+from roamcast.mobility.io.samples import in_order
+from roamcast.mobility.io.sampling import extent, instants, outset, points_at, present_at
+from roamcast.mobility.io.textfile import TraceError, base_name, natural
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.statistics import SNAPSHOT, before_zero
+from roamcast.mobility.trajectory import Trajectory
+
+JUMP = 1e-3  # s that a jump takes in a format without jumps
+_ANTIPODE = 1.99e7  # m: a little less than half way around the Earth
+
+
+@dataclass(frozen=True)
+class Loss:
+    """Something that a written trace lacks. `meters` is the largest position error that it causes, if measured."""
+
+    kind: Literal[
+        "hosts",
+        "names",
+        "heights",
+        "absences",
+        "jumps",
+        "sampling",
+        "rounding",
+        "positions",
+        "origin",
+        "duration",
+        "dialect",  # Roamcast reads it back, but other programs do not
+    ]
+    sentence: str
+    meters: float = 0.0
+
+    def __str__(self) -> str:
+        return self.sentence
+
+
+def fit(movement: Movement, format: Format, target: Target, radius: float | None) -> tuple[Movement, list[Loss]]:
+    """The movement for the format's writer, all hosts in the same dimensions, and the losses. Raises TraceError."""
+    holds, losses = format.holds, list[Loss]()
+    _refuse(movement, format, target, radius)
+    if movement.links is None and not holds.after_end and 0 < movement.duration < (first := extent(movement)[0]):
+        movement = movement.replace(duration=first + movement.duration)  # it can only count from the first record
+    if radius is not None:
+        movement = _as_contacts(movement, radius, losses)
+    movement = _absences(_names(movement, holds, losses), holds, losses)
+    if holds.file_per_host:
+        losses += _file_names(movement.names, target.path)
+    if not holds.idle:
+        losses += _idle(movement)
+    if not holds.duration:
+        losses.append(Loss("duration", f"the duration, {movement.duration:.15g} s, is not stored"))
+    if holds.motion == "contacts":
+        return movement, losses + _contacts(movement, format, target)
+    movement = _heights(movement, holds, losses)
+    if holds.motion == "static":
+        movement = _static(movement, losses)
+    elif holds.motion != "waypoints":
+        losses += _sampling(movement, target, holds)
+    elif not holds.jumps:
+        movement = _jumps(movement, losses)
+    losses += _dialects(movement, holds)
+    if format.lists_present:
+        losses += _waiting(movement)
+    if not holds.before_zero and (early := before_zero(movement)):
+        losses.append(Loss("duration", f'the first {early:.15g} s are before 0 and are lost; use time_zero = "first"'))
+    if holds.rounding:
+        losses.append(Loss("rounding", f"positions are rounded by up to {holds.rounding:g} m", holds.rounding))
+    if movement.origin is not None:
+        what = "place on Earth" if holds.degrees == "never" else "x and y"
+        cure = f"read the file with origin = {list(movement.origin)} to get the same {what}"
+        losses.append(Loss("origin", f"the origin is not stored; {cure}"))
+    return movement, losses
+
+
+def _refuse(movement: Movement, format: Format, target: Target, radius: float | None) -> None:
+    contacts = format.holds.motion == "contacts"
+    computed = contacts and movement.links is None
+    if not len(movement):
+        problem = "found no host to write; give a movement with hosts"
+    elif movement.links is not None and not contacts:
+        problem = f"{format.name} needs positions, but a contact trace has none; choose a format for contacts"
+    elif computed and not (radius and 0 < radius < np.inf):
+        problem = f"{format.name} holds contacts, not positions; give a radio range above 0 m"
+    elif radius is not None and not computed:
+        problem = "found a radio range, which only serves to turn positions into contacts; leave it out"
+    elif format.holds.degrees == "always" and movement.origin is None:
+        problem = f"{format.name} needs degrees; give origin, the latitude and longitude of x = y = 0"
+    elif format.holds.degrees != "never" and movement.origin and _reach(movement) > _ANTIPODE:
+        problem = f"found a host {_reach(movement) / 1e3:.0f} km from the origin, too far for degrees; check the unit"
+    else:
+        return
+    raise TraceError(target.path, None, problem)
+
+
+def _as_contacts(movement: Movement, radius: float, losses: list[Loss]) -> Movement:
+    losses.append(Loss("positions", f"positions are lost: only the contacts within {radius:g} m are written"))
+    first, last = extent(movement)
+    if first == last:  # no contact fits into no time
+        last += SNAPSHOT
+        losses.append(Loss("duration", f"the trace has no duration, so its contacts are written for {SNAPSHOT:g} s"))
+    return movement.replace(links=movement.contacts(radius, outset(movement), last), duration=last)
+
+
+def _dialects(movement: Movement, holds: Holds) -> list[Loss]:
+    high, absences = movement.dimensions == 3, not all(way.always_present for way in movement.trajectories)
+    found = (
+        (holds.odd_heights, high),
+        (holds.odd_absences, absences and not (high and holds.commented_3d)),
+        (holds.odd_places, any((way.points[:, :2] < 0).any() for way in movement.trajectories)),
+    )
+    return [Loss("dialect", sentence) for sentence, applies in found if sentence and applies]
+
+
+def _reach(movement: Movement) -> float:
+    return max(float(np.hypot(*way.points.T[:2]).max()) for way in movement.trajectories)
+
+
+def _names(movement: Movement, holds: Holds, losses: list[Loss]) -> Movement:
+    names = movement.names
+    if holds.names and all(re.fullmatch(holds.names, name) for name in names):
+        if in_order(names) != names:
+            losses.append(Loss("names", "the order of the hosts is lost: they are read back in numerical order"))
+        return movement
+    numbers = [str(holds.first_id + k) for k in range(len(names))]
+    if numbers != names:
+        losses.append(Loss("names", f"names are lost: hosts are numbered from {holds.first_id}, in their order"))
+    return movement.replace(names=numbers)
+
+
+def _file_names(names: list[str], path: Path) -> list[Loss]:
+    if len(names) == 1 and names != [Path(base_name(path)).stem]:
+        return [Loss("names", "the host's name is lost: it is read back with the name of the file")]
+    if sorted(names, key=lambda name: natural(f"{name}.")) != names == in_order(names):
+        return [Loss("names", "the order of the hosts is lost: they are read back in the order of their files")]
+    return []
+
+
+def _idle(movement: Movement) -> list[Loss]:
+    first, last = extent(movement)
+    lives = np.concatenate([way.lives for way in movement.trajectories])
+    begin, end = max(first, lives.min()), min(last, lives.max())
+    if (begin, end) == (first, last):
+        return []
+    return [Loss("duration", f"only the time in which hosts exist is stored, from {begin:.15g} s to {end:.15g} s")]
+
+
+def _waiting(movement: Movement) -> list[Loss]:
+    """In a format that lists the hosts present, none exists before the first sample."""
+    first = extent(movement)[0]
+    early = sum(bool(((way.lives[:, 0] < first) & (way.lives[:, 1] > 0)).any()) for way in movement.trajectories)
+    if first <= 0 or not early:
+        return []
+    found = f"the samples begin at {first:.15g} s, so {early} of {len(movement)} hosts no longer exist before that"
+    return [Loss("absences", f'{found}; convert with time_zero = "first" to begin at 0 s')]
+
+
+def _absences(movement: Movement, holds: Holds, losses: list[Loss]) -> Movement:
+    if holds.commented_3d and movement.dimensions == 3 and not all(way.always_present for way in movement.trajectories):
+        losses.append(Loss("absences", "absences in 3D are written as comments, which only Roamcast understands"))
+    if holds.absences == "any":
+        return movement
+    ways, changed = list(movement.trajectories), 0
+    for host, way in enumerate(ways):
+        if not way.always_present and (holds.absences == "none" or len(way.lives) != 1):
+            ends = (way.lives.ravel()[[0, -1]],) if holds.absences == "ends" and len(way.lives) else ()
+            ways[host], changed = Trajectory(way.times, way.points, *ends), changed + 1
+    if changed:
+        when = "throughout" if holds.absences == "none" else "from their first appearance to their last"
+        losses.append(Loss("absences", f"absences of {changed} of {len(ways)} hosts are lost: hosts exist {when}"))
+    return movement.replace(trajectories=ways)
+
+
+def _contacts(movement: Movement, format: Format, target: Target) -> list[Loss]:
+    links, slot, losses = movement.links, format.holds.slot, []
+    assert links is not None
+    if not format.holds.host_list:
+        if not len(links):
+            raise TraceError(
+                target.path, None, f'found no contact, and {format.name} holds nothing else; use "contacts"'
+            )
+        if alone := len(movement) - len(np.union1d(links.i, links.j)):
+            losses.append(Loss("hosts", f"hosts without any contact are lost ({alone} of {len(movement)})"))
+        if not all(map(str.isdecimal, movement.names)):
+            losses.append(Loss("hosts", "the order of the hosts is not stored: they are read back sorted by name"))
+    if slot:
+        losses.append(Loss("sampling", f"contacts are extended to whole slots of {slot:g} s"))
+    return losses
+
+
+def _heights(movement: Movement, holds: Holds, losses: list[Loss]) -> Movement:
+    if movement.dimensions == 2:
+        return movement
+    if not holds.heights:
+        losses.append(Loss("heights", "heights are lost: the format has only x and y"))
+    ways = [
+        Trajectory(way.times, np.pad(way.points, ((0, 0), (0, 1)))[:, : 2 + holds.heights], way.lives)
+        for way in movement.trajectories
+    ]
+    return movement.replace(trajectories=ways)
+
+
+def _static(movement: Movement, losses: list[Loss]) -> Movement:
+    ways = movement.trajectories
+    if error := max(float(np.linalg.norm(way.points - way.held(0.0), axis=1).max()) for way in ways):
+        sentence = f"motion is lost: hosts stay where they start, up to {error:.3g} m from their later positions"
+        losses.append(Loss("sampling", sentence, error))
+    return movement.replace(trajectories=[Trajectory(np.zeros(1), way.held(0.0)[None], way.lives) for way in ways])
+
+
+def _jumps(movement: Movement, losses: list[Loss]) -> Movement:
+    """One waypoint per time: a jump becomes a short leg that ends at the time of the jump."""
+    ways, count = [], 0
+    for way in movement.trajectories:
+        times, firsts, repeats = np.unique(way.times, return_index=True, return_counts=True)
+        points = way.points[firsts + repeats - 1]
+        jumps = np.flatnonzero((points != way.points[firsts]).any(axis=1))
+        count += len(jumps)
+        starts = times[jumps] - JUMP
+        room = starts > np.append(0.0, times)[jumps]  # otherwise the leg before is short enough
+        jumps, starts = jumps[room], starts[room]
+        points = np.insert(points, jumps, points_at(way, starts), axis=0)
+        ways.append(Trajectory(np.insert(times, jumps, starts), points, way.lives))
+    if count:
+        losses.append(Loss("jumps", f"jumps ({count}) become moves of at most {JUMP:g} s"))
+    return movement.replace(trajectories=ways)
+
+
+def _sampling(movement: Movement, target: Target, holds: Holds) -> list[Loss]:
+    """The exact error: both paths are piecewise linear, so they are farthest apart at a waypoint or a sample."""
+    grid, error, missed = instants(movement, target), 0.0, 0
+    arrivals, last = [], grid[-1 if holds.idle else 0]
+    for way in movement.trajectories:
+        times = grid[present_at(way, grid)]
+        if not len(times):
+            missed += 1
+            continue
+        arrivals.append(times[0])
+        last = max(last, times[-1])
+        points = points_at(way, times)
+        if holds.motion == "steps":
+            times, points = np.repeat(times, 2)[1:], np.repeat(points, 2, axis=0)[:-1]
+        at = np.concatenate((way.times, times))
+        at = np.concatenate((at, np.nextafter(at, -np.inf)))  # both sides of a jump
+        at = at[(at >= times[0]) & (at <= times[-1]) & present_at(way, at)]
+        apart = points_at(Trajectory(times, points), at) - points_at(way, at)
+        error = max(error, float(np.linalg.norm(apart, axis=1).max()))
+    if not arrivals:
+        raise TraceError(target.path, None, "no host is present at any sample; use a shorter step")
+    sentence = f"positions are sampled every {target.step:g} s, and are off by up to {error:.3g} m in between"
+    losses = [Loss("sampling", sentence, error)]
+    if not all(way.always_present for way in movement.trajectories):
+        lost = f", and hosts that are present at none ({missed}) are lost" if missed else ""
+        losses.append(Loss("absences", f"hosts come and go only at the times of samples{lost}"))
+    if arrivals != sorted(arrivals) and not holds.file_per_host and not all(map(str.isdecimal, movement.names)):
+        losses.append(Loss("hosts", "the order of the hosts is lost: they are read back in order of appearance"))
+    if last < movement.duration - 1e-9:
+        losses.append(Loss("duration", f"the last sample is at {last:.15g} s of {movement.duration:.15g} s"))
+    return losses

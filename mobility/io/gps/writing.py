@@ -1,0 +1,61 @@
+"""What the GPS writers share: each host's positions in degrees, and a file per host."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import numpy as np
+
+from roamcast.mobility.geo import Origin
+from roamcast.mobility.io.base import Files, Holds, Target
+from roamcast.mobility.io.samples import MOST_NAME
+from roamcast.mobility.io.sampling import extent, instants, points_at, present_at, segments
+from roamcast.mobility.io.textfile import TraceError, base_name
+from roamcast.mobility.io.values import quoted
+from roamcast.mobility.movement import Movement
+
+Rows = list[list[float]]  # time, latitude, longitude and perhaps height; or time, x and y
+TRACKS = Holds(
+    names=rf"(?! |.*  )[\w -~]{{1,{MOST_NAME}}}(?<! )",
+    heights=True,
+    absences="ends",
+    idle=False,
+    degrees="always",
+    rounding=0.001,
+)
+LOGS = replace(TRACKS, motion="samples", names=r"\w[\w.-]{0,59}", file_per_host=True)
+
+
+def _rows(times: np.ndarray, points: np.ndarray, origin: Origin | None) -> Rows:
+    times, distinct = np.unique(times.round(6), return_index=True)  # timestamps hold microseconds
+    points = points[distinct]
+    plane = origin.to_degrees(points) if origin else points[:, :2]
+    return list(np.column_stack((times, plane, points[:, 2:])).tolist())
+
+
+def waypoints(movement: Movement, target: Target) -> Iterator[tuple[str, Rows]]:
+    """The name and waypoints of each host. Raises TraceError for a host that is never present."""
+    first, last = extent(movement)
+    for name, way in zip(movement.names, movement.trajectories):
+        life = next(segments(way, first, last), None)
+        if life is None:
+            found = f"found host {quoted(name)}, which is never present"
+            raise TraceError(target.path, None, f"{found}; leave it out, or choose csv")
+        yield name, _rows(*life, movement.origin)
+
+
+def write_logs(
+    lines: Callable[[Path, Rows], Iterable[str]], ending: str, movement: Movement, target: Target, degrees: bool = True
+) -> Files:
+    """A file of samples for a single host, or else a folder of them, packed as its name says. Raises TraceError."""
+    grid, files = instants(movement, target), {}
+    packing = target.path.name.removeprefix(base_name(target.path))
+    for name, way in zip(movement.names, movement.trajectories):
+        times = grid[present_at(way, grid)]
+        if len(times):
+            rows = _rows(times, points_at(way, times), movement.origin if degrees else None)
+            path = target.path / f"{name}{ending}{packing}" if len(movement) > 1 else target.path
+            files[path] = "".join(lines(target.path, rows))
+    return files

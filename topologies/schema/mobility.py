@@ -1,0 +1,109 @@
+"""[mobility]: a model with its parameters, fixed places, or a trace file."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import TYPE_CHECKING, Annotated, Any, Literal, Union
+
+from pydantic import AfterValidator, Discriminator, Field, Tag, ValidationError
+from pydantic_core import PydanticCustomError
+
+from roamcast import mobility
+from roamcast.mobility import Movement, TraceError, plugins
+from roamcast.mobility.models import MODELS, Model
+from roamcast.topologies.schema.base import AsTuple, NotNegative, Section
+
+FARTHEST = 1e9  # m
+Coordinate = Annotated[float, Field(ge=-FARTHEST, le=FARTHEST)]
+Place = Annotated[tuple[Coordinate, ...], AsTuple, Field(min_length=2, max_length=3)]
+
+
+class Outside(Section):
+    model: Literal["outside"] = Field(
+        "outside",
+        description="a model from outside the checkout ([extending.md](extending.md#from-outside-the-checkout))",
+    )
+    name: str = Field(min_length=1, max_length=64, description="the model's name")
+    parameters: dict[str, Any] = Field(default={}, description="the model's parameters")
+
+    def moved(self, hosts: int, duration: float, seed: int) -> Movement:
+        """What the model says. Raises TraceError for a model that is not there or does not work."""
+        try:
+            part = plugins.models()[self.name]
+        except (plugins.OutsideError, KeyError) as error:
+            raise TraceError(self.name, None, f"the model is not there ({error})") from None
+        try:
+            found = part.value(hosts, duration, seed, **self.parameters)
+        except Exception as error:  # other people's code
+            raise TraceError(
+                part.file,
+                None,
+                f"{self.name} failed: {type(error).__name__}: {error}; correct its parameters, or the model",
+            ) from None
+        if not isinstance(found, Movement) or len(found) != hosts:
+            what = f"a movement of {len(found)} hosts" if isinstance(found, Movement) else type(found).__name__
+            raise TraceError(part.file, None, f"{self.name}: found {what}; expected a Movement of {hosts} hosts")
+        for trouble in found.trouble:  # of a trace that the model has read
+            raise TraceError(part.file, None, f"{self.name}: {trouble}")
+        return found
+
+
+class Static(Section):
+    model: Literal["static"] = Field("static", description="nobody moves")
+    positions: Annotated[tuple[Place, ...], AsTuple] = Field(
+        min_length=1, max_length=100_000, description="m: position of each host, [x, y] or [x, y, z]"
+    )
+
+
+def _of_a_format(name: str) -> str:
+    if name not in mobility.FORMATS:
+        raise PydanticCustomError(
+            "literal_error", "one of {expected}", {"expected": " or ".join(map(repr, mobility.FORMATS))}
+        )
+    return name
+
+
+class _TraceFile(Section):
+    trace: str = Field(min_length=1, description="the file or folder, relative to the scenario's")
+    format: Annotated[str, AfterValidator(_of_a_format)] = Field(
+        description="format of the file (see [formats](formats/README.md)); by default recognized by its content"
+    )
+    start: NotNegative = Field(0.0, description="s: time in the trace at which the run begins")
+
+
+class Trace(mobility.Options, _TraceFile):
+    """A trace and the options for reading it."""
+
+
+def reader_options(table: Mapping[str, Any]) -> dict[str, object]:
+    """The valid options in [mobility] that its format takes. The schema and the checks report the others."""
+    options: dict[str, object] = {}
+    for key in filter(mobility.FORMATS[table["format"]].takes, table):
+        with suppress(ValidationError):
+            options |= mobility.Options.model_validate({key: table[key]}).given()
+    return options
+
+
+def kind_of(table: object) -> str | None:
+    """The model that a checked or unchecked table selects, or "trace"; None if it is not a table."""
+    if isinstance(table, Section | Model):
+        table = dict(table)
+    if not isinstance(table, dict):
+        return None
+    if "trace" in table:
+        return "trace"
+    return str(table.get("model", "static" if "positions" in table else "random_waypoint"))
+
+
+def _tag(table: object) -> str | None:
+    return None if (kind := kind_of(table)) is None else f"<{kind}>"
+
+
+if TYPE_CHECKING:
+    Mobility = Model | Static | Outside | Trace
+else:
+    _KINDS = MODELS | {"static": Static, "outside": Outside, "trace": Trace}
+    Mobility = Annotated[
+        Union[*(Annotated[kind, Tag(f"<{name}>")] for name, kind in _KINDS.items())], Discriminator(_tag)
+    ]

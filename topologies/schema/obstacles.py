@@ -1,0 +1,118 @@
+"""[radio.obstacles]: buildings and terrain that weaken the signal, and whether they fit the movement."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import lru_cache
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated
+
+import numpy as np
+from pydantic import Field
+
+from roamcast.mobility import Movement, TraceError
+from roamcast.mobility.geo import Origin
+from roamcast.mobility.io.options import Degrees
+from roamcast.topologies.errors import show
+from roamcast.topologies.schema.base import AsTuple, Section
+
+if TYPE_CHECKING:
+    from roamcast.mobility.obstacles.site import Site
+
+FOOTPRINTS = "footprints"  # the copy of the file in a run directory, whatever its format
+NEAR = 1000.0  # m: a map with no footprint this close to the hosts shows another place
+MARGIN = 200.0  # m, about a radio range: hosts farther outside the footprints may have left the map
+EDGE = 25.0  # m, about a house: an export has the whole of those that its bounds touch
+
+
+class ObstacleKind(Section):
+    """[[radio.obstacles.kinds]]: the loss of all features with a tag."""
+
+    tag: str = Field(min_length=1, max_length=200, description='an OSM tag or GeoJSON property: "key" or "key=value"')
+    wall_loss: float = Field(ge=0, le=1000, description="dB: loss each time a path crosses the outline")
+    depth_loss: float = Field(ge=0, le=1000, description="dB/m: loss per meter of a path inside")
+
+
+class Obstacles(Section):
+    """A map file and the losses of its features. The defaults are those of Sommer et al. (2011) for buildings."""
+
+    file: str = Field(description="path of a GeoJSON or OSM XML file, relative to the scenario")
+    origin: Degrees | None = Field(
+        None, description="[latitude, longitude] of x = y = 0; needed unless the movement has an origin"
+    )
+    wall_loss: float = Field(9.0, ge=0, le=1000, description="dB: loss for each wall that a path crosses")
+    depth_loss: float = Field(0.4, ge=0, le=1000, description="dB/m: loss per meter of a path inside a building")
+    kinds: Annotated[tuple[ObstacleKind, ...], AsTuple] = Field(
+        (), max_length=100, description="tags with their own losses, such as terrain"
+    )
+
+    def site(self, origin: Origin | None) -> Site:
+        """The footprints in m, for a movement with this origin. Raises mobility.TraceError."""
+        origin = Origin(*self.origin) if self.origin else origin
+        if origin is None:
+            raise TraceError(
+                self.file,
+                None,
+                "found a map in degrees and a movement in meters; add origin = [latitude, longitude] of x = y = 0",
+            )
+        try:
+            status = Path(self.file).stat()
+        except (OSError, ValueError):
+            raise TraceError(self.file, None, "no such file; give its path relative to the scenario") from None
+        return _read(self, origin, (status.st_mtime_ns, status.st_size))
+
+    def problem(self, movement: Movement) -> str | None:
+        """Why these obstacles do not fit the movement, as "found ...; what to do". Raises mobility.TraceError."""
+        if movement.links is not None:
+            return "found obstacles with a contact trace, which has no positions; leave them out"
+        if tag := next((kind.tag for kind in self.kinds if not kind.tag.partition("=")[2] and "=" in kind.tag), ""):
+            return f"found the kind {show(tag)} without a value; add one, or leave out the = to match any"
+        if self.origin and movement.origin and self.origin != movement.origin:
+            return f"found origin = {list(self.origin)}, but the movement has {list(movement.origin)}; leave it out"
+        if (gap := self._gap(movement)) > NEAR:
+            return (
+                f"found the nearest footprint {gap / 1000:,.1f} km from the hosts; check the origin, and that the map "
+                "shows the area in which they move"
+            )
+        return None
+
+    def notes(self, movement: Movement) -> Iterator[str]:
+        """What was read, skipped and ignored, for obstacles without a `problem`. Raises mobility.TraceError."""
+        site = self.site(movement.origin)
+        count = len(site.footprints)
+        yield (
+            f"read {count:,} footprint{'s' if count > 1 else ''}; heights are ignored, so no signal passes over "
+            f"an obstacle{', however high the hosts are' if movement.dimensions == 3 else ''}"
+        )
+        yield from site.notes
+        for key in ("wall_loss", "depth_loss"):
+            if (value := getattr(self, key)) != Obstacles.model_fields[key].default and key not in site.defaults:
+                lines = ", or is a line" if key == "depth_loss" else ""
+                yield f"{key} = {value:g} has no effect, because each obstacle has a kind or its own {key}{lines}"
+        if (gap := self._gap(movement)) > 0:
+            yield f"the nearest footprint is {gap:.3g} m outside the hosts' area, so none matters; check the origin"
+        elif (beyond := site.beyond(_points(movement))) > MARGIN:
+            yield (
+                f"hosts get {beyond:,.0f} m beyond the outermost footprints, where the ground counts as open; check "
+                "the origin, and that the map covers their area"
+            )
+        elif (beyond := site.unexported(*(way.points[:, :2] for way in movement.trajectories))) > EDGE:
+            yield (
+                f"hosts get {beyond:,.0f} m beyond the <bounds> of the map, where it lacks obstacles; export all of "
+                "their area"
+            )
+
+    def _gap(self, movement: Movement) -> float:
+        return float(self.site(movement.origin).distances(_points(movement)).min())
+
+
+def _points(movement: Movement) -> np.ndarray:
+    return np.vstack([way.points[:, :2] for way in movement.trajectories])
+
+
+@lru_cache(maxsize=2)
+def _read(table: Obstacles, origin: Origin, stamp: object) -> Site:
+    from roamcast.mobility.obstacles import site  # most scenarios do not need shapely
+
+    kinds = [(kind.tag, (kind.wall_loss, kind.depth_loss)) for kind in table.kinds]
+    return site.read(Path(table.file), origin, (table.wall_loss, table.depth_loss), kinds)

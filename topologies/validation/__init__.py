@@ -1,0 +1,1 @@
+"""Checks across keys that refuse a scenario. Warnings are in `lint`."""
