@@ -10,6 +10,7 @@ from typing import Any
 import numpy as np
 from scipy.spatial import cKDTree
 
+from roamcast.diagnostics import Diagnostic
 from roamcast.mobility.contacts import TooDense, clipped, effort, find_contacts, united
 from roamcast.mobility.geo import Origin
 from roamcast.mobility.segments import Pieces, pieces
@@ -37,7 +38,9 @@ class Movement:
     `duration` is what the trace declares, or else the time of the last waypoint. Positions exist
     for all times: a host stays at its first waypoint before it, and at its last one after it.
 
-    notes: what the reader of a trace assumed or ignored, one sentence each.
+    warnings: consequences on which the user probably has to act.
+    assumptions: short phrases for `summary` on what was cleaned or assumed, such as "heights ignored".
+    notes: deprecated, like `units`, `trouble`, `unplaced` and `zero`; use `warnings` and `summary`.
     lasts: where the duration comes from, and how to declare a longer one; "" without a trace.
     units: the units in which the trace's bare numbers were read, as a sentence; "" if none were assumed.
     tail: s at the end of `duration` in which the last legs only run out, if the trace does not say when it ends.
@@ -58,6 +61,8 @@ class Movement:
         notes: Sequence[str] = (),
         lasts: str = "",
         *,
+        warnings: Sequence[Diagnostic] = (),
+        assumptions: Sequence[str] = (),
         units: str = "",
         tail: float = 0.0,
         zero: float = 0.0,
@@ -75,6 +80,7 @@ class Movement:
         self.trajectories = list(trajectories)
         self.duration = float(duration)
         self.notes = tuple(notes)
+        self.warnings, self.assumptions = tuple(warnings), tuple(assumptions)
         self.lasts, self.units, self.tail, self.zero = lasts, units, tail, zero
         self.origin, self.projected = origin, projected
         self.unplaced = tuple(unplaced)
@@ -95,6 +101,10 @@ class Movement:
 
     def __len__(self) -> int:
         return len(self.names)
+
+    def summary(self) -> str:
+        """Return one line on what was read, cleaned and assumed."""
+        return "; ".join(filter(None, (f"{len(self)} hosts, {self.duration:g} s", self.units, *self.assumptions)))
 
     @property
     def pieces(self) -> Pieces:
@@ -174,6 +184,7 @@ class Movement:
     def replace(self, **changes: Any) -> Movement:
         """A copy with some of the constructor's arguments changed."""
         kept = "names trajectories duration notes lasts units tail zero origin projected links unplaced trouble".split()
+        kept += ["warnings", "assumptions"]
         return Movement(**{name: getattr(self, name) for name in kept} | changes)
 
     def _seek(self, t: float) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from enum import Enum
@@ -10,6 +11,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Literal
 
+from roamcast.diagnostics import Diagnostic
 from roamcast.mobility.io.options import Options
 from roamcast.mobility.io.textfile import open_bytes
 from roamcast.mobility.io.unread import Unread
@@ -60,7 +62,7 @@ class Head:
 class Source:
     """What a reader gets. `files` is (path,), or the files of the format in the folder `path`.
 
-    The reader tells `unread` all that it neither reads nor knows to be harmless. It adds "times" or "lengths" to
+    The reader reports through `assume`, `count` and `warn`; `unread` and `marks` are deprecated. It adds "times" or "lengths" to
     `stated` if the trace leaves no doubt about the unit of any of them.
     """
 
@@ -69,6 +71,21 @@ class Source:
     options: Options
     unread: Unread = field(default_factory=Unread)
     stated: set[str] = field(default_factory=set)
+    counts: Counter[str] = field(default_factory=Counter)
+    warnings: list[Diagnostic] = field(default_factory=list)
+
+    def assume(self, phrase: str) -> None:
+        """Add a phrase to the summary of the trace, such as "heights ignored"."""
+        self.counts.setdefault(phrase, 0)
+
+    def count(self, phrase: str, records: int = 1) -> None:
+        """Count cleaned or skipped records for the summary, which shows "duplicate times dropped (3)"."""
+        if records:
+            self.counts[phrase] += int(records)
+
+    def warn(self, code: str, message: str, hint: str = "") -> None:
+        """Add a warning with one of `diagnostics.TRACE_CODES`."""
+        self.warnings.append(Diagnostic(code, self.path.name, message, hint))
 
 
 @dataclass(frozen=True)

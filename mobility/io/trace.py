@@ -66,7 +66,8 @@ def read(path: Path | str, format: str | None = None, **options: object) -> Move
     if checked.origin:
         movement = movement.replace(origin=Origin(*checked.origin))
     movement = cleaning.resolve(movement, chosen, source)
-    return movement.replace(notes=(*movement.notes, *twins(movement)))
+    phrases = [f"{phrase} ({count:,})" if count else phrase for phrase, count in source.counts.items()]
+    return movement.replace(notes=(*movement.notes, *twins(movement)), warnings=source.warnings, assumptions=phrases)
 
 
 def is_saved(path: Path) -> bool:
