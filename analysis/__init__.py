@@ -101,10 +101,10 @@ def prepare(master: str | None = None) -> None:
 
 def _may_write(path: Path) -> None:
     """Before the work begins. Raises AnalysisError."""
-    from roamcast.util.atomic_write import check_place
+    from roamcast.util.atomic_write import check_destination
 
     try:
-        check_place(path)
+        check_destination(path)
     except OSError as error:
         raise AnalysisError(f"{path}: cannot be written: {error.strerror}") from None
 
@@ -121,10 +121,11 @@ def title(run: Run) -> str:
 
 def _save(path: Path, run: Run, summary: Summary) -> None:
     from roamcast.analysis.sides import captures, inputs
-    from roamcast.util.atomic_write import sealed, write_whole
+    from roamcast.util.atomic_write import write_atomic
+    from roamcast.util.checksums import with_checksum
 
     numbers = {k: None if math.isnan(v) else v for k, v in summary.numbers[0].items()}
-    content = sealed(
+    content = with_checksum(
         {
             "rules": RULES,
             "scenario": run.name,
@@ -144,6 +145,6 @@ def _save(path: Path, run: Run, summary: Summary) -> None:
         }
     )
     try:
-        write_whole(path, json.dumps(content, indent=1) + "\n")
+        write_atomic(path, json.dumps(content, indent=1) + "\n")
     except OSError as error:
         raise AnalysisError(f"{path}: cannot be written: {error.strerror}") from None

@@ -28,7 +28,7 @@ from roamcast.analysis.statistics import CONFIDENCE, Difference, Estimate, diffe
 from roamcast.analysis.summary import SAFETY, UNSAFE, notes_cell
 from roamcast.mobility.io.trace import CONTACTS
 from roamcast.topologies.errors import one_line
-from roamcast.util.atomic_write import write_whole
+from roamcast.util.atomic_write import write_atomic
 
 ALPHA = 1 - CONFIDENCE
 DIFFERS, UNCLEAR, NOISE = "differs", "unclear", "noise"
@@ -328,7 +328,7 @@ def write(found: Sequence[Comparison], path: Path) -> None:
     check_name(path)
     told = [_told(one) for one in found]
     try:
-        write_whole(
+        write_atomic(
             path,
             json.dumps(told[0] if len(told) == 1 else told, indent=1) + "\n"
             if path.suffix == ".json"

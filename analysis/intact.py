@@ -13,7 +13,14 @@ from pathlib import Path
 from typing import Any
 
 from roamcast.analysis.frames import capture
-from roamcast.util.atomic_write import CHUNK, FINGERPRINT, SEAL, fingerprint, fingerprint_unpacked, unbroken
+from roamcast.util.checksums import (
+    CHECKSUM_KEY,
+    CHUNK,
+    FINGERPRINT,
+    checksum_matches,
+    fingerprint,
+    fingerprint_unpacked,
+)
 
 DRAWN = ("outcomes", "radio_links", "tree_links")  # tables that figures read again
 EDITED = "manifest.json was changed after the run ended: what it says of the run may be wrong"
@@ -22,8 +29,8 @@ UNSEALED = "manifest.json has no checksum: it was changed after the run ended, o
 
 def edits(manifest: Mapping[str, Any]) -> list[str]:
     """A note unless a manifest is as its run left it. A run writes the checksum at its end, with `files`."""
-    if SEAL in manifest:
-        return [] if unbroken(manifest) else [EDITED]
+    if CHECKSUM_KEY in manifest:
+        return [] if checksum_matches(manifest) else [EDITED]
     return [UNSEALED] if "files" in manifest else []
 
 

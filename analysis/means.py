@@ -13,7 +13,7 @@ from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.metrics import METRICS, Metric
 from roamcast.analysis.statistics import CONFIDENCE
 from roamcast.analysis.summary import UNSAFE, Summary, notes_cell
-from roamcast.util.atomic_write import check_place, write_whole
+from roamcast.util.atomic_write import check_destination, write_atomic
 
 FORMATS = (".json", ".csv")
 PAGE = ".html"  # several.py writes it
@@ -32,7 +32,7 @@ def check_name(path: Path, formats: Sequence[str] = FORMATS) -> None:
     if path.exists() and any(path.name in names and path.with_name(mark).exists() for mark, names in _KEPT.items()):
         raise AnalysisError(f"{path}: belongs to the run or study in that folder; choose another name")
     try:
-        check_place(path)
+        check_destination(path)
     except OSError as error:
         raise AnalysisError(f"{path}: cannot be written: {error.strerror}") from None
 
@@ -42,7 +42,7 @@ def write(summary: Summary, path: Path) -> None:
     check_name(path)
     text = _as_json(summary) if path.suffix == ".json" else _as_csv(summary)
     try:
-        write_whole(path, text)
+        write_atomic(path, text)
     except OSError as error:
         raise AnalysisError(f"{path}: cannot be written: {error.strerror}") from None
 

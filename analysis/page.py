@@ -11,7 +11,7 @@ import jinja2
 
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.summary import seconds
-from roamcast.util.atomic_write import write_whole
+from roamcast.util.atomic_write import write_atomic
 
 _TEMPLATES = Path(__file__).parent / "templates"
 
@@ -19,7 +19,7 @@ _TEMPLATES = Path(__file__).parent / "templates"
 def write(path: Path, template: str, scripts: Sequence[str], **values: object) -> None:
     """Write a page. Raises AnalysisError."""
     try:
-        write_whole(path, text(template, scripts, **values))
+        write_atomic(path, text(template, scripts, **values))
     except OSError as error:
         raise AnalysisError(f"{path}: cannot be written: {error.strerror}") from None
 

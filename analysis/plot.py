@@ -27,7 +27,10 @@ from roamcast.analysis.metrics import BY_KEY, FORMS, Metric  # noqa: E402
 from roamcast.analysis.statistics import difference, estimate  # noqa: E402
 from roamcast.analysis.summary import SAFETY, notes_cell  # noqa: E402
 from roamcast.analysis.table import EDITED, Table  # noqa: E402
-from roamcast.util.atomic_write import check_place, write_whole  # noqa: E402
+from roamcast.util.atomic_write import (
+    check_destination,  # noqa: E402
+    write_atomic,  # noqa: E402
+)
 
 COLUMN = 3.5  # inches: a column of a paper with two
 MOST_LINES, MOST_SETTINGS, MOST_TICKS = 8, 30, 8  # that can be told apart in a figure
@@ -265,9 +268,9 @@ def write(files: Sequence[tuple[Path, bytes | str]]) -> list[Path]:
     """Write the files, unless something is in the way of any of them, and return their paths. Raises AnalysisError."""
     try:
         for path, _ in files:
-            check_place(path)
+            check_destination(path)
         for path, content in files:
-            write_whole(path, content)
+            write_atomic(path, content)
     except OSError as error:
         raise AnalysisError(f"{error.filename}: cannot be written: {error.strerror}") from None
     return [path for path, _ in files]

@@ -24,7 +24,7 @@ from urllib.parse import quote, unquote_to_bytes
 
 from roamcast.analysis import RULES, page
 from roamcast.analysis.errors import AnalysisError
-from roamcast.util.atomic_write import SEAL
+from roamcast.util.checksums import CHECKSUM_KEY
 
 HOST = "127.0.0.1"
 PATIENCE = 10.0  # s that a browser may take to ask
@@ -233,7 +233,7 @@ def _doubt(path: Path, summary: dict[str, Any]) -> str:
     """Why a summary may not be that of the run as it is now; empty if it is."""
     from roamcast.analysis import run, sides
 
-    if SEAL not in summary:
+    if CHECKSUM_KEY not in summary:
         return "its summary has no checksum, as after an edit or from an older version"
     try:
         changed = stat.S_ISFIFO(_mode(path / "manifest.json")) or sides.outdated(run.read(path), summary)

@@ -28,7 +28,7 @@ from roamcast.mobility.io.trace import CONTACTS
 from roamcast.mobility.models import MODELS
 from roamcast.topologies.schema.mininet import TOPOLOGY
 from roamcast.topologies.schema.obstacles import FOOTPRINTS
-from roamcast.util.atomic_write import fingerprint, unbroken
+from roamcast.util.checksums import checksum_matches, fingerprint
 
 if TYPE_CHECKING:
     from roamcast.analysis.table import Table
@@ -467,7 +467,7 @@ def _summary(run: Run, needed: Sequence[str]) -> dict[str, Any] | None:
 def outdated(run: Run, summary: Mapping[str, Any]) -> bool:
     """Whether a summary was edited, or is of other files than the run has now. Captures may go, to save room: their
     numbers hold."""
-    if not unbroken(summary):
+    if not checksum_matches(summary):
         return True
     digests = {"scenario_sha256": run.digest, "inputs_sha256": inputs(run)}
     known, now = summary.get("captures"), captures(run)
@@ -519,7 +519,7 @@ def as_ingested(run: Run) -> bool:
     try:
         state = json.loads((run.tables / "ingested.json").read_text())
         files = state["records"]["files"]
-        if not unbroken(state):  # an edit may have removed the checksums below
+        if not checksum_matches(state):  # an edit may have removed the checksums below
             return False
         if "checksum" in state and state["checksum"] != intact.ingested(run.tables, state["kinds"]):
             return False

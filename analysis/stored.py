@@ -29,7 +29,8 @@ from roamcast.analysis.frames import capture
 from roamcast.analysis.local import Context
 from roamcast.analysis.run import Run, some
 from roamcast.node import schema
-from roamcast.util.atomic_write import SCRATCH, sealed, unbroken, write_whole
+from roamcast.util.atomic_write import TEMP_SUFFIX, write_atomic
+from roamcast.util.checksums import checksum_matches, with_checksum
 
 FORM = 23  # of what is stored
 STATE, HANDED, FRAMES = "ingested.json", "ingested.parquet", "frames.parquet"
@@ -54,11 +55,11 @@ def state(run: Run) -> State:
         found = json.loads((run.tables / STATE).read_text(encoding="utf-8"))
     except (OSError, ValueError, RecursionError):
         return {}
-    return found if isinstance(found, dict) and found.get("form") == _form() and unbroken(found) else {}
+    return found if isinstance(found, dict) and found.get("form") == _form() and checksum_matches(found) else {}
 
 
 def write_state(folder: Path, found: State) -> None:
-    write_whole(folder / STATE, json.dumps(sealed(found | {"form": _form()}), indent=1) + "\n")
+    write_atomic(folder / STATE, json.dumps(with_checksum(found | {"form": _form()}), indent=1) + "\n")
 
 
 def seal(folder: Path) -> None:
@@ -254,7 +255,7 @@ def _growing(run: Run) -> Iterator[Path]:
         if run.tables.exists():
             ours = {FRAMES, *(f"{name}.parquet" for name in (*schema.records(), *DERIVED))}
             for old in run.tables.iterdir():
-                if old.name not in ours and old.suffix != SCRATCH and not (new / old.name).exists():  # the user's
+                if old.name not in ours and old.suffix != TEMP_SUFFIX and not (new / old.name).exists():  # the user's
                     _take_over(old, new / old.name)
             shutil.rmtree(run.tables)  # of an earlier analysis
         new.rename(run.tables)

@@ -23,7 +23,7 @@ import pyarrow.parquet as pq
 
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.metrics import METRICS, UNITS
-from roamcast.util.atomic_write import write_whole
+from roamcast.util.atomic_write import write_atomic
 
 NAME = "runs.parquet"
 SETTING, SEED, FAILED, NOTES = "setting", "seed", "failed", "notes"
@@ -113,12 +113,12 @@ def write(folder: Path, table: Table) -> None:
     ]
     stream = io.BytesIO()
     pq.write_table(pa.Table.from_arrays(arrays, schema=pa.schema(fields)), stream)
-    write_whole(folder / NAME, stream.getvalue())
-    write_whole(
+    write_atomic(folder / NAME, stream.getvalue())
+    write_atomic(
         folder / "runs.csv",
         _csv([column.name for column in columns], zip(*(cells[column.name] for column in columns), strict=True)),
     )
-    write_whole(folder / "columns.csv", _csv(["column", "unit", "better", "meaning"], columns))
+    write_atomic(folder / "columns.csv", _csv(["column", "unit", "better", "meaning"], columns))
 
 
 def _csv(head: Sequence[str], rows: Any) -> str:

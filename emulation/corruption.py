@@ -11,8 +11,8 @@ from collections.abc import Callable, Collection, Iterator
 from functools import partial
 from pathlib import Path
 
-from roamcast.emulation.clock import Clock
 from roamcast.emulation.radio import keyed_random
+from roamcast.emulation.scheduler import Clock
 from roamcast.node.broker import Broker
 from roamcast.node.injection import Injection, Saved, save
 from roamcast.topologies import Scenario

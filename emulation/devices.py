@@ -13,12 +13,14 @@ from roamcast.node.roaming.device import Device
 from roamcast.node.station import Decode
 
 
-def key(seed: int, host: int) -> bytes:
+def device_key(seed: int, host: int) -> bytes:
     """What the device derives its keys for brokers from, the same in all lives of the host."""
     return keyed_random.stream(seed, "device", host).randbytes(16)
 
 
-def maker(seed: int, roaming: frozenset[int], make_broker: Callable[..., Broker] = Broker) -> Callable[..., object]:
+def node_factory(
+    seed: int, roaming: frozenset[int], make_broker: Callable[..., Broker] = Broker
+) -> Callable[..., object]:
     """`make_broker(host, epoch, config, environment, decode)`, and a device for the hosts that roam."""
 
     def make(
@@ -29,7 +31,7 @@ def maker(seed: int, roaming: frozenset[int], make_broker: Callable[..., Broker]
         decode: Decode = wire.decode,
     ) -> Broker | Device:
         if host in roaming:
-            return Device(host, epoch, config, env, decode, key(seed, host))
+            return Device(host, epoch, config, env, decode, device_key(seed, host))
         return make_broker(host, epoch, config, env, decode)
 
     return make

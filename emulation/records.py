@@ -24,7 +24,7 @@ class DiskFull(Exception):
     """The disk, the quota or the file size limit is used up; str() names the file."""
 
 
-def is_full(error: OSError) -> bool:
+def is_disk_full(error: OSError) -> bool:
     """Whether an error means that no more fits: the disk, the quota, the file size limit."""
     return error.errno in _FULL
 
@@ -40,7 +40,7 @@ class Flushable(Protocol):
 CUT = "captures.cut"
 
 
-class AppendOnly:
+class AppendOnlyFile:
     """A file that only grows; `append` collects, `flush` writes. Raises DiskFull."""
 
     def __init__(self, path: Path, head: bytes = b"", most: int | None = None) -> None:
@@ -54,7 +54,7 @@ class AppendOnly:
         try:
             os.close(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o666))  # no link either
         except OSError as error:
-            if is_full(error):
+            if is_disk_full(error):
                 raise DiskFull(f"{path.name}: {error.strerror}") from None
             raise
 
@@ -92,7 +92,7 @@ class AppendOnly:
                 while data:
                     data = data[file.write(data) :]
         except OSError as error:
-            if not is_full(error):
+            if not is_disk_full(error):
                 raise
             self._full = True
             raise DiskFull(f"{self.path.name}: {error.strerror}") from None
@@ -139,7 +139,7 @@ class RecordWriter:
     """The records of one node (or of the world, node -1), kinds as in node/schema/records.toml."""
 
     def __init__(self, path: Path, node: int, now: Callable[[], float]) -> None:
-        self._file = AppendOnly(path)
+        self._file = AppendOnlyFile(path)
         self._node = node
         self._now = now
         self._encode = _encoder()

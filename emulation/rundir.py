@@ -24,9 +24,9 @@ from importlib import metadata
 from pathlib import Path
 
 from roamcast.emulation.capture.pcap import Captures, datagrams
-from roamcast.emulation.records import CUT, AppendOnly, DiskFull, RecordWriter, flush_all, is_full
+from roamcast.emulation.records import CUT, AppendOnlyFile, DiskFull, RecordWriter, flush_all, is_disk_full
 from roamcast.node import __version__
-from roamcast.util.atomic_write import fingerprint, sealed
+from roamcast.util.checksums import fingerprint, with_checksum
 
 MANIFEST_BYTES = 1 << 14  # reserved when the run starts, so that a full disk cannot hinder the last word
 MOST_NOTES, LONGEST_NOTE = 20, 300  # on the scenario, in the manifest; bytes of each
@@ -71,7 +71,7 @@ class RunDirectory:
             ) from None
         self.path = path
         self._now = now
-        self._files: list[RecordWriter | AppendOnly | Captures] = []
+        self._files: list[RecordWriter | AppendOnlyFile | Captures] = []
         try:
             path.parent.mkdir(parents=True, exist_ok=True)
             path.mkdir()
@@ -121,9 +121,9 @@ class RunDirectory:
         self._files.append(captures)
         return captures
 
-    def journal(self, node: int) -> AppendOnly:
+    def journal(self, node: int) -> AppendOnlyFile:
         """The journal of one node's inputs, all its lives."""
-        file = AppendOnly(self.path / "journals" / f"{node}.journal")
+        file = AppendOnlyFile(self.path / "journals" / f"{node}.journal")
         self._files.append(file)
         return file
 
@@ -200,14 +200,16 @@ class RunDirectory:
         return writer.record
 
     def _write(self, name: str, content: bytes) -> None:
-        file = AppendOnly(self.path / name)
+        file = AppendOnlyFile(self.path / name)
         file.append(content)
         file.flush()
 
     def _write_manifest(self, last: bool = False, **more: object) -> None:
         """In place: the bytes were reserved (as blanks, which JSON allows) while there was room. Only the last is
         sealed, because killed.py changes an earlier one."""
-        text = json.dumps(sealed(self.manifest | more) if last else self.manifest | more, indent=1).encode() + b"\n"
+        text = (
+            json.dumps(with_checksum(self.manifest | more) if last else self.manifest | more, indent=1).encode() + b"\n"
+        )
         path = self.path / "manifest.json"
         try:
             descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o666)
@@ -218,7 +220,7 @@ class RunDirectory:
                 if last:
                     os.ftruncate(file.fileno(), len(text))
         except OSError as error:
-            if is_full(error):
+            if is_disk_full(error):
                 raise DiskFull(f"manifest.json: {error.strerror}") from None
             raise
 

@@ -17,7 +17,7 @@ from typing import Any
 from roamcast import mobility, topologies
 from roamcast.emulation import corruption, rundir, watchdog, worlds
 from roamcast.emulation.radio.propagation import TRUTH_INTERVAL
-from roamcast.emulation.records import DiskFull, is_full
+from roamcast.emulation.records import DiskFull, is_disk_full
 from roamcast.emulation.rundir import RunDirectory
 from roamcast.emulation.workload import floodrate, lint
 from roamcast.emulation.workload.driver import check_advertisements, check_log, check_workload
@@ -164,7 +164,7 @@ def _write_trace(movement: mobility.Movement, path: Path) -> None:
         mobility.write(movement.replace(names=list(map(str, range(len(movement))))), path)  # the scenario has the names
     except mobility.TraceError as error:
         cause = error.__cause__
-        if isinstance(cause, OSError) and is_full(cause):
+        if isinstance(cause, OSError) and is_disk_full(cause):
             raise DiskFull(f"{error.path.name}: {cause.strerror}") from None
         raise
 

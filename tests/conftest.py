@@ -136,7 +136,7 @@ def _reason(report: pytest.TestReport | pytest.CollectReport) -> str:
 @pytest.fixture
 def no_bytecode(monkeypatch):
     """For children under a file size limit. Python would cache truncated bytecode, which breaks every later import."""
-    from tests.cli.command import ENVIRONMENT
+    from tests.support.command import ENVIRONMENT
 
     monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")
     monkeypatch.setitem(ENVIRONMENT, "PYTHONDONTWRITEBYTECODE", "1")

@@ -15,8 +15,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.cli import command
 from tests.node.field_hosts import own_port
+from tests.support import command
 
 ROOT = Path(__file__).resolve().parent.parent
 BLOCK = re.compile(r"^```\w+ (\S+)\n(.*?)^```$", re.MULTILINE | re.DOTALL)

@@ -32,11 +32,11 @@ def run(args: Arguments) -> int:
     from roamcast.cli.hosts import whose
     from roamcast.cli.output import print_lines
     from roamcast.emulation.capture import dissect
-    from roamcast.util.atomic_write import write_whole
+    from roamcast.util.atomic_write import write_atomic
 
     try:
         if args.out is not None:
-            write_whole(args.out, dissect.wireshark_lua())
+            write_atomic(args.out, dissect.wireshark_lua())
             print(f"{args.out}: written; for example: tshark -X lua_script:{args.out} -r captures/0.pcap")
         elif args.capture is not None:  # one of the two is required
             if told := whose(args.capture):

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from roamcast.emulation import addresses
 from roamcast.emulation.radio.medium import Frame
-from roamcast.emulation.records import AppendOnly, flush_all
+from roamcast.emulation.records import AppendOnlyFile, flush_all
 
 MAGIC = 0xA1B23C4D  # time stamps in nanoseconds
 ETHERNET, RADIOTAP = 1, 127  # link types
@@ -107,7 +107,7 @@ class Captures:
         `most`: bytes of one file, at which it ends."""
         head = file_header(link_type)
         ending = AIR if link_type == RADIOTAP else ".pcap"
-        self._files = [AppendOnly(folder / f"{host}{ending}", head, most) for host in range(hosts)]
+        self._files = [AppendOnlyFile(folder / f"{host}{ending}", head, most) for host in range(hosts)]
         self._pieces = [file.pieces for file in self._files]  # filled here, one list for each radio
         self._most_held = min(HELD, HELD_EACH * hosts)
         self._held = 0  # bytes in them, a frame that several radios saw counted for each
@@ -144,7 +144,7 @@ class Captures:
         self._held = 0
         flush_all(self._files)
 
-    def files(self) -> list[AppendOnly]:
+    def files(self) -> list[AppendOnlyFile]:
         """One for each radio, for who writes them out one at a time."""
         return self._files
 

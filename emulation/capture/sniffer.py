@@ -21,7 +21,7 @@ from pathlib import Path
 
 from roamcast.emulation.capture.pcap import ETHERNET, RADIOTAP, file_header
 from roamcast.emulation.linux import genetlink
-from roamcast.emulation.records import AppendOnly
+from roamcast.emulation.records import AppendOnlyFile
 from roamcast.node.shell.netlink import attribute
 
 SOL_PACKET, PACKET_RX_RING, PACKET_STATISTICS, PACKET_VERSION, TPACKET_V3 = 263, 5, 6, 10, 2
@@ -126,7 +126,7 @@ class Sniffer:
         self.frames = self.dropped = self.interruptions = 0
         opened, self._link_type = open_ring(interface)
         self._ring: Ring | None = Ring(opened)
-        self._file = AppendOnly(path, file_header(self._link_type))
+        self._file = AppendOnlyFile(path, file_header(self._link_type))
 
     def run(self, going: Callable[[], bool]) -> None:
         """Until `going()` is false, which is asked several times a second; while the interface is gone, it waits for

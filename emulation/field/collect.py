@@ -44,7 +44,7 @@ from roamcast.emulation.field.lint import (
     several,
 )
 from roamcast.emulation.field.logs import MIXED, Record, Survey, publisher
-from roamcast.emulation.records import AppendOnly
+from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.rundir import COMPLETE, RunDirectory
 from roamcast.node.config import NodeConfig
 from roamcast.node.ids import NodeId
@@ -345,7 +345,7 @@ class _Writer:
 
     def write(self, found: Survey, to: Path) -> None:
         """The records of one node, all its lives that have a clock."""
-        file = AppendOnly(to)
+        file = AppendOnlyFile(to)
         for name, record in self.namesakes.sift(self._records(found)):
             clock, life = self._clocks[name], self._lives[name]
             # a life begins with its start, also where that has a time that cannot be

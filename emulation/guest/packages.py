@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import IO, NamedTuple
 
 from roamcast.emulation.guest import GuestError
-from roamcast.emulation.records import is_full
+from roamcast.emulation.records import is_disk_full
 
 TIMEOUT = 30.0  # s without data
 AR_MAGIC, AR_HEADER = 8, 60  # bytes
@@ -53,7 +53,7 @@ def download(package: Package, urls: list[str], folder: Path, step: Step) -> Non
             _append_rest(url, file, package.size, step)
             break
         except (OSError, http.client.HTTPException) as error:
-            if isinstance(error, OSError) and is_full(error):
+            if isinstance(error, OSError) and is_disk_full(error):
                 raise
             problems.append(getattr(error, "reason", error))
     if not file.exists() or file.stat().st_size < package.size:

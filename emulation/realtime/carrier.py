@@ -19,7 +19,7 @@ from roamcast.emulation.realtime.clock import RealTime
 from roamcast.emulation.realtime.fidelity import Tally
 from roamcast.emulation.realtime.frame_log import Decisions
 from roamcast.emulation.realtime.plan import Setting
-from roamcast.emulation.records import AppendOnly
+from roamcast.emulation.records import AppendOnlyFile
 
 LONGEST = 4096  # bytes; longer than any frame of an interface with 1500, with what comes around it
 BATCH = 16  # frames read from one host before the others have their turn
@@ -34,7 +34,7 @@ class FrameCaptures(Capture, Protocol):
     def begin(self, epoch: float) -> None:
         """The wall clock (s since 1970) at time 0, which is known when the files are there."""
 
-    def files(self) -> Sequence[AppendOnly]: ...
+    def files(self) -> Sequence[AppendOnlyFile]: ...
 
 
 class Ends(Protocol):
@@ -151,7 +151,7 @@ class RadioModel:
     def end(self) -> None:
         """The hosts have their devices until their programs have ended."""
 
-    def files(self) -> Iterable[AppendOnly]:
+    def files(self) -> Iterable[AppendOnlyFile]:
         if self._captures is not None and self._decisions is not None:
             return [self._decisions.file, *self._captures.files()]
         return []

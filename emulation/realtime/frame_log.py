@@ -13,14 +13,14 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from roamcast.emulation.radio.medium import Transmission
-from roamcast.emulation.records import AppendOnly
+from roamcast.emulation.records import AppendOnlyFile
 
 
 class Decisions:
     """Writes the file; `tried` is for the medium to tell."""
 
     def __init__(self, path: Path) -> None:
-        self.file = AppendOnly(path)
+        self.file = AppendOnlyFile(path)
 
     def tried(self, transmission: Transmission, arrived: Sequence[int]) -> None:
         frame = transmission.frame

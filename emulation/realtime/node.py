@@ -17,7 +17,6 @@ from pathlib import Path
 import trio
 
 from roamcast.emulation import devices
-from roamcast.emulation.clock import Clock
 from roamcast.emulation.corruption import Corrupter
 from roamcast.emulation.linux import kernel
 from roamcast.emulation.radio import keyed_random
@@ -36,6 +35,7 @@ from roamcast.emulation.realtime.fidelity import (
 from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.realtime.live import control_socket
 from roamcast.emulation.realtime.plan import Plan
+from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.workload.driver import Workload
 from roamcast.node import daemon
 from roamcast.node.broker import Broker
@@ -117,7 +117,7 @@ def _node(plan: Plan, settings: Settings, port: daemon.Port, journal: Journal | 
             port.epoch,
             settings.config,
             port,
-            key=devices.key(plan.scenario.run.seed, settings.node),
+            key=devices.device_key(plan.scenario.run.seed, settings.node),
             keys=settings.keys,
         )
     return daemon.make_broker(settings, port, journal)

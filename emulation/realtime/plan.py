@@ -13,7 +13,7 @@ from roamcast.emulation.realtime.clock import RealTime
 from roamcast.emulation.realtime.fidelity import Tally, tallies
 from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.realtime.stations import Stations
-from roamcast.emulation.records import AppendOnly
+from roamcast.emulation.records import AppendOnlyFile
 from roamcast.mobility import Movement
 from roamcast.topologies import Scenario
 from roamcast.topologies.churn import Churn, churn
@@ -75,7 +75,7 @@ class Carrier(Protocol):
     def end(self) -> None:
         """The run is over."""
 
-    def files(self) -> Iterable[AppendOnly]:
+    def files(self) -> Iterable[AppendOnlyFile]:
         """What is to be written out now and then."""
 
     def dropped(self, host: int, interface: str) -> int:

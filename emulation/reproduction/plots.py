@@ -16,7 +16,7 @@ from matplotlib.figure import Figure  # noqa: E402
 
 from roamcast.emulation.reproduction.evaluation import Evaluation, Look, Panel  # noqa: E402
 from roamcast.emulation.reproduction.points import Point, Tables  # noqa: E402
-from roamcast.util.atomic_write import write_whole  # noqa: E402
+from roamcast.util.atomic_write import write_atomic  # noqa: E402
 
 
 def _style() -> AbstractContextManager[None]:
@@ -46,7 +46,7 @@ def draw(evaluation: Evaluation, panel: Panel, tables: Tables, folder: Path) -> 
         for name, more in (("svg", {"metadata": {"Date": None}}), ("png", {"dpi": 150})):
             drawn = io.BytesIO()
             figure.savefig(drawn, format=name, **more)
-            write_whole(folder / f"figure-{panel.name}.{name}", drawn.getvalue())
+            write_atomic(folder / f"figure-{panel.name}.{name}", drawn.getvalue())
     return folder / f"figure-{panel.name}.svg"
 
 

@@ -12,7 +12,7 @@ from roamcast import analysis
 from roamcast.emulation.reproduction.evaluation import Evaluation, Given, Panel
 from roamcast.emulation.reproduction.points import Tables
 from roamcast.emulation.reproduction.verdicts import Verdict
-from roamcast.util.atomic_write import write_whole
+from roamcast.util.atomic_write import write_atomic
 
 _TEMPLATES = Path(__file__).resolve().parent / "templates"
 _STYLE = Path(analysis.__file__).resolve().parent / "templates" / "report.css"  # that of the report of a run
@@ -64,7 +64,7 @@ def write(
     environment = jinja2.Environment(
         loader=jinja2.FileSystemLoader(_TEMPLATES), autoescape=True, trim_blocks=True, lstrip_blocks=True
     )
-    write_whole(
+    write_atomic(
         path,
         environment.get_template("reproduction.html").render(
             title=evaluation.title,

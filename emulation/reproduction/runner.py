@@ -21,7 +21,7 @@ from roamcast.emulation.reproduction.points import Tables
 from roamcast.emulation.reproduction.sweep import Report
 from roamcast.emulation.studies import results
 from roamcast.emulation.studies.folder import alone
-from roamcast.util.atomic_write import write_whole
+from roamcast.util.atomic_write import write_atomic
 from roamcast.util.stages import stage
 
 MOST_SEEDS = 1000  # a point; all runs are listed before the first
@@ -101,7 +101,7 @@ def _reproduce(
                 drawings[panel.name] = plots.draw(evaluation, panel, found, out)
     lines = io.StringIO()
     csv.writer(lines, lineterminator="\n").writerows([verdicts.Verdict._fields, *judged])
-    write_whole(out / "verdicts.csv", lines.getvalue())
+    write_atomic(out / "verdicts.csv", lines.getvalue())
     page.write(out / "reproduction.html", evaluation, panels, drawings, judged, found, seeds, common)
     return Outcome(out / "reproduction.html", judged, found, len(todo), damaged, failed)
 

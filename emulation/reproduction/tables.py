@@ -20,7 +20,7 @@ from roamcast.emulation.reproduction import sweep
 from roamcast.emulation.reproduction.evaluation import Evaluation, Given, Panel, Result, Series
 from roamcast.emulation.reproduction.points import NOTHING, Point, Swept, Tables
 from roamcast.emulation.studies import results, simulators
-from roamcast.util.atomic_write import write_whole
+from roamcast.util.atomic_write import write_atomic
 
 
 def build(evaluation: Evaluation, panels: Iterable[Panel], seeds: int, common: Given, folder: Path) -> Tables:
@@ -173,4 +173,4 @@ def write(evaluation: Evaluation, panel: Panel, tables: Tables, path: Path) -> N
             out.writerows(
                 [f"{formula.name} (analysis)", f"{x:g}", f"{y:.6g}", "", "", 0] for x, y in panel.computed(formula)
             )
-        write_whole(path, file.getvalue())
+        write_atomic(path, file.getvalue())

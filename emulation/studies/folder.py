@@ -9,7 +9,7 @@ from pathlib import Path
 
 from roamcast.analysis.errors import AnalysisError
 from roamcast.emulation.studies import results
-from roamcast.util.atomic_write import check_place
+from roamcast.util.atomic_write import check_destination
 
 
 @contextmanager
@@ -23,9 +23,9 @@ def alone(out: Path, kind: str, name: str, lost: str) -> Iterator[Path]:
             raise AnalysisError(f"{out}: holds the results of another command (its file {other}); give another --out")
     try:
         if folder.is_symlink():
-            check_place(folder)
+            check_destination(folder)
         folder.mkdir(parents=True, exist_ok=True)
-        check_place(out / kind)
+        check_destination(out / kind)
         file = (out / kind).open("a+", encoding="utf-8", errors="replace")
     except OSError as error:
         raise AnalysisError(f"{error.filename}: cannot be created: {error.strerror}; give another --out") from None

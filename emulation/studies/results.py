@@ -15,11 +15,11 @@ from pathlib import Path
 from typing import Any
 
 from roamcast.analysis.errors import AnalysisError
-from roamcast.util.atomic_write import SCRATCH, write_whole
+from roamcast.util.atomic_write import TEMP_SUFFIX, write_atomic
 
 # in front of the digest: the form of these files, whichever simulator did the run, and its version
 FORMAT = "roamcast-overlay 1"
-_LEFT = re.compile(rf"\.[0-9a-f]+{re.escape(SCRATCH)}|[0-9a-f]{{20}}\.[0-9]+")
+_LEFT = re.compile(rf"\.[0-9a-f]+{re.escape(TEMP_SUFFIX)}|[0-9a-f]{{20}}\.[0-9]+")
 
 
 class Damaged(ValueError):
@@ -45,7 +45,7 @@ def read(path: Path) -> dict[str, Any]:
 def keep(path: Path, result: dict[str, Any]) -> None:
     """Raises OSError."""
     body = json.dumps(result, separators=(",", ":"), default=str)  # a date of TOML
-    write_whole(path, f"{FORMAT} {hashlib.sha256(body.encode()).hexdigest()}\n{body}\n")
+    write_atomic(path, f"{FORMAT} {hashlib.sha256(body.encode()).hexdigest()}\n{body}\n")
 
 
 def remove_scratch(folder: Path) -> None:

@@ -35,7 +35,7 @@ from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.seeds import doubt as seeds_doubt
 from roamcast.topologies.spelling import PAIRS
 from roamcast.topologies.study import Setting, Stop, Study
-from roamcast.util.atomic_write import check_place
+from roamcast.util.atomic_write import check_destination
 from roamcast.util.stages import stage
 
 WIDEST = 0.25  # half of an interval, as a share of all that a metric can be: wider ones say nothing
@@ -126,7 +126,7 @@ def sweep(
                 raise AnalysisError(f"{path}: would be replaced, but no sweep made this folder; give another --out")
         with alone(out, "study", study.name, "table") as folder:
             for name in names:
-                check_place(out / name)
+                check_destination(out / name)
             return _Sweep(study, out, folder, report, at_once, master).outcome()
     except OSError as error:
         raise AnalysisError(

@@ -18,7 +18,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from roamcast.util.atomic_write import SCRATCH, check_place, write_whole
+from roamcast.util.atomic_write import TEMP_SUFFIX, check_destination, write_atomic
 
 if TYPE_CHECKING:
     from _typeshed import WriteableBuffer as Buffer
@@ -239,14 +239,14 @@ def write_files(path: Path, files: Mapping[Path, str | bytes]) -> None:
     """
     at = path
     try:
-        with tempfile.TemporaryDirectory(SCRATCH, ".", path.parent) as scratch:
+        with tempfile.TemporaryDirectory(TEMP_SUFFIX, ".", path.parent) as scratch:
             staged = Path(scratch, "files")
             staged.mkdir()
             for at, content in files.items():
                 if at.parent != (path.parent if path in files else path):
                     raise TraceError(path, None, "found a host whose name cannot be a file name; rename it")
-                check_place(at)
-                write_whole(staged / at.name, _packed(at, content))
+                check_destination(at)
+                write_atomic(staged / at.name, _packed(at, content))
             if path in files:
                 for at in files:
                     os.replace(staged / at.name, at)

@@ -18,7 +18,7 @@ from roamcast.analysis import intact, sides
 from roamcast.analysis import run as runs
 from roamcast.analysis.lives import MEDIA
 from roamcast.node import schema
-from roamcast.util.atomic_write import sealed
+from roamcast.util.checksums import with_checksum
 
 
 class Log:
@@ -288,7 +288,7 @@ def summarize(path: Path, summary: dict | None = None) -> None:
     summary = json.loads((path / "summary.json").read_text()) if summary is None else summary
     run = runs.read(path)
     digests = {"scenario_sha256": run.digest, "inputs_sha256": sides.inputs(run), "captures": sides.captures(run)}
-    (path / "summary.json").write_text(json.dumps(sealed(summary | digests)))
+    (path / "summary.json").write_text(json.dumps(with_checksum(summary | digests)))
     files = {log.name: intact.sign(log) for log in run.logs if log.is_file()}
     run.tables.mkdir(exist_ok=True)
-    (run.tables / "ingested.json").write_text(json.dumps(sealed({"records": {"files": files}})))
+    (run.tables / "ingested.json").write_text(json.dumps(with_checksum({"records": {"files": files}})))

@@ -9,7 +9,7 @@ import pytest
 
 from roamcast.analysis import columns, signals
 from roamcast.node import schema
-from tests.cli.command import here
+from tests.support.command import here
 
 ROAMING = """
 [run]

@@ -34,7 +34,7 @@ from roamcast.analysis.sides import flat
 from roamcast.analysis.statistics import difference, estimate, holm
 from roamcast.analysis.summary import SAFETY
 from roamcast.cli.main import main
-from roamcast.util.atomic_write import sealed
+from roamcast.util.checksums import with_checksum
 from tests.analysis.rundirs import summarize
 
 SCENARIO = {
@@ -377,7 +377,7 @@ def test_an_old_analysis_is_made_again(tmp_path, monkeypatch):
 
     monkeypatch.setattr("roamcast.analysis.analyse", again)
     for broken in ({**old, "numbers": {"ratio": 1.0}}, {**old, "ended": 30.0}, [], {**old, "numbers": None}):
-        (paths[1] / "summary.json").write_text(json.dumps(broken and sealed(broken)))
+        (paths[1] / "summary.json").write_text(json.dumps(broken and with_checksum(broken)))
         assert row(compare(paths, say=told.append), "ratio").right.mean == 0.5
     (paths[1] / "summary.json").unlink()
     compare(paths, say=told.append)
@@ -427,7 +427,7 @@ def test_an_analysis_of_other_times_or_other_records_is_made_again(tmp_path):
     os.utime(path / "nodes" / "0.jsonl", (4, 4))
     _save(path / "summary.json", run.with_end(run.read(path), 60.0), Summary("", [NUMBERS]))
     files = {"0.jsonl": intact.sign(path / "nodes" / "0.jsonl")}
-    (path / "tables" / "ingested.json").write_text(json.dumps(sealed({"records": {"files": files}})))
+    (path / "tables" / "ingested.json").write_text(json.dumps(with_checksum({"records": {"files": files}})))
     assert _summary(run.read(path), list(NUMBERS)) is not None
     text = (path / "scenario.toml").read_text()
     (path / "scenario.toml").write_text(text.replace("deadline = 10.0", "deadline = 1.0"))

@@ -12,7 +12,7 @@ from roamcast.analysis import run as runs
 from roamcast.analysis.findings import findings
 from roamcast.analysis.local import Local
 from tests.analysis.rundirs import Log
-from tests.cli.command import here
+from tests.support.command import here
 
 
 def triangle() -> Log:

@@ -25,7 +25,7 @@ from roamcast.emulation.radio import airtime
 from roamcast.node import __version__
 from tests.analysis import captures as made
 from tests.analysis.rundirs import Log
-from tests.cli.command import here
+from tests.support.command import here
 
 ROOT = Path(__file__).resolve().parents[2]
 

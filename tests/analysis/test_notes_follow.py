@@ -28,11 +28,11 @@ from roamcast.cli.commands.runs import look
 from roamcast.emulation import runner
 from roamcast.emulation.reproduction.points import Tables
 from roamcast.emulation.studies.measure import Measure
-from roamcast.util.atomic_write import CHUNK, SEAL, fingerprint, fingerprint_unpacked, sealed
+from roamcast.util.checksums import CHECKSUM_KEY, CHUNK, fingerprint, fingerprint_unpacked, with_checksum
 from tests.analysis import test_compare, test_signals
 from tests.analysis.rundirs import summarize
 from tests.analysis.test_read_again import analysed, chain
-from tests.cli.command import here
+from tests.support.command import here
 
 PAIR = {
     "run": {"duration": 20, "warm_up": 5, "grace": 1, "deadline": 2, "capture": False},
@@ -57,7 +57,7 @@ def path(made, tmp_path):
 def edit(path: Path, name: str = "manifest.json", **keys: object) -> None:
     """As if the file had been written with these keys."""
     content = json.loads((path / name).read_text()) | keys
-    (path / name).write_text(json.dumps(sealed(content) if SEAL in content else content))
+    (path / name).write_text(json.dumps(with_checksum(content) if CHECKSUM_KEY in content else content))
 
 
 def notes_in(file: Path) -> str:
@@ -304,10 +304,10 @@ def test_any_edit_of_a_manifest_is_named(path, keys):
 
 
 @pytest.mark.parametrize("name", ["manifest.json", "summary.json", "tables/ingested.json"])
-@pytest.mark.parametrize("seal", [{}, {SEAL: None}])
+@pytest.mark.parametrize("seal", [{}, {CHECKSUM_KEY: None}])
 def test_a_file_without_its_checksum_is_not_believed(path, name, seal):
     content = json.loads((path / name).read_text())
-    del content[SEAL]
+    del content[CHECKSUM_KEY]
     (path / name).write_text(json.dumps(content | seal))
     run = runs.read(path)
     if name == "manifest.json":
@@ -320,10 +320,10 @@ def test_a_file_without_its_checksum_is_not_believed(path, name, seal):
     ("lost", "keys", "state"),
     [
         (["inputs_sha256"], {}, "changed since"),
-        ([SEAL], {}, "its summary has no checksum"),
-        ([SEAL, "inputs_sha256"], {}, "its summary has no checksum"),
-        ([SEAL, "inputs_sha256", "scenario_sha256", "captures"], {}, "its summary has no checksum"),
-        ([SEAL], {"rules": 1}, "counted by another version"),
+        ([CHECKSUM_KEY], {}, "its summary has no checksum"),
+        ([CHECKSUM_KEY, "inputs_sha256"], {}, "its summary has no checksum"),
+        ([CHECKSUM_KEY, "inputs_sha256", "scenario_sha256", "captures"], {}, "its summary has no checksum"),
+        ([CHECKSUM_KEY], {"rules": 1}, "counted by another version"),
     ],
 )
 def test_a_summary_that_lost_its_digests_is_not_believed(path, lost, keys, state):

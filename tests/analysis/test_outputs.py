@@ -15,9 +15,9 @@ import pytest
 from roamcast.analysis import AnalysisError, analyse, compare, means
 from roamcast.analysis.summary import Summary
 from roamcast.emulation.rundir import RunDirectory
-from roamcast.util.atomic_write import write_whole
+from roamcast.util.atomic_write import write_atomic
 from tests.analysis.rundirs import network
-from tests.cli.command import ENVIRONMENT, roamcast
+from tests.support.command import ENVIRONMENT, roamcast
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -25,10 +25,10 @@ ROOT = Path(__file__).resolve().parents[2]
 def test_a_file_is_written_whole_and_replaces_what_was_there(tmp_path):
     path = tmp_path / "out"
     for content in (b"one", "zwei", b""):
-        write_whole(path, content)
+        write_atomic(path, content)
         assert path.read_bytes() == (content if isinstance(content, bytes) else content.encode())
     assert os.listdir(tmp_path) == ["out"] and path.stat().st_mode & 0o777 == 0o666 & ~_umask()
-    write_whole(path, "half a pair \ud800 of text")
+    write_atomic(path, "half a pair \ud800 of text")
     assert path.read_text() == "half a pair ? of text"
 
 
@@ -53,7 +53,7 @@ def test_nothing_is_written_through_what_is_no_file(tmp_path, kind):
         os.mkfifo(path)
     before = sorted(os.listdir(tmp_path))
     with pytest.raises(OSError, match="remove it"):
-        write_whole(path, "theirs")
+        write_atomic(path, "theirs")
     with pytest.raises(AnalysisError, match=r"out\.json: cannot be written: it is .*remove it"):
         means.write(Summary("x", [{}]), path)
     assert sorted(os.listdir(tmp_path)) == before
@@ -70,7 +70,7 @@ def test_what_no_longer_fits_leaves_the_old_file(tmp_path):
 
         signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
         try:
-            write_whole(path, b"x" * 5000)
+            write_atomic(path, b"x" * 5000)
         except OSError as error:
             os._exit(7 if error.filename == str(path) else 8)
         os._exit(9)

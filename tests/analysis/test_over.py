@@ -18,7 +18,7 @@ from roamcast.analysis import analyse, over, roaming, stored
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.run import read
 from tests.analysis.rundirs import Log
-from tests.cli.command import here
+from tests.support.command import here
 
 LOST = {1: (), 2: (3,), 3: (3, 4)}  # seed -> the hosts that get nothing
 

@@ -24,10 +24,10 @@ from roamcast.analysis.local import Local
 from roamcast.analysis.summary import Summary
 from roamcast.emulation import runner
 from roamcast.mobility import plugins
-from roamcast.util import atomic_write
+from roamcast.util import checksums
 from tests.analysis import test_compare, test_over, test_roaming, test_signals
 from tests.analysis.rundirs import Log
-from tests.cli.command import here
+from tests.support.command import here
 
 CHAIN = Path(__file__).parents[2] / "topologies" / "chain-5.toml"
 
@@ -67,12 +67,12 @@ def damage(file: Path) -> None:
 
 @pytest.mark.parametrize("settled", [-1.0, 60.0])
 def test_a_fingerprint_covers_every_byte(tmp_path, monkeypatch, settled):
-    monkeypatch.setattr(atomic_write, "SETTLED", settled)
-    (file := tmp_path / "a").write_bytes(b"1" * 3 * atomic_write.CHUNK)
-    before, changed = atomic_write.fingerprint(file), file.stat().st_ctime_ns
+    monkeypatch.setattr(checksums, "SETTLED", settled)
+    (file := tmp_path / "a").write_bytes(b"1" * 3 * checksums.CHUNK)
+    before, changed = checksums.fingerprint(file), file.stat().st_ctime_ns
     while file.stat().st_ctime_ns == changed:
         damage(file)
-    assert atomic_write.fingerprint(file) != before
+    assert checksums.fingerprint(file) != before
 
 
 def test_tables_of_a_damaged_copy_do_not_outlast_it(two, tmp_path):

@@ -15,7 +15,7 @@ import pytest
 from roamcast.analysis import RULES, serve
 from roamcast.cli.main import main
 from tests.analysis.rundirs import summarize
-from tests.cli.command import start
+from tests.support.command import start
 
 MANIFEST = {"outcome": "complete", "started": "2026-11-29T09:13:28+00:00"}
 SUMMARY = {"rules": RULES, "correct": True, "numbers": {"ratio": 0.9694}, "invalid_because": []}

@@ -19,7 +19,7 @@ sys.path.insert(0, str(ROOT))
 
 from roamcast.analysis.markov import CompleteTree  # noqa: E402
 from roamcast.emulation.reproduction.overlay.hierarchy import Hierarchy, Parameters  # noqa: E402
-from roamcast.emulation.worlds.sim.world import few_collections  # noqa: E402
+from roamcast.emulation.worlds.sim.world import reduced_gc  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_hierarchy.py --write"
@@ -79,7 +79,7 @@ def main() -> None:
         f"{measured.stamp()}\n| publications/s | start and warm-up | {REFRESH} s take | against real time | event "
         f"messages/s (analysis) | control messages/s (analysis) | where the time goes |\n{'|---' * 7}|\n"
     )
-    with few_collections():
+    with reduced_gc():
         text += "".join(row(rate, args.classes) for rate in (0, 100, 1000))
     print(text)
     if args.write:

@@ -14,9 +14,9 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from roamcast import mobility
-from roamcast.emulation.clock import Clock
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.radio.medium import Medium
+from roamcast.emulation.scheduler import Clock
 from roamcast.topologies.scenario import UnitDiskRadio
 
 NS3 = {30: 116.0, 100: 32.0, 300: 7.3}  # times real time, 802.11a ad hoc, on one core of a 2-core machine

@@ -8,7 +8,7 @@ import os
 
 import pytest
 
-from tests.cli.command import here, roamcast
+from tests.support.command import here, roamcast
 
 SCENARIO = """
 [run]

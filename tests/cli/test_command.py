@@ -15,8 +15,8 @@ import pytest
 from roamcast.cli.main import commands
 from roamcast.emulation import records
 from roamcast.emulation.capture import pcap
-from tests.cli.command import ENVIRONMENT, ROOT, here, roamcast, start
-from tests.own_mounts import own_mounts
+from tests.support.command import ENVIRONMENT, ROOT, here, roamcast, start
+from tests.support.mounts import own_mounts
 
 PARK = (ROOT / "topologies" / "park-12.toml").read_text()
 

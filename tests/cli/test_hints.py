@@ -6,7 +6,7 @@ import gzip
 
 import pytest
 
-from tests.cli.command import here
+from tests.support.command import here
 
 PARK = "run.duration = 30\nhosts.count = 3\nmobility.area = [90, 90]\n"
 WALK = b"time;node;x;y\n0;ann;80,5;3\n"

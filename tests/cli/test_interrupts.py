@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.cli.command import ENVIRONMENT, ROOT, here
+from tests.support.command import ENVIRONMENT, ROOT, here
 
 SCENARIO = """
 [run]

@@ -26,7 +26,7 @@ from roamcast.cli.bootstrap import debian, java
 from roamcast.cli.bootstrap import environment as bootstrap
 from roamcast.cli.main import commands
 from roamcast.node import __version__
-from tests.own_mounts import own_mounts
+from tests.support.mounts import own_mounts
 
 ROOT = Path(__file__).resolve().parents[2]
 ECHO = """'Says.'

@@ -18,7 +18,7 @@ from roamcast.emulation.reproduction.overlay import OverlayError
 from roamcast.emulation.studies import batch, measure
 from roamcast.emulation.studies import study as sweep
 from roamcast.topologies import ScenarioError, loader, study
-from tests.cli.command import here
+from tests.support.command import here
 
 STILL = "run.duration = 60\nmobility.positions = [[0, 0], [90, 5], [170, 40]]\n"
 CARS = 'run.duration = 60\nmobility.trace = "mobility.tcl"\nmobility.unplaced = "origin"\n'

@@ -11,7 +11,7 @@ import textwrap
 import pytest
 
 import roamcast
-from tests.cli.command import ENVIRONMENT, ROOT
+from tests.support.command import ENVIRONMENT, ROOT
 from tests.test_references import PAGES, short
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from roamcast.cli import main
 from roamcast.cli.arguments import Parser
-from tests.cli.command import here
+from tests.support.command import here
 
 TALKING = ("run", "analyse", "sweep", "reproduce", "ingest", "frames", "collect")
 SCENARIO = """

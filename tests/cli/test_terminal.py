@@ -16,9 +16,9 @@ from roamcast.cli.errors import visible
 from roamcast.cli.terminal import Visible
 from roamcast.node import wire
 from roamcast.node.ids import Peer
-from tests.cli.command import ROOT, here, roamcast, start
 from tests.emulation.test_dissect import frame
 from tests.node.field_hosts import PATIENCE, own_port, serves, until
+from tests.support.command import ROOT, here, roamcast, start
 
 PARK = (ROOT / "topologies" / "park-12.toml").read_text()
 # an escape code, C1, directions, no width, line ends, tags

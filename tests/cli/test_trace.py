@@ -17,7 +17,7 @@ from roamcast.cli.batch import run_batch
 from roamcast.cli.commands import sweep
 from roamcast.emulation.studies import engine
 from roamcast.mobility import statistics
-from tests.cli.command import ROOT, here
+from tests.support.command import ROOT, here
 
 TRACES = ROOT / "tests" / "data" / "traces"
 DRONES = TRACES / "bonnmotion" / "rwp3d_15.movements.gz"

@@ -6,7 +6,7 @@ import pytest
 
 from roamcast import mobility, topologies
 from roamcast.mobility.models import MODELS
-from tests.cli.command import here
+from tests.support.command import here
 
 
 def generate(folder, words):

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from roamcast.emulation.clock import Clock
 from roamcast.emulation.radio.medium import Frame, Medium
+from roamcast.emulation.scheduler import Clock
 from roamcast.mobility import Movement, Trajectory
 from roamcast.topologies.scenario import LogDistanceRadio, RadioLink, UnitDiskRadio
 

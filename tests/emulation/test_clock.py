@@ -7,7 +7,7 @@ from types import SimpleNamespace
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcast.emulation.clock import Clock
+from roamcast.emulation.scheduler import Clock
 
 
 @given(st.lists(st.floats(0.0, 100.0)))

@@ -8,7 +8,7 @@ from roamcast import topologies
 from roamcast.emulation import records, runner
 from roamcast.node import schema
 from roamcast.node.journal import replay
-from tests.system import runs
+from tests.support import runs
 
 
 @pytest.fixture(scope="module")

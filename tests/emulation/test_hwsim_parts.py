@@ -17,9 +17,9 @@ from roamcast.cli import dissecttext
 from roamcast.emulation import addresses
 from roamcast.emulation.capture import pcap, radiotap
 from roamcast.emulation.capture.pcap import RADIOTAP, Captures
-from roamcast.emulation.clock import Clock
 from roamcast.emulation.linux import genetlink
 from roamcast.emulation.radio.medium import Frame, Medium
+from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.hwsim import frames, radio
 from roamcast.emulation.worlds.hwsim.ends import RadioFrame
 from roamcast.topologies.scenario import LogDistanceRadio, RadioLink, UnitDiskRadio

@@ -16,7 +16,7 @@ from roamcast.cli.main import main
 from roamcast.emulation.worlds.mininet import driver, wmediumd
 from roamcast.emulation.worlds.mininet.custom import Tracks
 from roamcast.emulation.worlds.mininet.links import Links, delivery
-from tests.system import runs
+from tests.support import runs
 
 SCENARIO = f'base = "{runs.LIBRARY / "chain-5.toml"}"\n[run]\nworld = "mininet"\n[mininet]\ntopology = "mine.py"\n'
 

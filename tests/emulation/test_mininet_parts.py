@@ -34,7 +34,7 @@ from roamcast.emulation.worlds.mininet.world import WORLD
 from roamcast.mobility import Movement, Trajectory
 from roamcast.topologies.scenario import UnitDiskRadio
 from tests.emulation.spaces import elsewhere
-from tests.system import runs
+from tests.support import runs
 
 ROOT = Path(__file__).resolve().parents[2]
 PATIENCE = 300.0  # s

@@ -13,7 +13,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcast.emulation import records
-from tests.system.runs import open_files
+from tests.support.runs import open_files
 
 VALUES = st.recursive(
     st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False, allow_infinity=False) | st.text(),
@@ -60,7 +60,7 @@ def test_nothing_is_written_through_a_link_that_took_the_files_place(tmp_path):
     with pytest.raises(OSError, match="replaced by a symbolic link"):
         writer.flush()
     with pytest.raises(FileExistsError):
-        records.AppendOnly(tmp_path / "0.jsonl")
+        records.AppendOnlyFile(tmp_path / "0.jsonl")
     assert (tmp_path / "victim").read_text() == "mine"
 
 

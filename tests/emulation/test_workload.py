@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from pydantic import ValidationError
 
-from roamcast.emulation.clock import Clock
+from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.workload.driver import Workload, WorkloadError, check_workload
 from roamcast.node.clients import MAX_FILTERS_PER_CLIENT, MAX_PAYLOAD
 from roamcast.topologies.scenario import Publish, Subscribe

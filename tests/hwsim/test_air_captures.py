@@ -22,7 +22,7 @@ from roamcast.emulation import addresses
 from roamcast.emulation.linux.kernel import Unsupported
 from roamcast.emulation.radio.medium import propagation_of
 from roamcast.emulation.worlds.mininet import network
-from tests.system import runs
+from tests.support import runs
 from tests.system.test_presence import times
 
 pytestmark = pytest.mark.wifi

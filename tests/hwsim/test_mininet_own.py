@@ -16,7 +16,7 @@ from roamcast.analysis.local import Local
 from roamcast.analysis.run import read
 from roamcast.emulation.linux import kernel
 from roamcast.emulation.worlds.mininet import driver, network
-from tests.system import runs
+from tests.support import runs
 
 pytestmark = pytest.mark.wifi
 ROAMCAST = str(runs.ROOT / "roamcast")

@@ -12,7 +12,7 @@ from roamcast import mobility, topologies
 from roamcast.mobility import TraceError
 from roamcast.mobility.geo import Origin, axes_doubt
 from roamcast.mobility.obstacles import site
-from roamcast.util.atomic_write import fingerprint
+from roamcast.util.checksums import fingerprint
 from tests.mobility.test_footprints import (
     HOUSE,
     HUT,

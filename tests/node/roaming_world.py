@@ -15,8 +15,8 @@ from itertools import combinations
 import numpy as np
 
 from roamcast import mobility
-from roamcast.emulation.clock import Clock
-from roamcast.emulation.devices import maker
+from roamcast.emulation.devices import node_factory
+from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.sim.simulation import Simulation
 from roamcast.node import wire
 from roamcast.node.broker import Broker
@@ -59,7 +59,7 @@ class World:
             [self._recorder(host) for host in range(hosts)],
             self._recorder(-1),
             clock=self.clock,
-            make_broker=make or maker(seed, frozenset(self.devices)),
+            make_broker=make or node_factory(seed, frozenset(self.devices)),
         )
         self.sim.started.append(self._started)
         self.wanted: dict[int, dict[str, None]] = defaultdict(dict)  # host -> filters its client wants

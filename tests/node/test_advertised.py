@@ -8,7 +8,7 @@ from functools import partial
 
 import pytest
 
-from roamcast.emulation.devices import maker
+from roamcast.emulation.devices import node_factory
 from roamcast.node import allowance, wire
 from roamcast.node.advertising import MAX_ADVERTISEMENTS
 from roamcast.node.broker import Broker
@@ -252,7 +252,7 @@ def test_advertisements_need_replay():
 def test_devices_are_refused():
     with pytest.raises(ProgramError, match="brokers serve no roaming clients"):
         RoamingClient("lo", config=NodeConfig(advertisements="on"))
-    world = RadioWorld(2, advertisements="on", make=maker(1, frozenset([1])))
+    world = RadioWorld(2, advertisements="on", make=node_factory(1, frozenset([1])))
     world.link(0, 1)
     world.run(6)
     reasons = {drop["reason"] for record in world.of_kind("traffic", 0) for drop in record["dropped"]}

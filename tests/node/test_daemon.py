@@ -31,7 +31,6 @@ from roamcast.node.shell import DaemonError
 from roamcast.node.shell.epoch import next_epoch
 from roamcast.node.shell.logs import Records
 from roamcast.node.shell.radio import Radio
-from tests.cli.command import here
 from tests.node.field_hosts import (
     PATIENCE,
     QUICK,
@@ -45,6 +44,7 @@ from tests.node.field_hosts import (
     three,
     until,
 )
+from tests.support.command import here
 
 __all__ = ["hosts", "three"]  # fixtures
 

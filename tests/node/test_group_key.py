@@ -13,7 +13,7 @@ from types import SimpleNamespace
 import pytest
 import trio
 
-from roamcast.emulation.devices import key as device_key
+from roamcast.emulation.devices import device_key
 from roamcast.node import challenge, wire
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig

@@ -12,7 +12,7 @@ from types import SimpleNamespace
 import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
-from roamcast.emulation.devices import maker
+from roamcast.emulation.devices import node_factory
 from roamcast.node import daemon, wire
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
@@ -259,7 +259,7 @@ def test_journals_replay_handoffs_and_lies_but_no_output_holds_a_secret(tmp_path
         def make(host: int, *rest) -> Broker:
             return JournaledBroker(stack.enter_context(open_journal(paths[host])), host, *rest, entropy=entropies[host])
 
-        world = begun(make=maker(1, frozenset([DEVICE, 5]), make))
+        world = begun(make=node_factory(1, frozenset([DEVICE, 5]), make))
         world.hear(DEVICE, [])
         events = published(world, 3)
         world.hear(DEVICE, [2])
@@ -301,7 +301,7 @@ def test_the_journal_of_a_real_broker_does_not_depend_on_its_secret():
             port = SimpleNamespace(epoch=epoch, **{name: getattr(env, name) for name in PORT})
             return daemon.make_broker(Settings(host, "lo", config=config), port, journal)
 
-        world = World(1, make=maker(1, frozenset([1]), make))
+        world = World(1, make=node_factory(1, frozenset([1]), make))
         world.run(2.0)
         publics.add(world.sim.brokers[0].sessions._door._sealer.public)
     assert len(publics) == 2 and journals[0].getvalue() == journals[1].getvalue() != ""

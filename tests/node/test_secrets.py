@@ -13,9 +13,9 @@ from roamcast.node.client import Client
 from roamcast.node.config import NodeConfig
 from roamcast.node.keyring import Keyring
 from roamcast.node.shell import keyfile
-from tests.cli.command import here
 from tests.node import field_hosts
 from tests.node.field_hosts import as_root, hosts, joined, three  # noqa: F401  fixtures
+from tests.support.command import here
 
 DIGITS = "5a" * 32
 PASSPHRASE = "nobody may ever see this"

@@ -21,9 +21,9 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.ids import Peer
 from roamcast.node.roaming.client import RoamingClient
 from roamcast.node.shell import keyfile, roster
-from tests.cli.command import ENVIRONMENT, here
 from tests.node import field_hosts
 from tests.node.field_hosts import as_root, hosts, joined, three  # noqa: F401  fixtures
+from tests.support.command import ENVIRONMENT, here
 
 A, B, C = (signing.public(signing.stand_in(node)).hex() for node in range(3))
 OF_ORDER_8 = "26e8958fc2b227b045c3f489f2ef98f0d5dfac05d3c63339b13802886d53fc05"

@@ -16,7 +16,7 @@ from roamcast.emulation.reproduction.papers.epidemic import EPIDEMIC, claims, fi
 from roamcast.emulation.reproduction.papers.epidemic.quantities import QUANTITIES
 from roamcast.emulation.reproduction.runner import reproduce
 from roamcast.emulation.studies import simulators
-from tests.cli.command import here
+from tests.support.command import here
 
 
 def runs(*names: str, seeds: int = 1) -> list[dict]:

@@ -7,8 +7,8 @@ import subprocess
 import pytest
 
 from tests.analysis.test_outputs import ROOT, as_installed, poisoned
-from tests.cli.command import ENVIRONMENT, here
 from tests.studies.test_sweep import STUDY, made
+from tests.support.command import ENVIRONMENT, here
 
 SWEEP = "sweep", "mine.toml"
 

@@ -16,7 +16,7 @@ from roamcast.emulation.reproduction.papers.mobile.figures import panels
 from roamcast.emulation.reproduction.papers.mobile.quantities import SCALAR
 from roamcast.emulation.reproduction.runner import reproduce
 from roamcast.emulation.studies import results, simulators
-from tests.cli.command import here
+from tests.support.command import here
 
 SMALL = dataclasses.replace(MOBILE, panels=panels("hosts", "number of hosts", ("hosts", (6, 9)), "hosts", True))
 

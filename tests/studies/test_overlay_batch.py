@@ -12,7 +12,7 @@ import pytest
 from roamcast.emulation.reproduction import overlay
 from roamcast.emulation.studies import results
 from roamcast.emulation.studies.batch import batch
-from tests.cli.command import ENVIRONMENT, here
+from tests.support.command import ENVIRONMENT, here
 
 
 @pytest.mark.parametrize(

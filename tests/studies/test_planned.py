@@ -19,7 +19,7 @@ from roamcast.emulation.studies import results, simulators
 from roamcast.node import wire
 from roamcast.node.exchange.colors import Colors
 from roamcast.node.exchange.course import Course
-from tests.cli.command import here
+from tests.support.command import here
 
 SMALL = {"brokers": 12, "publishers": 4, "domains": 3}
 

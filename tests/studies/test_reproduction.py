@@ -29,7 +29,7 @@ from roamcast.emulation.reproduction.papers.mobile import MOBILE
 from roamcast.emulation.reproduction.runner import reproduce
 from roamcast.emulation.studies import engine, results, simulators
 from roamcast.node import schema
-from tests.cli.command import here
+from tests.support.command import here
 
 ROOT = Path(__file__).resolve().parents[2]
 SMALL = {"dispatchers": 12, "available": 12, "patterns": 2, "subscribers": 0.5}

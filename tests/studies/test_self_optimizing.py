@@ -14,7 +14,7 @@ from roamcast.emulation.reproduction.overlay.optimizing import DEFAULTS, SEED
 from roamcast.emulation.reproduction.papers.self_optimizing import SELF_OPTIMIZING as EVALUATION
 from roamcast.emulation.reproduction.runner import reproduce
 from roamcast.emulation.studies import results
-from tests.cli.command import here
+from tests.support.command import here
 
 
 def as_the_thesis_says(given):

@@ -20,7 +20,7 @@ from roamcast.emulation.reproduction.papers.self_stabilizing.figures import SETT
 from roamcast.emulation.reproduction.points import Point, Tables
 from roamcast.emulation.reproduction.runner import reproduce
 from roamcast.emulation.studies import results, simulators
-from tests.cli.command import here
+from tests.support.command import here
 
 SMALL = Parameters(subscriptions=20_000, lifetime=60, refresh=60, classes=2, events=5, seed=1)
 

@@ -21,7 +21,7 @@ from roamcast.emulation import runner
 from roamcast.emulation.studies import results, seeds, simulators, study
 from roamcast.mobility import plugins
 from roamcast.topologies import study as studies
-from tests.cli.command import ENVIRONMENT, here, roamcast, start
+from tests.support.command import ENVIRONMENT, here, roamcast, start
 
 BASE = """
 [run]

@@ -10,7 +10,7 @@ from roamcast.analysis.findings import findings
 from roamcast.analysis.local import Local
 from roamcast.emulation import runner
 from roamcast.emulation.workload.driver import WorkloadError
-from tests.system import runs
+from tests.support import runs
 
 ON = runs.CHAIN + '[node]\nadvertisements = "on"\n'
 WORKLOAD = """

@@ -19,7 +19,8 @@ from roamcast.analysis.summary import Summary
 from roamcast.emulation import runner
 from roamcast.emulation.studies import analysed as swept
 from roamcast.mobility import Trajectory
-from tests.system import runs, test_netns
+from tests.support import runs
+from tests.system import test_netns
 
 RUN = {"duration": 30, "deadline": 2, "capture": False}
 

@@ -21,7 +21,7 @@ from roamcast.node.schema import config
 from roamcast.node.shell.kinds import of_the_shell
 from roamcast.topologies.validation.corruption import corruptible
 from tests.analysis.test_causes import LIMITS
-from tests.system import runs
+from tests.support import runs
 from tests.system.test_netns import pytestmark as in_namespaces
 
 TIMES = {"lease": 2, "refresh": 1, "hop_delay_max": 0.1}

@@ -6,7 +6,7 @@ import pytest
 
 from roamcast import topologies
 from roamcast.emulation.worlds.sim.observe import observe
-from tests.system import runs
+from tests.support import runs
 from tests.system.test_netns import LIMITS, _supported
 
 TEXT = """

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.system.runs import LIBRARY, ROOT
+from tests.support.runs import LIBRARY, ROOT
 
 pytestmark = pytest.mark.needs("java")
 

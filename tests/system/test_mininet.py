@@ -19,7 +19,7 @@ from roamcast.emulation.radio.propagation import Locator
 from roamcast.emulation.worlds.mininet import network
 from roamcast.node import wire
 from roamcast.topologies import load
-from tests.system import runs
+from tests.support import runs
 from tests.system.test_port import device, node, publish
 
 PATIENCE = 300.0  # s: a station takes seconds to make on a slow machine

@@ -28,7 +28,7 @@ from roamcast.emulation.worlds.netns.world import FABRIC
 from roamcast.node import schema, wire
 from roamcast.node.schema.air import AROUND, DIFS, ETHERNET_BYTES
 from roamcast.topologies.scenario import UnitDiskRadio
-from tests.system import runs
+from tests.support import runs
 
 PATIENCE = 300.0  # s
 LATE = 0.2  # s: later than that and it is the machine that a run shows

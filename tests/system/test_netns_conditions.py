@@ -15,7 +15,7 @@ import pytest
 
 from roamcast.emulation.linux import kernel
 from roamcast.emulation.realtime import processes
-from tests.system import runs
+from tests.support import runs
 from tests.system.test_netns import CHAIN, PATIENCE, environment, pytestmark  # noqa: F401 (skips where netns cannot be)
 
 SHORT = CHAIN.replace("duration = 5", "duration = 3").replace("deadline = 2", "deadline = 1")

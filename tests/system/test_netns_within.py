@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from roamcast.emulation import addresses
-from tests.system import runs
+from tests.support import runs
 from tests.system.test_netns import (  # noqa: F401 (pytestmark skips where netns cannot be)
     LIMITS,
     PATIENCE,

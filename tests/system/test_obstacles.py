@@ -21,7 +21,8 @@ from roamcast.mobility.geo import Origin
 from roamcast.topologies.schema.obstacles import Obstacles
 from tests.emulation.air import Air, standing
 from tests.mobility.test_footprints import osm, way
-from tests.system import runs, test_netns, test_netns_conditions
+from tests.support import runs
+from tests.system import test_netns, test_netns_conditions
 
 SECTION = (runs.ROOT / "docs" / "scenario.md").read_text(encoding="utf-8").partition("\n## Buildings and terrain")[2]
 HOUSE, SCENARIO = re.findall(r"```\w+\n(.*?)```", SECTION, re.DOTALL)[:2]

@@ -22,7 +22,7 @@ from roamcast.emulation.capture import pcap
 from roamcast.emulation.linux import kernel
 from roamcast.emulation.worlds.netns.world import FABRIC
 from tests.node import field_hosts
-from tests.system import runs
+from tests.support import runs
 
 PATIENCE = 300.0  # s
 SIOCETHTOOL, SET_TX_CHECKSUMS = 0x8946, 0x17

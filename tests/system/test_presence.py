@@ -17,7 +17,8 @@ from roamcast.analysis.setting import headline
 from roamcast.analysis.tally import Tally
 from roamcast.emulation import runner
 from roamcast.emulation.worlds.sim.observe import observe
-from tests.system import runs, test_netns
+from tests.support import runs
+from tests.system import test_netns
 
 LIVES = [None, [10, 30, 40, math.inf], [0, 25], [70, 80]]  # s: always, twice, leaves early, after the run
 

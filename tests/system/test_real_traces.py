@@ -18,7 +18,7 @@ from roamcast.cli.main import main
 from roamcast.cli.tracetext import flag
 from roamcast.mobility.geo import Origin
 from roamcast.mobility.io.trace import CONTACTS, MOVEMENTS
-from tests.system import runs
+from tests.support import runs
 
 TRACES = Path(__file__).resolve().parents[1] / "data" / "traces"
 FACTS = json.loads((TRACES / "expected.json").read_text())

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.system.runs import LIBRARY, of_kind, run
+from tests.support.runs import LIBRARY, of_kind, run
 
 APART = (115.0, 165.0)  # s; the radio parts the two groups from 110 to 170 s
 DURATION = 230.0

@@ -5,7 +5,8 @@ from __future__ import annotations
 
 import statistics
 
-from tests.system import repairs, runs
+from tests.support import runs
+from tests.system import repairs
 
 
 def test_at_walking_speed_the_tree_is_whole_again_within_two_seconds_of_the_radio_loss(tmp_path):

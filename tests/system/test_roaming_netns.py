@@ -10,7 +10,7 @@ import pytest
 
 from roamcast.emulation.linux import kernel
 from roamcast.emulation.worlds.netns.world import FABRIC
-from tests.system import runs
+from tests.support import runs
 
 
 def _supported() -> str:

@@ -14,7 +14,7 @@ from roamcast.emulation.rundir import RunDirError
 from roamcast.node import schema
 from roamcast.node.journal import replay
 from roamcast.node.schema import words
-from tests.system.runs import CHAIN, LIBRARY, ROOT, contents, manifest, of_kind, run, scenario_file
+from tests.support.runs import CHAIN, LIBRARY, ROOT, contents, manifest, of_kind, run, scenario_file
 
 HEADERS = 14 + 20 + 8  # bytes of Ethernet, IPv4 and UDP before a datagram
 
@@ -114,7 +114,7 @@ def test_a_run_repeats_byte_for_byte_whatever_the_hash_seed(tmp_path):
         tmp_path, (LIBRARY / "park-12.toml").read_text().replace("range = 150", 'model = "log_distance"\nloss = 0.05')
     )
     program = (
-        "import sys, pathlib; from tests.system.runs import run; "
+        "import sys, pathlib; from tests.support.runs import run; "
         "run(pathlib.Path(sys.argv[1]), pathlib.Path(sys.argv[2]), run__duration=40.0, "
         "run__seed=int(sys.argv[3]), run__journal=True)"
     )

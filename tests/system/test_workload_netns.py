@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.system import runs
+from tests.support import runs
 from tests.system.test_netns import LIMITS
 from tests.system.test_netns import pytestmark as pytestmark
 

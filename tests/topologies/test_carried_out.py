@@ -12,8 +12,8 @@ import pytest
 from roamcast import mobility, topologies
 from roamcast.cli import tracetext
 from roamcast.emulation import runner
-from roamcast.emulation.clock import Clock
 from roamcast.emulation.radio.medium import Medium, propagation_of
+from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.workload import driver, schedule
 from roamcast.emulation.worlds.mininet.carrier import Truth
 from roamcast.emulation.worlds.sim.observe import observe

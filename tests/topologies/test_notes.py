@@ -9,7 +9,7 @@ import pytest
 
 from roamcast import topologies
 from roamcast.emulation import rundir, runner
-from roamcast.emulation.clock import Clock
+from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.workload.driver import Workload
 
 WAYPOINTS = "[mobility]\narea = [300, 200]\n"

@@ -12,9 +12,9 @@ import pytest
 
 from roamcast import topologies
 from roamcast.emulation import runner
-from roamcast.emulation.clock import Clock
+from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.workload import driver
-from roamcast.emulation.worlds.sim.world import Simulated
+from roamcast.emulation.worlds.sim.world import ScenarioSimulation
 from roamcast.node.filters import parse
 
 SEEDS = 40
@@ -76,7 +76,7 @@ def tables(draw: random.Random) -> dict:
 def simulate(scenario: topologies.Scenario) -> list[dict[str, Any]]:
     clock = Clock()
     records = Records(clock)
-    Simulated(scenario, scenario.movement(), records, clock)
+    ScenarioSimulation(scenario, scenario.movement(), records, clock)
     clock.run(END)
     return records.all
 

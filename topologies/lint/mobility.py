@@ -23,7 +23,7 @@ from roamcast.topologies.hosts import Naming
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.mobility import Outside, Trace
 from roamcast.topologies.schema.run import NAME
-from roamcast.util.atomic_write import fingerprint
+from roamcast.util.checksums import fingerprint
 
 FASTEST = 300.0  # m/s; beyond, seconds or meters are meant otherwise
 SLOWEST = 0.01  # m/s; if nobody is faster, milliseconds or kilometers are more likely

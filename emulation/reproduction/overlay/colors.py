@@ -11,8 +11,8 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 
-from roamcast.emulation.clock import Clock, Timer
 from roamcast.emulation.radio import keyed_random
+from roamcast.emulation.scheduler import Clock, Timer
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.event import AnyEvent

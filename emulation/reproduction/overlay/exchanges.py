@@ -18,7 +18,7 @@ from roamcast.emulation.radio.keyed_random import stream
 from roamcast.emulation.reproduction.overlay import graph, underlay
 from roamcast.emulation.reproduction.overlay.events import CLIENT, Text, pattern
 from roamcast.emulation.reproduction.overlay.world import World
-from roamcast.emulation.worlds.sim.world import few_collections
+from roamcast.emulation.worlds.sim.world import reduced_gc
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.event import AnyEvent
@@ -210,7 +210,7 @@ def run(given: dict[str, Any]) -> dict[str, Any]:
     """One run for the studies engine. `given` has the fields of `Parameters`, with the seed as `exchanges.seed`."""
     began = time.process_time()
     parameters = Parameters(**{key.removeprefix("exchanges."): value for key, value in given.items()})
-    with few_collections():
+    with reduced_gc():
         experiment = Experiment(parameters)
         exchanges = [experiment.exchange(number) for number in range(parameters.exchanges)]
     return {

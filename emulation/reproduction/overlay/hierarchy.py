@@ -15,10 +15,10 @@ from functools import cache, partial
 from typing import Any, NamedTuple
 
 from roamcast.analysis.markov import CompleteTree
-from roamcast.emulation.clock import Clock, Timer
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.reproduction.overlay.events import PatternTable, Text, pattern
-from roamcast.emulation.worlds.sim.world import few_collections
+from roamcast.emulation.scheduler import Clock, Timer
+from roamcast.emulation.worlds.sim.world import reduced_gc
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.event import AnyEvent
@@ -218,7 +218,7 @@ class Hierarchy:
 def run(given: dict[str, Any]) -> dict[str, Any]:
     """One run for the studies engine. `given` has the fields of `Parameters`, with the seed as `hierarchy.seed`."""
     began = time.process_time()
-    with few_collections():
+    with reduced_gc():
         hierarchy = Hierarchy(Parameters(**{key.removeprefix("hierarchy."): value for key, value in given.items()}))
         hierarchy.warm_up()
         return {"parameters": given, **hierarchy.measure(), "cpu": round(time.process_time() - began, 3)}

@@ -18,7 +18,7 @@ from roamcast.emulation.reproduction.overlay.events import CLIENT
 from roamcast.emulation.reproduction.overlay.jobs import LONGEST_DELAY, Conditions, Reassignment, Scenario, Workload
 from roamcast.emulation.reproduction.overlay.meter import BIN, Meter
 from roamcast.emulation.reproduction.overlay.world import World
-from roamcast.emulation.worlds.sim.world import few_collections
+from roamcast.emulation.worlds.sim.world import reduced_gc
 from roamcast.node import optimize, wire
 from roamcast.node.broker import OPTIMIZERS
 from roamcast.node.config import NodeConfig
@@ -197,6 +197,6 @@ def run(given: dict[str, Any]) -> dict[str, Any]:
     began = time.process_time()
     settings = {key: value for key, value in given.items() if key in Settings._fields}
     scenario = {key: value for key, value in given.items() if key not in settings and key != SEED}
-    with few_collections():
+    with reduced_gc():
         found = Experiment(Scenario(given[SEED], **scenario), Settings(**settings)).run()
     return {"parameters": given, **found, "cpu": round(time.process_time() - began, 3)}

@@ -11,11 +11,11 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import Any
 
-from roamcast.emulation.clock import Clock, Timer
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.reproduction.overlay.events import PatternTable
 from roamcast.emulation.reproduction.overlay.scripted import Edge, Script, Scripted
 from roamcast.emulation.reproduction.overlay.underlay import Floats
+from roamcast.emulation.scheduler import Clock, Timer
 from roamcast.node import exchange, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.event import AnyEvent

@@ -18,7 +18,7 @@ from roamcast.emulation.linux import genetlink, port
 from roamcast.emulation.radio.medium import Frame
 from roamcast.emulation.realtime.carrier import Power, RadioModel, device_drops
 from roamcast.emulation.realtime.plan import Setting
-from roamcast.emulation.records import AppendOnly
+from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.worlds.hwsim import frames, radio
 
 
@@ -65,7 +65,7 @@ class RadioCaptures:
         self._air.begin(epoch)
         self._ethernet.begin(epoch)
 
-    def files(self) -> Sequence[AppendOnly]:
+    def files(self) -> Sequence[AppendOnlyFile]:
         return [*self._air.files(), *self._ethernet.files()]
 
     def sent(self, frame: Frame, time: float) -> None:

@@ -29,7 +29,7 @@ from roamcast.emulation.realtime.carrier import BATCH, LONGEST, device_drops
 from roamcast.emulation.realtime.clock import RealTime
 from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.realtime.plan import Plan, Setting
-from roamcast.emulation.records import AppendOnly
+from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.scheduler import Scheduler
 from roamcast.emulation.worlds.hwsim import radio
 from roamcast.emulation.worlds.mininet import loop, station
@@ -162,11 +162,11 @@ class Watcher:
         self._observed = Observed(plan, setting.scheduler.now, setting.record) if plan.scenario.mininet else None
         self._network = Network(plan, setting.scheduler, self._observed)
         self.air = self._observed or Truth(setting.scheduler, plan, setting.record, self._switch)
-        self._captured: list[AppendOnly] = []
+        self._captured: list[AppendOnlyFile] = []
         if plan.scenario.run.capture:
             head = file_header(ETHERNET)
             self._captured = [
-                AppendOnly(plan.path / "captures" / f"{host}.pcap", head, plan.scenario.run.capture_most)
+                AppendOnlyFile(plan.path / "captures" / f"{host}.pcap", head, plan.scenario.run.capture_most)
                 for host in range(plan.hosts)
             ]
         self._hosts = {descriptor: host for host, descriptor in enumerate(setting.ends)}
@@ -224,7 +224,7 @@ class Watcher:
             kernel.setns(self._spaces[host], kernel.CLONE_NEWNET)
             loop.back(interface, self._home)
 
-    def files(self) -> Iterable[AppendOnly]:
+    def files(self) -> Iterable[AppendOnlyFile]:
         return [*self._captured, *self._monitors.files.values()]
 
     def dropped(self, host: int, interface: str) -> int:

@@ -19,7 +19,7 @@ from roamcast.emulation.capture.pcap import AIR, RADIOTAP, file_header
 from roamcast.emulation.capture.sniffer import Monitor, Ring, SnifferError, open_ring
 from roamcast.emulation.linux import kernel
 from roamcast.emulation.realtime.plan import PathLoss, Plan
-from roamcast.emulation.records import AppendOnly
+from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.worlds.mininet import wmediumd
 from roamcast.topologies import Scenario
 from roamcast.topologies.schema.radio import UnitDiskRadio
@@ -50,7 +50,7 @@ class Monitors:
     def __init__(self, plan: Plan, spaces: list[int]) -> None:
         """`spaces`: each host's network namespace. Registers the descriptors in `hosts` with `plan.poll`."""
         self.hosts: dict[int, int] = {}  # by descriptor
-        self.files: dict[int, AppendOnly] = {}  # by host
+        self.files: dict[int, AppendOnlyFile] = {}  # by host
         self.missing: list[int] = []  # hosts without a monitor
         self._rings: dict[int, Ring] = {}
         self._epoch = math.inf  # s since 1970, before which nothing is captured
@@ -74,7 +74,7 @@ class Monitors:
             return
         self.hosts[opened.fileno()] = host
         self._rings[host] = Ring(opened, BLOCKS)
-        self.files[host] = AppendOnly(
+        self.files[host] = AppendOnlyFile(
             plan.path / "captures" / f"{host}{AIR}", file_header(RADIOTAP), plan.scenario.run.capture_most
         )
         plan.poll.register(opened, select.EPOLLIN)

@@ -10,10 +10,10 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from roamcast.emulation.clock import Clock
 from roamcast.emulation.runner import check
+from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.sim.involvement import Involvement
-from roamcast.emulation.worlds.sim.world import Simulated, few_collections
+from roamcast.emulation.worlds.sim.world import ScenarioSimulation, reduced_gc
 from roamcast.node.broker import Broker
 from roamcast.topologies import Scenario
 
@@ -30,8 +30,8 @@ def observe(scenario: Scenario, listener: Listener, involvement: Involvement | N
     check(scenario)
     clock = Clock()
     make = Broker if involvement is None else involvement.broker
-    with few_collections():
-        simulated = Simulated(scenario, scenario.movement(), _Told(clock, listener), clock, make_broker=make)
+    with reduced_gc():
+        simulated = ScenarioSimulation(scenario, scenario.movement(), _Told(clock, listener), clock, make_broker=make)
         clock.run(scenario.run.duration)
         simulated.simulation.flush_records()
 

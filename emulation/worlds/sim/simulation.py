@@ -11,9 +11,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from roamcast.emulation.clock import Clock, Timer
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.radio.medium import Capture, Frame, Medium
+from roamcast.emulation.scheduler import Clock, Timer
 from roamcast.mobility import Movement
 from roamcast.node import wire
 from roamcast.node.broker import Broker

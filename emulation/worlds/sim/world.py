@@ -12,10 +12,10 @@ from typing import Protocol
 from roamcast import mobility
 from roamcast.emulation import devices
 from roamcast.emulation.capture.pcap import Captures
-from roamcast.emulation.clock import Clock
 from roamcast.emulation.corruption import Corrupter
-from roamcast.emulation.records import AppendOnly
+from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.rundir import RunDirectory
+from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.workload.driver import Workload
 from roamcast.emulation.worlds.base import Progress, Report, Say, WorldError
 from roamcast.emulation.worlds.sim.simulation import Simulation
@@ -41,7 +41,7 @@ class Recorders(Protocol):
     def flush(self) -> None: ...
 
 
-class Simulated:
+class ScenarioSimulation:
     """Everything that a run in `sim` is made of, wired together and set to begin at time 0."""
 
     def __init__(
@@ -70,7 +70,7 @@ class Simulated:
             recorders.world_records(),
             capture=captures,
             clock=clock,
-            make_broker=devices.maker(scenario.run.seed, roaming, make_broker),
+            make_broker=devices.node_factory(scenario.run.seed, roaming, make_broker),
             off=schedule.late,
         )
         self._follow(schedule, hosts)  # ahead of the workload: a host publishes as it starts, but not as it stops
@@ -125,7 +125,7 @@ class SimRun:
     def __init__(self, scenario: Scenario, movement: mobility.Movement, progress: Report | None) -> None:
         self._scenario, self._movement, self._progress = scenario, movement, progress
         self._clock = Clock()
-        self._simulated: Simulated | None = None
+        self._simulated: ScenarioSimulation | None = None
         self._began = time.perf_counter()
         self.now = self._clock.now
 
@@ -143,14 +143,14 @@ class SimRun:
 
     def run(self, directory: RunDirectory) -> None:
         try:
-            with few_collections():
+            with reduced_gc():
                 self._simulated = self._made(directory)
                 self._clock.run(self._scenario.run.duration)
                 self._simulated.simulation.flush_records()
         except mobility.TooDense as error:
             raise WorldError(str(error)) from None
 
-    def _made(self, directory: RunDirectory) -> Simulated:
+    def _made(self, directory: RunDirectory) -> ScenarioSimulation:
         scenario, hosts = self._scenario, len(self._movement)
         captures = (
             directory.captures(hosts, wire.PORT, EPOCH, scenario.run.capture_most) if scenario.run.capture else None
@@ -160,7 +160,9 @@ class SimRun:
             make_broker = _journaling(
                 {host: directory.journal(host) for host in range(hosts) if host not in scenario.workload.roam}
             )
-        return Simulated(scenario, self._movement, directory, self._clock, self._progress, make_broker, captures)
+        return ScenarioSimulation(
+            scenario, self._movement, directory, self._clock, self._progress, make_broker, captures
+        )
 
     def told(self) -> dict[str, object]:
         """Virtual time is never late; what there is to tell is how fast it went."""
@@ -194,13 +196,13 @@ class Sim:
 WORLD = Sim()
 
 
-def _journaling(journals: dict[int, AppendOnly]) -> Callable[..., Broker]:
+def _journaling(journals: dict[int, AppendOnlyFile]) -> Callable[..., Broker]:
     """Makes brokers that write their inputs to their hosts' journals, all lives of a node in one file."""
     return lambda host, *rest: JournaledBroker(journals[host], host, *rest)
 
 
 @contextmanager
-def few_collections() -> Iterator[None]:
+def reduced_gc() -> Iterator[None]:
     before = gc.get_threshold()
     gc.set_threshold(GC_THRESHOLD, *before[1:])
     try:

@@ -8,29 +8,16 @@ started the program.
 from __future__ import annotations
 
 import errno
-import gzip
-import json
 import os
-import re
 import secrets
 import stat
-import time
-import zlib
-from collections.abc import Mapping
-from functools import lru_cache
-from io import BufferedIOBase
 from pathlib import Path
-from typing import Any
 
-SCRATCH = ".part"  # how the names of files end that are not whole yet
-CHUNK = 1 << 20  # bytes that are read at once
-FINGERPRINT = re.compile(r"([0-9]{1,20}) crc32:[0-9a-f]{8}")  # size, and checksum of all bytes
-SEAL = "crc32"  # key of a JSON file's own checksum
-SETTLED = 3.0  # s after a change of a file from which the next one surely gets another time
+TEMP_SUFFIX = ".part"  # how the names of files end that are not whole yet
 _NEW = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
 
 
-def check_place(path: Path) -> None:
+def check_destination(path: Path) -> None:
     """Raise OSError unless a file may be written here; its strerror says what is in the way and what to do."""
     try:
         there = os.lstat(path).st_mode
@@ -45,12 +32,12 @@ def check_place(path: Path) -> None:
         raise OSError(errno.EEXIST, f"it is {what}; remove it, or choose another name", str(path))
 
 
-def write_whole(path: Path, content: bytes | str) -> None:
+def write_atomic(path: Path, content: bytes | str) -> None:
     """Write all of `content` or nothing. Text is encoded as UTF-8; half of a surrogate pair, which UTF-8 cannot
     encode, becomes a question mark. Raises OSError."""
     data = content.encode(errors="replace") if isinstance(content, str) else content
-    check_place(path)
-    scratch = path.parent / f".{secrets.token_hex(8)}{SCRATCH}"
+    check_destination(path)
+    scratch = path.parent / f".{secrets.token_hex(8)}{TEMP_SUFFIX}"
     try:
         descriptor = os.open(scratch, _NEW, 0o666)
         try:
@@ -64,49 +51,3 @@ def write_whole(path: Path, content: bytes | str) -> None:
             raise
     except OSError as error:  # about the file that was asked for
         raise OSError(error.errno, error.strerror, str(path)) from None
-
-
-def fingerprint(path: Path) -> str | None:
-    """The size of a file and a checksum of all its bytes. None if it is not a file that can be read. A process reads a
-    file again only if it may have changed."""
-    try:
-        now = path.stat()
-        if not stat.S_ISREG(now.st_mode):
-            return None
-        read = _of_file if time.time() - now.st_ctime > SETTLED else _of_file.__wrapped__
-        return read(path, now.st_dev, now.st_ino, now.st_size, now.st_mtime_ns, now.st_ctime_ns)
-    except (OSError, ValueError):  # a name with a null in it
-        return None
-
-
-@lru_cache(maxsize=1 << 16)
-def _of_file(path: Path, *state: int) -> str | None:
-    with path.open("rb") as file:
-        return _summed(file)
-
-
-def fingerprint_unpacked(path: Path, most: int) -> str | None:
-    """The fingerprint of what gzip packed into a file. None if that is damaged, or longer than `most` bytes."""
-    try:
-        with gzip.open(path) as file:
-            return _summed(file, most)
-    except (OSError, EOFError, zlib.error):
-        return None
-
-
-def _summed(file: BufferedIOBase, most: float = float("inf")) -> str | None:
-    size = found = 0
-    while size <= most and (chunk := file.read(CHUNK)):
-        size, found = size + len(chunk), zlib.crc32(chunk, found)
-    return f"{size} crc32:{found:08x}" if size <= most else None
-
-
-def sealed(content: Mapping[str, Any]) -> dict[str, Any]:
-    """The content of a JSON file with a checksum of it, which shows an edit."""
-    rest = {key: value for key, value in content.items() if key != SEAL}
-    return rest | {SEAL: zlib.crc32(json.dumps(rest).encode())}
-
-
-def unbroken(content: Mapping[str, Any]) -> bool:
-    """Whether it has a checksum, and that fits."""
-    return bool(content.get(SEAL) == sealed(content)[SEAL])

@@ -1,4 +1,4 @@
-"""Runs a program with mounts of its own: python -m tests.own_mounts PROGRAM ...
+"""Runs a program with mounts of its own: python -m tests.support.mounts PROGRAM ...
 
 What it mounts is gone with it and seen by nobody else. Root can do it in a chroot, too, whose root is no mount point;
 an ordinary user needs user namespaces, and is root among the mounts.
@@ -14,7 +14,7 @@ import pytest
 
 from roamcast.emulation.linux import kernel
 
-ROOT = Path(__file__).resolve().parents[1]
+ROOT = Path(__file__).resolve().parents[2]
 
 
 def own_mounts(script: str, *arguments: object) -> list[str]:
@@ -31,7 +31,7 @@ def own_mounts(script: str, *arguments: object) -> list[str]:
         os._exit(failed)
     if failed := os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]):
         pytest.skip(f"needs mounts of its own, which this system does not give ({os.strerror(failed)})")
-    return [sys.executable, "-P", "-m", "tests.own_mounts", "sh", "-c", script, "sh", *map(str, arguments)]
+    return [sys.executable, "-P", "-m", "tests.support.mounts", "sh", "-c", script, "sh", *map(str, arguments)]
 
 
 def _enter() -> None:
