@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from roamcast import mobility, topologies
+from roamcast.diagnostics import Diagnostic
 from roamcast.emulation import corruption, rundir, watchdog, worlds
 from roamcast.emulation.radio.propagation import TRUTH_INTERVAL
 from roamcast.emulation.records import DiskFull, is_disk_full
@@ -54,6 +55,11 @@ def notes(scenario: Scenario) -> list[str]:
     mobility.TraceError."""
     told = [*topologies.notes(scenario), *workload_notes(scenario), *few(corruption.notes(scenario))]
     return [*told, *floodrate.notes(scenario), *lint.notes(scenario, told)]
+
+
+def warnings(scenario: Scenario) -> list[Diagnostic]:
+    """Return the warnings about a valid scenario."""
+    return [Diagnostic("node-setting", *note.partition(": ")[::2]) for note in notes(scenario)]
 
 
 def run(

@@ -13,7 +13,28 @@ TRACE_CODES: dict[str, str] = {}
 
 OBSTACLE_CODES: dict[str, str] = {}
 
-SCENARIO_CODES: dict[str, str] = {}
+SCENARIO_CODES: dict[str, str] = {
+    "unused-key": "A key has no effect with the scenario's other settings.",
+    "misplaced-key": "A key below the heading of an event's table has become an attribute of the event.",
+    "replaced-list": "A list of tables replaces the list of the base scenario instead of extending it.",
+    "short-run": "The run is too short for any delivery to be expected.",
+    "window-mismatch": "run.window does not fit the run's duration, warm-up and deadline.",
+    "no-movement": "The run replays a part of the trace in which no host moves.",
+    "mobility-model": "A parameter keeps the mobility model from behaving as the model is defined.",
+    "isolated-hosts": "Hosts are never, or almost never, in range of another host.",
+    "unusable-radio": "The radio loses or delays frames so much that almost nothing is delivered.",
+    "unsupported-rate": "The world's 802.11 radios do not have the given bit rate.",
+    "node-setting": "A value in [node] keeps a protocol from working.",
+    "ineffective-fault": "A fault affects no running host or no existing link.",
+    "unmeasured-healing": "The time to heal from a corruption cannot be measured.",
+    "incomplete-workload": "The workload has publications but no subscriptions, or the reverse.",
+    "unmatched-filter": "No event of the workload matches a subscription.",
+    "unmeasured-events": "A source of events publishes nothing within the measured window.",
+    "unmeasured-subscription": "Events match a subscription, but no delivery is expected there.",
+    "simultaneous-events": "Several hosts publish at the same instant, which inflates the latency.",
+    "oversized-event": "An event does not fit into a queue, cache or buffer of the node.",
+    "overload": "The workload exceeds the channel's capacity or the rate limit of flooding.",
+}
 
 CODES = TRACE_CODES | OBSTACLE_CODES | SCENARIO_CODES
 
@@ -39,5 +60,14 @@ class Diagnostic:
             raise ValueError(f"unknown warning code {self.code!r}")
 
     def __str__(self) -> str:
-        hint = f"; {self.hint}" if self.hint else ""
-        return f"{self.key}: {self.message}{hint} [{self.code}]"
+        return _format(vars(self))
+
+
+def format_stored(entries: object) -> list[str]:
+    """Return one line for each entry of a manifest's "warnings", whose codes may be those of another version."""
+    return [_format(entry) for entry in entries if isinstance(entry, dict)] if isinstance(entries, list) else []
+
+
+def _format(fields: dict[str, object]) -> str:
+    hint = f"; {fields['hint']}" if fields.get("hint") else ""
+    return f"{fields.get('key')}: {fields.get('message')}{hint} [{fields.get('code')}]"
