@@ -1,32 +1,31 @@
-"""`python -m roamcast.cli`: the command `roamcast`, as the launcher starts it and as it is installed.
+"""The entry point of the `roamcast` command.
 
-A Ctrl-C while libraries are being loaded comes out of them as whatever they make of it, a failed import or worse. It
-is reported as what it was.
+A library that is interrupted while it loads may raise any exception. This module reports that as an interrupt.
 """
 
 from __future__ import annotations
 
 import sys
 
-from roamcast.cli import interrupts
+from roamcast.cli import signals
 
 
 def main() -> int:
     try:
-        interrupts.heed()
+        signals.install()
         from roamcast.cli import main as command
 
         return command.main()
     except SystemExit:
         raise
     except BaseException as error:
-        interrupts.settle()
-        if not interrupts.came() and not isinstance(error, KeyboardInterrupt):
+        signals.acknowledge()
+        if not signals.was_interrupted() and not isinstance(error, KeyboardInterrupt):
             raise
         sys.stderr.write("roamcast: interrupted\n")
         return 130
     finally:
-        interrupts.settle()
+        signals.acknowledge()
 
 
 if __name__ == "__main__":

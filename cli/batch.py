@@ -7,8 +7,8 @@ import os
 import sys
 from pathlib import Path
 
-from roamcast.cli.errors import UserError, visible
-from roamcast.cli.progress import say
+from roamcast.cli.console import escape, info, warn
+from roamcast.cli.errors import UserError
 
 FAILED = 1  # exit code: some runs of the batch failed
 
@@ -31,7 +31,7 @@ def run_batch(file: str, out: Path, name: str, at_once: int | None = None) -> in
         given = file if file != "-" else sys.stdin.fileno() if sys.stdin else os.devnull
         with open(given, encoding="utf-8", closefd=isinstance(given, str)) as lines:
             out.mkdir(parents=True, exist_ok=True)
-            failed = batch(lines, out, name, note, at_once, Path(file).parent, lambda units: say(visible(units)))
+            failed = batch(lines, out, name, warn, at_once, Path(file).parent, lambda units: info(escape(units)))
             return FAILED if failed else 0
     except OverlayError as error:
         raise UserError(f"{'standard input' if file == '-' else file}: {error}") from None
@@ -39,8 +39,3 @@ def run_batch(file: str, out: Path, name: str, at_once: int | None = None) -> in
         raise UserError(str(error)) from None
     except OSError as error:
         raise UserError(f"{error.filename or file}: {error.strerror}") from None
-
-
-def note(text: str) -> None:
-    """What a person should know of a scenario that is run."""
-    say(f"note: {text}")

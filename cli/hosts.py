@@ -7,7 +7,7 @@ import os
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from roamcast.cli.progress import say
+from roamcast.cli.console import info
 
 if TYPE_CHECKING:
     from roamcast.topologies.hosts import Naming
@@ -36,7 +36,7 @@ def host_of(run: Path, text: str) -> int:
     if not 0 <= host < naming.count:
         raise UserError(f"{text}: no host of {run}; there are {naming.count}, ids 0 to {naming.count - 1}")
     if naming.twofold:
-        say(f"{text} is {naming.who(host)}: names take precedence over ids")
+        info(f"{text} is {naming.who(host)}: names take precedence over ids")
     return host
 
 

@@ -9,7 +9,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from roamcast.cli.batch import batch_help, note, run_batch
+from roamcast.cli.batch import batch_help, run_batch
+from roamcast.cli.console import warn
 from roamcast.cli.errors import UserError
 
 ABOUT = "run the papers' simulator once: a given tree, links replaced on a schedule"
@@ -75,7 +76,7 @@ def _single(parameters: list[str], as_json: bool) -> int:
         values[key] = value
     chosen = overlay.Parameters.of(values)
     for sentence in chosen.notes():
-        note(sentence)
+        warn(sentence)
     result = overlay.run(chosen)
     if as_json:
         print(json.dumps(result))

@@ -1,88 +1,26 @@
-"""What a command says while it works: how far a run is, or how many of many runs are done, as a bar on a terminal and a
-line now and then in a log; and how much of all this is wanted (`-q`, `-v`).
-
-Results go to stdout. Errors, and notes that change what a number means, stay with `-q`.
-"""
+"""Progress displays: a bar or a live table on a terminal, and occasional lines in a log."""
 
 from __future__ import annotations
 
-import argparse
-import logging
-import sys
+import shutil
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import TYPE_CHECKING, TextIO
+
+from roamcast.cli.console import is_quiet
 
 if TYPE_CHECKING:
     from roamcast.emulation.worlds.base import Progress, Report
 
-LINES = 10  # of a run whose output is no terminal
-STAGES = logging.getLogger("roamcast.stages")  # src/roamcast/util/stages.py
-PROGRESS = logging.getLogger("roamcast.progress")  # likewise
-_quiet = False
+RunCounter = Callable[[int, int, int], None]  # finished, total and failed runs
+LOG_LINES = 10
+HOST_HEADER = f"{'host':<12} {'state':<9} {'epoch':>5} {'neighbors':>9} {'published':>9} {'delivered':>9} {'unsent':>6}"
 
 
-def add_talk(parser: argparse.ArgumentParser) -> None:
-    """The options -q and -v, for a command that talks while it works."""
-    one = parser.add_mutually_exclusive_group()
-    one.add_argument(
-        "-q",
-        "--quiet",
-        action="store_true",
-        help="print only results, errors, and notes that affect how to read a number",
-    )
-    one.add_argument("-v", "--verbose", action="store_true", help="also print each stage and how long it took")
-
-
-@contextmanager
-def talking(args: argparse.Namespace) -> Iterator[None]:
-    """Within, a command talks as much as its options say."""
-    global _quiet
-    _quiet = getattr(args, "quiet", False)
-    heard = _Stages() if getattr(args, "verbose", False) else None
-    if heard is not None:
-        STAGES.addHandler(heard)
-        STAGES.setLevel(logging.INFO)
-    progress = _Progress()
-    PROGRESS.addHandler(progress)
-    PROGRESS.setLevel(logging.INFO if sys.stderr.isatty() else logging.WARNING)
-    try:
-        yield
-    finally:
-        PROGRESS.removeHandler(progress)
-        _quiet = False
-        if heard is not None:
-            STAGES.removeHandler(heard)
-
-
-class _Stages(logging.Handler):
-    def emit(self, record: logging.LogRecord) -> None:
-        print(f"roamcast: {record.getMessage()}", file=sys.stderr, flush=True)
-
-
-class _Progress(logging.Handler):
-    def emit(self, record: logging.LogRecord) -> None:
-        say(record.getMessage())
-
-
-def say(sentence: str) -> None:
-    """A sentence about the work on stderr. What is only under way ends with `...`, and -q leaves it out; all else is a
-    note."""
-    is_work = sentence.endswith("...") and not sentence.startswith("note: ")  # which may end in a shortened text
-    if not (_quiet and is_work):
-        print(sentence if is_work else f"roamcast: {sentence}", file=sys.stderr, flush=True)
-
-
-def hint(sentence: str) -> None:
-    """What to type next, on stdout; -q leaves it out."""
-    if not _quiet:
-        print(sentence)
-
-
-def for_terminal(stream: TextIO) -> AbstractContextManager[Report]:
-    """A context whose value takes emulation.world.Progress now and then."""
-    if _quiet:
+def for_run(stream: TextIO) -> AbstractContextManager[Report]:
+    """Return a context that yields a callback to display the progress of one run."""
+    if is_quiet():
         return nullcontext(lambda progress: None)
     return _bar(stream) if stream.isatty() else _lines(stream)
 
@@ -104,16 +42,16 @@ def _bar(stream: TextIO) -> Iterator[Report]:
 
 @contextmanager
 def _lines(stream: TextIO) -> Iterator[Report]:
-    began = time.monotonic()
-    told = 0.0
+    started = time.monotonic()
+    reported = 0.0
 
     def report(progress: Progress) -> None:
-        nonlocal told
+        nonlocal reported
         share = progress.now / progress.duration
-        if share < told + 1 / LINES:
+        if share < reported + 1 / LOG_LINES:
             return
-        told = share
-        left = (time.monotonic() - began) * (1 / share - 1)
+        reported = share
+        left = (time.monotonic() - started) * (1 / share - 1)
         print(
             f"{progress.now:.0f} of {progress.duration:g} s, {progress.delivered:,} delivered, {left:.0f} s left",
             file=stream,
@@ -123,26 +61,23 @@ def _lines(stream: TextIO) -> Iterator[Report]:
     yield report
 
 
-Counted = Callable[[int, int, int], None]  # runs that ended, of how many, failed ones among them
-
-
-def for_runs(stream: TextIO) -> AbstractContextManager[Counted]:
-    """A context whose value hears of the runs of a sweep, each time that one ends."""
-    if _quiet:
-        return nullcontext(lambda done, whole, failed: None)
-    return _bar_of_runs(stream) if stream.isatty() else _lines_of_runs(stream)
+def for_runs(stream: TextIO) -> AbstractContextManager[RunCounter]:
+    """Return a context that yields a callback to display how many runs have finished."""
+    if is_quiet():
+        return nullcontext(lambda done, total, failed: None)
+    return _runs_bar(stream) if stream.isatty() else _runs_lines(stream)
 
 
 @contextmanager
-def _bar_of_runs(stream: TextIO) -> Iterator[Counted]:
+def _runs_bar(stream: TextIO) -> Iterator[RunCounter]:
     from tqdm import tqdm
 
     layout = "{percentage:3.0f}% |{bar}| {n} of {total} runs{postfix}, {remaining} left"
     with tqdm(total=1, file=stream, bar_format=layout, leave=False, dynamic_ncols=True) as bar:
 
-        def report(done: int, whole: int, failed: int) -> None:
-            if done < bar.n or whole != bar.total:  # the next ones, where a stopping rule asks for more
-                bar.reset(whole)
+        def report(done: int, total: int, failed: int) -> None:
+            if done < bar.n or total != bar.total:  # a stopping rule asked for more runs
+                bar.reset(total)
             if failed:
                 bar.set_postfix_str(f"{failed} failed", refresh=False)
             bar.update(done - bar.n)
@@ -151,20 +86,47 @@ def _bar_of_runs(stream: TextIO) -> Iterator[Counted]:
 
 
 @contextmanager
-def _lines_of_runs(stream: TextIO) -> Iterator[Counted]:
-    began, told = time.monotonic(), 0.0
+def _runs_lines(stream: TextIO) -> Iterator[RunCounter]:
+    started, reported = time.monotonic(), 0.0
 
-    def report(done: int, whole: int, failed: int) -> None:
-        nonlocal began, told
+    def report(done: int, total: int, failed: int) -> None:
+        nonlocal started, reported
         if not done:
-            began, told = time.monotonic(), 0.0
-        elif done / whole >= told + 1 / LINES or done == whole:
-            told = done / whole
-            left = (time.monotonic() - began) * (whole / done - 1)
+            started, reported = time.monotonic(), 0.0
+        elif done / total >= reported + 1 / LOG_LINES or done == total:
+            reported = done / total
+            left = (time.monotonic() - started) * (total / done - 1)
             print(
-                f"{done} of {whole} runs{f', {failed} failed' if failed else ''}, {left:.0f} s left",
+                f"{done} of {total} runs{f', {failed} failed' if failed else ''}, {left:.0f} s left",
                 file=stream,
                 flush=True,
             )
 
     yield report
+
+
+@contextmanager
+def for_hosts(stream: TextIO, names: list[str]) -> Iterator[Report]:
+    """Yield a callback that displays one row per host of a real-time run. A terminal is updated in place."""
+    height = 0
+
+    def report(progress: Progress) -> None:
+        nonlocal height
+        lines = [f"{progress.now:.0f} of {progress.duration:g} s, {progress.delivered:,} delivered", HOST_HEADER]
+        rows = [_host_row(name, host) for name, host in zip(names, progress.hosts or (), strict=False)]
+        max_rows = shutil.get_terminal_size().lines - len(lines) - 2 if stream.isatty() else len(rows)
+        if len(rows) > max_rows:
+            rows[max_rows:] = [f"and {len(rows) - max_rows} more hosts"]
+        lines += rows
+        erase = f"\x1b[{height}F\x1b[J" if stream.isatty() and height else ""
+        print(erase + "\n".join(lines), file=stream, flush=True)
+        height = len(lines)
+
+    yield report
+
+
+def _host_row(name: str, host: Mapping[str, object]) -> str:
+    return (
+        f"{name[:12]:<12} {host['state']:<9} {host['epoch']:>5} {host['neighbors']:>9} {host['published']:>9} "
+        f"{host['delivered']:>9} {host['unsent']:>6}"
+    )

@@ -6,7 +6,7 @@ import argparse
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from roamcast.cli.arguments import assignments, number, whole
+from roamcast.cli.arguments import assignments, integer, number
 from roamcast.cli.errors import UserError
 
 if TYPE_CHECKING:
@@ -36,11 +36,11 @@ def add_model(parser: argparse.ArgumentParser) -> None:
         metavar="KEY=VALUE",
         help="a parameter as in a scenario's [mobility] table, such as x=600 (repeatable; see docs/scenario.md)",
     )
-    parser.add_argument("--hosts", type=whole(1, MOST_HOSTS), required=True, metavar="N", help="number of hosts")
+    parser.add_argument("--hosts", type=integer(1, MOST_HOSTS), required=True, metavar="N", help="number of hosts")
     parser.add_argument(
         "--duration", type=number(0.001, 1e7, "seconds"), required=True, metavar="SECONDS", help="length of the trace"
     )
-    parser.add_argument("--seed", type=whole(0, LARGEST), default=1, metavar="N", help="as run.seed (default: 1)")
+    parser.add_argument("--seed", type=integer(0, LARGEST), default=1, metavar="N", help="as run.seed (default: 1)")
     parser.add_argument(
         "--origin",
         type=number(-180, 180, "degrees"),

@@ -7,8 +7,7 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING
 
-from roamcast.cli.errors import visible
-from roamcast.cli.progress import say
+from roamcast.cli.console import escape, info
 
 if TYPE_CHECKING:
     from roamcast.mobility import Movement
@@ -53,7 +52,7 @@ def with_output_flags(sentence: str) -> str:
 def say_units(scenarios: Iterable[Scenario]) -> None:
     """Say once for each trace, and each way to read it, which units are assumed. Raises mobility.TraceError."""
     for line in dict.fromkeys(filter(None, (one.units() for one in scenarios))):
-        say(visible(line))
+        info(escape(line))
 
 
 def units(movement: Movement) -> list[str]:

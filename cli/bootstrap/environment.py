@@ -22,7 +22,7 @@ import threading
 import time
 from pathlib import Path
 
-from roamcast.cli import interrupts
+from roamcast.cli import signals
 from roamcast.cli.bootstrap import debian, java
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -68,7 +68,7 @@ class Failed(Exception):
 def main(wanted: str) -> int:
     """Set up what the launcher lacks: `environment`, or only `java`. Returns the exit code, 0 if the launcher may go
     on."""
-    interrupts.heed()
+    signals.install()
     try:
         with _guard():
             started = time.monotonic()
@@ -85,7 +85,7 @@ def main(wanted: str) -> int:
         _say(f"set-up failed: {error}.")
         return 1
     except KeyboardInterrupt:
-        interrupts.settle()
+        signals.acknowledge()
         _say("set-up was stopped; the next start begins again.")
         return 130
     except OSError as error:

@@ -5,8 +5,7 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from roamcast.cli.arguments import add_master
-from roamcast.cli.progress import add_talk
+from roamcast.cli.arguments import add_master, add_verbosity
 
 HELP = "analyse recorded runs: tables, report, delivery table"
 
@@ -38,7 +37,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "as .json or .csv, or one report of all runs, as .html",
     )
     add_master(parser)
-    add_talk(parser)
+    add_verbosity(parser)
 
 
 def run(args: Arguments) -> int:

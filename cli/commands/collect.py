@@ -7,8 +7,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from roamcast.cli.batch import note
-from roamcast.cli.progress import add_talk, hint
+from roamcast.cli.arguments import add_verbosity
+from roamcast.cli.console import hint, warn
 
 if TYPE_CHECKING:
     from roamcast.emulation.field.collect import Collected
@@ -46,7 +46,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="walk to use if the records hold several; walks are numbered by start time and listed at the end "
         "(default: the walk with the most nodes, or the longest of those)",
     )
-    add_talk(parser)
+    add_verbosity(parser)
 
 
 def run(args: Arguments) -> int:
@@ -60,7 +60,7 @@ def run(args: Arguments) -> int:
     try:
         file = None if args.config is None else read(args.config)
         if file is not None and file.scenario:
-            note(f"{args.config}: this is a scenario; only its table [node] and its radio's rates count, not [run]")
+            warn(f"{args.config}: this is a scenario; only its table [node] and its radio's rates count, not [run]")
         config = None if file is None else file.config
         if file is not None and "keys" in file.keys:  # the report must say that the nodes had a group key
             config = replace(file.config, secret=STAND_IN)

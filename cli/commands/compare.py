@@ -6,8 +6,8 @@ import argparse
 from pathlib import Path
 
 from roamcast.cli.commands.run import INVALID
-from roamcast.cli.errors import UserError, visible
-from roamcast.cli.progress import say
+from roamcast.cli.console import escape, info
+from roamcast.cli.errors import UserError
 
 HELP = "compare runs of one scenario and separate real differences from noise"
 
@@ -52,8 +52,8 @@ def run(args: Arguments) -> int:
     try:
         if args.out is not None:
             means.check_name(args.out, (*means.FORMATS, means.PAGE))
-        found = compare.compare(args.runs, args.right, say, __version__)
-        print(visible("\n\n".join(map(compare.table, found))))
+        found = compare.compare(args.runs, args.right, info, __version__)
+        print(escape("\n\n".join(map(compare.table, found))))
         if args.out is not None and args.out.suffix == means.PAGE:
             from roamcast.analysis import several
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from roamcast.cli.progress import say
+from roamcast.cli.console import info
 
 HELP = "print a capture, or write the dissector for Wireshark"
 
@@ -27,10 +27,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
+    from roamcast.cli.console import print_lines
     from roamcast.cli.dissecttext import lines
     from roamcast.cli.errors import UserError
     from roamcast.cli.hosts import whose
-    from roamcast.cli.output import print_lines
     from roamcast.emulation.capture import dissect
     from roamcast.util.atomic_write import write_atomic
 
@@ -40,7 +40,7 @@ def run(args: Arguments) -> int:
             print(f"{args.out}: written; for example: tshark -X lua_script:{args.out} -r captures/0.pcap")
         elif args.capture is not None:  # one of the two is required
             if told := whose(args.capture):
-                say(told)
+                info(told)
             print_lines(lines(args.capture))
     except OSError as error:
         cure = (

@@ -5,8 +5,8 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from roamcast.cli.arguments import add_master
-from roamcast.cli.progress import add_talk, say
+from roamcast.cli.arguments import add_master, add_verbosity
+from roamcast.cli.console import info
 
 HELP = "show who heard whom, losses and airtime, from captures alone"
 
@@ -31,7 +31,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--out", type=Path, metavar="DIR", help="also write all rows of the tables, as Parquet, into this new folder"
     )
     add_master(parser)
-    add_talk(parser)
+    add_verbosity(parser)
 
 
 def run(args: Arguments) -> int:
@@ -42,7 +42,7 @@ def run(args: Arguments) -> int:
     from roamcast.node import __version__
 
     try:
-        for text in captured.tell(args.what, __version__, args.out, args.master, say):
+        for text in captured.tell(args.what, __version__, args.out, args.master, info):
             print(text)
     except AnalysisError as error:
         raise UserError(str(error)) from None

@@ -5,8 +5,8 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
+from roamcast.cli.console import info
 from roamcast.cli.errors import UserError
-from roamcast.cli.progress import say
 
 HELP = "build the kernel for 802.11 in virtual time, or run a command in it"
 
@@ -66,10 +66,10 @@ def build(name: str) -> Path:
         line = f"{what}: {int(share * 10) * 10} % ..." if share >= 0.1 else f"{what} ..."
         if line not in shown:
             shown.add(line)
-            say(line)
+            info(line)
 
     try:
-        cache.build(cache.KINDS[name], say, step)
+        cache.build(cache.KINDS[name], info, step)
     except GuestError as error:
         raise UserError(str(error)) from None
     return cache.folder(cache.KINDS[name])

@@ -5,8 +5,8 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from roamcast.cli.arguments import add_master
-from roamcast.cli.progress import add_talk, say
+from roamcast.cli.arguments import add_master, add_verbosity
+from roamcast.cli.console import info
 
 HELP = "read the records and captures of runs into tables, once"
 
@@ -25,7 +25,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("runs", type=Path, nargs="+", metavar="RUN", help="run directory, with or without captures")
     add_master(parser)
-    add_talk(parser)
+    add_verbosity(parser)
 
 
 def run(args: Arguments) -> int:
@@ -36,7 +36,7 @@ def run(args: Arguments) -> int:
     from roamcast.node import __version__
 
     try:
-        for told in captured.ingest(args.runs, __version__, args.master, say):
+        for told in captured.ingest(args.runs, __version__, args.master, info):
             print(told)
     except AnalysisError as error:
         raise UserError(str(error)) from None

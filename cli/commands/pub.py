@@ -8,8 +8,8 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, TextIO
 
+from roamcast.cli.console import info
 from roamcast.cli.hosts import AtNode, add_node, control_of, unreachable
-from roamcast.cli.progress import say
 from roamcast.cli.variables import unexpanded
 
 if TYPE_CHECKING:
@@ -87,7 +87,7 @@ def run(args: Arguments) -> int:
     if not common and not args.lines:
         raise UserError("found no attribute; give one, such as kind=temp, or -l to read lines")
     for note in (*doubts(common), *_unfilled(common)):
-        say(note)
+        info(note)
     try:
         with Client(control_of(args)) as client:
             _advertise(client, args.advertise)
@@ -101,7 +101,7 @@ def run(args: Arguments) -> int:
 def _advertise(client: Client, filters: list[str]) -> None:
     routed = [client.advertise(text) for text in filters]
     if not all(routed):
-        say('the node has advertisements = "off", so --advertise only checks the events')
+        info('the node has advertisements = "off", so --advertise only checks the events')
 
 
 def _publish(client: Client, attributes: Attributes, args: Arguments) -> None:
@@ -112,7 +112,7 @@ def _publish(client: Client, attributes: Attributes, args: Arguments) -> None:
     recorded = client.unrecorded == before
     print(json.dumps({"event": event, "recorded": recorded}) if args.as_json else event, flush=args.lines)
     if not recorded:
-        say("the event is published, but the node could not record it (is its disk full?)")
+        info("the event is published, but the node could not record it (is its disk full?)")
 
 
 def events(common: Attributes, lines: TextIO) -> Iterator[Attributes]:
@@ -133,9 +133,9 @@ def events(common: Attributes, lines: TextIO) -> Iterator[Attributes]:
             except UserError as error:
                 raise UserError(f"line {number}: {error}; the lines before it are published") from None
             for note in _json_doubts(own, told) if is_json else _new_doubts(line, own, told):
-                say(f"line {number}: {note}")
+                info(f"line {number}: {note}")
             if number > 1 and not is_json and not line.endswith("\n"):  # `printf` gives a single line none
-                say(f"line {number}: it has no line end, so it may be cut short; end every line")
+                info(f"line {number}: it has no line end, so it may be cut short; end every line")
             yield common | own
     except UnicodeDecodeError:
         raise UserError("standard input: found a line that is not UTF-8; give text") from None

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from roamcast.node.settings import File
     from roamcast.node.wireless import Interface, Network, Step
 
-from roamcast.cli.arguments import number, whole
+from roamcast.cli.arguments import integer, number
 
 HELP = "put a radio into an ad hoc or mesh network, or restore it"
 PATIENCE = 10.0  # s that one command may take
@@ -44,7 +44,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     network = parser.add_mutually_exclusive_group()
     network.add_argument("--ibss", metavar="NAME", help="join or start this ad hoc network")
     network.add_argument("--mesh", metavar="NAME", help="join or start this 802.11s mesh; the mesh does not forward")
-    parser.add_argument("--channel", type=whole(1, 233, "a channel"), help="channel, the same at every node, such as 1")
+    parser.add_argument(
+        "--channel", type=integer(1, 233, "a channel"), help="channel, the same at every node, such as 1"
+    )
     parser.add_argument(
         "--address",
         metavar="ADDRESS/LENGTH",

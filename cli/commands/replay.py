@@ -11,8 +11,8 @@ from itertools import zip_longest
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from roamcast.cli.console import info
 from roamcast.cli.errors import UserError
-from roamcast.cli.progress import say
 
 if TYPE_CHECKING:
     from roamcast.node.keyring import Keyring
@@ -53,15 +53,15 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     """0: done, or the records are the same; 1: they differ."""
+    from roamcast.cli.console import print_lines
     from roamcast.cli.hosts import whose
-    from roamcast.cli.output import print_lines
     from roamcast.node.journal import JournalError, NoJournal, replay
     from roamcast.node.shell.logs import pieces
 
     if told := whose(args.journal):
-        say(told)
+        info(told)
     if earlier := pieces(args.journal):
-        say(
+        info(
             f"{args.journal}: earlier lives are in files of their own, up to {earlier[-1].name}; replay them one by one"
         )
     until = float("inf") if args.until is None else args.until
@@ -69,11 +69,11 @@ def run(args: Arguments) -> int:
         raise UserError(f"--until {until:g}: it takes a number of seconds, 0 or more")
     try:
         if args.until is not None and (where := _passed_over(args.journal, until)):
-            say(
+            info(
                 f"{where}: a life restarts the clock here, and --until stops in an earlier one; to replay it, copy "
                 "the lines from here on into a file of their own"
             )
-        replayed = _until(replay(args.journal, say, _keys(args.keys) if args.keys else None), until)
+        replayed = _until(replay(args.journal, info, _keys(args.keys) if args.keys else None), until)
         if args.check is not None:
             return _check(replayed, _Originals(args.check), until)
         print_lines(map(json.dumps, replayed))
@@ -134,7 +134,7 @@ class _Originals:
         from roamcast.node.journal import JournalError, read_lines
         from roamcast.node.shell.kinds import of_the_shell
 
-        for self.where, record in read_lines(self.path, "a record", say):
+        for self.where, record in read_lines(self.path, "a record", info):
             if not isinstance(record.get("t"), int | float):
                 raise JournalError(f"{self.where}: not a record; restore the file from a copy")
             if record.get("kind") in GAPS:

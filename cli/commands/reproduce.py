@@ -10,9 +10,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from roamcast.cli import overlay_run
+from roamcast.cli.arguments import add_verbosity
+from roamcast.cli.console import raw
 from roamcast.cli.errors import UserError
-from roamcast.cli.progress import add_talk, for_runs
-from roamcast.cli.terminal import raw
+from roamcast.cli.progress import for_runs
 
 if TYPE_CHECKING:
     from roamcast.emulation.reproduction.evaluation import Evaluation
@@ -106,7 +107,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
             help="folder for the results, figures and page; existing runs are not repeated (default: "
             f"reproduction/{name})",
         )
-        add_talk(paper)
+        add_verbosity(paper)
     overlay_run.add_arguments(what.add_parser("overlay", help=overlay_run.ABOUT, description=overlay_run.ABOUT))
 
 

@@ -11,11 +11,10 @@ from contextlib import AbstractContextManager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from roamcast.cli.arguments import add_master, assignments, one_seed, whole
-from roamcast.cli.batch import batch_help, note, run_batch
+from roamcast.cli.arguments import add_master, add_verbosity, assignments, integer
+from roamcast.cli.batch import batch_help, run_batch
+from roamcast.cli.console import info, raw, warn
 from roamcast.cli.errors import INTERRUPTED, UserError
-from roamcast.cli.progress import add_talk, say
-from roamcast.cli.terminal import raw
 from roamcast.cli.tracetext import say_units
 
 if TYPE_CHECKING:
@@ -83,9 +82,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="run netns, hwsim or mininet in a guest kernel whose clock waits for the nodes (see `roamcast guest`); "
         "automatic for hwsim and mininet if mac80211_hwsim cannot be loaded",
     )
-    parser.add_argument(
-        "--seed", type=one_seed, metavar="N", help="seed of all random streams (default: the scenario's)"
-    )
+    parser.add_argument("--seed", type=int, metavar="N", help="seed of all random streams (default: the scenario's)")
     parser.add_argument(
         "--seeds",
         metavar="LIST",
@@ -94,7 +91,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "-j",
         dest="at_once",
-        type=whole(1, 4096, "runs at once"),
+        type=integer(1, 4096, "runs at once"),
         metavar="N",
         help="with --seeds or --batch: number of parallel runs, in sim (default: one per processor)",
     )
@@ -114,7 +111,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument(
         "--capture-most",
-        type=whole(1024, 10**15, "bytes"),
+        type=integer(1024, 10**15, "bytes"),
         metavar="BYTES",
         help="limit each radio's pcap to this size; the run's notes report any that reach it",
     )
@@ -134,7 +131,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--cli", action="store_true", help="open Mininet-WiFi's prompt during the run (world mininet)")
     parser.add_argument("--no-analysis", action="store_true", help="record only; `roamcast analyse` does the rest")
     add_master(parser, " for the analysis")
-    add_talk(parser)
+    add_verbosity(parser)
 
 
 def run(args: Arguments) -> int:
@@ -198,11 +195,11 @@ def _measure(args: Arguments, path: Path) -> int:
         raise UserError(f"{path}: {error}") from None
     say_units([scenario])
     for sentence in (before := notes(scenario)):
-        note(sentence)
+        warn(sentence)
     found = Measure().measured(scenario, before)
     print(json.dumps(found), flush=True)
     for sentence in found["notes"][len(before) :]:
-        note(sentence)
+        warn(sentence)
     return 0
 
 
@@ -251,7 +248,7 @@ def _seeds(args: Arguments) -> tuple[int, ...]:
     except ValueError as error:
         raise UserError(f"--seeds: {error}") from None
     if said := doubt(found):
-        note(f"--seeds: {said}")
+        warn(f"--seeds: {said}")
     return found
 
 
@@ -277,7 +274,7 @@ def _run_seeds(args: Arguments, file: Path, seeds: tuple[int, ...]) -> int:
         )
     say_units([scenario])
     for sentence in (*_allowed_in_vain(args, scenario), *runner.notes(scenario)):
-        note(sentence)
+        warn(sentence)
     try:
         with for_runs(raw(sys.stderr)) as report:
             made, failed = several.run(scenario, seeds, args.out, report, args.at_once, args.master)
@@ -312,7 +309,7 @@ def _run(args: Arguments, file: Path) -> int:
     if args.watch and scenario.run.world == "sim":
         raise UserError("--watch: the simulator ends before you could look; use it for runs in real time")
     for sentence in (*_allowed_in_vain(args, scenario), *runner.notes(scenario)):
-        note(sentence)
+        warn(sentence)
     if not args.no_analysis and scenario.run.world == "sim":  # in real time the machine is for the nodes
         from roamcast import analysis
 
@@ -332,7 +329,7 @@ def _run(args: Arguments, file: Path) -> int:
         analyse([path], args.master)  # which tells the notes, too
     else:
         for sentence in manifest["fidelity"].get("notes", ()):
-            note(sentence)
+            warn(sentence)
     if manifest["outcome"] == "complete":
         return INVALID if manifest["fidelity"].get("valid") is False else 0
     return INTERRUPTED if manifest["outcome"] == "interrupted" else CUT_SHORT
@@ -346,13 +343,13 @@ def _allowed_in_vain(args: Arguments, scenario: Scenario) -> list[str]:
 
 def _display(args: Arguments, scenario: Scenario, out: Path) -> AbstractContextManager[Report]:
     """What the terminal shows during the run: Mininet-WiFi's prompt, a line per host, or the progress."""
-    from roamcast.cli import progress, prompt, watch
+    from roamcast.cli import progress, prompt
 
     if scenario.mininet and scenario.mininet.cli:
         _refuse_beside("--cli", args, only=("watch",))
         return prompt.for_run(out)
     screen = raw(sys.stderr)
-    return watch.for_terminal(screen, scenario.names) if args.watch else progress.for_terminal(screen)
+    return progress.for_hosts(screen, scenario.names) if args.watch else progress.for_run(screen)
 
 
 def load(path: Path, overrides: dict[str, object], sets: Sequence[str] = ()) -> Scenario:
@@ -436,7 +433,7 @@ def _record(
         world = choose(scenario.run.world, virtual_time)
     try:
         with progress as report:
-            path = runner.run(scenario, out, report, say, world)
+            path = runner.run(scenario, out, report, info, world)
     except (RunDirError, mobility.TraceError, WorldError) as error:
         raise UserError(str(error)) from None
     except OSError as error:
@@ -500,7 +497,7 @@ def analyse(paths: list[Path], master: str | None, out: Path | None = None) -> b
     try:
         if out is not None:
             means.check_name(out, (*means.FORMATS, means.PAGE))
-        summary = analysis.analyse(paths, master, say, __version__)
+        summary = analysis.analyse(paths, master, info, __version__)
         if out is not None and out.suffix == means.PAGE:
             from roamcast.analysis import several
 

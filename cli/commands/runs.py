@@ -14,8 +14,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from roamcast.cli.arguments import number, whole
-from roamcast.cli.progress import say
+from roamcast.cli.arguments import integer, number
+from roamcast.cli.console import info
 
 HELP = "list, show and remove run directories"
 FOLDER = Path("runs")
@@ -96,7 +96,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--invalid", action="store_true", help="only runs that are not valid, failed or were cut short")
     parser.add_argument(
-        "--keep", type=whole(0, 10**6, "runs"), metavar="N", help="for remove: keep the latest N of the selected runs"
+        "--keep", type=integer(0, 10**6, "runs"), metavar="N", help="for remove: keep the latest N of the selected runs"
     )
     parser.add_argument("--captures", action="store_true", help="for remove: delete only the captures")
     parser.add_argument("--yes", action="store_true", help="for remove: do not ask for confirmation")
@@ -190,9 +190,9 @@ def _chosen(args: Arguments) -> list[Found]:
         found = [one for one in looked.values() if one is not None]
         for path in (path for path, one in looked.items() if one is None and not path.is_symlink()):
             if all(map(os.path.exists, (path / "scenario.toml", path / "nodes"))):
-                say(f"{path}: left out, because its manifest.json is missing or damaged")
+                info(f"{path}: left out, because its manifest.json is missing or damaged")
             elif any(look(manifest.parent) for manifest in path.glob("*/manifest.json")):
-                say(f"{path}: the runs in it are left out; use --folder {path} to see them")
+                info(f"{path}: the runs in it are left out; use --folder {path} to see them")
     now = datetime.now(UTC)
     return sorted(
         (
@@ -214,7 +214,7 @@ def _remove(args: Arguments) -> int:
     if args.keep is not None:
         found = found[: max(len(found) - args.keep, 0)]
     for one in (one for one in found if one.state == "running"):
-        say(f"{one.path}: still running, or was killed; not removed (if nothing runs there, remove it by hand)")
+        info(f"{one.path}: still running, or was killed; not removed (if nothing runs there, remove it by hand)")
     found = [one for one in found if one.state != "running" and (not args.captures or one.parts["captures"])]
     if not found:
         print("no run to remove")
@@ -230,7 +230,7 @@ def _remove(args: Arguments) -> int:
         return FAILED
     left = [str(one.path) for one in found if not _gone(one.path / "captures" if args.captures else one.path)]
     for path in left:
-        say(f"{path}: could not be removed completely")
+        info(f"{path}: could not be removed completely")
     print(f"removed {what}" if not left else f"removed {len(found) - len(left)} of {len(found)}")
     return FAILED if left else 0
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from roamcast.cli import interrupts
-from roamcast.cli.arguments import whole
+from roamcast.cli import signals
+from roamcast.cli.arguments import integer
 from roamcast.cli.errors import UserError
 
 HELP = "show a folder of runs in a local browser"
@@ -30,7 +30,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument(
         "--port",
-        type=whole(0, 65535, "a port"),
+        type=integer(0, 65535, "a port"),
         default=PORT,
         metavar="N",
         help=f"port on 127.0.0.1; 0 for any free port (default: {PORT})",
@@ -54,7 +54,7 @@ def run(args: Arguments) -> int:
             )
             serving.serve_forever()
         except KeyboardInterrupt:
-            interrupts.settle()
+            signals.acknowledge()
         except OSError as error:
             raise UserError(f"{args.folder}: cannot be read: {error.strerror}") from None
     return 0

@@ -7,11 +7,10 @@ import re
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from roamcast.cli import interrupts
-from roamcast.cli.arguments import number, whole
+from roamcast.cli import signals
+from roamcast.cli.arguments import integer, number
+from roamcast.cli.console import has_reader, info
 from roamcast.cli.hosts import AtNode, add_node, control_of, unreachable
-from roamcast.cli.output import is_read
-from roamcast.cli.progress import say
 from roamcast.cli.variables import unexpanded
 
 if TYPE_CHECKING:
@@ -35,7 +34,7 @@ class Arguments(AtNode):
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     add_node(parser)
-    parser.add_argument("-C", dest="count", type=whole(1, 10**9, "events"), metavar="N", help="exit after N events")
+    parser.add_argument("-C", dest="count", type=integer(1, 10**9, "events"), metavar="N", help="exit after N events")
     parser.add_argument(
         "-W",
         dest="seconds",
@@ -79,15 +78,15 @@ def run(args: Arguments) -> int:
                 taken = client.subscribe(text)
                 print(f"subscribed: {taken}", file=sys.stderr, flush=True)
                 for doubt in doubts(text):
-                    say(doubt)
+                    info(doubt)
             seen, deadline = 0, None if args.seconds is None else time.monotonic() + args.seconds
-            while is_read() and (args.count is None or seen < args.count):
+            while has_reader() and (args.count is None or seen < args.count):
                 event = client.receive(None if deadline is None else max(deadline - time.monotonic(), 0.0))
                 if event is None or deadline is not None and time.monotonic() > deadline:
                     expired = True
                     if event is not None:
                         unread = _events(1 + _unread(client, args.filters))
-                        say(f"{unread} not printed: still waiting when -W expired; read faster, or wait longer")
+                        info(f"{unread} not printed: still waiting when -W expired; read faster, or wait longer")
                     return 0 if seen and args.count is None else FAILED
                 seen += 1
                 print(_line(event), flush=True)
@@ -95,7 +94,7 @@ def run(args: Arguments) -> int:
     except ClientError as error:
         raise UserError(unreachable(args, error)) from None
     except KeyboardInterrupt:
-        interrupts.settle()
+        signals.acknowledge()
         return 0
     finally:
         if lost:

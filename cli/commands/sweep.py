@@ -8,10 +8,10 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from roamcast.cli.arguments import add_master, whole
-from roamcast.cli.errors import UserError, visible
-from roamcast.cli.progress import add_talk, for_runs, hint, say
-from roamcast.cli.terminal import raw
+from roamcast.cli.arguments import add_master, add_verbosity, integer
+from roamcast.cli.console import escape, hint, info, raw, warn
+from roamcast.cli.errors import UserError
+from roamcast.cli.progress import for_runs
 from roamcast.cli.tracetext import say_units
 
 if TYPE_CHECKING:
@@ -47,7 +47,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="folder for the table and one file per run; existing runs are not repeated (default: studies/NAME)",
     )
     add_engine(parser)
-    add_talk(parser)
+    add_verbosity(parser)
     parser.epilog = (
         "exit codes: 0 done; 1 some runs failed or violated safety, and the table names them; 2 nothing "
         "was started; 130 Ctrl-C"
@@ -59,7 +59,7 @@ def add_engine(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "-j",
         dest="at_once",
-        type=whole(1, MOST_AT_ONCE, "runs at once"),
+        type=integer(1, MOST_AT_ONCE, "runs at once"),
         metavar="N",
         help="number of parallel runs (default: one per processor)",
     )
@@ -75,7 +75,7 @@ def run(args: Arguments) -> int:
 
     study = load(args.study)
     check_analysis(args.master)
-    say(f"{study.name}: {counted(study)} ...")
+    info(f"{study.name}: {counted(study)} ...")
     out = args.out or Path("studies") / study.name
     try:
         with for_runs(raw(sys.stderr)) as report:
@@ -96,7 +96,7 @@ def load(path: Path) -> Study:
         found = study.load(path)
         say_units(setting.scenario for setting in found.settings)
         for note in notes(found):
-            say(f"note: {visible(note)}")
+            warn(note)
     except (topologies.ScenarioError, StudyError) as error:
         raise UserError(str(error)) from None
     except WorkloadError as error:
@@ -144,7 +144,7 @@ def _tell(study: Study, found: Outcome, out: Path) -> int:
         "notes",
     )
     for note in alike(found.table):
-        print(visible(f"note: {note}"), file=sys.stderr)
+        print(escape(f"note: {note}"), file=sys.stderr)
     print(f"Table: {out / 'runs.parquet'}, {out / 'runs.csv'} ({len(found.table.rows)} rows; columns.csv has units)")
     hint(f"Draw it: roamcast plot {out}")
     return SHORT if failed or wrong else 0
@@ -152,6 +152,6 @@ def _tell(study: Study, found: Outcome, out: Path) -> int:
 
 def _first(what: str, said: list[str], column: str) -> None:
     for text in said[:MOST_TOLD]:
-        print(visible(f"{what}: {text}"), file=sys.stderr)
+        print(escape(f"{what}: {text}"), file=sys.stderr)
     if more := len(said[MOST_TOLD:]):
         print(f"{what}: and {more} more, in the table ({column})", file=sys.stderr)

@@ -13,7 +13,7 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
-from roamcast.cli.arguments import whole
+from roamcast.cli.arguments import integer
 
 HELP = "run the test suite; other arguments go to pytest"
 ROOT = Path(__file__).resolve().parents[2]
@@ -82,13 +82,13 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument(
         "--sample",
-        type=whole(1, 10000),
+        type=integer(1, 10000),
         metavar="N",
         help="with --mutants: use N random operator mutations, chosen by the seed, instead of the named ones",
     )
     parser.add_argument(
         "--seed",
-        type=whole(0, 2**32 - 1),
+        type=integer(0, 2**32 - 1),
         metavar="N",
         help="seed for the test order and the examples (default: a new one)",
     )

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 from roamcast.cli import tracemodel, tracetext
 from roamcast.cli.arguments import number
+from roamcast.cli.console import print_error
 from roamcast.cli.errors import UserError
-from roamcast.cli.output import complain
 
 if TYPE_CHECKING:
     from roamcast.mobility import Movement
@@ -173,9 +173,9 @@ def _contacts(args: Arguments) -> None:
     start, end = period(movement)
     contacts = movement.contacts(args.range or math.inf, start, end)
     if (start, end) != (0, movement.duration):
-        complain(f"note: contacts are listed from {start:.15g} to {end:.15g} s")
+        print_error(f"note: contacts are listed from {start:.15g} to {end:.15g} s")
     for line in (*tracetext.units(movement), *tracetext.uncounted(movement), *tracetext.remarks(movement)):
-        complain(line)
+        print_error(line)
     table, names = csv.writer(sys.stdout, lineterminator="\n"), movement.names
     table.writerow(("host1", "host2", "start", "end"))
     table.writerows((names[i], names[j], up, down) for i, j, up, down in contacts.tolist())
@@ -216,7 +216,7 @@ def _read(args: Arguments) -> Movement:
     if movement.links is not None and args.range is not None:
         raise UserError(f"--range: {args.source} is a contact trace, which has no positions; leave the range out")
     if "origin" in options and not movement.projected and args.action in ("contacts", "plot"):
-        complain("note: --origin: has no effect here, because the trace is in meters")
+        print_error("note: --origin: has no effect here, because the trace is in meters")
     return movement
 
 

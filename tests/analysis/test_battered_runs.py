@@ -9,7 +9,7 @@ import re
 import pytest
 
 from roamcast.analysis import AnalysisError, analyse
-from roamcast.cli.errors import visible
+from roamcast.cli.console import escape
 from tests.analysis.rundirs import network
 
 EVIL = '</script><script>document.title="had"</script><img src=x onerror="alert(1)">\u2028{{7*7}}\x1b[31m'
@@ -57,7 +57,7 @@ def test_damaged_records_are_left_out_and_the_rest_is_analysed(tmp_path, spark, 
     assert (path / "report.html").is_file() and 0 <= summary.numbers[0]["ratio"] <= 1
     told = "; ".join(summary.notes)
     assert "are not records" in told and "unknown kinds" in told
-    assert "\x1b" not in visible(summary.table())
+    assert "\x1b" not in escape(summary.table())
 
 
 def test_hostile_texts_stay_texts_in_the_report(tmp_path, spark):

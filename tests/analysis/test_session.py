@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import argparse
 import os
 import signal
 import socket
@@ -20,7 +19,7 @@ from roamcast.analysis import run, stored
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.frames import store
 from roamcast.analysis.session import check_master, reaching, session, watched
-from roamcast.cli.progress import talking
+from roamcast.cli.console import verbosity
 from roamcast.emulation.studies import engine
 from tests.analysis.rundirs import Log
 
@@ -146,7 +145,7 @@ def test_a_master_on_loopback_is_given_a_loopback_address_to_answer_to():
 @pytest.mark.parametrize(("terminal", "quiet"), [(True, False), (True, True), (False, False)])
 def test_a_terminal_shows_how_many_tasks_are_done(spark, capsys, monkeypatch, terminal, quiet):
     monkeypatch.setattr(sys.stderr, "isatty", lambda: terminal)
-    with talking(argparse.Namespace(quiet=quiet)), watched(spark, every=0.05):
+    with verbosity(quiet), watched(spark, every=0.05):
         spark.parallelize([1, 1], 2).foreach(time.sleep)
     assert ("of 2 tasks done" in capsys.readouterr().err) == (terminal and not quiet)
 

@@ -12,7 +12,7 @@ PROGRAM = """
 import abc, contextlib, signal, sys, time
 import roamcast.cli.__main__, roamcast.cli.main
 from roamcast import cli
-from roamcast.cli import interrupts
+from roamcast.cli import signals
 
 def arrive(*_):
     signal.raise_signal(signal.{name})
@@ -54,7 +54,7 @@ def on_purpose():
     try:
         arrive()
     except KeyboardInterrupt:
-        interrupts.settle()
+        signals.acknowledge()
     time.sleep(0.3)
     sys.exit(0)
 

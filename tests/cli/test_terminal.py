@@ -12,7 +12,7 @@ from scapy.all import wrpcap
 from roamcast import topologies
 from roamcast.analysis.metrics import METRICS
 from roamcast.analysis.summary import Summary
-from roamcast.cli.errors import visible
+from roamcast.cli.console import escape
 from roamcast.cli.terminal import Visible
 from roamcast.node import wire
 from roamcast.node.ids import Peer
@@ -32,10 +32,10 @@ def harmless(text: str) -> bool:
 
 
 def test_what_would_not_print_is_written_as_json_writes_it():
-    assert visible(EVIL) == SHOWN and json.loads(f'"{SHOWN}"') == EVIL
-    assert visible("plain, gr\u00fcn, \u65e5\u672c\nnext line") == "plain, gr\u00fcn, \u65e5\u672c\nnext line"
-    assert visible("\ud800") == r"\ud800"  # half a pair, which no terminal can be sent
-    assert harmless(visible("".join(map(chr, range(sys.maxunicode + 1)))))
+    assert escape(EVIL) == SHOWN and json.loads(f'"{SHOWN}"') == EVIL
+    assert escape("plain, gr\u00fcn, \u65e5\u672c\nnext line") == "plain, gr\u00fcn, \u65e5\u672c\nnext line"
+    assert escape("\ud800") == r"\ud800"  # half a pair, which no terminal can be sent
+    assert harmless(escape("".join(map(chr, range(sys.maxunicode + 1)))))
 
 
 def test_a_safe_stream_is_the_stream_otherwise():
