@@ -1,6 +1,6 @@
-"""`python -m roamcast.analysis.classes FILE`: let Java write down the classes that an analysis loads, for a quicker start.
+"""Writes a class data sharing archive for a quicker start of Spark: `python -m roamcast.analysis.classes FILE`.
 
-A part of the set-up (cli/bootstrap/java.py). Java looks into the file by itself, and passes over one that another Java wrote.
+The set-up calls this module (cli/bootstrap/java.py). Java ignores an archive that another Java wrote.
 """
 
 from __future__ import annotations

@@ -29,6 +29,7 @@ from pyspark import SparkConf, SparkContext
 from pyspark.errors import PythonException
 from pyspark.java_gateway import launch_gateway
 
+import roamcast
 from roamcast.analysis import machine
 from roamcast.analysis.errors import AnalysisError
 from roamcast.util.stages import PROGRESS
@@ -277,8 +278,7 @@ def _java(conf: SparkConf, said: BinaryIO) -> JavaGateway:
 def child_environment() -> dict[str, str]:
     """What every Python that we start needs beside our own environment: it finds these rooms wherever it starts, and
     takes no module from the folder it starts in, which may be anybody's run directory."""
-    # The folder that holds `roamcast`. Not resolved: in a checkout, the subpackages are symlinks that lead out of it.
-    root = str(Path(__file__).absolute().parents[2])
+    root = str(Path(roamcast.__file__).absolute().parents[1])
     # an empty part, as a trailing colon leaves it, means the folder it starts in
     paths = [path for path in os.environ.get("PYTHONPATH", "").split(os.pathsep) if path and path != root]
     found = {"PYTHONPATH": os.pathsep.join([root, *paths]), "PYTHONSAFEPATH": "1"}

@@ -1,9 +1,9 @@
-"""What every room's tests share: their examples, what they need besides Python, and a word for those that do not
-run."""
+"""The test tiers, the markers `needs` and `real_time`, and the summary of tests that did not run."""
 
 from __future__ import annotations
 
 import gc
+import os
 import shutil
 import signal
 import subprocess
@@ -16,25 +16,41 @@ from types import SimpleNamespace
 import pytest
 from hypothesis import HealthCheck, settings
 
-# New examples in every run, the same again with `roamcast test --seed N`, and no failure only because the machine
-# was busy.
-settings.register_profile("roamcast", deadline=None, suppress_health_check=[HealthCheck.too_slow])
-settings.load_profile("roamcast")
+# No deadlines, so that a busy machine fails no test. `roamcast test --all` selects the profile "thorough".
+settings.register_profile("thorough", max_examples=100, deadline=None, suppress_health_check=[HealthCheck.too_slow])
+settings.register_profile("quick", settings.get_profile("thorough"), max_examples=15)
+settings.load_profile("quick")
 
-# by their marker
-ON_REQUEST = {
+# The markers of the tests that are left out by default. A test is counted under its first.
+TIER_HINTS = {
     "slow": "roamcast test --slow runs them too",
     "hwsim": "roamcast test --hwsim runs them",
     "wifi": "roamcast test --wifi runs them",
+    "extended": "roamcast test --all runs them too",
 }
-LEFT_OUT = pytest.StashKey[Counter]()  # of these, how many were not asked for
+DESELECTED = pytest.StashKey[Counter]()  # tests, by marker
+PARAMETER_SETS = pytest.StashKey[Counter]()  # collected so far, by test function
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.stash[LEFT_OUT] = Counter()
-    # as in a script's background, and programs of tests would inherit it
+    config.stash[DESELECTED] = Counter()
+    config.stash[PARAMETER_SETS] = Counter()
+    # Subprocesses must import this checkout, also under plain `pytest`, and must not compile it again and again.
+    paths = [config.rootpath / "src", config.rootpath, os.environ.get("PYTHONPATH")]
+    os.environ["PYTHONPATH"] = os.pathsep.join(str(path) for path in paths if path)
+    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+    # A shell's background job ignores SIGINT, and subprocesses would inherit that.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    """Apply the marker `extended_after`."""
+    if marker := item.get_closest_marker("extended_after"):
+        collected, function = item.config.stash[PARAMETER_SETS], item.nodeid.partition("[")[0]
+        collected[function] += 1
+        if collected[function] > marker.args[0]:
+            item.add_marker("extended")
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
@@ -45,14 +61,14 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
                 pytest.skip(f"{program} is not installed")
 
 
-BUSY = 0.1  # s that a process of its own waits for a processor: then what runs in real time is about the machine
-PULSE = """
+BUSY = 0.1  # seconds of scheduling latency beyond which a real-time test measures the machine
+LATENCY_PROBE = """
 import select, sys, time
 print("begun", flush=True)
-worst, asleep, told = 0.0, 0.02, []
-while not told:
+worst, asleep, ended = 0.0, 0.02, []
+while not ended:
     began = time.monotonic()
-    told = select.select([sys.stdin], [], [], asleep)[0]
+    ended = select.select([sys.stdin], [], [], asleep)[0]
     worst = max(worst, time.monotonic() - began - asleep)
 print(worst)
 """
@@ -60,14 +76,10 @@ print(worst)
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call(item: pytest.Item) -> Iterator[None]:
-    """A test in real time (its marker) fails on a machine that has time for it; on another it is skipped, with the
-    reason.
-
-    How busy the machine is, a process of its own tells, which knows nothing of what is tested.
-    """
+    """Turn the failure of a `real_time` test into a skip if an independent process shows that the machine stalled."""
     if item.get_closest_marker("real_time") is None:
         return (yield)
-    with _pulse() as late:
+    with _latency_probe() as late:
         try:
             return (yield)
         except (AssertionError, TimeoutError, subprocess.TimeoutExpired):
@@ -79,10 +91,10 @@ def pytest_runtest_call(item: pytest.Item) -> Iterator[None]:
 
 
 @contextmanager
-def _pulse():
-    """Hands out what tells how long (s) a process that sleeps and wakes waited for a processor at worst."""
+def _latency_probe():
+    """Yield a function that returns the worst scheduling latency of a sleeping process so far, in seconds."""
     process = subprocess.Popen(
-        [sys.executable, "-I", "-S", "-c", PULSE], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
+        [sys.executable, "-I", "-S", "-c", LATENCY_PROBE], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True
     )
     try:
         process.stdout.readline()
@@ -93,42 +105,43 @@ def _pulse():
 
 
 def pytest_collection_finish(session: pytest.Session) -> None:
-    """Thousands of tests stay for good: no collection of garbage need look at them again, which costs time."""
+    """Keep the garbage collector from scanning thousands of test items again and again."""
     gc.collect()
     gc.freeze()
 
 
 def pytest_deselected(items: Sequence[pytest.Item]) -> None:
     for item in items:
-        for name in ON_REQUEST:
+        for name in TIER_HINTS:
             if item.get_closest_marker(name):
-                item.config.stash[LEFT_OUT][name] += 1
+                item.config.stash[DESELECTED][name] += 1
+                break
 
 
 def pytest_sessionfinish(session: pytest.Session) -> None:
     if hasattr(session.config, "workeroutput"):  # this is one of several processes, each of which has seen all tests
-        session.config.workeroutput["left_out"] = dict(session.config.stash[LEFT_OUT])
+        session.config.workeroutput["deselected"] = dict(session.config.stash[DESELECTED])
 
 
 @pytest.hookimpl(optionalhook=True)
 def pytest_testnodedown(node) -> None:
-    if told := getattr(node, "workeroutput", {}).get("left_out"):
-        node.config.stash[LEFT_OUT] |= Counter(told)
+    if counts := getattr(node, "workeroutput", {}).get("deselected"):
+        node.config.stash[DESELECTED] |= Counter(counts)
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> Iterator[None]:
-    """One line after all others, for the tests that do not run here, with the reasons; nothing where all do."""
+    """Print one last line with the tests that did not run, by reason."""
     yield
     why = Counter(_reason(report) for report in terminalreporter.stats.get("skipped", []))
-    why.update({f"{name}: {ON_REQUEST[name]}": count for name, count in config.stash[LEFT_OUT].items()})
+    why.update({f"{name}: {TIER_HINTS[name]}": count for name, count in config.stash[DESELECTED].items()})
     if why:
-        told = "; ".join(f"{count} ({reason})" for reason, count in why.most_common())
-        terminalreporter.write_line(f"not run here: {why.total()} tests: {told}")
+        counts = "; ".join(f"{count} ({reason})" for reason, count in why.most_common())
+        terminalreporter.write_line(f"not run here: {why.total()} tests: {counts}")
 
 
 def _reason(report: pytest.TestReport | pytest.CollectReport) -> str:
-    """Why a test was skipped, as it says."""
+    """Return the reason for a skip."""
     text = report.longrepr[2] if isinstance(report.longrepr, tuple) else str(report.longrepr)
     return " ".join(text.removeprefix("Skipped: ").split())
 

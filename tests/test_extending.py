@@ -8,7 +8,6 @@ import hashlib
 import json
 import os
 import re
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -17,8 +16,8 @@ import pytest
 
 from tests.node.field_hosts import own_port
 from tests.support import command
+from tests.support.checkout import ROOT, copy_checkout
 
-ROOT = Path(__file__).resolve().parent.parent
 BLOCK = re.compile(r"^```\w+ (\S+)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 ADDED = (
     "tests/node/test_strategies.py",
@@ -30,11 +29,7 @@ ADDED = (
 
 
 def test_the_recipes_hold(tmp_path):
-    for room in ("node", "mobility", "topologies", "emulation", "analysis", "tests", "docs"):
-        shutil.copytree(
-            ROOT / room, tmp_path / room, ignore=shutil.ignore_patterns("__pycache__", "traces", "figures", "bench")
-        )
-    shutil.copy(ROOT / "pyproject.toml", tmp_path)
+    copy_checkout(tmp_path, "tests", "docs")
     blocks = BLOCK.findall((ROOT / "docs" / "extending.md").read_text(encoding="utf-8"))
     assert set(ADDED) < {name for name, _ in blocks}
     for name, text in blocks:
@@ -43,12 +38,15 @@ def test_the_recipes_hold(tmp_path):
             continue
         with (tmp_path / name).open("a", encoding="utf-8") as file:
             file.write(f"\n\n{text}" if (tmp_path / name).stat().st_size else text)
-    formats = tmp_path / "mobility" / "formats" / "registry.py"
+    formats = tmp_path / "mobility" / "io" / "registry.py"
     source = formats.read_text(encoding="utf-8").replace(" bonnmotion,", " places, bonnmotion,")
     assert "ns2.FORMAT," in source
     formats.write_text(source.replace("ns2.FORMAT,", "ns2.FORMAT, places.FORMAT,"), encoding="utf-8")
     # the copy's rooms, also where the launcher or a Spark of another test has set these for the checkout's
-    own = {**{key: value for key, value in os.environ.items() if key != "PYTHONSAFEPATH"}, "PYTHONPATH": str(tmp_path)}
+    own = {
+        **{key: value for key, value in os.environ.items() if key != "PYTHONSAFEPATH"},
+        "PYTHONPATH": str(tmp_path / "src"),
+    }
     written = subprocess.run(
         [sys.executable, "-m", "roamcast.node.schema.typed"], cwd=tmp_path, env=own, capture_output=True, text=True
     )

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.test_architecture import ROOT, committed, short
+from tests.support.checkout import ROOT, relative, tracked_files
 
 DOCS = sorted((ROOT / "docs").rglob("*.md"))
 PAGES = [*DOCS, ROOT / "topologies" / "README.md", *sorted(ROOT.glob("*.md"))]
@@ -18,8 +18,8 @@ SHORT_NAME = re.compile(r"\b(?:cugola|costa|jaeger|virgillito)-(?:[a-z]+-\n? *)*
 
 def texts() -> list[tuple[str, str]]:
     return [
-        (short(path), path.read_text(encoding="utf-8"))
-        for path in committed()
+        (relative(path), path.read_text(encoding="utf-8"))
+        for path in tracked_files()
         if path.suffix in (".py", ".md", ".toml", ".lua", ".html", ".js")
     ]
 
@@ -66,7 +66,7 @@ def test_commits_that_pages_name_are_in_the_history():
     ):
         pytest.skip("not a clone with its history")
     named = {
-        (commit, short(page))
+        (commit, relative(page))
         for page in PAGES
         for commit in re.findall(r"\bcommit ([0-9a-f]{7,40})\b", page.read_text(encoding="utf-8"))
     }
@@ -80,13 +80,13 @@ def test_commits_that_pages_name_are_in_the_history():
     assert named and wrong == []
 
 
-@pytest.mark.parametrize("page", sorted((ROOT / "docs" / "lab").glob("*.md")), ids=short)
+@pytest.mark.parametrize("page", sorted((ROOT / "docs" / "lab").glob("*.md")), ids=relative)
 def test_a_note_of_the_lab_says_of_which_commit_it_is_or_that_it_is_historical(page):
     head = page.read_text(encoding="utf-8").split("\n\n")[1]
     assert page.name == "README.md" or re.search(r"\b(?:commit [0-9a-f]{7,40}|historical)\b", head)
 
 
-@pytest.mark.parametrize("page", PAGES, ids=short)
+@pytest.mark.parametrize("page", PAGES, ids=relative)
 def test_links_and_files_of_a_page_exist(page):
     # files that a recipe makes
     text = re.sub(r"^```\w+ \S+$", "```", page.read_text(encoding="utf-8"), flags=re.MULTILINE)
@@ -104,7 +104,7 @@ def anchors(page: Path) -> set[str]:
     return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
 
 
-@pytest.mark.parametrize("page", PAGES, ids=short)
+@pytest.mark.parametrize("page", PAGES, ids=relative)
 def test_links_into_a_page_meet_a_heading(page):
     links = re.findall(r"\]\(([^)#:]*)#([^)]+)\)", page.read_text(encoding="utf-8"))
     wrong = [
@@ -115,7 +115,7 @@ def test_links_into_a_page_meet_a_heading(page):
     assert wrong == []
 
 
-@pytest.mark.parametrize("page", DOCS, ids=short)
+@pytest.mark.parametrize("page", DOCS, ids=relative)
 def test_every_page_is_in_the_navigation_and_leads_back_to_it(page):
     index = page.parent / "README.md"
     if page == index:
@@ -126,7 +126,7 @@ def test_every_page_is_in_the_navigation_and_leads_back_to_it(page):
 
 def test_a_measured_part_names_the_command_that_writes_it():
     parts = [
-        (short(page), part)
+        (relative(page), part)
         for page in PAGES
         for part in re.findall(
             r"<!-- measured: (.*?) -->\n(.*?)<!-- end -->", page.read_text(encoding="utf-8"), re.DOTALL
@@ -147,7 +147,7 @@ def test_every_command_of_a_page_exists():
 
     # in code: at the start of a line or of a span
     used = {
-        (word, short(page))
+        (word, relative(page))
         for page in PAGES
         for word in re.findall(
             r"(?:^    (?:\./)?|`(?:\./)?)roamcast ([a-z]+)", page.read_text(encoding="utf-8"), re.MULTILINE

@@ -1,1 +1,12 @@
-"""The launcher's first-time set-up. Standard library only."""
+"""The launcher's first-time set-up. It runs before any dependency is installed, on the standard library alone."""
+
+import sys
+
+
+class SetupError(Exception):
+    """A step of the set-up failed. The message gives the reason and a hint, in one sentence."""
+
+
+def log(message: str) -> None:
+    """Print a line about the set-up to standard error."""
+    print(f"roamcast: {message}", file=sys.stderr, flush=True)

@@ -1,9 +1,4 @@
-"""Debian packages, with or without root: what set-up downloads besides Python packages.
-
-As root, packages are installed. As an ordinary user they are downloaded with apt's own settings
-(its mirrors, keys and proxies), with lists of our own, and unpacked into a folder. Standard
-library only: this runs before there is an environment.
-"""
+"""Installs Debian packages as root, or downloads and unpacks them into a folder as an ordinary user."""
 
 from __future__ import annotations
 
@@ -13,12 +8,10 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-
-class Unavailable(Exception):
-    """What is unavailable and what to do about it, in one sentence."""
+from roamcast.cli.bootstrap import SetupError
 
 
-class NoSuchPackage(Unavailable):
+class NoSuchPackage(SetupError):
     """This release of Debian has no package of that name."""
 
 
@@ -32,16 +25,16 @@ NO_NETWORK = (
     "Connection refused",
 )
 ENVIRONMENT = {"DEBIAN_FRONTEND": "noninteractive", "LC_ALL": "C.UTF-8"}
-PATIENCE = ["-o", "Acquire::Retries=1", "-o", "Acquire::http::Timeout=30", "-o", "Acquire::https::Timeout=30"]
+TIMEOUTS = ["-o", "Acquire::Retries=1", "-o", "Acquire::http::Timeout=30", "-o", "Acquire::https::Timeout=30"]
 
 
-def present() -> bool:
-    """Whether this machine has Debian's package tools."""
+def has_apt() -> bool:
+    """Return whether this machine has Debian's package tools."""
     return all(shutil.which(tool) for tool in ("apt-get", "dpkg-deb"))
 
 
 def install(packages: list[str]) -> None:
-    """Install packages on the machine; needs root. Raises Unavailable."""
+    """Install packages on the machine; needs root. Raises SetupError."""
     Path("/usr/share/man/man1").mkdir(parents=True, exist_ok=True)  # slim images lack it, and Java's set-up fails
     _apt(["update", "-o", "APT::Update::Error-Mode=any"], packages)
     _apt(["install", "-y", "--no-install-recommends", *packages], packages)
@@ -49,9 +42,9 @@ def install(packages: list[str]) -> None:
 
 
 def fetch(packages: list[str], into: Path) -> None:
-    """Download the packages (not what they depend on) and unpack them below `into`; needs no root.
+    """Download the packages without their dependencies and unpack them below `into`; needs no root.
 
-    Absolute symbolic links are turned to their targets below `into`. Raises Unavailable.
+    Absolute symbolic links are redirected to their targets below `into`. Raises SetupError.
     """
     into.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="apt-", dir=into) as scratch:
@@ -59,22 +52,22 @@ def fetch(packages: list[str], into: Path) -> None:
         (lists / "partial").mkdir(parents=True)
         (cache / "archives/partial").mkdir(parents=True)
         private = ["-o", f"Dir::State::Lists={lists}", "-o", f"Dir::Cache={cache}", "-o", "Acquire::Languages=none"]
-        if os.geteuid() == 0:  # root's apt would drop its rights, and with them its way into `into`
+        if os.geteuid() == 0:  # root's apt would drop its privileges and lose access to `into`
             private += ["-o", "APT::Sandbox::User=root"]
         _apt([*private, "update", "-o", "APT::Update::Error-Mode=any"], packages)
         _apt([*private, "download", *packages], packages, cwd=scratch)
         for archive in sorted(Path(scratch).glob("*.deb")):
             unpacked = subprocess.run(["dpkg-deb", "-x", archive, into], capture_output=True, text=True)
             if unpacked.returncode:
-                raise Unavailable(f"cannot unpack {archive.name}: {_last_line(unpacked.stderr)}")
-    _turn_links(into)
+                raise SetupError(f"cannot unpack {archive.name}: {_error_line(unpacked.stderr)}")
+    _relocate_links(into)
 
 
 def _apt(arguments: list[str], packages: list[str], cwd: str | None = None) -> None:
-    """One call of apt-get; Unavailable says what its failure means for `packages`."""
+    """Run apt-get for `packages`; raises SetupError with the reason."""
     try:
-        done = subprocess.run(
-            ["apt-get", "-q", *PATIENCE, *arguments],
+        result = subprocess.run(
+            ["apt-get", "-q", *TIMEOUTS, *arguments],
             cwd=cwd,
             text=True,
             errors="replace",
@@ -84,32 +77,30 @@ def _apt(arguments: list[str], packages: list[str], cwd: str | None = None) -> N
             env={**os.environ, **ENVIRONMENT},
         )
     except OSError as error:
-        raise Unavailable(f"cannot start apt-get: {error}") from None
-    if done.returncode == 0:
+        raise SetupError(f"cannot start apt-get: {error}") from None
+    if result.returncode == 0:
         return
     names = " ".join(packages)
-    if any(sign in done.stdout for sign in NO_NETWORK):
-        raise Unavailable(
+    if any(sign in result.stdout for sign in NO_NETWORK):
+        raise SetupError(
             f"cannot download Debian's {names}, because apt cannot reach its server; "
             f"check the network (apt-get update shows the fault)"
         )
-    if "Unable to locate" in done.stdout or "no installation candidate" in done.stdout:
+    if "Unable to locate" in result.stdout or "no installation candidate" in result.stdout:
         raise NoSuchPackage(f"apt has no package {names}")
-    if "No space left" in done.stdout or "enough free space" in done.stdout:
-        raise Unavailable(f"cannot download Debian's {names}, because the disk is full; free some space")
-    raise Unavailable(
-        f"apt-get {' '.join(a for a in arguments if a[:1] != '-' and '::' not in a)} failed: {_last_line(done.stdout)}"
-    )
+    if "No space left" in result.stdout or "enough free space" in result.stdout:
+        raise SetupError(f"cannot download Debian's {names}, because the disk is full; free some space")
+    raise SetupError(f"apt-get failed for {names}: {_error_line(result.stdout)}")
 
 
-def _last_line(output: str) -> str:
-    """The line of a program's output that most likely names the fault."""
+def _error_line(output: str) -> str:
+    """Return the line of a program's output that most likely names the fault."""
     lines = [line.strip() for line in output.splitlines() if line.strip()] or ["no output"]
     return next((line for line in lines if line.startswith("E:")), lines[-1])
 
 
-def _turn_links(root: Path) -> None:
-    """Packages link to absolute paths (/etc/java-17-openjdk/...); below `root` these are elsewhere."""
+def _relocate_links(root: Path) -> None:
+    """Redirect absolute symlinks, such as those to /etc/java-17-openjdk, to their targets below `root`."""
     for folder, folders, files in os.walk(root):
         for name in folders + files:
             link = Path(folder, name)

@@ -1,8 +1,7 @@
 """Java for Spark: found on the machine or downloaded; `.venv/java` is its home.
 
 Spark 4.3 needs Java 17 or later with the module `jdk.incubator.vector`, which Debian's runtimes
-have. Only analyses need it, so its absence is reported but is not a failure. Standard library only:
-this runs before there is an environment.
+have. Only analyses need it, so its absence is reported but is not a failure.
 """
 
 from __future__ import annotations
@@ -15,67 +14,64 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
-from roamcast.cli.bootstrap import debian
+from roamcast.cli.bootstrap import SetupError, debian, log
 
-OLDEST = 17
+MIN_VERSION = 17
 PACKAGES = ["openjdk-17-jre-headless", "openjdk-21-jre-headless"]  # Debian 12 has the first, 13 the second
 JVMS = Path("/usr/lib/jvm")
-CLASSES = "java.jsa"  # in the environment; analysis/session.py hands it to Java
-PATIENCE = 600.0  # s
+CLASS_ARCHIVE = "java.jsa"  # in the environment; analysis/session.py hands it to Java
+ARCHIVE_TIMEOUT = 600.0  # s
 
 
-def ensure(link: Path, say: Callable[[str], None] = lambda text: None) -> None:
-    """Make `link` the home of a suitable Java, from this machine or from Debian; `say` announces what takes long.
-    Raises Unavailable."""
-    if fits(link):
+def ensure(link: Path) -> None:
+    """Point `link` to the home of a suitable Java, from this machine or from Debian. Raises SetupError."""
+    if is_suitable(link):
         return
     home = find()
-    if home is None and debian.present() and os.geteuid() == 0:
-        say("installing Java from Debian.")
-        _of_this_release(debian.install)
+    if home is None and debian.has_apt() and os.geteuid() == 0:
+        log("installing Java from Debian.")
+        _get_package(debian.install)
         home = find()
         if home is None:
-            raise debian.Unavailable(f"the Java that apt installed does not start; {advice()}")
+            raise SetupError(f"the Java that apt installed does not start; {install_hint()}")
     if home is not None:
         link.unlink(missing_ok=True)
         link.symlink_to(home)
         return
-    if not debian.present():
-        raise debian.Unavailable(f"found no Java {OLDEST} or later; {advice()}")
-    say("downloading Java from Debian.")
+    if not debian.has_apt():
+        raise SetupError(f"found no Java {MIN_VERSION} or later; {install_hint()}")
+    log("downloading Java from Debian.")
     _unpack(link)
 
 
-def keep_classes(venv: Path, root: Path) -> None:
-    """Let Java save Spark's classes, which halves its start time. Analyses work without them, so this never fails.
-    `root`: the checkout."""
-    kept, growing = venv / CLASSES, venv / f"{CLASSES}.part"
-    environment = {**os.environ, "PYTHONPATH": str(root / "src"), "JAVA_HOME": str(venv / "java")}
-    kept.unlink(missing_ok=True)  # of another Java, which this one would not read
+def archive_classes(venv: Path) -> None:
+    """Write a class data sharing archive, which halves Spark's start time. Failure is harmless and ignored."""
+    archive, partial = venv / CLASS_ARCHIVE, venv / f"{CLASS_ARCHIVE}.part"
+    archive.unlink(missing_ok=True)  # an archive fits only the Java that wrote it
     try:
         subprocess.run(
-            [venv / "bin/python", "-P", "-m", "roamcast.analysis.classes", growing],
-            env=environment,
-            cwd=root,
+            [venv / "bin/python", "-P", "-m", "roamcast.analysis.classes", partial],
+            env={**os.environ, "JAVA_HOME": str(venv / "java")},
+            cwd=venv,
             stdin=subprocess.DEVNULL,
             capture_output=True,
-            timeout=PATIENCE,
+            timeout=ARCHIVE_TIMEOUT,
             check=True,
         )
-        growing.replace(kept)
+        partial.replace(archive)
     except (OSError, subprocess.SubprocessError):
-        growing.unlink(missing_ok=True)
+        partial.unlink(missing_ok=True)
 
 
-def advice() -> str:
-    """How to install a Java, for an error."""
-    if debian.present():
+def install_hint() -> str:
+    """Return the instruction for installing Java on this system."""
+    if debian.has_apt():
         return f"as root: apt-get install {PACKAGES[0]}"
-    return f"install a Java {OLDEST} runtime and set JAVA_HOME to its folder"
+    return f"install a Java {MIN_VERSION} runtime and set JAVA_HOME to its folder"
 
 
 def find() -> Path | None:
-    """The home of a suitable Java on this machine: from JAVA_HOME, the PATH or /usr/lib/jvm, in this order."""
+    """Return the home of a suitable Java on this machine: from JAVA_HOME, the PATH or /usr/lib/jvm, in this order."""
     homes = []
     if os.environ.get("JAVA_HOME"):
         homes.append(Path(os.environ["JAVA_HOME"]))
@@ -83,16 +79,16 @@ def find() -> Path | None:
         homes.append(Path(program).resolve().parent.parent)
     if JVMS.is_dir():
         homes += sorted(path for path in JVMS.iterdir() if not path.is_symlink())
-    return next((home for home in homes if fits(home)), None)
+    return next((home for home in homes if is_suitable(home)), None)
 
 
-def fits(home: Path) -> bool:
-    """Whether the Java at `home` starts as Spark starts it, with the right version and module."""
+def is_suitable(home: Path) -> bool:
+    """Return whether the Java at `home` starts as Spark starts it, with the right version and module."""
     program = home / "bin/java"
     if not os.access(program, os.X_OK):
         return False
     try:
-        shown = subprocess.run(
+        result = subprocess.run(
             [program, "--add-modules=jdk.incubator.vector", "-version"],
             text=True,
             capture_output=True,
@@ -101,29 +97,29 @@ def fits(home: Path) -> bool:
         )
     except (OSError, subprocess.TimeoutExpired):
         return False
-    version = re.search(r'version "(\d+)', shown.stderr)
-    return shown.returncode == 0 and version is not None and int(version.group(1)) >= OLDEST
+    version = re.search(r'version "(\d+)', result.stderr)
+    return result.returncode == 0 and version is not None and int(version.group(1)) >= MIN_VERSION
 
 
-def _of_this_release(get: Callable[[list[str]], None]) -> None:
-    """Get the first of PACKAGES that this release of Debian has. Raises Unavailable."""
+def _get_package(get: Callable[[list[str]], None]) -> None:
+    """Get the first of PACKAGES that this release of Debian has. Raises SetupError."""
     try:
         try:
             get(PACKAGES[:1])
         except debian.NoSuchPackage:
             get(PACKAGES[1:])
-    except debian.Unavailable as error:
-        raise debian.Unavailable(f"{error}; then start again, or {advice()}") from None
+    except SetupError as error:
+        raise SetupError(f"{error}; then start again, or {install_hint()}") from None
 
 
 def _unpack(link: Path) -> None:
-    """A private Java at `link`, from Debian's package but without root's rights; whole or not at all."""
+    """Unpack Debian's Java beside `link` and point `link` to it. Needs no root."""
     with tempfile.TemporaryDirectory(prefix="java-", dir=link.parent) as scratch:
         root = Path(scratch, "root")
-        _of_this_release(lambda packages: debian.fetch(packages, root))
-        home = next((path for path in (root / JVMS.relative_to("/")).glob("*") if fits(path)), None)
+        _get_package(lambda packages: debian.fetch(packages, root))
+        home = next((path for path in (root / JVMS.relative_to("/")).glob("*") if is_suitable(path)), None)
         if home is None:
-            raise debian.Unavailable(f"Debian's Java does not start unpacked; {advice()}")
+            raise SetupError(f"Debian's Java does not start unpacked; {install_hint()}")
         folder = link.with_name("java-private")
         shutil.rmtree(folder, ignore_errors=True)
         root.rename(folder)

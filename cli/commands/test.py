@@ -1,7 +1,4 @@
-"""`roamcast test`: the test suite, by pytest in the checkout, with what its tests start besides Python.
-
-Arguments that are not ours go to pytest; its closing line is the last that is printed.
-"""
+"""`roamcast test`: runs a tier of the checkout's test suite (CONTRIBUTING.md)."""
 
 from __future__ import annotations
 
@@ -9,166 +6,135 @@ import argparse
 import os
 import random
 import shutil
+import subprocess
 import sys
-from collections.abc import Sequence
 from pathlib import Path
+from typing import NamedTuple
 
 from roamcast.cli.arguments import integer
+from roamcast.cli.errors import UserError
 
 HELP = "run the test suite; other arguments go to pytest"
 ROOT = Path(__file__).resolve().parents[2]
-PROCESSES = 3  # on two processors: much of the suite waits, in real time
-PROGRAMS = {  # what tests start besides Python (their marker `needs`), and Debian's package of it
-    "chromium": "chromium",
-    "chromedriver": "chromium-driver",
-    "tshark": "tshark",
-    "ip": "iproute2",
-    "babeld": "babeld",
-    "iperf3": "iperf3",
-}
-WIFI_PROGRAMS = {"ip": "iproute2", "iw": "iw"}  # the same for --wifi
-# What --fast runs: no Spark, no real time, no program besides Python, no search for random examples, and not these
-# files, which take seconds each.
-FAST = ("tests/test_references.py", "tests/topologies", "tests/mobility", "tests/node", "tests/emulation")
-FAST_WITHOUT = (
-    *(
-        f"tests/node/test_{name}.py"
-        for name in ("floods", "maodv_histories", "oracle", "programs", "recovery_bad_input", "recovery_histories")
+MAX_WORKERS = 3  # one more than two cores, because real-time tests mostly wait
+DEBIAN_PACKAGES = {"chromedriver": "chromium-driver", "ip": "iproute2"}  # where the name differs from the program's
+EXTENDED_PROGRAMS = ("chromium", "chromedriver", "tshark", "ip", "babeld", "iperf3", "openssl")
+STATIC_CHECKS = ("ruff check", "ruff format --check", "lint-imports", "mypy", "mkdocs build --strict")
+
+
+class Tier(NamedTuple):
+    """A selection of tests other than the default, which is in pyproject.toml."""
+
+    help: str
+    markers: str  # pytest's -m
+    programs: tuple[str, ...] = ()  # installed first, if possible
+    static_checks: bool = False
+    guest: str | None = None  # built first
+
+
+TIERS = {
+    "all": Tier(
+        "also run the extended tier and the static checks",
+        "not (slow or hwsim or wifi)",
+        EXTENDED_PROGRAMS,
+        static_checks=True,
     ),
-    "tests/topologies/test_hostile_scenarios.py",
-)
-FAST_MARKERS = "not slow and not hwsim and not wifi and not real_time and not needs and not hypothesis"
-ADMINISTRATION = ("/usr/sbin", "/sbin")  # where Debian has babeld, and where a user's PATH does not look
+    "extended": Tier(
+        "run only the part that --all adds, including the property tests with more examples",
+        "(extended or hypothesis) and not (slow or hwsim or wifi)",
+        EXTENDED_PROGRAMS,
+        static_checks=True,
+    ),
+    "slow": Tier("also run the extended tier and the long sweeps", "not (hwsim or wifi)", EXTENDED_PROGRAMS),
+    "wifi": Tier("run only the 802.11 tests in the user-mode Linux guest", "wifi", ("ip", "iw"), guest="uml"),
+    "hwsim": Tier("run only the 802.11 test in the QEMU guest", "hwsim", guest="qemu"),
+}
 
 
 class Arguments(argparse.Namespace):
-    fast: bool
-    slow: bool
-    wifi: bool
-    hwsim: bool
+    tier: Tier | None
     mutants: bool
-    sample: int | None
     seed: int | None
-    others: list[str]  # what is pytest's
+    others: list[str]
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.usage = (
-        "roamcast test [--fast | --slow | --wifi | --hwsim] [--seed N] [PYTEST ARGUMENTS]\n"
-        "       roamcast test --mutants [--sample N] [--seed N] [ROOM ...]"
-    )
-    which = parser.add_mutually_exclusive_group()
-    which.add_argument(
-        "--fast",
-        action="store_true",
-        help="run only the pre-commit tests, in a minute or two; give a path to run fewer",
-    )
-    which.add_argument("--slow", action="store_true", help="also run the long sweeps (marker slow)")
-    which.add_argument(
-        "--wifi",
-        action="store_true",
-        help="run only the real 802.11 tests, in virtual time; builds the guest kernel if needed (marker wifi)",
-    )
-    which.add_argument(
-        "--hwsim",
-        action="store_true",
-        help="run only the 802.11 test of the QEMU guest; builds that guest if needed (marker hwsim)",
-    )
-    which.add_argument(
+    choice = parser.add_mutually_exclusive_group()
+    for name, tier in TIERS.items():
+        choice.add_argument(f"--{name}", dest="tier", action="store_const", const=tier, help=tier.help)
+    choice.add_argument(
         "--mutants",
         action="store_true",
-        help="mutation testing: apply small changes to a copy of the node, one at a time, and run the tests for that "
-        "room until one fails; exit code 1 if more than 5 %% survive",
+        help="check that the tests catch bugs planted in the node; other arguments go to `python -m tests.mutants`",
     )
     parser.add_argument(
-        "--sample",
-        type=integer(1, 10000),
-        metavar="N",
-        help="with --mutants: use N random operator mutations, chosen by the seed, instead of the named ones",
-    )
-    parser.add_argument(
-        "--seed",
-        type=integer(0, 2**32 - 1),
-        metavar="N",
-        help="seed for the test order and the examples (default: a new one)",
+        "--seed", type=integer(0, 2**32 - 1), metavar="N", help="seed for the test order and examples (default: random)"
     )
 
 
 def run(args: Arguments) -> int:
-    """Becomes pytest; returns only when it cannot start. The exit code is pytest's."""
-    from roamcast.cli.errors import UserError
-
+    """Replace this process with pytest. Return 1 instead if a static check fails."""
     if not (ROOT / "tests").is_dir():
         raise UserError(f"{ROOT} has no tests folder; run this in a checkout of the source")
-    if args.sample is not None and not args.mutants:
-        raise UserError("--sample draws mutants; give --mutants too")
-    # Tests start hundreds of Pythons. Without bytecode each of them would compile all that it imports, for seconds.
-    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
-    if args.mutants:
-        os.chdir(ROOT)
-        drawn = [] if args.sample is None else ["--sample", str(args.sample)]
-        seeded = [] if args.seed is None else ["--seed", str(args.seed)]
-        os.execv(sys.executable, [sys.executable, "-m", "tests.mutants", *drawn, *seeded, *args.others])
-    os.environ["PATH"] = os.pathsep.join([os.environ.get("PATH", os.defpath), *ADMINISTRATION])
-    if args.wifi or args.hwsim:
-        _guest("uml" if args.wifi else "qemu")
-    elif not args.fast:
-        _programs(PROGRAMS)
-    seed = random.SystemRandom().randrange(2**32) if args.seed is None else args.seed
-    command = [sys.executable, "-m", "pytest", f"--randomly-seed={seed}", f"--hypothesis-seed={seed}", "-rfE"]
-    if not any(argument.startswith(("-n", "--numprocesses", "--pdb")) for argument in args.others):
-        # each takes a stretch of the order, in which the tests of a file, that share runs, stand together
-        command += ["--dist", "worksteal", "-n", "0" if args.hwsim else str(min(PROCESSES, 1 + (os.cpu_count() or 1)))]
-    if args.fast:
-        command += fast(args.others)
-    if args.slow:
-        command += ["-m", "not hwsim and not wifi"]
-    if args.wifi or args.hwsim:
-        command += ["-m", "wifi" if args.wifi else "hwsim", "-o", "testpaths=tests/hwsim"]
-    print(
-        f"roamcast test: seed {seed}; `roamcast test --seed {seed}` repeats this order and these examples", flush=True
-    )
     os.chdir(ROOT)
-    os.execv(sys.executable, [*command, *args.others])
+    # Debian has `ip` and babeld outside an ordinary user's PATH.
+    os.environ["PATH"] = os.pathsep.join([os.environ.get("PATH", os.defpath), "/usr/sbin", "/sbin"])
+    seed = random.SystemRandom().randrange(2**32) if args.seed is None else args.seed
+    print(f"roamcast test: seed {seed}; --seed {seed} repeats this order and these examples", flush=True)
+    if args.mutants:
+        os.execv(sys.executable, [sys.executable, "-m", "tests.mutants", f"--seed={seed}", *args.others])
+
+    options = [f"--randomly-seed={seed}", f"--hypothesis-seed={seed}", "-rfE"]
+    workers = min(MAX_WORKERS, 1 + (os.cpu_count() or 1))
+    if tier := args.tier:
+        if tier.static_checks and not _run_static_checks():
+            return 1
+        _install_programs(tier.programs)
+        if tier.guest:
+            _prepare_guest(tier.guest)
+        if tier.guest == "qemu":
+            workers = 0
+        options += ["-m", tier.markers, "--hypothesis-profile=thorough"]
+    if not any(argument.startswith(("-n", "--numprocesses", "--pdb")) for argument in args.others):
+        options += ["--dist", "worksteal", "-n", str(workers)]  # keeps most tests of a file, and its fixtures, together
+    os.execv(sys.executable, [sys.executable, "-m", "pytest", *options, *args.others])
 
 
-def fast(others: Sequence[str]) -> list[str]:
-    """pytest's arguments for --fast; the paths are ours unless `others` has some."""
-    paths = [] if any((ROOT / other.partition("::")[0]).exists() for other in others) else FAST
-    return ["-m", FAST_MARKERS, *(f"--ignore={path}" for path in FAST_WITHOUT), *paths]
+def _run_static_checks() -> bool:
+    """Run every static check, print the output of those that fail, and return whether all passed."""
+    passed = True
+    for check in STATIC_CHECKS:
+        name, *arguments = check.split()
+        program = Path(sys.executable).with_name(name)
+        if not program.exists():
+            raise UserError(f"{name} is not installed; run pip install -e '.[dev]'")
+        result = subprocess.run([program, *arguments], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        print(f"{check}: failed\n{result.stdout}" if result.returncode else f"{check}: ok", flush=True)
+        passed &= result.returncode == 0
+    return passed
 
 
-def _guest(kind: str) -> None:
+def _prepare_guest(kind: str) -> None:
     """Build that kind of guest if needed, and make the tests use it. Raises UserError."""
     from roamcast.cli.commands import guest
     from roamcast.emulation.guest import cache
 
-    if kind == "uml":
-        _programs(WIFI_PROGRAMS)
     guest.build(kind)
     os.environ[cache.CHOICE] = kind
 
 
-def _programs(wanted: dict[str, str]) -> None:
-    """Get the programs that tests start; as an ordinary user, say what to type instead."""
-    from roamcast.cli.bootstrap import debian
+def _install_programs(programs: tuple[str, ...]) -> None:
+    """Install the missing programs as root on Debian. Otherwise print the command that would."""
+    from roamcast.cli.bootstrap import SetupError, debian, log
 
-    missing = {program: package for program, package in wanted.items() if shutil.which(program) is None}
-    if not missing:
+    packages = sorted(DEBIAN_PACKAGES.get(name, name) for name in programs if shutil.which(name) is None)
+    if not packages:
         return
-    packages = sorted(set(missing.values()))
-    if debian.present() and os.geteuid() == 0:
-        print(f"roamcast test: installing {' '.join(packages)}, which tests start", file=sys.stderr, flush=True)
+    if debian.has_apt() and os.geteuid() == 0:
+        log(f"installing {' '.join(packages)} for the tests")
         try:
             debian.install(packages)
             return
-        except debian.Unavailable as error:
-            reason = f"{error}; "
-    else:
-        reason = ""
-    print(
-        f"roamcast test: {reason}the tests that need {', '.join(missing)} are skipped; to run them too, "
-        f"as root: apt-get install {' '.join(packages)}",
-        file=sys.stderr,
-        flush=True,
-    )
+        except SetupError as error:
+            log(str(error))
+    log(f"some tests will be skipped; to run them too, as root: apt-get install {' '.join(packages)}")

@@ -1,18 +1,14 @@
-"""`pip install roamcast`: one package for programs of others, a node with two libraries, a word for what is not there.
+"""Installation by pip: the wheel, the sdist and the editable install.
 
-A wheel of this checkout is built, by way of its sdist, and installed into a fresh environment, beside wheels made of
-the libraries that are installed here: nothing is asked of an index, unless this environment is too old to build a wheel
-by itself. What needs more libraries is given those of this environment.
+No index is used. The dependencies' wheels are repacked from this environment.
 """
 
 from __future__ import annotations
 
-import ast
 import contextlib
 import os
 import re
 import select
-import shutil
 import subprocess
 import sys
 import sysconfig
@@ -24,13 +20,15 @@ from pathlib import Path
 import pytest
 from packaging.requirements import Requirement
 
-from roamcast.cli.bootstrap import environment
+from roamcast.cli.bootstrap import pip
 from roamcast.cli.main import commands
 from tests.node.field_hosts import own_port
-from tests.test_architecture import MAY_IMPORT, ROOT, committed, imports
+from tests.support.checkout import PACKAGES, ROOT, copy_checkout, lose_symlinks, relative, tracked_files
 
-WITHOUT = {"node", "pub", "sub", "radio", "replay", "exec"}  # need nothing that a host in the field lacks
-MINUTE = 300.0  # s; so long only where the machine is busy
+pytestmark = pytest.mark.extended
+
+BASE_COMMANDS = {"node", "pub", "sub", "radio", "replay", "exec"}  # need nothing that a host in the field lacks
+TIMEOUT = 300.0  # s; so long only where the machine is busy
 
 
 def closure(*names: str) -> set[str]:
@@ -60,62 +58,41 @@ def repack(name: str, folder: Path) -> None:
                 archive.write(file.locate(), str(file))
 
 
-def backend(hook: str, source: Path, out: Path) -> subprocess.CompletedProcess:
-    """What pip asks of the builder."""
-    program = f"from setuptools import build_meta; build_meta.build_{hook}({str(out)!r})"
-    return subprocess.run([sys.executable, "-c", program], cwd=source, capture_output=True, text=True)
+def build(kind: str, source: Path, out: Path) -> Path:
+    """Build a "wheel", "sdist" or "editable" through the hook that pip calls, and return the file."""
+    program = f"import hatchling.build; print(hatchling.build.build_{kind}({str(out)!r}))"
+    return out / subprocess.check_output([sys.executable, "-c", program], cwd=source, text=True).strip()
 
 
-def wheel_of(source: Path, out: Path) -> Path:
-    if int(metadata.version("setuptools").partition(".")[0]) >= 71:  # from there on it makes wheels by itself
-        done = backend("wheel", source, out)
-    else:
-        command = [sys.executable, "-m", "pip", "wheel", "-q", "--no-deps", "-w", str(out), "."]
-        done = subprocess.run(command, cwd=source, capture_output=True, text=True)
-    assert done.returncode == 0, done.stdout + done.stderr
-    return next(out.glob("roamcast-*.whl"))
-
-
-@pytest.fixture(scope="module")
-def checkout(tmp_path_factory) -> Path:
-    """A copy, in which an earlier build left something."""
-    copy = tmp_path_factory.mktemp("source") / "checkout"
-    for path in committed():
-        target = copy / path.relative_to(ROOT)
-        target.parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy(path, target)
-    (copy / "build/lib/node").mkdir(parents=True)
-    (copy / "build/lib/node/__init__.py").touch()
-    return copy
-
-
-def unpacked(checkout: Path, folder: Path) -> Path:
-    """The source as its sdist has it."""
-    done = backend("sdist", checkout, folder)
-    assert done.returncode == 0, done.stdout + done.stderr
-    # Not tarfile: Debian 12's Python has no extraction filter, and newer ones warn without it.
-    subprocess.run(["tar", "-xzf", next(folder.glob("roamcast-*.tar.gz")), "-C", folder], check=True)
-    return next(path for path in folder.glob("roamcast-*") if path.is_dir())
-
-
-@pytest.fixture(scope="module")
-def installed(tmp_path_factory, checkout) -> Path:
-    """The `bin` of an environment with `pip install roamcast`."""
-    folder = tmp_path_factory.mktemp("install")
-    (folder / "wheels").mkdir()
-    wheel = wheel_of(unpacked(checkout, folder), folder / "wheels")
+def install(wheel: Path) -> Path:
+    """Install the wheel into a new environment beside its folder, and return the environment's `bin`."""
     for name in closure("trio", "cbor2"):
         repack(name, wheel.parent)
-    venv = folder / "venv"
-    subprocess.run([sys.executable, "-I", "-m", "venv", "--without-pip", venv], check=True)
-    done = subprocess.run(
-        [*environment._pip(venv, folder), "install", "-q", "--no-index", "--find-links", wheel.parent, "roamcast"],
-        capture_output=True,
-        text=True,
+    folder = wheel.parent.parent
+    subprocess.run([sys.executable, "-I", "-m", "venv", "--without-pip", folder / "venv"], check=True)
+    subprocess.run(
+        [*pip.command(folder / "venv/bin/python", folder), "install", "--no-index", "-f", wheel.parent, "roamcast"],
         env=isolated(folder) | {"PIP_CONFIG_FILE": os.devnull},
+        check=True,
     )
-    assert done.returncode == 0, done.stderr
-    return venv / "bin"
+    return folder / "venv/bin"
+
+
+@pytest.fixture(scope="module")
+def installed(tmp_path_factory) -> Path:
+    """The `bin` of an environment with a wheel that was built from the sdist."""
+    folder = tmp_path_factory.mktemp("install")
+    sdist = build("sdist", ROOT, folder)
+    # Not tarfile: Debian 12's Python has no extraction filter, and newer ones warn without it.
+    subprocess.run(["tar", "-xzf", sdist, "-C", folder], check=True)
+    return install(build("wheel", folder / sdist.name.removesuffix(".tar.gz"), folder / "wheels"))
+
+
+@pytest.fixture(scope="module")
+def editable(tmp_path_factory) -> Path:
+    """The `bin` of an environment with an editable install of the copy `checkout` beside it."""
+    folder = tmp_path_factory.mktemp("editable")
+    return install(build("editable", copy_checkout(folder / "checkout"), folder / "wheels"))
 
 
 def isolated(folder: Path) -> dict[str, str]:
@@ -132,7 +109,7 @@ def roamcast(installed: Path, *arguments: str, **more: str) -> subprocess.Comple
         env=isolated(installed.parent) | more,
         capture_output=True,
         text=True,
-        timeout=MINUTE,
+        timeout=TIMEOUT,
     )
 
 
@@ -149,40 +126,35 @@ def test_everything_lies_in_one_package(installed, site):
         if not line.startswith("../../../bin/roamcast,")
     }
     assert tops == {"roamcast", next(site.glob("roamcast-*.dist-info")).name}
-    program = f"import importlib.util as u, roamcast; print([n for n in {sorted(MAY_IMPORT)} if u.find_spec(n)])"
+    program = f"import importlib.util as u, roamcast; print([n for n in {sorted(PACKAGES)} if u.find_spec(n)])"
     done = subprocess.run([installed / "python", "-I", "-c", program], capture_output=True, text=True, check=True)
     assert done.stdout == "[]\n"
 
 
-def test_its_modules_know_each_other_by_their_full_names(site):
-    modules = list((site / "roamcast").rglob("*.py*"))
-    texts = {path: path.read_text(encoding="utf-8") for path in modules if path.suffix in (".py", ".pyi")}
-    wrong = [
-        f"{path}:{line} imports {name}"
-        for path, text in texts.items()
-        for line, name in imports(ast.parse(text))
-        if name.partition(".")[0] in MAY_IMPORT
-    ]
-    assert not wrong and len(texts) > 300
-    for room in MAY_IMPORT:  # line for line what the checkout has
-        for path in (ROOT / room).rglob("*.py"):
-            assert texts[site / "roamcast" / path.relative_to(ROOT)].count("\n") == path.read_text(
-                encoding="utf-8"
-            ).count("\n")
-
-
-def test_a_checkout_and_its_sdist_make_the_same_wheel(installed, checkout, tmp_path):
+def test_the_wheel_has_every_file_of_the_packages(site):
     names = [
-        zipfile.ZipFile(wheel).namelist()
-        for wheel in (wheel_of(checkout, tmp_path), next((installed.parent.parent / "wheels").glob("roamcast-*.whl")))
+        relative(path).removeprefix("src/roamcast/")
+        for path in tracked_files()
+        if relative(path).startswith(("src", *PACKAGES))
     ]
-    assert sorted(names[0]) == sorted(names[1]) and "roamcast/py.typed" in names[0]
+    assert "py.typed" in names and [name for name in names if not (site / "roamcast" / name).is_file()] == []
 
 
-def test_a_checkout_is_not_installed_in_place(checkout, tmp_path):
-    done = backend("editable", checkout, tmp_path)
-    assert done.returncode == 1 and not list(tmp_path.glob("*.whl"))
-    assert done.stderr.splitlines()[-1].startswith("roamcast: cannot be installed with -e: a checkout runs as it is")
+@pytest.mark.parametrize("symlinks", ["intact", "missing", "text files", "folders"])
+def test_a_checkout_and_its_sdist_make_the_same_wheel(installed, tmp_path, symlinks):
+    checkout = copy_checkout(tmp_path / "checkout")
+    if symlinks != "intact":
+        lose_symlinks(checkout, symlinks)
+    wheels = build("wheel", checkout, tmp_path), next(installed.parents[1].glob("wheels/roamcast-*.whl"))
+    direct, from_sdist = (sorted(zipfile.ZipFile(wheel).namelist()) for wheel in wheels)
+    assert direct == from_sdist
+
+
+def test_an_editable_install_sees_a_new_module_at_once(editable):
+    (editable.parents[1] / "checkout/node/greeting.py").write_text("print(__name__)")
+    output = subprocess.check_output([editable / "python", "-I", "-c", "import roamcast.node.greeting"], text=True)
+    assert output == "roamcast.node.greeting\n"
+    assert roamcast(editable, "--version").returncode == 0
 
 
 def test_a_scenario_is_run_and_analysed_with_the_labs_libraries(installed, tmp_path):
@@ -198,8 +170,9 @@ def test_a_scenario_is_run_and_analysed_with_the_labs_libraries(installed, tmp_p
     assert (tmp_path / "run/report.html").is_file()
 
 
-def test_the_types_of_the_public_names_are_seen(installed, tmp_path):
-    """By mypy, in a project that is not ours, as strict as it gets."""
+@pytest.mark.parametrize("kind", ["installed", "editable"])
+def test_mypy_checks_a_users_script(request, kind, tmp_path):
+    installed = request.getfixturevalue(kind)
     pytest.importorskip("mypy")
     right = Path(__file__).with_name("stranger.py").read_text()
     (tmp_path / "right.py").write_text(right)
@@ -239,7 +212,7 @@ def test_what_needs_more_names_the_extra_in_one_sentence(installed):
         assert done.returncode == 2 and done.stderr.count("\n") == 1, (command, done.stderr)
         assert "pip install '.[lab]'" in done.stderr, (command, done.stderr)
     shown = roamcast(installed, "--help")
-    assert shown.returncode == 0 and all(f"  {command}" in shown.stdout for command in WITHOUT | arguments.keys())
+    assert shown.returncode == 0 and all(f"  {command}" in shown.stdout for command in BASE_COMMANDS | arguments.keys())
 
 
 @contextlib.contextmanager
@@ -255,11 +228,11 @@ def a_node(installed: Path, tmp_path: Path) -> Iterator[tuple[Path, Path]]:
         [installed / "roamcast", "node", "--config", config], env=isolated(tmp_path), stderr=subprocess.PIPE, text=True
     )
     try:
-        assert select.select([node.stderr], [], [], MINUTE)[0] and "node 1, epoch" in node.stderr.readline()
+        assert select.select([node.stderr], [], [], TIMEOUT)[0] and "node 1, epoch" in node.stderr.readline()
         yield control, config
     finally:
         node.terminate()
-        node.communicate(timeout=MINUTE)
+        node.communicate(timeout=TIMEOUT)
     assert node.returncode == 0 and '"kind":"node_stopped"' in (tmp_path / "1.jsonl").read_text()
 
 
@@ -281,7 +254,7 @@ def test_a_node_lives_there_and_serves_its_programs(installed, tmp_path):
         sub.communicate()
         program = [installed / "python", "-I", Path(__file__).with_name("stranger.py"), control]
         done = subprocess.run(
-            program, cwd=tmp_path, env=isolated(tmp_path), capture_output=True, text=True, timeout=MINUTE
+            program, cwd=tmp_path, env=isolated(tmp_path), capture_output=True, text=True, timeout=TIMEOUT
         )
     version = roamcast(installed, "--version").stdout.split()[1]
     assert done.stdout == f"{version} 31 payload False\n", done.stderr

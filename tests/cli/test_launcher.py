@@ -21,14 +21,17 @@ import zipfile
 from pathlib import Path
 
 import pytest
+import uv
 
-from roamcast.cli.bootstrap import debian, java
+from roamcast.cli.bootstrap import SetupError, debian, java, pip
 from roamcast.cli.bootstrap import environment as bootstrap
 from roamcast.cli.main import commands
 from roamcast.node import __version__
+from tests.support.checkout import ROOT, copy_checkout, lose_symlinks
 from tests.support.mounts import own_mounts
 
-ROOT = Path(__file__).resolve().parents[2]
+pytestmark = pytest.mark.extended
+
 ECHO = """'Says.'
 import argparse
 HELP = "says its arguments"
@@ -48,6 +51,8 @@ def wheel(folder: Path, name: str, version: str) -> str:
         f"{name}-{version}.dist-info/WHEEL": b"Wheel-Version: 1.0\nGenerator: test\nRoot-Is-Purelib: "
         b"true\nTag: py3-none-any\n",
     }
+    if name == "uv":  # the real program, without copying it
+        files[f"uv-{version}.data/scripts/uv"] = f'#!/bin/sh\nexec "{uv.find_uv_bin()}" "$@"\n'.encode()
     record = f"{name}-{version}.dist-info/RECORD"
     lines = [
         f"{file},sha256={base64.urlsafe_b64encode(hashlib.sha256(data).digest()).rstrip(b'=').decode()},{len(data)}"
@@ -56,7 +61,9 @@ def wheel(folder: Path, name: str, version: str) -> str:
     files[record] = "\n".join([*lines, f"{record},,", ""]).encode()
     with zipfile.ZipFile(path, "w") as archive:
         for file, data in files.items():
-            archive.writestr(file, data)
+            entry = zipfile.ZipInfo(file)
+            entry.external_attr = 0o100755 << 16
+            archive.writestr(entry, data)
     return f"{name}=={version} \\\n    --hash=sha256:{hashlib.sha256(path.read_bytes()).hexdigest()}\n"
 
 
@@ -68,14 +75,11 @@ def checkout(tmp_path):
 def make_checkout(folder: Path) -> Path:
     """A copy of what the launcher needs, with a lock of two packages made here and a Java that fits."""
     root = folder / "a checkout"  # people have folders with blanks
-    root.mkdir()
-    shutil.copy(ROOT / "roamcast", root)
-    for room in ("cli", "node"):
-        shutil.copytree(ROOT / room, root / room, ignore=shutil.ignore_patterns("__pycache__"))
+    copy_checkout(root)
     wheels = folder / "wheels"
     wheels.mkdir()
-    (root / "requirements.lock").write_text(wheel(wheels, "setuptools", "1.0") + wheel(wheels, "traffic", "1.0"))
-    (root / "cli/echo.py").write_text(ECHO)
+    (root / "requirements.lock").write_text(wheel(wheels, "uv", "1.0") + wheel(wheels, "traffic", "1.0"))
+    (root / "cli/commands/echo.py").write_text(ECHO)
     fake_java(folder / "jvm", "17.0.9")
     return root
 
@@ -111,7 +115,7 @@ def start(root: Path, *arguments: str, **settings: str) -> subprocess.CompletedP
 
 
 def surroundings(root: Path, **settings: str) -> dict[str, str]:
-    clean = {name: value for name, value in os.environ.items() if not name.startswith(("PIP_", "PYTHON"))}
+    clean = {name: value for name, value in os.environ.items() if not name.startswith(("PIP_", "UV_", "PYTHON"))}
     return {
         **clean,
         **QUIET,
@@ -179,7 +183,7 @@ def test_a_second_start_costs_one_comparison(ready, tmp_path):
         (("run", "park.toml", "-h"), "usage: roamcast run"),
     ],
 )
-def test_who_only_asks_waits_for_no_set_up(checkout, words, says):
+def test_case_26_help_needs_no_set_up(checkout, words, says):
     """With what a bare Debian has: Python's own library."""
     done = start(checkout, *words)
     assert (done.returncode, done.stderr) == (0, "") and done.stdout.startswith(says)
@@ -201,7 +205,7 @@ def test_help_that_is_meant_for_another_program_is_none(checkout):
 
 def test_a_changed_lock_installs_again_and_drops_what_is_gone(ready):
     wheels = ready.parent / "wheels"
-    (ready / "requirements.lock").write_text(wheel(wheels, "setuptools", "1.0") + wheel(wheels, "radio", "2.0"))
+    (ready / "requirements.lock").write_text(wheel(wheels, "uv", "1.0") + wheel(wheels, "radio", "2.0"))
     again = start(ready, "echo")
     assert "setting up" in again.stderr and again.returncode == 0
     assert installed(ready, "radio") == "2.0"
@@ -209,28 +213,26 @@ def test_a_changed_lock_installs_again_and_drops_what_is_gone(ready):
         installed(ready, "traffic")
 
 
-@pytest.mark.slow  # a set-up of its own
 def test_a_failed_set_up_leaves_the_old_environment(ready):
     lock = ready / "requirements.lock"
     lock.write_text(lock.read_text() + "absent==9.9 --hash=sha256:" + "0" * 64 + "\n")
     failed = start(ready, "echo")
-    assert "has no build for this machine" in one_sentence(failed)
-    assert installed(ready, "traffic") == "1.0" and not (ready / ".venv.part").exists()
+    assert "could not install the Python packages" in one_sentence(failed) and "absent" in failed.stderr
+    assert installed(ready, "traffic") == "1.0"
 
 
-@pytest.mark.slow  # a set-up of its own
 def test_another_hash_is_refused(checkout):
     lock = checkout / "requirements.lock"
     lock.write_text(re.sub(r"(traffic.*\n.*sha256:)\w{4}", r"\g<1>0000", lock.read_text()))
-    assert "differs from the one that requirements.lock names" in one_sentence(start(checkout, "echo"))
-    assert not (checkout / ".venv").exists()
+    failed = start(checkout, "echo")
+    assert "could not install" in one_sentence(failed) and "Hash mismatch" in failed.stderr
+    assert not list(checkout.glob(".venv/lib/*/site-packages/traffic*"))
 
 
 def test_no_network_is_one_sentence(checkout):
     closed = "http://127.0.0.1:9/simple"
     failed = start(checkout, "echo", PIP_NO_INDEX="0", PIP_INDEX_URL=closed, PIP_RETRIES="1", PIP_FIND_LINKS="")
-    assert "pip cannot reach the package index" in one_sentence(failed)
-    assert (checkout / ".venv.log").read_text().strip()
+    assert "check the network" in one_sentence(failed)
 
 
 def children(parent: int) -> list[int]:
@@ -262,7 +264,7 @@ def test_a_stopped_set_up_is_never_taken_for_whole(checkout, stop):
             (set_up,) = children(process.pid)  # below the shell; pip below that goes on after a kill
             os.kill(set_up, stop)
     process.communicate(timeout=600)
-    assert process.returncode != 0 and not (checkout / ".venv").exists()
+    assert process.returncode != 0 and (checkout / ".venv/requirements.lock").read_text() == ""
     after = start(checkout, "echo")
     assert after.returncode == 0 and "set up in" in after.stderr
     assert installed(checkout, "traffic") == "1.0"
@@ -270,7 +272,7 @@ def test_a_stopped_set_up_is_never_taken_for_whole(checkout, stop):
 
 STOPPED_IN_A_FINALIZER = """
 import signal, sys, time
-from roamcast.cli import bootstrap
+from roamcast.cli.bootstrap import environment as bootstrap
 
 class Finalized:
     def __del__(self):
@@ -282,15 +284,17 @@ def make_environment():
     sys.exit("the signal was lost")
 
 signal.signal(signal.SIGINT, signal.default_int_handler)
-bootstrap._make_environment = make_environment
-sys.exit(bootstrap.main("environment"))
+bootstrap._sync = make_environment
+sys.exit(bootstrap.main())
 """
 
 
 @pytest.mark.parametrize("stop", [signal.SIGINT, signal.SIGTERM])
 def test_a_signal_that_meets_a_finalizer_still_stops_the_set_up(checkout, stop):
     command = [sys.executable, "-c", STOPPED_IN_A_FINALIZER, str(int(stop))]
-    done = subprocess.run(command, env={"PYTHONPATH": str(checkout)}, cwd=checkout, capture_output=True, text=True)
+    done = subprocess.run(
+        command, env={"PYTHONPATH": str(checkout / "src")}, cwd=checkout, capture_output=True, text=True
+    )
     assert (done.returncode, done.stderr) == (130, "roamcast: set-up was stopped; the next start begins again.\n")
 
 
@@ -311,16 +315,36 @@ def test_two_first_starts_at_once_share_one_set_up(checkout):
     assert sum("waiting for it" in errors for _, errors in outputs) == 1
 
 
-def test_an_environment_of_others_is_left_alone(checkout):
+def test_a_developers_own_environment_is_used_as_it_is(checkout):
+    subprocess.run([sys.executable, "-m", "venv", "--without-pip", checkout / ".venv"], check=True)
+    before = sorted((checkout / ".venv").rglob("*"))
+    done = start(checkout, "echo", "mine")
+    assert (done.returncode, done.stdout, done.stderr) == (0, "['mine']\n", "")
+    assert sorted((checkout / ".venv").rglob("*")) == before
+
+
+def test_a_foreign_folder_is_left_alone(checkout):
     (checkout / ".venv").mkdir()
     (checkout / ".venv/mine").touch()
-    assert "was not made by this program" in one_sentence(start(checkout, "echo"))
+    assert "has no working Python" in one_sentence(start(checkout, "echo"))
     assert (checkout / ".venv/mine").exists()
+
+
+@pytest.mark.parametrize("symlinks", ["missing", "text files", "folders"])
+def test_a_copy_that_lost_its_symlinks_sets_up_and_runs(checkout, symlinks):
+    lose_symlinks(checkout, symlinks)
+    done = start(checkout, "echo", "up")
+    assert (done.returncode, done.stdout) == (0, "['up']\n"), done.stderr
+
+
+def test_the_environments_python_imports_the_checkout(ready):
+    command = [ready / ".venv/bin/python", "-I", "-c", "import roamcast; print(roamcast.__file__)"]
+    assert subprocess.check_output(command, text=True) == f"{ready}/src/roamcast/__init__.py\n"
 
 
 def test_started_through_a_link_from_elsewhere_with_its_arguments(ready, tmp_path):
     elsewhere = tmp_path / "elsewhere"
-    (elsewhere / "node").mkdir(parents=True)  # a folder of a room's name must not be taken for the room
+    (elsewhere / "node").mkdir(parents=True)  # a folder of a package's name must not be imported
     (elsewhere / "roamcast").symlink_to(ready / "roamcast")
     done = subprocess.run(
         ["roamcast", "echo", "two words", "*"],
@@ -368,32 +392,16 @@ if [ -e $bundle ]; then mount -t tmpfs none /etc/ssl/certs; fi
 
 def authority(folder: Path) -> tuple[Path, ssl.SSLContext]:
     """A certificate authority that nobody knows, for 127.0.0.1; its certificate, and what serves in its name."""
-    key, certificate = folder / "key.pem", folder / "ca.pem"
-    subprocess.run(
-        [
-            "openssl",
-            "req",
-            "-x509",
-            "-newkey",
-            "rsa:2048",
-            "-nodes",
-            "-keyout",
-            key,
-            "-out",
-            certificate,
-            "-days",
-            "2",
-            "-subj",
-            "/CN=127.0.0.1",
-            "-addext",
-            "subjectAltName=IP:127.0.0.1",
-        ],
-        check=True,
-        capture_output=True,
-    )
+    key, certificate = folder / "key.pem", folder / "server.pem"
+    for options in (
+        "-keyout ca.key -out ca.pem -subj /CN=authority -addext keyUsage=keyCertSign",
+        "-keyout key.pem -out server.pem -subj /CN=127.0.0.1 -CA ca.pem -CAkey ca.key "
+        "-addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE",
+    ):
+        subprocess.run(f"openssl req -x509 -newkey rsa:2048 -nodes -days 2 {options}".split(), cwd=folder, check=True)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(certificate, key)
-    return certificate, context
+    return folder / "ca.pem", context
 
 
 @contextlib.contextmanager
@@ -413,10 +421,9 @@ def index(wheels: Path, context: ssl.SSLContext):
             server.shutdown()
 
 
-@pytest.mark.slow  # a set-up of its own
 @pytest.mark.needs("openssl")
 @pytest.mark.parametrize("section", ["global", "install"])
-def test_an_authority_of_pips_own_configuration_holds_where_the_system_has_none(checkout, tmp_path, section):
+def test_case_24_pips_own_certificate_authority_is_used(checkout, tmp_path, section):
     certificate, context = authority(tmp_path)
     (tmp_path / "pip.conf").write_text(f"[{section}]\ncert = {certificate}\n")
     with index(tmp_path / "wheels", context) as address:
@@ -430,22 +437,13 @@ def test_an_authority_of_pips_own_configuration_holds_where_the_system_has_none(
         environment = {
             name: value
             for name, value in surroundings(checkout, **settings).items()
-            if name not in bootstrap.CERTIFICATE_SETTINGS
+            if name not in pip.CERTIFICATE_VARIABLES
         }
         done = subprocess.run(own_mounts(NO_CERTIFICATES, checkout), env=environment, capture_output=True, text=True)
     assert (done.returncode, done.stdout) == (0, "[]\n"), done.stderr
     assert "certificates" not in done.stderr and installed(checkout, "traffic") == "1.0"
 
 
-@pytest.mark.parametrize("key", bootstrap.ASTRAY)
-def test_what_would_lead_packages_out_of_the_environment_is_refused(checkout, tmp_path, key):
-    (tmp_path / "pip.conf").write_text(f"[install]\n{key} = {tmp_path}/elsewhere\n")
-    said = one_sentence(start(checkout, "echo", PIP_CONFIG_FILE=str(tmp_path / "pip.conf")))
-    assert f"pip's configuration sets {key}, which would install packages outside .venv; remove it" in said
-    assert not (tmp_path / "elsewhere").exists() and not (checkout / ".venv").exists()
-
-
-@pytest.mark.slow  # a set-up of its own
 def test_settings_for_other_environments_do_not_stop_it(checkout, tmp_path):
     (tmp_path / "pip.conf").write_text("[install]\nuser = true\n[global]\nrequire-virtualenv = true\n")
     done = start(checkout, "echo", PIP_CONFIG_FILE=str(tmp_path / "pip.conf"))
@@ -454,10 +452,10 @@ def test_settings_for_other_environments_do_not_stop_it(checkout, tmp_path):
 
 def test_a_full_disk_is_said_before_anything_is_fetched(monkeypatch, capsys, tmp_path):
     monkeypatch.setattr(bootstrap, "ROOT", tmp_path)
-    for name in ("VENV", "PART", "OLD", "GUARD"):
+    for name in ("VENV", "STAMP"):
         monkeypatch.setattr(bootstrap, name, tmp_path / getattr(bootstrap, name).name)
-    monkeypatch.setattr(bootstrap, "SPACE", 2**60)
-    assert bootstrap.main("environment") == 1
+    monkeypatch.setattr(bootstrap, "MIN_FREE_BYTES", 2**60)
+    assert bootstrap.main() == 1
     assert re.search(r"has [\d.]+ GiB free, but set-up needs", capsys.readouterr().err)
 
 
@@ -488,17 +486,17 @@ def test_the_java_that_fits_is_found(no_java, monkeypatch, tmp_path):
 def test_the_classes_of_java_are_kept_whole_or_not_at_all(tmp_path, fails):
     program = tmp_path / "bin/python"
     program.parent.mkdir()
-    program.write_text(f'#!/bin/sh\necho "$JAVA_HOME $PYTHONPATH" > "$4"\nexit {int(fails)}\n')
+    program.write_text(f'#!/bin/sh\necho "$JAVA_HOME" > "$4"\nexit {int(fails)}\n')
     program.chmod(0o755)
-    (tmp_path / java.CLASSES).write_text("of another Java")
-    java.keep_classes(tmp_path, tmp_path)
-    assert sorted(path.name for path in tmp_path.iterdir()) == ["bin", *([] if fails else [java.CLASSES])]
+    (tmp_path / java.CLASS_ARCHIVE).write_text("of another Java")
+    java.archive_classes(tmp_path)
+    assert sorted(path.name for path in tmp_path.iterdir()) == ["bin", *([] if fails else [java.CLASS_ARCHIVE])]
     if not fails:
-        assert (tmp_path / java.CLASSES).read_text() == f"{tmp_path / 'java'} {tmp_path}\n"
+        assert (tmp_path / java.CLASS_ARCHIVE).read_text() == f"{tmp_path / 'java'}\n"
 
 
-def test_without_java_the_cure_is_said(no_java, tmp_path):
-    with pytest.raises(debian.Unavailable, match="set JAVA_HOME"):
+def test_without_java_a_hint_is_given(no_java, tmp_path):
+    with pytest.raises(SetupError, match="set JAVA_HOME"):
         java.ensure(tmp_path / "link")
 
 
@@ -506,7 +504,7 @@ def test_a_missing_java_stops_only_analyses(ready):
     (ready / "cli/bootstrap/java.py").write_text(
         (ready / "cli/bootstrap/java.py")
         .read_text()
-        .replace("OLDEST = 17", "OLDEST = 1700")
+        .replace("MIN_VERSION = 17", "MIN_VERSION = 1700")
         .replace('"/usr/lib/jvm"', '"/nowhere"')
     )
     (ready / "cli/bootstrap/debian.py").write_text(
@@ -540,7 +538,7 @@ def fake_apt(monkeypatch, tmp_path, says: str) -> None:
 )
 def test_what_apt_says_is_told_in_a_sentence(monkeypatch, tmp_path, says, means):
     fake_apt(monkeypatch, tmp_path, says)
-    with pytest.raises(debian.Unavailable, match=means):
+    with pytest.raises(SetupError, match=means):
         debian.fetch(["thing"], tmp_path / "into")
 
 
@@ -550,7 +548,7 @@ def test_unpacked_links_point_inside(tmp_path):
     (tmp_path / "usr/lib").mkdir(parents=True)
     (tmp_path / "usr/lib/conf").symlink_to("/etc/java")
     (tmp_path / "usr/lib/outside").symlink_to("/dev/null")
-    debian._turn_links(tmp_path)
+    debian._relocate_links(tmp_path)
     assert (tmp_path / "usr/lib/conf/security").read_text() == "here"
     assert os.readlink(tmp_path / "usr/lib/outside") == "/dev/null"
 

@@ -12,7 +12,7 @@ import pytest
 
 import roamcast
 from tests.support.command import ENVIRONMENT, ROOT
-from tests.test_references import PAGES, short
+from tests.test_references import PAGES, relative
 
 
 def test_the_public_names_are_those_of_the_node(tmp_path):
@@ -64,6 +64,8 @@ def test_programs_of_the_pages_import_public_names_alone(page):
 
 def test_no_page_tells_a_program_to_import_a_client_from_our_rooms():
     wrong = [
-        short(page) for page in PAGES if re.search(r"from node\S* import \w*Client", page.read_text(encoding="utf-8"))
+        relative(page)
+        for page in PAGES
+        if re.search(r"from node\S* import \w*Client", page.read_text(encoding="utf-8"))
     ]
     assert not wrong

@@ -7,23 +7,21 @@ import re
 import shutil
 import subprocess
 import sys
-import tomllib
 from pathlib import Path
 
 import pytest
 
-from roamcast.cli.commands import test as test_command
+from tests.support.checkout import ROOT, copy_checkout
 
-ROOT = Path(__file__).resolve().parents[2]
+pytestmark = pytest.mark.extended
 
 
 @pytest.fixture
 def small_suite(tmp_path):
     """A checkout whose suite is four tests: one passes, one fails, one is slow, one needs what nobody has."""
-    shutil.copytree(ROOT / "cli", tmp_path / "cli", ignore=shutil.ignore_patterns("__pycache__"))
+    copy_checkout(tmp_path)
     (tmp_path / "tests").mkdir()
     shutil.copy(ROOT / "tests/conftest.py", tmp_path / "tests")
-    shutil.copy(ROOT / "pyproject.toml", tmp_path)
     (tmp_path / "tests/test_small.py").write_text(
         "import pytest\n"
         "def test_good(): pass\n"
@@ -40,7 +38,7 @@ def run_suite(root: Path, *arguments: str) -> subprocess.CompletedProcess:
         [sys.executable, "-P", "-m", "roamcast.cli", "test", *arguments],
         capture_output=True,
         text=True,
-        env={**os.environ, "PYTHONPATH": str(root), "PATH": "/nowhere"},
+        env={**os.environ, "PYTHONPATH": str(root / "src"), "PATH": "/nowhere"},
         timeout=600,
     )
 
@@ -55,7 +53,7 @@ def test_the_suite_prints_its_seed_and_closes_with_the_count(small_suite):
         lines[-2]
         == "not run here: 2 tests: 1 (no-such-program is not installed); 1 (slow: roamcast test --slow runs them too)"
     )
-    assert re.search(r"as root: apt-get install .*chromium chromium-driver .*tshark\n", done.stderr)
+    assert "apt-get" not in done.stderr
 
 
 @pytest.mark.parametrize("processes", ["0", "2"])
@@ -142,32 +140,39 @@ def test_a_seed_repeats_the_order_and_the_examples(small_suite):
 def test_other_arguments_go_to_pytest_and_slow_ones_run_when_asked(small_suite):
     done = run_suite(small_suite, "--slow", "-k", "good or long", "-n0")
     assert done.returncode == 0 and re.search(r"^2 passed\b.* in ", done.stdout.strip().splitlines()[-1])
+    assert re.search(r"as root: apt-get install .*chromium chromium-driver .*tshark\n", done.stderr)
 
 
-def test_the_fast_tests_are_some_of_the_suite():
-    """They are chosen from it by folders, files and markers, and leave out whatever the suite leaves out."""
-    settings = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["pytest"]["ini_options"]
-    default = re.search(r"-m '(.*?)'", settings["addopts"])
-    assert test_command.FAST_MARKERS.startswith(default[1] + " and not ")
-    assert all(
-        path.startswith("tests/") and (ROOT / path).exists()
-        for path in (*test_command.FAST, *test_command.FAST_WITHOUT)
-    )
-    assert all(any(path.startswith(room) for room in test_command.FAST) for path in test_command.FAST_WITHOUT)
-    assert test_command.fast(["-x"])[-len(test_command.FAST) :] == list(test_command.FAST)
+def limit_static_checks(root: Path, check: str) -> None:
+    with (root / "cli/commands/test.py").open("a") as file:
+        file.write(f"STATIC_CHECKS = [{check!r}]\n")
 
 
-def test_a_path_narrows_the_fast_tests(small_suite):
+@pytest.mark.parametrize(
+    ("options", "expected"),
+    [
+        ([], {"test_quick", "test_sets[0]"}),
+        (["--extended"], {"test_long", "test_sets[1]"}),
+        (["--all"], {"test_quick", "test_sets[0]", "test_long", "test_sets[1]"}),
+    ],
+)
+def test_tiers(small_suite, options, expected):
+    limit_static_checks(small_suite, "ruff check tests/conftest.py")
     (small_suite / "tests/test_small.py").write_text(
-        "import pytest\nfrom hypothesis import given, strategies as st\n"
+        "import pytest, hypothesis, hypothesis.strategies as st\n"
         "def test_quick(): pass\n"
-        "@pytest.mark.real_time\ndef test_real_time(): assert False\n"
-        "@pytest.mark.needs('python3')\ndef test_program(): assert False\n"
-        "@pytest.mark.slow\ndef test_slow(): assert False\n"
-        "@given(st.integers())\ndef test_random(number): assert False\n"
+        "@pytest.mark.extended\ndef test_long(): pass\n"
+        "@pytest.mark.extended_after(1)\n@pytest.mark.parametrize('n', [0, 1])\ndef test_sets(n): pass\n"
+        "@hypothesis.given(st.integers())\ndef test_property(n): print('one example')\n"
     )
-    done = run_suite(small_suite, "--fast", "tests/test_small.py", "-n", "0")
-    assert done.returncode == 0 and re.search(r"^1 passed, 4 deselected\b", done.stdout.strip().splitlines()[-1]), (
-        done.stdout
-    )
-    assert "apt-get" not in done.stderr
+    done = run_suite(small_suite, *options, "-n0", "-rA")
+    assert set(re.findall(r"(?m)^PASSED .*::(.*)", done.stdout)) == expected | {"test_property"}
+    assert done.stdout.count("one example") == (100 if options else 15)
+    assert ("ruff check" in done.stdout) == bool(options)
+
+
+def test_an_import_against_the_layers_fails_the_static_checks(small_suite):
+    limit_static_checks(small_suite, "lint-imports")
+    (small_suite / "node/planted.py").write_text("import roamcast.mobility\n")
+    done = run_suite(small_suite, "--all", "-k", "good")
+    assert done.returncode == 1 and "roamcast.node.planted -> roamcast.mobility" in done.stdout

@@ -1,9 +1,9 @@
 """Mutants of the node: small changes of meaning, each with a name, and whether the tests notice them.
 
-    ./roamcast test --mutants [ROOM ...]
+    ./roamcast test --mutants [GROUP ...]
 
 A mutant is a text that stands once in a file of the node, and what stands there instead. One after another is made in a
-copy of the checkout, and the tests of its room run until one fails. What survives is either a gap of the tests or
+copy of the checkout, and the tests of its group run until one fails. What survives is either a gap of the tests or
 *equivalent*: nothing that anybody may count on differs, for a reason that stands with it.
 """
 
@@ -41,8 +41,8 @@ def listed(files: dict[str, list[tuple[str, str, str]]], folder: str = "node/") 
     ]
 
 
-def rooms() -> dict[str, list[Mutant]]:
-    """The mutants of each room, by its name."""
+def groups() -> dict[str, list[Mutant]]:
+    """The mutants of each group, by its name."""
     from tests.mutants import (
         advertisements,
         associativity,

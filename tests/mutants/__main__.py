@@ -1,7 +1,7 @@
-"""Makes mutants, one after another, and runs the tests of their room: `./roamcast test --mutants [ROOM ...]`.
+"""Makes mutants, one after another, and runs the tests of their group: `./roamcast test --mutants [GROUP ...]`.
 
 Each of PROCESSES has a copy of the checkout of its own; the working tree is never touched. Exit code 1 where more than
-MOST of the mutants of all rooms asked for survive that are not equivalent.
+MAX_SURVIVORS of the mutants of all groups asked for survive that are not equivalent.
 """
 
 from __future__ import annotations
@@ -9,8 +9,8 @@ from __future__ import annotations
 import argparse
 import os
 import queue
+import random
 import resource
-import shutil
 import signal
 import subprocess
 import sys
@@ -22,27 +22,17 @@ from importlib.util import cache_from_source
 from pathlib import Path
 from typing import NamedTuple
 
-from tests.mutants import ROOT, Mutant, rooms
+from tests.mutants import ROOT, Mutant, groups
 from tests.mutants.operators import sample
+from tests.support.checkout import copy_checkout
 
 PROCESSES = 2
-MOST = 0.05  # share of mutants that may survive
-PATIENCE = 5.0  # times the processor time of a room's tests without a mutant: what takes more hangs, and is caught
-LEAST_PATIENCE = 120  # s of processor time, for on a busy machine the clock tells nothing
-LONGEST = 7200.0  # s by the clock, for what waits and does nothing
-NEEDED = (
-    "node",
-    "tests",
-    "emulation",
-    "mobility",
-    "topologies",
-    "analysis",
-    "cli",
-    "pyproject.toml",
-    "roamcast.py",
-    "roamcast",
-    "docs",
+MAX_SURVIVORS = 0.05  # share of mutants that may survive
+CPU_LIMIT_FACTOR = (
+    5.0  # times the processor time of a group's tests without a mutant: what takes more hangs, and is caught
 )
+MIN_CPU_LIMIT = 120  # s of processor time, for on a busy machine the clock tells nothing
+TIMEOUT = 7200.0  # s by the clock, for what waits and does nothing
 FOLDERS = {
     "reconcile": "node/reconcile/",
     "routing": "node/routing/",
@@ -79,7 +69,7 @@ FOLDERS = {
     "channel": ("node/links.py", "node/channel.py"),
     "key": ("node/challenge.py", "node/wire.py", "node/shell/radio.py"),
 }
-TESTS = {  # of each room, quick ones first: they run until one fails
+TESTS = {  # of each group, quick ones first: they run until one fails
     "reconcile": (
         "reconcile_rules",
         "strawman",
@@ -135,25 +125,15 @@ TESTS = {  # of each room, quick ones first: they run until one fails
 
 
 class Outcome(NamedTuple):
-    room: str
+    group: str
     mutant: Mutant
     failed: str  # the test that noticed it; empty: none
     seconds: float
 
 
-def copy_of_checkout(folder: Path) -> Path:
-    """What the tests of the node need, without what Python and pytest leave beside it."""
-    for name in NEEDED:
-        if (ROOT / name).is_dir():
-            shutil.copytree(ROOT / name, folder / name, ignore=shutil.ignore_patterns("__pycache__", "runs"))
-        else:
-            shutil.copy2(ROOT / name, folder / name)
-    return folder
-
-
-def tests_of(room: str) -> list[str]:
+def tests_of(group: str) -> list[str]:
     """A name without a folder is in tests/node."""
-    names = (name.rpartition("/") for name in TESTS[room])
+    names = (name.rpartition("/") for name in TESTS[group])
     return [f"tests/{folder or 'node'}/test_{name}.py" for folder, _, name in names]
 
 
@@ -163,9 +143,8 @@ def processor_time() -> float:
     return used.ru_utime + used.ru_stime
 
 
-def first_failure(folder: Path, tests: Sequence[str], patience: int | None = None) -> str:
-    """Run the tests until one fails, for `patience` seconds of processor time; its name, or why there is none. Empty if
-    all pass."""
+def first_failure(folder: Path, tests: Sequence[str], cpu_limit: int | None = None) -> str:
+    """Return the name of the first failing test, or "" if all pass. Exceeding `cpu_limit` (s) counts as failure."""
     command = [
         sys.executable,
         "-m",
@@ -184,48 +163,48 @@ def first_failure(folder: Path, tests: Sequence[str], patience: int | None = Non
         "not netns",  # a test in real time could fail for other reasons than the mutant
         *tests,
     ]
-    if patience is not None:
-        command = ["sh", "-c", f'ulimit -S -t {patience}; exec "$@"', "sh", *command]
+    if cpu_limit is not None:
+        command = ["sh", "-c", f'ulimit -S -t {cpu_limit}; exec "$@"', "sh", *command]
     environment = {**os.environ, "PYTHONPATH": f"{folder}/src:{folder}"}
     try:
-        done = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, timeout=LONGEST)
+        done = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, timeout=TIMEOUT)
     except subprocess.TimeoutExpired:
-        return f"hangs for {LONGEST:.0f} s"
+        return f"hangs for {TIMEOUT:.0f} s"
     if done.returncode == 0:
         return ""
     if done.returncode == -signal.SIGXCPU:
-        return f"hangs for {patience} s of processor time"
+        return f"hangs for {cpu_limit} s of processor time"
     failed = [line.split()[1] for line in done.stdout.splitlines() if line.startswith(("FAILED ", "ERROR "))]
     return failed[0].rpartition("/")[2] if failed else f"pytest ends with {done.returncode}"
 
 
-def outcome(folder: Path, room: str, mutant: Mutant, patience: int) -> Outcome:
+def outcome(folder: Path, group: str, mutant: Mutant, cpu_limit: int) -> Outcome:
     file, began = folder / mutant.file, time.monotonic()
     text = file.read_text()
     try:
         file.write_text(mutant.applied(text))
         Path(cache_from_source(str(file))).unlink(missing_ok=True)
-        failed = first_failure(folder, tests_of(room), patience)
+        failed = first_failure(folder, tests_of(group), cpu_limit)
     finally:
         file.write_text(text)
         Path(cache_from_source(str(file))).unlink(missing_ok=True)
-    return Outcome(room, mutant, failed, time.monotonic() - began)
+    return Outcome(group, mutant, failed, time.monotonic() - began)
 
 
 def work(
-    jobs: queue.SimpleQueue[tuple[str, Mutant]], patience: dict[str, int], found: list[Outcome], total: int
+    jobs: queue.SimpleQueue[tuple[str, Mutant]], cpu_limit: dict[str, int], found: list[Outcome], total: int
 ) -> None:
-    """Take mutants until there are none; `patience` (s of processor time) by room."""
+    """Take mutants until there are none; `cpu_limit` (s of processor time) by group."""
     with tempfile.TemporaryDirectory(prefix="roamcast-mutants-") as place:
-        folder = copy_of_checkout(Path(place))
+        folder = copy_checkout(Path(place), "tests", "docs")
         while True:
             try:
-                room, mutant = jobs.get_nowait()
+                group, mutant = jobs.get_nowait()
             except queue.Empty:
                 return
-            one = outcome(folder, room, mutant, patience[room])
+            one = outcome(folder, group, mutant, cpu_limit[group])
             found.append(one)
-            print(f"{len(found):4}/{total}  {one.seconds:5.1f} s  {room}: {mutant.name}: {_verdict(one)}", flush=True)
+            print(f"{len(found):4}/{total}  {one.seconds:5.1f} s  {group}: {mutant.name}: {_verdict(one)}", flush=True)
 
 
 def _verdict(one: Outcome) -> str:
@@ -236,37 +215,46 @@ def _verdict(one: Outcome) -> str:
 
 def report(found: Sequence[Outcome]) -> float:
     """The table; the share that survives of what is not equivalent."""
-    print(f"\n{'room':12} {'mutants':>7} {'caught':>7} {'survived':>8} {'equivalent':>10} {'share caught':>13}")
-    for room in [*dict.fromkeys(one.room for one in sorted(found)), "all"]:
-        of = [one for one in found if room in (one.room, "all")]
+    print(f"\n{'group':12} {'mutants':>7} {'caught':>7} {'survived':>8} {'equivalent':>10} {'share caught':>13}")
+    for group in [*dict.fromkeys(one.group for one in sorted(found)), "all"]:
+        of = [one for one in found if group in (one.group, "all")]
         caught = sum(bool(one.failed) for one in of)
         equal = sum(not one.failed and bool(one.mutant.equivalent) for one in of)
         share = caught / (len(of) - equal) if len(of) > equal else 1.0
-        print(f"{room:12} {len(of):7} {caught:7} {len(of) - caught - equal:8} {equal:10} {share:13.1%}")
+        print(f"{group:12} {len(of):7} {caught:7} {len(of) - caught - equal:8} {equal:10} {share:13.1%}")
     for one in sorted(found):
         if not one.failed and not one.mutant.equivalent:
-            print(f"survived: {one.room}: {one.mutant.name} ({one.mutant.file}): {one.mutant.does}")
+            print(f"survived: {one.group}: {one.mutant.name} ({one.mutant.file}): {one.mutant.does}")
         if one.failed and one.mutant.equivalent:
-            print(f"not equivalent: {one.room}: {one.mutant.name}: caught by {one.failed}")
+            print(f"not equivalent: {one.group}: {one.mutant.name}: caught by {one.failed}")
     return 1.0 - share
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(prog="roamcast test --mutants")
-    parser.add_argument("rooms", nargs="*", metavar="ROOM")
-    parser.add_argument("--sample", type=int, metavar="N")
+    parser.add_argument("groups", nargs="*", metavar="GROUP")
+    parser.add_argument("--sample", type=int, metavar="N", help="use N random operator mutations")
+    parser.add_argument("--named", type=int, metavar="N", help="use a random N of the named mutants")
+    parser.add_argument("--default-tier", action="store_true", help="leave out the extended tests")
     parser.add_argument("--seed", type=int, default=0, metavar="S")
     args = parser.parse_args(arguments)
-    known = rooms()
-    if strange := [room for room in args.rooms if room not in known]:
+    known = groups()
+    if strange := [group for group in args.groups if group not in known]:
         print(
             f"roamcast test: no mutants of {', '.join(strange)}; there are those of {', '.join(known)}", file=sys.stderr
         )
         return 2
-    chosen = {room: known[room] for room in args.rooms or known}
+    chosen = {group: known[group] for group in args.groups or known}
     if args.sample is not None:
         print(f"mutants by chance: --sample {args.sample} --seed {args.seed} repeats them")
         chosen = sample(list(chosen), args.sample, args.seed)
+    elif args.named is not None:
+        candidates = [(group, mutant) for group in chosen for mutant in chosen[group] if not mutant.equivalent]
+        chosen = {}
+        for group, mutant in random.Random(args.seed).sample(candidates, min(args.named, len(candidates))):
+            chosen.setdefault(group, []).append(mutant)
+    if not args.default_tier:
+        os.environ["PYTEST_ADDOPTS"] = "-m 'not (slow or hwsim or wifi)' --hypothesis-profile=thorough"
     try:
         for mutant in (mutant for mutants in chosen.values() for mutant in mutants):
             mutant.applied((ROOT / mutant.file).read_text())
@@ -278,23 +266,23 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 def run(chosen: dict[str, list[Mutant]]) -> int:
     jobs: queue.SimpleQueue[tuple[str, Mutant]] = queue.SimpleQueue()
-    for room, mutants in chosen.items():
+    for group, mutants in chosen.items():
         for mutant in mutants:
-            jobs.put((room, mutant))
-    patience: dict[str, int] = {}
+            jobs.put((group, mutant))
+    cpu_limit: dict[str, int] = {}
     with tempfile.TemporaryDirectory(prefix="roamcast-mutants-") as place:  # what fails unchanged tells nothing
-        folder = copy_of_checkout(Path(place))
-        for room in chosen:
+        folder = copy_checkout(Path(place), "tests", "docs")
+        for group in chosen:
             began, before = time.monotonic(), processor_time()
-            if failed := first_failure(folder, tests_of(room)):
+            if failed := first_failure(folder, tests_of(group)):
                 print(f"roamcast test: {failed} fails without any mutant; mend that first", file=sys.stderr)
                 return 2
-            patience[room] = max(LEAST_PATIENCE, round(PATIENCE * (processor_time() - before)))
-            print(f"{room}: {time.monotonic() - began:.0f} s without a mutant", flush=True)
+            cpu_limit[group] = max(MIN_CPU_LIMIT, round(CPU_LIMIT_FACTOR * (processor_time() - before)))
+            print(f"{group}: {time.monotonic() - began:.0f} s without a mutant", flush=True)
     found: list[Outcome] = []
     began, total = time.monotonic(), jobs.qsize()
     workers = [
-        threading.Thread(target=work, args=(jobs, patience, found, total), daemon=True) for _ in range(PROCESSES)
+        threading.Thread(target=work, args=(jobs, cpu_limit, found, total), daemon=True) for _ in range(PROCESSES)
     ]
     for worker in workers:
         worker.start()
@@ -302,7 +290,7 @@ def run(chosen: dict[str, list[Mutant]]) -> int:
         worker.join()
     survived = report(found)
     print(f"{total} mutants in {time.monotonic() - began:.0f} s")
-    return int(survived > MOST)
+    return int(survived > MAX_SURVIVORS)
 
 
 if __name__ == "__main__":

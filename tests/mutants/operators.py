@@ -98,16 +98,16 @@ def changes(text: str) -> Iterator[tuple[str, int, str]]:
                     yield "statements swapped", first.lineno, whole[:start] + edit.source(second) + whole[end:]
 
 
-def sample(rooms: list[str], count: int, seed: int) -> dict[str, list[Mutant]]:
-    """So many mutants of these rooms, drawn from all."""
+def sample(groups: list[str], count: int, seed: int) -> dict[str, list[Mutant]]:
+    """So many mutants of these groups, drawn from all."""
     chance, found = random.Random(seed), []
-    for room in rooms:
-        for path in sorted(ROOT.glob(FILES[room])):
+    for group in groups:
+        for path in sorted(ROOT.glob(FILES[group])):
             text, file = path.read_text(), str(path.relative_to(ROOT))
             found += [
-                (room, Mutant(f"{what}, {path.name}:{line}", file, text, changed, what))
+                (group, Mutant(f"{what}, {path.name}:{line}", file, text, changed, what))
                 for what, line, changed in changes(text)
                 if changed != text
             ]
     drawn = chance.sample(found, min(count, len(found)))
-    return {room: [mutant for of, mutant in drawn if of == room] for room in rooms}
+    return {group: [mutant for of, mutant in drawn if of == group] for group in groups}

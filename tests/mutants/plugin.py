@@ -1,13 +1,17 @@
-"""What pytest does otherwise on a mutant: examples are the same always, and one that fails is not made smaller."""
+"""A pytest plug-in for runs on a mutant: Hypothesis draws fixed examples and does not shrink failures."""
 
+import pytest
 from hypothesis import HealthCheck, Phase, settings
 
-settings.register_profile(
-    "mutants",
-    phases=[Phase.explicit, Phase.generate],
-    database=None,
-    derandomize=True,
-    deadline=None,
-    suppress_health_check=list(HealthCheck),
-)
-settings.load_profile("mutants")
+
+@pytest.hookimpl(trylast=True)  # after the tier's profile is loaded
+def pytest_configure() -> None:
+    settings.register_profile(
+        "mutants",
+        settings(),
+        phases=[Phase.explicit, Phase.generate],
+        database=None,
+        derandomize=True,
+        suppress_health_check=list(HealthCheck),
+    )
+    settings.load_profile("mutants")

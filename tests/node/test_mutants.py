@@ -6,24 +6,24 @@ import shutil
 
 import pytest
 
-from tests.mutants import ROOT, Mutant, rooms
+from tests.mutants import ROOT, Mutant, groups
 from tests.mutants.__main__ import FOLDERS, TESTS, first_failure, main
 from tests.mutants.__main__ import tests_of as files_of
 from tests.mutants.operators import FILES, sample
 
 
-@pytest.mark.parametrize("room", rooms())
-def test_each_mutant_applies_and_compiles(room):
-    mutants = rooms()[room]
+@pytest.mark.parametrize("group", groups())
+def test_each_mutant_applies_and_compiles(group):
+    mutants = groups()[group]
     assert len({mutant.name for mutant in mutants}) == len(mutants)
     for mutant in mutants:
-        assert mutant.file.startswith(FOLDERS[room]) and mutant.does
+        assert mutant.file.startswith(FOLDERS[group]) and mutant.does
         compile(mutant.applied((ROOT / mutant.file).read_text()), mutant.file, "exec")
 
 
-def test_each_room_has_tests_and_all_of_them_exist():
-    assert set(TESTS) == set(FILES) == set(rooms())
-    assert not [name for room in TESTS for name in files_of(room) if not (ROOT / name).exists()]
+def test_each_group_has_tests_and_all_of_them_exist():
+    assert set(TESTS) == set(FILES) == set(groups())
+    assert not [name for group in TESTS for name in files_of(group) if not (ROOT / name).exists()]
 
 
 @pytest.mark.parametrize("text", ["b", "a a"])
@@ -39,7 +39,7 @@ def test_mutants_by_chance_are_those_of_their_seed():
         compile(mutant.applied((ROOT / mutant.file).read_text()), mutant.file, "exec")
 
 
-def test_a_room_without_mutants_is_named(capsys):
+def test_a_group_without_mutants_is_named(capsys):
     assert main(["cellar"]) == 2
     assert "no mutants of cellar; there are those of reconcile" in capsys.readouterr().err
 
@@ -48,5 +48,5 @@ def test_what_computes_for_ever_hangs_and_what_has_to_wait_does_not(tmp_path):
     shutil.copytree(ROOT / "tests/mutants", tmp_path / "tests/mutants")
     for name, body in (("spins", "while True:\n        pass"), ("waits", "__import__('time').sleep(5.5)")):
         (tmp_path / f"test_{name}.py").write_text(f"def test_it():\n    {body}\n")
-    assert first_failure(tmp_path, ["test_spins.py"], patience=2) == "hangs for 2 s of processor time"
-    assert first_failure(tmp_path, ["test_waits.py"], patience=5) == ""
+    assert first_failure(tmp_path, ["test_spins.py"], cpu_limit=2) == "hangs for 2 s of processor time"
+    assert first_failure(tmp_path, ["test_waits.py"], cpu_limit=5) == ""
