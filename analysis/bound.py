@@ -48,6 +48,15 @@ class ContactGraph:
         rows = self._timeline.rows(at, at)
         return bool(((self.tail[rows] == tail) & (self.head[rows] == head)).any())
 
+    def needs_one_way_link(self, source: int, target: int, at: float) -> bool:
+        """Return whether `source` reaches `target` at `at` (s), but over no path of two-way links."""
+        links = self.between(at, at)
+        two_way = np.isin(links.tail * self.hosts + links.head, links.head * self.hosts + links.tail)
+        if two_way.all():
+            return False
+        mutual = Slice(links.tail[two_way], links.head[two_way], links.up[two_way], links.down[two_way], self.hosts)
+        return bool(links.earliest(source, at, at)[target] < mutual.earliest(source, at, at)[target])
+
     def between(self, start: float, end: float) -> Slice:
         """The contacts of which some part lies in [start, end] (s), ordered by head."""
         kept = self._timeline.rows(start, end)

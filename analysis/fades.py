@@ -5,7 +5,7 @@ The world records its path loss in the manifest, so the analysis needs no radio 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 import numpy as np
@@ -23,6 +23,7 @@ class Model(NamedTuple):
     signal: float  # dBm at `distance` or closer
     distance: float  # m
     exponent: float
+    gains: Mapping[int, float] = {}  # dB above radio.tx_power, for senders with their own power
 
     def distances(self, receiver: int, senders: np.ndarray, times: np.ndarray) -> np.ndarray:
         """Meters from each frame's sender at its time (s), all of shape (frames,); NaN for hosts not in the trace."""
@@ -47,7 +48,7 @@ def model(run: Run) -> tuple[Model | None, list[str]]:
     if (given := run.manifest.get("path_loss")) is None or run.began is None:
         return None, []
     try:
-        signal, distance, exponent = numbers = [float(given[key]) for key in Model._fields[1:]]
+        signal, distance, exponent = numbers = [float(given[key]) for key in ("signal", "distance", "exponent")]
         if not all(abs(number) < LARGEST for number in numbers) or distance < 1 / LARGEST:
             raise ValueError
     except (KeyError, TypeError, ValueError, OverflowError):
@@ -56,4 +57,5 @@ def model(run: Run) -> tuple[Model | None, list[str]]:
         ways = mobility.read(run.path / "trace.movements.gz", "bonnmotion").trajectories
     except (OSError, mobility.TraceError) as error:
         return None, [f"fades are unknown, because the movement cannot be read: {error}"]
-    return Model(ways, signal, distance, exponent), []
+    gains = {host: power - run.scenario["radio"]["tx_power"] for host, power in run.per_host("tx_power").items()}
+    return Model(ways, signal, distance, exponent, gains), []

@@ -103,9 +103,7 @@ class Judge:
         self._known = known
         self._routes = Routes(known.graph, known.forest, known.rules.deadline)
         pieces = Pieces(known.forest, known.standings, known.evidence.ended)
-        self._losses = Losses(
-            known.rules, known.evidence, known.wishes.lived, known.graph.joined, pieces, known.attached
-        )
+        self._losses = Losses(known.rules, known.evidence, known.wishes.lived, known.graph, pieces, known.attached)
         self._safety = Safety(known.wishes, known.ends)
         self._spoiled: set[float] = set()
         self._rows: list[tuple[object, ...]] = []

@@ -13,6 +13,7 @@ from bisect import bisect_left
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
+from roamcast.analysis.bound import ContactGraph
 from roamcast.analysis.delivery import Outcome
 from roamcast.analysis.devices import Attached
 from roamcast.analysis.event import SIGNS, TOLD, Event, Published
@@ -25,8 +26,8 @@ from roamcast.node.schema import messages
 
 REASONS = {  # what each says; docs/analysis.md has the rules
     "partitioned": "no path over space and time led from publisher to subscriber before the deadline",
-    "apart": "no radio path connected the two at publication; only a host carrying the event could have delivered it "
-    "later",
+    "apart": "no radio path that the protocol can use connected the two at publication; delivery needed a host "
+    "carrying the event, or a one-way link",
     "link_broke": "the tree looked intact, but a link on the route broke before or while the event crossed it",
     "seeking": "the tree was split, and a fragment was looking for a new parent",
     "unmerged": "a radio path connected the two, but their trees had not merged",
@@ -174,14 +175,14 @@ class Losses:
         run: Rules,
         evidence: Evidence,
         lived: Callable[[int, float, float], bool],
-        joined: Callable[[int, int, float], bool],
+        graph: ContactGraph,
         pieces: Pieces,
         attached: Attached | None,
     ) -> None:
-        """lived: whether a host was up from one time to another; joined: whether the radio led from one host to another
-        at a time (s). attached: of the clients that roam, if any do."""
+        """lived: whether a host was up from one time to another; graph: the radio links.
+        attached: of the clients that roam, if any do."""
         self._run, self._evidence, self._attached = run, evidence, attached
-        self._lived, self._joined, self._pieces = lived, joined, pieces
+        self._lived, self._graph, self._pieces = lived, graph, pieces
 
     def why(self, event: Published, signs: Signs, pair: Pair, outcome: Outcome, path: list[Hop] | None) -> Loss:
         """Of a pair that was not delivered in time, though its host was up. `path`: through the tree, None if there is
@@ -197,6 +198,8 @@ class Losses:
             why = "apart", "hosts not connected when it was published; only carrying would have helped"
         if why is None and self._run.treeless:
             why = self._without_tree(event, signs)
+        if why is None and path is None and self._graph.needs_one_way_link(event.source, pair.node, event.at):
+            why = "apart", "hosts connected only over a one-way link, which a tree cannot use"
         if why is None:
             why = (
                 self._pieces.why(event.source, pair.node, event.at)
@@ -334,7 +337,7 @@ class Losses:
         if (near, link) not in self._evidence.closed:  # its life or the run ended before the channel could give up
             if not self._lived(far, sent, sent + AIRTIME):
                 return NEXT_DOWN
-            if self._run.radio_known and not any(self._joined(near, far, at) for at in (sent + AIRTIME, until)):
+            if self._run.radio_known and not any(self._graph.joined(near, far, at) for at in (sent + AIRTIME, until)):
                 return NO_RADIO
         if far != pair.node:
             if passed.behind(sent) and passed.last > until:
@@ -367,7 +370,7 @@ class Losses:
         heard = sent + AIRTIME  # a fault in the very instant of sending hits the frame
         if not self._lived(far, sent, heard):
             return NEXT_DOWN
-        if self._run.radio_known and not self._joined(near, far, heard):
+        if self._run.radio_known and not self._graph.joined(near, far, heard):
             return NO_RADIO
         if (
             not self._run.radio_known

@@ -58,7 +58,7 @@ def playback(whole: Findings) -> tuple[dict[str, object], list[str], str]:
             "leaders": _leaders(leaders),
             "shape": {name: whole.shape[name].astype(int).tolist() for name in shown},
             "ceiling": figures.ceiling(whole.shape[shown].max(axis=1).to_numpy(float)) if shown else None,
-            "range": None if script(run) else run.scenario.get("radio", {}).get("range"),
+            "range": None if script(run) or run.per_host("range") else run.scenario.get("radio", {}).get("range"),
             "window": [int(round(t * 100)) for t in run.window],
             "treeless": run.treeless,
             **events,
@@ -99,7 +99,10 @@ def _ways(whole: Findings) -> tuple[list[list[int]], list[list[int] | None], str
 def _box(whole: Findings, ways: list[list[int]]) -> list[int]:
     """What the map shows: left, bottom, right, top in 0.1 m."""
     if whole.run.area:
-        return [0, 0, int(whole.run.area[0] * 10), int(whole.run.area[1] * 10)]
+        width, height = (int(side * 10) for side in whole.run.area)
+        if not whole.run.placed_hosts:
+            return [0, 0, width, height]
+        ways = [*ways, [0, 0, 0, 0, width, height]]  # fixed hosts and groups may be outside the area
     if not ways:
         return [0, 0, 1000, 1000]
     x, y = np.concatenate([way[1::3] for way in ways]), np.concatenate([way[2::3] for way in ways])

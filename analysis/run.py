@@ -93,6 +93,17 @@ class Run:
         motion = self.scenario.get("mobility")
         return isinstance(motion, dict) and motion.get("format") == "contacts"
 
+    def per_host(self, key: str) -> dict[int, Any]:
+        """Return the value of `key` for each host that has one in its group or, with precedence, in [hosts.N]."""
+        tables = [(host, group) for group in self.scenario.get("groups", {}).values() for host in group["hosts"]]
+        tables += [(int(host), table) for host, table in self.scenario.get("hosts", {}).items() if host.isdecimal()]
+        return {host: table[key] for host, table in tables if key in table}
+
+    @property
+    def placed_hosts(self) -> set[int]:
+        """The hosts that have a fixed position or a group's model instead of following [mobility]."""
+        return {host for key in ("position", "location", "mobility") for host in self.per_host(key)}
+
     @property
     def digest(self) -> str:
         """Of scenario.toml: what an analysis says of a run is of the times, and the settings, that stand there."""

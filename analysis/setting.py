@@ -53,6 +53,11 @@ def headline(run: Run) -> str:
     moves = f"trace {_trace(run)}" if mobility.get("trace") else str(mobility.get("model", ""))
     if moves and run.area:
         moves += f" in {run.area[0]:,g} × {run.area[1]:,g} m"
+    if fixed := run.per_host("position") | run.per_host("location"):
+        moves += f", {len(fixed)} fixed"
+    for name, group in _table(run, "groups").items():
+        if "mobility" in group:
+            moves += f", {len(group['hosts'])} {name} ({group['mobility']['model']})"
     reach = f"radio {radio.get('model', 'unit_disk')}" if radio else ""
     span = radio.get("range")
     if run.contacts_only:
@@ -61,6 +66,10 @@ def headline(run: Run) -> str:
         reach = f"network of {script(run)}"
     elif isinstance(span, int | float) and 0 < span <= LONGEST:
         reach += f", range {span:g} m"
+    for key, unit in (("range", "m"), ("tx_power", "dBm")):
+        if values := run.per_host(key).values():
+            limits = " to ".join(f"{value:g}" for value in sorted({min(values), max(values)}))
+            reach += f" ({len(values)} with {limits} {unit})"
     return " · ".join(filter(None, [hosts(run), lasted(run), f"seed {run.seed}", moves, reach]))
 
 

@@ -271,8 +271,9 @@ def unchecked(runs: Sequence[Run], but: Sequence[str] = ()) -> list[str]:
 
 def moves_by_seed(run: Run) -> bool:
     """Whether the run's movement comes from a model that depends on the seed."""
-    model = MODELS.get(str(run.scenario.get("mobility", {}).get("model")))
-    return (model is not None and model.seeded) or _model(run) is not None
+    tables = (run.scenario.get("mobility", {}), *run.per_host("mobility").values())
+    models = [MODELS.get(str(table.get("model"))) for table in tables]
+    return any(model and model.seeded for model in models) or _model(run) is not None
 
 
 def _model(run: Run) -> dict[str, object] | None:

@@ -170,7 +170,7 @@ def _with_fades(table: pa.Table, receiver: int, model: fades.Model | None) -> pa
     distance = expected = np.full(len(table), np.nan)
     if model is not None:
         distance = model.distances(receiver, table["sender"].to_numpy(), table["t"].to_numpy())
-        expected = model.expected(distance)
+        expected = model.expected(distance) + [model.gains.get(sender, 0.0) for sender in table["sender"].to_pylist()]
     more = (distance, expected, table["signal"].to_numpy() - expected)
     return pa.table([*table.columns, *(pa.array(values, mask=np.isnan(values)) for values in more)], schema=SCHEMA)
 

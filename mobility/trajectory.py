@@ -6,7 +6,8 @@ at its last one afterwards, as in BonnMotion and ns-2. `lives` has the spans in 
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import Literal
 
@@ -66,6 +67,16 @@ class Trajectory:
         for name, value in (("times", times), ("points", points), ("lives", lives)):
             value.flags.writeable = False
             object.__setattr__(self, name, value)
+
+    @classmethod
+    def fixed(cls, position: Sequence[float]) -> Trajectory:
+        """Return the trajectory of a host that stays at (x, y) or (x, y, z), in m."""
+        return cls(np.zeros(1), np.array([position]))
+
+    def padded(self, dimensions: int) -> Trajectory:
+        """Return the trajectory with z = 0 added if it has fewer than `dimensions` coordinates."""
+        missing = dimensions - self.points.shape[1]
+        return replace(self, points=np.pad(self.points, ((0, 0), (0, missing)))) if missing else self
 
     @property
     def always_present(self) -> bool:

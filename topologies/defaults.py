@@ -15,6 +15,7 @@ from typing import Any
 from roamcast import mobility
 from roamcast.mobility.io.detect import by_name, side_files
 from roamcast.topologies.errors import HOST_LISTS, MOST_TOLD, key_text, line, one_line, show
+from roamcast.topologies.groups import add_hosts, names_beside_trace, subtables
 from roamcast.topologies.hosts import Naming, NoHost
 from roamcast.topologies.inexact import Inexact
 from roamcast.topologies.schema.run import NAME
@@ -48,7 +49,9 @@ def defaults(
             # links in a circle, a zero byte: whoever reads it will say so
             with suppress(OSError, RuntimeError, ValueError):
                 table[key] = str((path.parent / table[key]).resolve())
+    explicit = set(_table(tables, "hosts"))
     problems = _hosts(path, tables, read_trace)
+    add_hosts(_table(tables, "hosts"), tables.get("groups"), explicit)
     broken = {"mobility", "hosts"} if problems else set()  # the hosts may be those of the trace
     unknown, where = _ids(path, tables)
     rounded = list(_rounded(path, workload))
@@ -138,8 +141,10 @@ def _unreadable(path: Path, error: mobility.TraceError) -> str:
 
 def _name_hosts(hosts: Tables, trace: mobility.Movement, count: object) -> None:
     """The hosts' number, and their names where the trace has some that can be used."""
-    if type(count) is int and 0 < count <= len(trace) and "names" not in hosts:
-        names = trace.names[:count]
+    if type(count) is not int or "names" in hosts:
+        return
+    names = names_beside_trace(hosts, trace.names, count)[:count]
+    if 0 < count == len(names):
         hosts.pop("count", None)
         if names == [str(k) for k in range(count)] or not all(re.match(NAME, name) for name in names):
             hosts["count"] = count
@@ -227,6 +232,7 @@ def _naming(tables: Tables) -> list[tuple[tuple[Any, ...], Tables, tuple[str, ..
     workload, radio = _table(tables, "workload"), _table(tables, "radio")
     found: list[tuple[tuple[Any, ...], Tables, tuple[str, ...]]] = [(("workload",), workload, ("roam", "hosts"))]
     found.append((("node",), _table(tables, "node"), ("root",)))
+    found += [(("groups", name), group, ("hosts",)) for name, group in subtables(tables.get("groups")).items()]
     for place, rows, keys in (
         (("workload", "subscribe"), workload.get("subscribe"), ("hosts",)),
         (("workload", "publish"), workload.get("publish"), ("hosts",)),

@@ -106,7 +106,7 @@ def _homes(word: str, schema: type[BaseModel]) -> list[str]:
     return [
         f"{name}.{word}"
         for name, field in schema.model_fields.items()
-        if typing.get_origin(field.annotation) is not tuple
+        if typing.get_origin(field.annotation) not in (tuple, dict)
         and any(word in spelling.keys(model.model_fields) for model in _models_in(field.annotation))
     ]
 
@@ -137,7 +137,7 @@ def _tell(path: Path | str, problem: Mapping[str, Any], schema: type[BaseModel])
     if kind == "missing":
         return line(path, key, "nothing", f"add it ({_description(problem['loc'], schema)})")
     if kind == "union_tag_invalid":
-        model = problem["input"]["model"]
+        model = problem["input"].get("model", "trace")
         tags = [tag.strip("'<> ") for tag in context["expected_tags"].split(",")]
         names = [tag for tag in tags if tag != "trace"]
         guess = "".join(f', did you mean "{name}"?' for name in _near(str(model).lower(), names))
@@ -230,6 +230,8 @@ def _model_at(place: tuple[Any, ...], schema: type[BaseModel]) -> type[BaseModel
 def _models_at(place: tuple[Any, ...], schema: type[BaseModel]) -> list[type[BaseModel]]:
     """All sections that may stand there, if the place does not hold the tag that tells which."""
     candidates = [schema]
+    if place[:1] == ("groups",):
+        place = place[:1] + place[2:]  # the group's name is not a key of the schema
     for part in place:
         if isinstance(part, int) or part.isdecimal():
             continue

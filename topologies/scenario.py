@@ -11,7 +11,6 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Annotated, Any
 
-import numpy as np
 import tomli_w
 from pydantic import Field, PrivateAttr, TypeAdapter, ValidationError
 
@@ -21,10 +20,12 @@ from roamcast.mobility.models import RandomWaypoint
 from roamcast.node.schema import config, secret
 from roamcast.topologies import defaults, loader
 from roamcast.topologies.errors import ScenarioError, from_validation, line
+from roamcast.topologies.groups import combine, followers, inherit_area, subtables
 from roamcast.topologies.hosts import Naming
 from roamcast.topologies.inherited import Inherited, inherited
 from roamcast.topologies.schema.base import Section
 from roamcast.topologies.schema.faults import Fault, Faults, HostFault, LinkFault
+from roamcast.topologies.schema.groups import Group
 from roamcast.topologies.schema.mininet import Mininet
 from roamcast.topologies.schema.mobility import Mobility, Outside, Static, Trace, reader_options
 from roamcast.topologies.schema.netns import Fidelity, Netns
@@ -72,6 +73,7 @@ class Scenario(Section):
     run: Run = Field(description="the table [run]")
     hosts: Hosts = Field(description="the table [hosts]")
     mobility: Mobility = Field(description="the table [mobility]")
+    groups: dict[str, Group] = Field(default_factory=dict, description="the tables [groups.NAME]")
     radio: Radio = Field(default_factory=UnitDiskRadio, description="the table [radio]")
     node: Node = Field(default_factory=Node, description="the table [node]")
     workload: Workload = Field(description="the table [workload]")
@@ -113,6 +115,19 @@ class Scenario(Section):
         """The path in mininet.topology, if there is one."""
         return self.mininet.topology if self.mininet else None
 
+    @property
+    def followers(self) -> list[int]:
+        """The hosts that move according to [mobility]: those without a position or a group's model."""
+        return followers(len(self.names), self.hosts, self.groups)
+
+    @property
+    def radio_overrides(self) -> dict[int, float]:
+        """The range (m, for unit_disk) or transmit power (dBm, for log_distance) of the hosts that have their own."""
+        key = "range" if isinstance(self.radio, UnitDiskRadio) else "tx_power"
+        values = [(host, getattr(group, key)) for group in self.groups.values() for host in group.hosts]
+        values += [(int(host), getattr(table, key)) for host, table in self.hosts.each.items()]
+        return {host: value for host, value in values if value is not None}
+
     def trace(self) -> Movement | None:
         """The whole trace that hosts follow, with all its hosts; None without a trace. Raises mobility.TraceError."""
         return _trace_of(self.mobility.model_dump()) if isinstance(self.mobility, Trace) else None
@@ -128,15 +143,19 @@ class Scenario(Section):
 
         A BonnMotion copy of the movement reads back as the same movement, bit by bit. Raises mobility.TraceError.
         """
-        motion, names, duration = self.mobility, self.names, self.run.duration
-        if isinstance(motion, Trace):
-            return _trace_of(motion.model_dump()).first(len(names), names).window(motion.start, duration)
-        if isinstance(motion, Outside):
-            return motion.moved(len(names), duration, self.run.seed).first(len(names), names).window(0.0, duration)
-        if isinstance(motion, Static):
-            parts = [mobility.Trajectory(np.zeros(1), np.array([place])) for place in motion.positions]
-            return mobility.Movement(names, parts, duration)
-        return motion.movement(len(names), duration, self.run.seed).first(len(names), names)
+        return combine(self.base_movement(), self.names, self.hosts, self.groups, self.run.seed)
+
+    def base_movement(self) -> Movement:
+        """Return the movement of [mobility] alone, without fixed hosts and groups. Raises mobility.TraceError."""
+        table, count, duration = self.mobility, max(self.followers, default=0) + 1, self.run.duration
+        if isinstance(table, Trace):
+            return _trace_of(table.model_dump()).first(count).window(table.start, duration)
+        if isinstance(table, Outside):
+            return table.moved(count, duration, self.run.seed).window(0.0, duration)
+        if isinstance(table, Static):
+            paths = [mobility.Trajectory.fixed(position) for position in table.positions]
+            return Movement([str(host) for host in range(len(paths))], paths, duration)
+        return table.movement(count, duration, self.run.seed)
 
     def to_toml(
         self,
@@ -158,8 +177,9 @@ class Scenario(Section):
             tables["mobility"]["parameters"] = self.mobility.parameters
         tables["node"]["secret"] = secret.stored(self.node.secret)
         tables["parts"] = {part.name: part.sha256 for part in config.from_outside(tables["node"]).values()}
-        if not tables["parts"]:
-            del tables["parts"]
+        for optional in ("parts", "groups"):
+            if not tables[optional]:
+                del tables[optional]
         if trace is not None and (isinstance(self.mobility, Trace | Outside) or self.mininet and self.mininet.attached):
             tables["mobility"] = {"trace": trace, "start": 0.0, **_options_of_copy(self.movement())}
         if log is not None and self.workload.log is not None:
@@ -216,6 +236,10 @@ def build(tables: dict[str, Any], path: Path = Path("scenario"), notes: Sequence
     if spelling.conflicts:
         problems += [line(path, *conflict) for conflict in spelling.conflicts]
         broken.add("mobility")
+    for name, group in subtables(tables.get("groups")).items():
+        conflicts = Spelling(group.get("mobility")).conflicts
+        problems += [line(path, f"groups.{name}.{key}", found, hint) for key, found, hint in conflicts]
+    inherit_area(tables.get("groups"), tables["mobility"])
     more = 0
     try:
         scenario = Scenario.model_validate(tables)

@@ -16,7 +16,7 @@ from __future__ import annotations
 
 import math
 from collections import deque
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Protocol
 
@@ -119,6 +119,7 @@ class Medium:
         deliver: Deliver,
         record: Callable[..., None],
         *,
+        overrides: Mapping[int, float] = {},
         end: float | None = None,
         off: Iterable[int] = (),
         overhead: int = OVERHEAD_BYTES,
@@ -149,7 +150,7 @@ class Medium:
         count = len(movement.names)
         self._loss = radio.loss
         self._link_loss = {(link.from_, link.to): link.loss for link in radio.links}
-        self._propagation = propagation_of(radio, movement, seed)
+        self._propagation = propagation_of(radio, movement, seed, overrides)
         self._obstacles = self._propagation.obstacles if isinstance(self._propagation, LogDistance) else None
         self._certain = not (self._propagation.varies or self._loss or self._link_loss)
         self._keys = [keyed_random.key(seed, "radio", host) for host in range(count)]
@@ -359,7 +360,8 @@ class Medium:
             return
         frame = transmission.frame
         arrived = to in transmission.receivers and self._arrives(transmission, to, False)
-        frame.acknowledged = arrived and not self._fades(to, frame.sender, transmission.end, True)
+        in_reach = self.neighborhood.symmetric or arrived and frame.sender in self.neighborhood.of[to]  # of the ACK
+        frame.acknowledged = arrived and in_reach and not self._fades(to, frame.sender, transmission.end, True)
         done = frame.acknowledged or frame.tries >= self._max_tries
         if done:
             self.counts["gave_up"] += not frame.acknowledged
@@ -428,14 +430,17 @@ class Medium:
 COUNTS = ("broadcasts", "unicasts", "retries", "receptions", "lost", "gave_up", "collided", "overflowed")
 
 
-def propagation_of(radio: UnitDiskRadio | LogDistanceRadio, movement: Movement, seed: int) -> UnitDisk | LogDistance:
-    """The propagation model that the scenario's table [radio] asks for."""
+def propagation_of(
+    radio: UnitDiskRadio | LogDistanceRadio, movement: Movement, seed: int, overrides: Mapping[int, float] = {}
+) -> UnitDisk | LogDistance:
+    """Return the propagation model of a [radio] table. `overrides` is `Scenario.radio_overrides`."""
+    hosts = range(len(movement))
     if isinstance(radio, UnitDiskRadio):
-        return UnitDisk(radio.range)
+        return UnitDisk([overrides.get(host, radio.range) for host in hosts])
     return LogDistance(
         Locator(movement.trajectories),
         seed,
-        tx_power=radio.tx_power,
+        tx_power=[overrides.get(host, radio.tx_power) for host in hosts],
         reference_loss=radio.reference_loss,
         reference_distance=radio.reference_distance,
         exponent=radio.exponent,

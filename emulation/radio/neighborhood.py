@@ -7,8 +7,8 @@ down take pairs out. Every change of a direction is recorded as radio_up or radi
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
-from heapq import heappop, heappush
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from heapq import heappop, heappush, merge
 
 import numpy as np
 
@@ -16,6 +16,8 @@ from roamcast.emulation.radio.propagation import TRUTH_INTERVAL, LogDistance, Un
 from roamcast.emulation.scheduler import Scheduler
 from roamcast.mobility import Movement
 from roamcast.topologies.schema.radio import link_exists
+
+Change = tuple[float, bool, int, int]  # time in s, whether the contact begins, and its two hosts
 
 
 class Neighborhood:
@@ -43,8 +45,11 @@ class Neighborhood:
         self._cut: set[tuple[int, int]] = set()
         self._down: set[int] = set(down)
         self._heard: list[set[int]] = [set() for _ in range(count)]  # recorded: host -> who hears it
-        self._changes = contact_changes(movement.contacts(propagation.reach, 0.0, end))
-        self._next: tuple[float, bool, int, int] | None = next(self._changes, None)
+        radii = sorted(set(propagation.reach))
+        self.symmetric = len(radii) <= 1  # whether all senders reach equally far
+        changes = (_directed_changes(movement, propagation.reach, radius, end) for radius in radii)
+        self._changes = iter(merge(*changes, key=lambda change: change[0]))
+        self._next: Change | None = next(self._changes, None)
         self._follow()
         if propagation.varies:
             scheduler.call_at(scheduler.now() + TRUTH_INTERVAL, self._look)
@@ -62,26 +67,31 @@ class Neighborhood:
     def down(self, host: int) -> None:
         """The host's radio is off until `up`."""
         self._down.add(host)
-        self._refresh([(host, other) for other in self._reach[host]])
+        self._refresh(self._pairs_of(host))
 
     def up(self, host: int) -> None:
         self._down.discard(host)
-        self._refresh([(host, other) for other in self._reach[host]])
+        self._refresh(self._pairs_of(host))
+
+    def _pairs_of(self, host: int) -> list[tuple[int, int]]:
+        """Return the host paired with every host that it reaches, or that reaches it."""
+        senders = [] if self.symmetric else [other for other, reached in enumerate(self._reach) if host in reached]
+        return [(host, other) for other in (*self._reach[host], *senders)]
 
     # ---- following the movement --------------------------------------------------------------
     def _follow(self) -> None:
         """Apply all changes up to now and wake again at the next."""
         now = self._scheduler.now()
-        changed = []
+        changed: dict[tuple[int, int], None] = {}
         while self._next is not None and self._next[0] <= now:
             _, begins, a, b = self._next
             if begins:
-                self._reach[a][b] = self._reach[b][a] = None
+                self._reach[a][b] = None
             else:
-                del self._reach[a][b], self._reach[b][a]
-            changed.append((a, b))
+                del self._reach[a][b]
+            changed[_pair(a, b)] = None
             self._next = next(self._changes, None)
-        self._refresh(changed)
+        self._refresh(list(changed))
         if self._next is not None and self._next[0] < self._end:
             self._scheduler.call_at(self._next[0], self._follow)
 
@@ -127,7 +137,16 @@ def _pair(a: int, b: int) -> tuple[int, int]:
     return (a, b) if a < b else (b, a)
 
 
-def contact_changes(contacts: np.ndarray) -> Iterator[tuple[float, bool, int, int]]:
+def _directed_changes(movement: Movement, reach: Sequence[float], radius: float, end: float) -> Iterator[Change]:
+    """Yield (time, begins, sender, receiver) in order of time, for the senders whose reach is `radius` (m)."""
+    for time, begins, a, b in contact_changes(movement.contacts(radius, 0.0, end)):
+        if reach[a] == radius:
+            yield time, begins, a, b
+        if reach[b] == radius:
+            yield time, begins, b, a
+
+
+def contact_changes(contacts: np.ndarray) -> Iterator[Change]:
     """(time, begins, i, j) in order of time; a contact that begins comes before one that ends."""
     ends: list[tuple[float, int, int]] = []
     for i, j, up, down in zip(

@@ -65,30 +65,31 @@ class ObstacleLoss:
     TRUTH_INTERVAL, so that no frame slips through a gap between buildings that the records do not show.
     """
 
-    def __init__(self, locator: Locator, shadows: Shadows, reach: float, slope: float) -> None:
-        """reach: m in the open. slope: dB of path loss for ten times the distance."""
+    def __init__(self, locator: Locator, shadows: Shadows, reach: Sequence[float], slope: float) -> None:
+        """reach: m in the open, by sender. slope: dB of path loss for ten times the distance."""
         self._locator = locator
         self._shadows = shadows
-        self._reach = reach
+        self._reach = np.array(reach)
         self._slope = slope
         self._steps: dict[int, tuple[np.ndarray, dict[tuple[int, int], Shade]]] = {}
 
-    def between(self, a: int, b: int, time: float) -> Shade:
-        """The effect of obstacles on two hosts at `time` (s)."""
+    def between(self, sender: int, receiver: int, time: float) -> Shade:
+        """Return the effect of obstacles on a frame sent at `time` (s)."""
         step = int(time / TRUTH_INTERVAL)
         if step not in self._steps:
             self._begin(step)
-        at, known = self._steps[step]
-        a, b = (a, b) if a < b else (b, a)
-        if (a, b) not in known:  # the host's other neighbors are needed next, and cost less together
-            distance = np.linalg.norm(at - at[a], axis=1)
-            near = np.flatnonzero(distance <= self._reach).tolist()
-            others = list({b, *(other for other in near if other > a and (a, other) not in known)})
-            loss = self._shadows.losses(at[a, :2], at[others, :2])
-            blocked = (loss > 0) & (distance[others] > self._reach * 10.0 ** (-loss / self._slope))
-            for other, lost, hidden in zip(others, loss.tolist(), blocked.tolist(), strict=True):
-                known[a, other] = Shade(lost, hidden)
-        return known[a, b]
+        positions, cache = self._steps[step]
+        if (sender, receiver) not in cache:  # the host's other neighbors are needed next, and cost less together
+            a, b = sorted((sender, receiver))
+            distance = np.linalg.norm(positions - positions[a], axis=1)
+            near = np.flatnonzero(distance <= np.maximum(self._reach, self._reach[a])).tolist()
+            others = list({b, *(other for other in near if other > a and (a, other) not in cache)})
+            loss = self._shadows.losses(positions[a, :2], positions[others, :2])
+            scale = 10.0 ** (-loss / self._slope)
+            outward, inward = ((loss > 0) & (distance[others] > self._reach[k] * scale) for k in ([a], others))
+            for other, decibels, out, back in zip(others, loss.tolist(), outward.tolist(), inward.tolist()):
+                cache[a, other], cache[other, a] = Shade(decibels, out), Shade(decibels, back)
+        return cache[sender, receiver]
 
     def _begin(self, step: int) -> None:
         at = self._locator.positions(step * TRUTH_INTERVAL)
@@ -101,8 +102,8 @@ class UnitDisk:
 
     varies = False  # the probability is constant while two hosts are in reach
 
-    def __init__(self, reach: float) -> None:
-        self.reach = reach
+    def __init__(self, reach: Sequence[float]) -> None:
+        self.reach = reach  # m, by sender
 
     def probability(self, sender: int, receiver: int, time: float, base_rate: bool) -> float:
         """Of one frame, for hosts within reach of each other."""
@@ -128,7 +129,7 @@ class LogDistance:
         locator: Locator,
         seed: int,
         *,
-        tx_power: float,
+        tx_power: Sequence[float],
         reference_loss: float,
         reference_distance: float,
         exponent: float,
@@ -141,7 +142,7 @@ class LogDistance:
     ) -> None:
         self._locator = locator
         self._seed = seed
-        self._budget = tx_power - reference_loss
+        self._budget = [power - reference_loss for power in tx_power]  # dBm at the reference distance, by sender
         self._d0 = reference_distance
         self._slope = 10.0 * exponent
         self._sigma = sigma
@@ -149,13 +150,14 @@ class LogDistance:
         self.fading = fading
         self._sensitivity = {True: sensitivity, False: data_sensitivity}
         self._knots: dict[tuple[int, int], tuple[int, float, float]] = {}
-        margin = self._budget - min(sensitivity, data_sensitivity) + TAIL * math.hypot(sigma, fading)
-        self.reach = self._d0 * 10.0 ** (max(margin, 0.0) / self._slope)
+        weakest, tail = min(sensitivity, data_sensitivity), TAIL * math.hypot(sigma, fading)
+        # m, by sender: the distance beyond which reception is too unlikely to consider
+        self.reach = [self._d0 * 10.0 ** (max(budget - weakest + tail, 0.0) / self._slope) for budget in self._budget]
         self.obstacles = None if shadows is None else ObstacleLoss(locator, shadows, self.reach, self._slope)
 
-    def mean_power(self, distance: float) -> float:
+    def mean_power(self, sender: int, distance: float) -> float:
         """dBm at `distance` meters, shadowing and fading averaged out."""
-        return self._budget - self._slope * math.log10(max(distance, self._d0) / self._d0)
+        return self._budget[sender] - self._slope * math.log10(max(distance, self._d0) / self._d0)
 
     def shadowing(self, a: int, b: int, time: float) -> float:
         """dB that the path between two hosts is better than the mean, at this time."""
@@ -179,7 +181,7 @@ class LogDistance:
 
     def power(self, sender: int, receiver: int, time: float) -> float:
         """dBm received at `time` (s), fading from frame to frame averaged out."""
-        power = self.mean_power(self._locator.distance(sender, receiver, time))
+        power = self.mean_power(sender, self._locator.distance(sender, receiver, time))
         if self.obstacles is not None:
             power -= self.obstacles.between(sender, receiver, time).loss
         return power + self.shadowing(sender, receiver, time)

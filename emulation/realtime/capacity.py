@@ -67,8 +67,8 @@ def events(scenario: Scenario, hosts: int) -> float:
 def degree(scenario: Scenario, movement: Movement) -> float:
     """The mean number of radio neighbors of a host over the run."""
     duration = scenario.run.duration
-    reach = propagation_of(scenario.radio, movement, scenario.run.seed).reach
-    contacts = movement.contacts(reach, 0.0, duration)
+    reach = propagation_of(scenario.radio, movement, scenario.run.seed, scenario.radio_overrides).reach
+    contacts = movement.contacts(float(np.median(reach)), 0.0, duration)
     spans = np.minimum(contacts["down"], duration) - contacts["up"]
     return float(2.0 * spans.sum() / duration / len(movement))
 

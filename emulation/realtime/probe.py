@@ -114,13 +114,14 @@ def reception(
 def _by_distance(at: np.ndarray, propagation: UnitDisk | LogDistance, edge: float) -> np.ndarray:
     """`reception` by propagation alone, for hosts at these positions."""
     distance: np.ndarray = np.linalg.norm(at[:, None] - at[None], axis=2)
-    found: np.ndarray = (distance <= propagation.reach).astype(float)
+    reach = np.array(propagation.reach)[:, None]
+    found: np.ndarray = (distance <= reach).astype(float)
     if isinstance(propagation, LogDistance):
         for sender, receiver in np.argwhere(found > 0.0).tolist():
             if sender != receiver:
                 found[sender, receiver] = propagation.probability(sender, receiver, 0.0, True)
     else:
-        found[np.abs(distance - propagation.reach) <= max(EDGE, edge * propagation.reach)] = np.nan
+        found[np.abs(distance - reach) <= np.maximum(EDGE, edge * reach)] = np.nan
     return found
 
 

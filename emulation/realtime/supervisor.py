@@ -99,7 +99,9 @@ class Supervisor:
 
     def _self_check(self) -> None:
         plan, hosts = self._plan, self._hosts
-        propagation = propagation_of(plan.scenario.radio, plan.movement, plan.scenario.run.seed)
+        propagation = propagation_of(
+            plan.scenario.radio, plan.movement, plan.scenario.run.seed, plan.scenario.radio_overrides
+        )
         off = plan.late() | plan.ports.keys()  # what a real device hears nobody can ask
         expected = probe.reception(plan.movement, plan.scenario.radio, propagation, off, plan.fabric.edge)
         mute = off if plan.fabric.switches else plan.ports.keys()  # an interface that is down refuses to send

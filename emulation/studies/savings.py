@@ -104,6 +104,8 @@ def _check(scenario: Scenario) -> None:
             raise NoEstimate(f'the model does not cover node.{key} = "{value}"')
     if plan.roam or not all(map(scenario.hosts.runs_node, range(hosts))):
         raise NoEstimate("the model needs a broker on every host")
+    if scenario.radio_overrides:
+        raise NoEstimate("the model needs the same range for all hosts")
     changes = sum(row.changes(duration) * len(row.hosts or range(hosts)) for row in plan.subscribe)
     _limit(hosts, MOST_HOSTS, "hosts")
     _limit(hosts * plan.subscriptions + changes, MOST_CHANGES, "subscriptions and unsubscriptions")

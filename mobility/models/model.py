@@ -7,7 +7,7 @@ from abc import abstractmethod
 from collections.abc import Iterator
 from typing import Annotated, ClassVar
 
-from pydantic import BaseModel, ConfigDict, Field, Strict
+from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, Strict
 
 from roamcast.mobility.models.paths import Pair
 from roamcast.mobility.movement import Movement
@@ -16,26 +16,36 @@ from roamcast.mobility.trajectory import Trajectory
 SLOWEST = 1e-6  # m/s; slower legs last too long for floating-point times
 MOST_STEPS = 20_000_000  # expected, for all hosts together, to bound time and memory
 
+
+def _constant_as_range(value: object) -> object:
+    return (value, value) if type(value) in (int, float) else value
+
+
+_OrConstant = BeforeValidator(_constant_as_range)
 Length = Annotated[float, Field(ge=1e-6, le=1e9)]
 Speed = Annotated[float, Field(ge=0, le=1e6)]
 Seconds = Annotated[float, Field(ge=0, le=1e9)]
 Probability = Annotated[float, Field(ge=0, le=1)]
 # Strict(False) accepts a TOML list as a pair; the numbers in it stay strict.
 Area = Annotated[tuple[Length, Length], Strict(False), Field(description="m: width and height")]
-Speeds = Annotated[tuple[Speed, Speed], Strict(False), Field(description="m/s: minimum, above 0, and maximum; uniform")]
-Pauses = Annotated[tuple[Seconds, Seconds], Strict(False), Field(description="s: minimum and maximum; uniform")]
+Speeds = Annotated[
+    tuple[Speed, Speed], Strict(False), _OrConstant, Field(description="m/s: a constant, or [min, max]; uniform")
+]
+Pauses = Annotated[
+    tuple[Seconds, Seconds], Strict(False), _OrConstant, Field(description="s: a constant, or [min, max]; uniform")
+]
 Ignore = Annotated[Seconds, Field(description="s: movement discarded before time 0, to approach the steady state")]
 
 
 class ParameterError(ValueError):
     """A parameter that a model cannot use."""
 
-    def __init__(self, key: str, found: str, cure: str) -> None:
-        super().__init__(key, found, cure)
-        self.key, self.found, self.cure = key, found, cure
+    def __init__(self, key: str, found: str, hint: str) -> None:
+        super().__init__(key, found, hint)
+        self.key, self.found, self.hint = key, found, hint
 
     def __str__(self) -> str:
-        return f"{self.key}: found {self.found}; {self.cure}"
+        return f"{self.key}: found {self.found}; {self.hint}"
 
 
 class Model(BaseModel):
@@ -122,11 +132,11 @@ def check_pause(pause: Pair) -> None:
         raise ParameterError("pause", f"{pause[0]:g} to {pause[1]:g}", "expected 0 s or more, the lower one first")
 
 
-def check_work(steps: float, key: str, cure: str) -> None:
+def check_work(steps: float, key: str, hint: str) -> None:
     """Raise ParameterError, which blames `key`, if generating the movement would take too many steps."""
     if steps > MOST_STEPS:
         found = f"a movement that takes about {steps:.1e} steps to generate (the limit is {MOST_STEPS:,})"
-        raise ParameterError(key, found, f"use {cure}, fewer hosts or a shorter run")
+        raise ParameterError(key, found, f"use {hint}, fewer hosts or a shorter run")
 
 
 def long_pauses(key: str, pause: Pair, moving: float, duration: float) -> Iterator[str]:

@@ -34,6 +34,8 @@ def steady_speed(stream: Random, speed: Pair) -> float:
 def mean_pace(speed: Pair) -> float:
     """Mean time (s) a leg takes per meter: the mean of 1/v over uniform v."""
     v0, v1 = speed
+    if not v0:
+        return math.inf
     return math.log(v1 / v0) / (v1 - v0) if v1 > v0 else 1 / v0
 
 

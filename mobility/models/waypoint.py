@@ -1,9 +1,13 @@
-"""The random waypoint model: go to a random place at a random speed, pause, and again.
+"""Random waypoint: go to a random position at a random speed, pause, and repeat.
 
-"steady" starts in the stationary distribution, so no warm-up has to be discarded (Navidi and
-Camp, "Stationary distributions for the random waypoint mobility model"); "classic" starts every
-host at a uniform place at the start of a leg, so hosts slow down and gather in the middle for
-hundreds of seconds (Yoon, Liu and Noble, "Random waypoint considered harmful").
+Johnson and Maltz, "Dynamic source routing in ad hoc wireless networks" (1996). There are three ways to start:
+
+- "steady" draws from the stationary distribution, so no warm-up has to be discarded (Navidi and Camp, "Stationary
+  distributions for the random waypoint mobility model", 2004). This distribution needs a minimum speed above 0.
+- "classic" starts each host at a uniform position, at the beginning of a leg. Hosts then slow down and gather in the
+  middle for hundreds of seconds (Yoon, Liu and Noble, "Random waypoint considered harmful", 2003).
+- "setdest" is "classic" with a pause before the first leg, as in ns-2's `setdest -v 1` and in Broch et al., "A
+  performance comparison of multi-hop wireless ad hoc network routing protocols" (1998), section 4.1.
 """
 
 from __future__ import annotations
@@ -11,10 +15,10 @@ from __future__ import annotations
 import math
 import random
 from collections.abc import Iterator
-from typing import Literal
+from typing import Any, Literal
 
 import numpy as np
-from pydantic import Field
+from pydantic import Field, model_validator
 
 from roamcast.mobility.models.model import (
     ParameterError,
@@ -30,7 +34,7 @@ from roamcast.mobility.models.paths import Pair, anywhere, mean_pace, steady_spe
 from roamcast.mobility.movement import Movement
 from roamcast.mobility.trajectory import Trajectory
 
-STARTS = ("steady", "classic")
+STARTS = ("steady", "classic", "setdest")
 MOST_WAYPOINTS = 50_000_000  # of all hosts together, to bound memory
 
 
@@ -40,9 +44,19 @@ class RandomWaypoint(SpeedRangeModel):
     model: Literal["random_waypoint"] = Field("random_waypoint", description="go somewhere, pause, repeat")
     speed: Speeds = (0.5, 2.0)
     pause: Pauses = (0.0, 30.0)
-    start: Literal["steady", "classic"] = Field(
-        "steady", description="in the steady state, or all at uniform places at the start of a leg"
+    start: Literal["steady", "classic", "setdest"] = Field(
+        "steady",
+        description="in the steady state, at uniform positions (classic), or there with an initial pause (setdest); "
+        'by default "setdest" if the minimum speed is 0',
     )
+
+    @model_validator(mode="before")
+    @classmethod
+    def _default_start(cls, table: Any) -> Any:
+        match table:
+            case {"speed": 0 | [0, _]}:
+                return {"start": "setdest", **table}
+        return table
 
     def check(self, count: int, duration: float) -> None:
         _check(count, self.area, self.speed, self.pause, duration, self.start)
@@ -61,14 +75,15 @@ def random_waypoint(
     pause: tuple[float, float],
     duration: float,
     seed: int,
-    start: str = "steady",
+    start: str | None = None,
 ) -> Movement:
     """`count` hosts in [0, w] x [0, h] m, speeds uniform in `speed` m/s, pauses uniform in `pause` s.
 
     Each host has its own random stream, keyed by (seed, "mobility", host): adding hosts or time does
-    not change how the others move. Raises ValueError for invalid parameters, such as a minimum speed
-    of 0.
+    not change how the others move. `start` defaults to "steady", or to "setdest" if the minimum speed is 0.
+    Raises ParameterError.
     """
+    start = start or ("steady" if speed[0] else "setdest")
     _check(count, area, speed, pause, duration, start)
     trajectories = [trajectory(stream, area, speed, pause, duration, start) for stream in streams(count, seed)]
     return Movement([str(host) for host in range(count)], trajectories, duration)
@@ -78,11 +93,17 @@ def _check(count: int, area: Pair, speed: Pair, pause: Pair, duration: float, st
     check_size(count, duration)
     if not all(0 < side < math.inf for side in area):
         raise ParameterError("area", str(area), "expected both sides above 0 m")
-    check_speed(speed)
+    if start == "steady" and speed[0] == 0:
+        found = "a minimum speed of 0, for which there is no steady state (Yoon, Liu, Noble)"
+        raise ParameterError("speed", found, 'use a minimum above 0 m/s, or start = "setdest" or "classic"')
+    check_speed(speed, may_stop=speed[0] == 0)
     check_pause(pause)
     if start not in STARTS:
         raise ParameterError("start", f'"{start}"', f"expected one of {', '.join(STARTS)}")
-    waypoints = 2 * count * (1 + duration / (mean_leg(area) * mean_pace(speed) + (pause[0] + pause[1]) / 2))
+    if not speed[1]:
+        return
+    pace = mean_pace(speed) if speed[0] else 2 / speed[1]  # a lower bound, since the mean is infinite
+    waypoints = 2 * count * (1 + duration / (mean_leg(area) * pace + (pause[0] + pause[1]) / 2))
     if waypoints > MOST_WAYPOINTS:
         raise ParameterError(
             "area",
@@ -119,8 +140,9 @@ def mean_speed(area: tuple[float, float], speed: tuple[float, float], pause: tup
 def trajectory(stream: random.Random, area: Pair, speed: Pair, pause: Pair, duration: float, start: str) -> Trajectory:
     """One path from 0 to at least `duration`, for parameters as in `random_waypoint`, which are not checked here."""
     target: Pair | None
-    if start == "classic":
-        place, pending, target, pace = anywhere(stream, area), 0.0, None, 0.0
+    if start != "steady":
+        place, target, pace = anywhere(stream, area), None, 0.0
+        pending = stream.uniform(*pause) if start == "setdest" else 0.0
     else:
         place, pending, target, pace = _steady_state(stream, area, speed, pause)
     t, times, points = 0.0, [0.0], [place]
@@ -131,6 +153,8 @@ def trajectory(stream: random.Random, area: Pair, speed: Pair, pause: Pair, dura
     while t < duration:
         if target is None:
             target, pace = anywhere(stream, area), stream.uniform(*speed)
+        if not pace:
+            break
         t += math.dist(place, target) / pace
         times.append(t)
         points.append(target)

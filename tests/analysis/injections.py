@@ -335,6 +335,12 @@ def rejected(times: int, **node: object) -> Table:
     return scenario(1, ROW[:3], published, [1, 2], node={"secret": "emulated", "signatures": True, **node})
 
 
+def one_way(times: int) -> Table:
+    """The subscriber hears the publisher, but its own frames do not reach back."""
+    published = [burst(t, t + 0.5) for t in moments(times)]
+    return scenario(times, [[0, 0], [200, 0]], published, [1], hosts={"0": {"range": 250}})
+
+
 def unrecorded(times: int) -> Table:
     return hops(times)
 
@@ -342,6 +348,7 @@ def unrecorded(times: int) -> Table:
 INJECTIONS = {
     "partitioned": Injection("partitioned", partitioned),
     "apart": Injection("apart", apart),
+    "one way": Injection("apart", one_way, "one-way link"),
     "in flight": Injection("link_broke", in_flight, "a link broke while it carried the event"),
     "seeking": Injection("seeking", seeking),
     "unmerged": Injection("unmerged", unmerged),

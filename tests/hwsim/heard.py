@@ -68,7 +68,9 @@ def compare(run: Path) -> Found:
                 if receiver != sender and receiver not in collided and not new:
                     distance = locator.distance(sender, receiver, time)
                     chance = (
-                        propagation.probability(sender, receiver, time, True) if distance <= propagation.reach else 0.0
+                        propagation.probability(sender, receiver, time, True)
+                        if distance <= propagation.reach[sender]
+                        else 0.0
                     )
                     entry = bins[int(distance / BIN)]
                     for k, more in enumerate((1, heard, chance, chance * (1.0 - chance))):

@@ -21,7 +21,7 @@ SECTIONS = {
     "[run]": (run.Run, {"name": "file's name", "window": "see there"}),
     "[run.fidelity]": (netns.Fidelity, {}),
     "[hosts]": (run.Hosts, {}),
-    "[hosts.N]": (run.HostPrograms, {}),
+    "[hosts.N]": (run.HostSettings, {}),
     **{f"[mobility] with {name}": (model, {}) for name, model in MODELS.items()},
     "[mobility] with static": (mobility.Static, {}),
     "[mobility] with outside": (mobility.Outside, {}),

@@ -23,7 +23,7 @@ TABLES = {
     "[run]": (run.Run, ""),
     "[run.fidelity]": (netns.Fidelity, ""),
     "[hosts]": (run.Hosts, ""),
-    "[hosts.1]": (run.HostPrograms, ""),
+    "[hosts.1]": (run.HostSettings, ""),
     "[mobility]": (RandomWaypoint, 'model = "random_waypoint"\narea = [300, 200]'),
     "[mobility] ": (motion.Static, 'model = "static"\npositions = [[1, 2], [3, 4], [5, 6]]'),
     "[mobility]  ": (motion.Trace, 'trace = "t.movements"'),

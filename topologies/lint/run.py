@@ -92,7 +92,8 @@ def _hosts(scenario: Scenario) -> Iterator[str]:
             "a study's tables and the files of the run directory use ids"
         )
     for key, own in hosts.each.items():
-        if own.interface is None and own.command in (None, hosts.command) and own.node in (None, hosts.node):
+        only_programs = own.model_fields_set <= {"command", "node"}
+        if only_programs and own.command in (None, hosts.command) and own.node in (None, hosts.node):
             yield f"hosts.{key}: has no effect on {scenario.naming.who(int(key))}; leave it out"
         if own.interface is not None:
             yield f"hosts.{key}.interface: a run receives and sends frames on {own.interface} of this machine"

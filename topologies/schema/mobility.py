@@ -100,10 +100,14 @@ def _tag(table: object) -> str | None:
     return None if (kind := kind_of(table)) is None else f"<{kind}>"
 
 
+def _union(kinds: Mapping[str, Any]) -> Any:
+    members = (Annotated[kind, Tag(f"<{name}>")] for name, kind in kinds.items())
+    return Annotated[Union[*members], Discriminator(_tag)]
+
+
 if TYPE_CHECKING:
+    GroupMobility = Model | Static
     Mobility = Model | Static | Outside | Trace
 else:
-    _KINDS = MODELS | {"static": Static, "outside": Outside, "trace": Trace}
-    Mobility = Annotated[
-        Union[*(Annotated[kind, Tag(f"<{name}>")] for name, kind in _KINDS.items())], Discriminator(_tag)
-    ]
+    GroupMobility = _union(MODELS | {"static": Static})
+    Mobility = _union(MODELS | {"static": Static, "outside": Outside, "trace": Trace})

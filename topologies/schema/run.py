@@ -6,7 +6,9 @@ from typing import Annotated, Literal
 
 from pydantic import Field
 
+from roamcast.mobility.io.options import Degrees
 from roamcast.topologies.schema.base import AsTuple, NotNegative, Section
+from roamcast.topologies.schema.mobility import Place
 from roamcast.topologies.schema.netns import Fidelity
 
 MOST_HOSTS = 100_000
@@ -50,9 +52,17 @@ class Run(Section):
 Command = Annotated[tuple[Annotated[str, Field(min_length=1)], ...], AsTuple, Field(min_length=1)]
 
 
-class HostPrograms(Section):
-    """[hosts.N], [hosts.name]: what one host runs, in place of what [hosts] says."""
+class HostSettings(Section):
+    """[hosts.N], [hosts.name]: the position, radio and programs of one host."""
 
+    position: Place | None = Field(None, description="m: the host stays at [x, y] or [x, y, z]; a new name adds a host")
+    location: Degrees | None = Field(None, description="the same as [latitude, longitude], beside a trace in degrees")
+    range: float | None = Field(
+        None, ge=1e-2, le=1e6, description="m: how far this host's frames reach, instead of radio.range"
+    )
+    tx_power: float | None = Field(
+        None, ge=-100, le=100, description="dBm: this host's transmit power, instead of radio.tx_power"
+    )
     command: Command | None = Field(None, description="a program and its arguments; by default that of [hosts]")
     node: bool | None = Field(None, description="run our node; by default as in [hosts]")
     interface: Annotated[str, Field(pattern=INTERFACE)] | None = Field(
@@ -72,7 +82,7 @@ class Hosts(Section):
         None, description="a program and its arguments that every host runs; in all worlds except sim"
     )
     node: bool = Field(True, description="run our node, next to the command if there is one")
-    each: dict[str, HostPrograms] = Field(default_factory=dict, description="the tables [hosts.N], by id")
+    each: dict[str, HostSettings] = Field(default_factory=dict, description="the tables [hosts.N], by id")
 
     def command_of(self, host: int) -> tuple[str, ...] | None:
         """The program that a host runs besides or instead of our node, or None."""

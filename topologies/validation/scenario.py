@@ -16,13 +16,14 @@ from roamcast.mobility.models import Model, ParameterError
 from roamcast.node.schema import config
 from roamcast.node.schema.outside import PARTS
 from roamcast.topologies.errors import line, nearest, show
+from roamcast.topologies.groups import assign_nodes
 from roamcast.topologies.schema import mininet
 from roamcast.topologies.schema.faults import Corruption, LinkFault
 from roamcast.topologies.schema.mobility import Outside, Static, Trace
 from roamcast.topologies.schema.radio import UnitDiskRadio
-from roamcast.topologies.schema.run import HostPrograms, Hosts
+from roamcast.topologies.schema.run import Hosts, HostSettings
 from roamcast.topologies.schema.workload import MOST_FILTERS, Publish, Subscribe
-from roamcast.topologies.validation import corruption, stabilization
+from roamcast.topologies.validation import corruption, groups, stabilization
 from roamcast.topologies.validation import workload as amount
 
 if TYPE_CHECKING:
@@ -51,10 +52,13 @@ def problems(
     if "mobility" not in broken and {"hosts", "run"} & set(broken):
         if isinstance(scenario.mobility, Model) and scenario.mobility.speeds():
             found += _model(scenario.mobility, 0, 0.0)  # what is wrong for any hosts and duration
-    if not {"mobility", "hosts", "run"} & set(broken) and isinstance(scenario.mobility, Trace):
+    if not {"mobility", "hosts", "groups", "run"} & set(broken) and isinstance(scenario.mobility, Trace):
         found += _trace(scenario, read_trace())
-    if not found and not broken and isinstance(scenario.mobility, Trace | Outside):
-        found += _contacts(scenario, read_trace() if isinstance(scenario.mobility, Trace) else scenario.movement())
+    if not found and not broken:
+        source = scenario.base_movement() if isinstance(scenario.mobility, Outside) else scenario.trace()
+        found += groups.check_overrides(scenario, source)
+        if source is not None:
+            found += _contacts(scenario, source)
     return [line(path, *finding) for finding in found]
 
 
@@ -113,7 +117,7 @@ def _hosts(scenario: Scenario) -> Iterator[Finding]:
     for key in hosts.each:
         yield from _known(f"hosts.{key}", int(key), len(scenario.names))
     if scenario.run.world == "sim":
-        tables: list[tuple[str, Hosts | HostPrograms]] = [
+        tables: list[tuple[str, Hosts | HostSettings]] = [
             ("hosts", hosts),
             *((f"hosts.{key}", own) for key, own in hosts.each.items()),
         ]
@@ -144,7 +148,7 @@ def _ports(scenario: Scenario) -> Iterator[Finding]:
 def _mobility(scenario: Scenario) -> Iterator[Finding]:
     motion, count = scenario.mobility, len(scenario.names)
     if isinstance(motion, Static):
-        if count != len(motion.positions):
+        if not len(scenario.followers) <= len(motion.positions) <= count:
             yield "mobility.positions", f"{len(motion.positions)} for {count} hosts", "expected one per host"
         if len({len(place) for place in motion.positions}) > 1:
             yield (
@@ -155,14 +159,14 @@ def _mobility(scenario: Scenario) -> Iterator[Finding]:
     elif isinstance(motion, Outside):
         yield from _outside(scenario, motion)
     elif isinstance(motion, Model):
-        yield from _model(motion, count, scenario.run.duration)
+        yield from _model(motion, max(scenario.followers, default=0) + 1, scenario.run.duration)
 
 
 def _model(motion: Model, count: int, duration: float) -> Iterator[Finding]:
     try:
         motion.check(count, duration)
     except ParameterError as error:
-        yield f"mobility.{error.key}", error.found, error.cure
+        yield f"mobility.{error.key}", error.found, error.hint
 
 
 def _outside(scenario: Scenario, motion: Outside) -> Iterator[Finding]:
@@ -177,8 +181,7 @@ def _outside(scenario: Scenario, motion: Outside) -> Iterator[Finding]:
                 nearest(motion.name, known) if known else "install its package, or name its file in ROAMCAST_MOBILITY",
             )
         else:
-            scenario.movement()
-            theirs = motion.moved(len(scenario.names), scenario.run.duration, scenario.run.seed).names
+            theirs = scenario.base_movement().names
             yield from _swapped(scenario, theirs, "model", "give the names in the model's order")
     except (plugins.OutsideError, mobility.TraceError) as error:
         found, _, cure = str(error).rpartition("; ")
@@ -186,13 +189,13 @@ def _outside(scenario: Scenario, motion: Outside) -> Iterator[Finding]:
 
 
 def _trace(scenario: Scenario, trace: mobility.Movement) -> Iterator[Finding]:
-    motion, names = scenario.mobility, scenario.names
+    motion, count = scenario.mobility, len(scenario.followers)
     assert isinstance(motion, Trace)
-    if len(names) > len(trace):
+    if count > len(trace):
         key = "hosts.names" if scenario.hosts.names else "hosts.count"
         yield (
             key,
-            f"{len(names)} hosts, but the trace has {len(trace)}",
+            f"{count} hosts, but the trace has {len(trace)}",
             f"use at most {len(trace)}, or another trace",
         )
     for key, cure in misplaced(motion.format, motion):
@@ -207,7 +210,8 @@ def _trace(scenario: Scenario, trace: mobility.Movement) -> Iterator[Finding]:
 def _swapped(scenario: Scenario, theirs: list[str], what: str, cure: str) -> Iterator[Finding]:
     """A name in hosts.names that the trace or model (`what`) has for another host."""
     if scenario.hosts.names is not None and theirs != [str(k) for k in range(len(theirs))]:
-        for name, own in zip(scenario.names, theirs):
+        for host, node in assign_nodes(scenario.followers, len(theirs)).items():
+            name, own = scenario.hosts.names[host], theirs[node]
             if name != own and name in theirs:
                 found = f'"{name}" for the {what}\'s host "{own}", but the {what} has another host "{name}"'
                 yield "hosts.names", found, f"{cure}, or give others"
@@ -527,10 +531,11 @@ def _known(key: str, host: int, count: int) -> Iterator[Finding]:
 _CHECKS = (  # each with the tables that it looks at
     (_run, {"run"}),
     (_hosts, {"hosts", "run", "netns"}),
-    (_mobility, {"mobility", "hosts", "run"}),
+    (groups.check_groups, {"groups", "hosts", "run"}),
+    (_mobility, {"mobility", "hosts", "groups", "run"}),
     (_radio, {"radio", "hosts"}),
     (_node, {"node", "radio"}),
-    (stabilization.problems, {"node", "hosts", "workload", "mobility", "radio"}),
+    (stabilization.problems, {"node", "hosts", "workload", "mobility", "groups", "radio"}),
     (_parts, {"parts"}),
     (_workload, {"workload", "hosts", "run", "node"}),
     (_faults, {"faults", "hosts", "run"}),

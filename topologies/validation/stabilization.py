@@ -58,6 +58,8 @@ def _least_diameter(scenario: Scenario) -> int:
     motion, radio, count = scenario.mobility, scenario.radio, len(scenario.names)
     if not isinstance(motion, Static) or not isinstance(radio, UnitDiskRadio) or radio.links:
         return 0
+    if scenario.radio_overrides or len(scenario.followers) < count:
+        return 0
     well_formed = len(motion.positions) == count and len(set(map(len, motion.positions))) == 1
     if not well_formed or not 2 < len(brokers(scenario)) <= MOST_PLACES:
         return 0

@@ -8,7 +8,7 @@ the order in which they were asked for.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from roamcast.emulation.radio import keyed_random
@@ -63,6 +63,7 @@ class Simulation:
         clock: Clock | None = None,
         make_broker: Callable[..., Any] = Broker,
         off: Iterable[int] = (),
+        radio_overrides: Mapping[int, float] = {},
     ) -> None:
         """`recorders[host](kind, **fields)` takes a node's records, `world_record` the world's;
         `make_broker(host, epoch, config, environment, decode)` begins a life; hosts of
@@ -87,6 +88,7 @@ class Simulation:
             seed,
             self._deliver,
             world_record,
+            overrides=radio_overrides,
             end=end,
             capture=capture,
             off=off,

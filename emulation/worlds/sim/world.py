@@ -69,6 +69,7 @@ class ScenarioSimulation:
             [recorders.node_records(host) for host in range(hosts)],
             recorders.world_records(),
             capture=captures,
+            radio_overrides=scenario.radio_overrides,
             clock=clock,
             make_broker=devices.node_factory(scenario.run.seed, roaming, make_broker),
             off=schedule.late,

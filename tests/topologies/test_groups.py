@@ -1,0 +1,132 @@
+"""Fixed hosts, groups with their own mobility model, and range or power per host."""
+
+from __future__ import annotations
+
+import json
+
+import numpy as np
+import pytest
+
+from roamcast import topologies
+from roamcast.analysis import fades, setting, sides
+from roamcast.analysis.run import read
+from roamcast.emulation import runner
+
+RUN = "run = { duration = 20, capture = false }\n"
+MODEL = "mobility.area = [400, 400]\nhosts.count = 4\n"
+TRACE = 'mobility.trace = "walk.csv"\n'
+CARS = "groups.cars = { count = 2, range = 300, mobility = { speed = 15, pause = 0, area = [900, 900] } }\n"
+
+
+@pytest.fixture
+def load(tmp_path):
+    (tmp_path / "walk.csv").write_text("node,time,x,y\nann,0,0,0\nann,20,20,0\nben,0,0,50\nben,20,20,50\n")
+    (tmp_path / "gps.csv").write_text("node,time,lat,lon\nann,0,48,11\nann,20,48.0001,11\n")
+    (tmp_path / "pair.contacts").write_text("a b 0 20\n")
+
+    def load(text, overrides=None):
+        (tmp_path / "scenario.toml").write_text(RUN + text)
+        return topologies.load(tmp_path / "scenario.toml", overrides or {})
+
+    return load
+
+
+def positions(scenario, time=10.0):
+    return scenario.movement().positions(time).tolist()
+
+
+def test_fixing_a_host_leaves_the_others_on_their_paths(load):
+    expected = positions(load(MODEL))
+    assert positions(load(MODEL + "hosts.1.position = [7, 8]")) == [expected[0], [7, 8], *expected[2:]]
+    added = load(MODEL + "hosts.sink.position = [7, 8]")
+    assert added.names == ["0", "1", "2", "3", "sink"] and positions(added) == [*expected, [7, 8]]
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("hosts.mast.position = [7, 8]", {"ann": [10, 0], "ben": [10, 50], "mast": [7, 8]}),
+        ("hosts.2.position = [7, 8]", {"ann": [10, 0], "ben": [10, 50], "2": [7, 8]}),
+        ("hosts.ann.position = [7, 8]", {"ann": [7, 8], "ben": [10, 50]}),
+        ("hosts.count = 3\nhosts.0.position = [7, 8]", {"0": [7, 8], "ann": [10, 0], "ben": [10, 50]}),
+        ("hosts.count = 1\nhosts.mast.position = [7, 8, 9]", {"ann": [10, 0, 0], "mast": [7, 8, 9]}),
+        ("groups.rsu = {count = 1, mobility.positions = [[7, 8]]}", {"ann": [10, 0], "ben": [10, 50], "rsu2": [7, 8]}),
+    ],
+)
+def test_fixed_hosts_beside_a_trace(load, text, expected):
+    scenario = load(TRACE + text)
+    assert dict(zip(scenario.names, positions(scenario))) == expected
+    assert runner.warnings(scenario) == []
+
+
+def test_a_location_is_projected_like_the_trace(load):
+    ann, mast = np.array(positions(load('mobility.trace = "gps.csv"\nhosts.mast.location = [48.001, 11]'), 0.0))
+    assert mast - ann == pytest.approx([0, 111.19], abs=0.01)
+
+
+def test_groups_have_their_own_models_and_random_streams(load):
+    twins = "groups.a = { hosts = [0], mobility = {} }\ngroups.b = { hosts = [1], mobility = {} }\n"
+    scenario = load(MODEL + CARS + twins)
+    assert scenario.groups["a"].mobility.area == (400, 400)
+    assert [path.speed(10) for path in scenario.movement().trajectories[4:]] == [15, 15]
+    mixed, plain = positions(scenario), positions(load(MODEL))
+    assert mixed[2:4] == plain[2:] and len({tuple(point) for point in mixed[:2] + plain[:2]}) == 4
+
+
+def test_overrides_reach_groups_and_a_host_beats_its_group(load):
+    scenario = load(MODEL + CARS, {"groups.cars.count": 3, "groups.cars.mobility.speed": 5, "hosts.5.range": 20})
+    assert scenario.radio_overrides == {4: 300, 5: 20, 6: 300}
+    assert scenario.movement().trajectories[6].speed(10) == 5
+
+
+@pytest.mark.parametrize("source", [MODEL, TRACE])
+def test_the_saved_scenario_repeats_the_run(load, tmp_path, source):
+    first = runner.run(load(source + CARS + "hosts.mast.position = [7, 8, 9]"), tmp_path / "first")
+    second = runner.run(topologies.load(first / "scenario.toml"), tmp_path / "second")
+    records = [{file.name: file.read_bytes() for file in run.rglob("*.jsonl")} for run in (first, second)]
+    assert records[0] and records[0] == records[1]
+    run = read(first)
+    assert sides.moves_by_seed(run)
+    assert "1 fixed, 2 cars (random_waypoint) · radio unit_disk, range 150 m (2 with 300 m)" in setting.headline(run)
+
+
+def test_fades_allow_for_the_power_of_each_sender(load, tmp_path):
+    path = runner.run(load(MODEL + 'radio.model = "log_distance"\nhosts.1.tx_power = 26'), tmp_path / "run")
+    manifest = json.loads((path / "manifest.json").read_text())
+    manifest |= {"epoch": 1e9, "path_loss": {"signal": -30.7, "distance": 1, "exponent": 2.5}}
+    (path / "manifest.json").write_text(json.dumps(manifest))
+    assert fades.model(read(path))[0].gains == {1: 10}
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        (MODEL + "hosts.4.position = [1, 2]", "hosts.4: .* from 0 to 3"),
+        (MODEL + "hosts.0.tx_power = 0", "hosts.0.tx_power: .* use range"),
+        (MODEL + CARS + 'radio.model = "log_distance"', "groups.cars.range: .* use tx_power"),
+        (MODEL + "hosts.0.location = [48, 11]", "hosts.0.location: .* use position"),
+        (MODEL + "groups.a.range = 5", "groups.a: found no members"),
+        (MODEL + "groups.a.hosts = [9]", "groups.a.hosts: .* from 0 to 3"),
+        (MODEL + "groups.a.hosts = [1]\ngroups.b.hosts = [1]", "groups.b.hosts: .* already in groups.a"),
+        (MODEL + "groups.a = { hosts = [1], count = 2 }", "groups.a.count: "),
+        (MODEL + "groups.a = { count = 1, rang = 2 }", 'groups.a.rang: .* did you mean "range"'),
+        (MODEL + "groups.a = { count = 1, mobility.sped = 2 }", 'groups.a.mobility.sped: .* did you mean "speed"'),
+        (MODEL + "groups.a = { count = 1, mobility.speed = [2, 1] }", "groups.a.mobility.speed: "),
+        (MODEL + "groups.a = { count = 2, mobility.positions = [[1, 2]] }", "positions: found 1 for 2 hosts"),
+        (MODEL + 'groups.a = { count = 1, mobility.trace = "walk.csv" }', 'groups.a.mobility.model: found "trace"'),
+        (MODEL + "[[groups]]\ncount = 1", "groups: .* expected a table"),
+        (TRACE + "groups.a.count = 1", "the trace has 2"),
+        (TRACE + "groups.a = { count = 1, mobility.speed = 1 }", "groups.a.mobility.area: found nothing"),
+        ('mobility.trace = "pair.contacts"\nhosts.a.range = 5', "hosts.a.range: .* no positions"),
+        ('mobility.trace = "pair.contacts"\nhosts.c.position = [1, 2]', "hosts.c.position: .* no positions"),
+    ],
+)
+def test_errors_name_the_key(load, text, message):
+    with pytest.raises(topologies.ScenarioError, match=message):
+        load(text)
+
+
+def test_mininet_takes_positions_but_not_ranges(load):
+    assert positions(load(MODEL + "hosts.0.position = [1, 2]", {"run.world": "mininet"}))[0] == [1, 2]
+    with pytest.raises(topologies.ScenarioError, match='groups.cars.range: .* use run.world = "hwsim"'):
+        load(MODEL + CARS, {"run.world": "mininet"})
