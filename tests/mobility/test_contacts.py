@@ -91,7 +91,7 @@ def test_agree_with_the_one():
 
 
 def test_a_radius_of_exactly_the_distance_counts():
-    grid = mobility.read(TRACES / "ns2/cmu_puma-scenario-ex.gz", "ns2")  # 5 x 5, pitch 250 m
+    grid = _movement(*([(0, 250 * column, 250 * row)] for row in range(5) for column in range(5)))
     assert len(grid.contacts(250.0, 0.0, 10.0)) == 40
     assert len(grid.contacts(np.nextafter(250.0, 0.0), 0.0, 10.0)) == 0
 

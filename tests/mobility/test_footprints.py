@@ -21,7 +21,7 @@ from roamcast.mobility.geo import Origin
 from roamcast.mobility.obstacles import site
 from roamcast.mobility.obstacles.attenuation import Footprint, Shadows
 
-VILLAGE = Path(__file__).parents[1] / "data" / "maps" / "village.osm.gz"
+VILLAGE = Path(__file__).parents[1] / "data" / "maps" / "hamlet.osm"
 UNIT = 11.131949  # m in 0.0001 degrees along the equator
 COURT = shapely.box(0, 0, 30, 30).difference(shapely.box(10, 10, 20, 20))
 FENCE = shapely.LineString([(0, -10), (0, 0), (5, 10)])
@@ -287,16 +287,15 @@ def test_a_closed_row_of_trees_has_no_inside(tmp_path, more, expected):
     assert [IDLE in told for told in found.notes] == ([] if more else [True])
 
 
-def test_the_houses_of_a_real_village_have_their_geodesic_areas():
-    root = ElementTree.fromstring(gzip.decompress(VILLAGE.read_bytes()))
+def test_the_houses_of_a_village_have_their_geodesic_areas():
+    root = ElementTree.fromstring(VILLAGE.read_bytes())
     nodes = {node.get("id"): (float(node.get("lon")), float(node.get("lat"))) for node in root.iter("node")}
     rings = [[nodes[nd.get("ref")] for nd in way.iter("nd")] for way in root.findall("way/tag[@k='building']/..")]
     closed = [ring for ring in rings if len(ring) > 3 and ring[0] == ring[-1] and shapely.LineString(ring).is_simple]
     areas = [abs(Geod(ellps="WGS84").polygon_area_perimeter(*np.transpose(ring))[0]) for ring in closed]
     found = site.read(VILLAGE, Origin(48.136, 10.0695), (9.0, 0.4))
     assert found.from_osm and [one.shape.area for one in found.footprints] == pytest.approx(areas, rel=1e-4)
-    assert len(areas) == 31 and found.notes[-2].endswith("crosses itself or has no extent: way 275490781")
-    assert "may have lost corners" in found.notes[-1]  # osmconvert has left one house with a single node
+    assert len(areas) == 3 and found.notes[-1].endswith("crosses itself or has no extent: way 4")
 
 
 BAD = {

@@ -17,8 +17,8 @@ from roamcast.mobility.geo import Origin
 
 TRACES = Path(__file__).resolve().parents[1] / "data" / "traces"
 FACTS = json.loads((TRACES / "expected.json").read_text())
-DRIVE, LAKE = "around-visnjan-with-car", "gpx/cerknicko-jezero-without-elevations.gpx.xz"
-CAB = "derived/cabspotting_style_1.txt"
+DRIVE, TWO_TRACKS = "drive", "gpx/two_tracks.gpx"
+CAB = "derived/cab.txt"
 
 
 @pytest.fixture
@@ -79,7 +79,7 @@ def test_real_tracks_have_their_points_and_ends(path):
     facts, movement = FACTS[path], real(path)
     repeated = sum(int(note.split("(")[1].split(",")[0]) for note in movement.notes if "repeat a host" in note)
     spaced = "step" in facts["read_as"]
-    wanted = facts["points"] - (0 if spaced else facts["points_without_time"]) or 55  # in the route
+    wanted = facts["points"] - (0 if spaced else facts["points_without_time"])
     assert sum(map(len, times(movement).values())) + repeated == wanted
     assert len(movement) + len(movement.unplaced) == facts["tracks"] + facts["routes"]
     for span in facts.get("track_spans", ()):
@@ -87,26 +87,26 @@ def test_real_tracks_have_their_points_and_ends(path):
         assert spaced or movement.trajectories[0].times[[0, -1]].tolist() == [span["t0_unix"], span["t1_unix"]]
 
 
-@pytest.mark.parametrize(("ending", "meters"), [("kml.xz", 0.06), ("nmea", 1), ("unicsv.csv", 0.06), ("geojson", 1e-4)])
+@pytest.mark.parametrize(("ending", "meters"), [("kml", 0.06), ("nmea", 1), ("unicsv.csv", 0.06), ("geojson", 1e-4)])
 def test_gpsbabels_exports_agree_with_their_source(ending, meters):
     """Up to half of the last digit that each one has."""
     source = real(f"gpx/{DRIVE}.gpx")
     [wanted], [found] = source.trajectories, real(f"other/{DRIVE}.{ending}", origin=source.origin).trajectories
     assert np.abs(found.points - wanted.points).max() < meters
-    assert (found.times == (5 * np.arange(104) if ending == "geojson" else wanted.times)).all()
+    assert (found.times == (5 * np.arange(12) if ending == "geojson" else wanted.times)).all()
 
 
 def test_nmea_is_written_in_the_order_that_gpsbabel_needs(tmp_path):
     """With RMC first, GPSBabel 1.8 reads every position one sample late."""
     mobility.write(real(f"gpx/{DRIVE}.gpx"), tmp_path / "x.nmea")
-    assert [line[3:6] for line in (tmp_path / "x.nmea").read_text().splitlines()] == ["GGA", "RMC"] * 515
+    assert [line[3:6] for line in (tmp_path / "x.nmea").read_text().splitlines()] == ["GGA", "RMC"] * 56
 
 
 def test_sumos_exports_agree():
-    gpx, kml = real("gpx/sumo20_newyork.gpx.xz"), real("gpx/sumo20_newyork.kml.xz")
-    table = real("other/sumo20_newyork.gpsdat.txt.xz", time_zero="first")
-    assert times(table) == times(gpx) and sum(map(len, times(table).values())) == 3298 and not table.trouble
-    assert table.positions(0)[0].tolist() == [2213.13, 3385.5] and table.present(0).sum() == 1
+    gpx, kml = real("gpx/sumo3.gpx"), real("gpx/sumo3.kml")
+    table = real("other/sumo3.gpsdat.txt", time_zero="first")
+    assert times(table) == times(gpx) and sum(map(len, times(table).values())) == 56 and not table.trouble
+    assert table.positions(0)[0].tolist() == [5.06, 1.89] and table.present(0).sum() == 1
     assert all((a.points == b.points).all() for a, b in zip(gpx.trajectories, kml.trajectories, strict=True))
     assert noted(kml, "starts at 0 s") and noted(gpx, "plain numbers")
 
@@ -114,9 +114,9 @@ def test_sumos_exports_agree():
 @pytest.mark.parametrize(
     ("path", "told"),
     [
-        ("gpx/sumo20_newyork.kml.xz", ":21: found only points without times.*give step"),
-        ("gpx/route.gpx.xz", ":4: found only points without times"),
-        ("gpx/Mojstrovka.gpx.xz", ":12: found only points that all have the same time"),
+        ("gpx/sumo3.kml", ":21: found only points without times.*give step"),
+        ("gpx/route.gpx", ":4: found only points without times"),
+        ("gpx/constant_time.gpx", ":4: found only points that all have the same time"),
         (f"other/{DRIVE}.geojson", "without times"),
         (f"other/{DRIVE}.nmea", 'no usable position.*no_fix = "use"'),
     ],
@@ -127,23 +127,23 @@ def test_real_files_that_need_an_option_name_it(path, told):
 
 
 @pytest.mark.parametrize("format", ["bonnmotion", "ns2"])
-@pytest.mark.parametrize("path", [LAKE, CAB, *(f"other/{DRIVE}.{end}" for end in ("kml.xz", "nmea", "geojson"))])
+@pytest.mark.parametrize("path", [TWO_TRACKS, CAB, *(f"other/{DRIVE}.{end}" for end in ("kml", "nmea", "geojson"))])
 def test_another_reader_names_the_right_format(path, format):
     with pytest.raises(TraceError, match=f'looks like .*format = "{mobility.format_of(TRACES / path)}"'):
         mobility.read(TRACES / path, format)
 
 
 def test_unknown_heights_are_not_depths():
-    movement = real("gpx/kreis_freerunner.gpx.xz")
-    assert movement.trajectories[0].points[:, 2].min() > -1000 and noted(movement, "read as unknown (32,")
+    movement = real("gpx/unknown_heights.gpx")
+    assert movement.trajectories[0].points[:, 2].min() > -1000 and noted(movement, "read as unknown (2,")
 
 
 def test_a_folder_joins_the_tracks_of_each_file(tmp_path):
-    shutil.copy(TRACES / LAKE, tmp_path / "ann.gpx.xz")
+    shutil.copy(TRACES / TWO_TRACKS, tmp_path / "ann.gpx")
     shutil.copy(TRACES / f"gpx/{DRIVE}.gpx", tmp_path / "bob.gpx")
     movement = mobility.read(tmp_path)
-    assert {name: len(own) for name, own in times(movement).items()} == {"ann": 295, "bob": 104}
-    assert noted(movement, "joined", "<wpt>) are skipped (7,", "without a time are skipped (1,")
+    assert {name: len(own) for name, own in times(movement).items()} == {"ann": 6, "bob": 12}
+    assert noted(movement, "joined", "<wpt>) are skipped (1,", "without a time are skipped (1,")
 
 
 def test_a_gap_is_asked_about_and_a_pause_is_not(read):
@@ -264,9 +264,9 @@ def test_a_folder_of_cabs(tmp_path):
     shutil.copy(TRACES / CAB, tmp_path / "new_a.txt")
     (tmp_path / "_cabs.txt").write_text('<cab id="a" updates="16"/>\n')
     movement = mobility.read(tmp_path)
-    assert times(movement) == {"new_a": list(range(1700000018, 1700000094, 5))} and noted(movement, "_cabs.txt")
-    assert degrees(movement)[0] == pytest.approx([50.73072, 7.08016], abs=1e-9)
-    (tmp_path / "new_b.txt").write_text("50.7 7.1 0 1700000018\n50.7 7.\n")
+    assert times(movement) == {"new_a": list(range(1714557600, 1714557656, 5))} and noted(movement, "_cabs.txt")
+    assert degrees(movement)[0] == pytest.approx([50.7, 7.1], abs=1e-9)
+    (tmp_path / "new_b.txt").write_text("50.7 7.1 0 1714557600\n50.7 7.\n")
     with pytest.raises(TraceError, match="new_b.txt:2: "):
         mobility.read(tmp_path)
 

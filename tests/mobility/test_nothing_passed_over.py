@@ -321,10 +321,7 @@ def test_what_real_tools_write_and_what_we_ship_is_read_or_harmless():
     """Except in these, which have a radio range, a row number, or comments that a person or a logger wrote."""
     besides = {
         "bm_rwp50_ped.xml.xz",
-        "around-visnjan-with-car.unicsv.csv",
-        "inet_ansimtrace.xml",
-        "gpx-with-node-with-comments.gpx.xz",
-        "track-with-extremes.gpx.xz",
+        "drive.unicsv.csv",
         "static20_comments_blank.movements",
         "static20_offset_names.one",
     }

@@ -14,7 +14,7 @@ from roamcast import mobility
 from roamcast.mobility import Movement, TraceError, Trajectory
 
 TRACES = Path(__file__).resolve().parents[1] / "data" / "traces"
-SUMO, NEW_YORK = "fcd/sumo30.fcd.xml.xz", "fcd/sumo20_newyork_xy.fcd.xml.xz"
+SUMO, THREE_CARS = "fcd/sumo30.fcd.xml.xz", "fcd/sumo3_xy.fcd.xml"
 CSV = "timestep_time;vehicle_id;vehicle_x;vehicle_y\n"
 BEGINNINGS = {
     "one": ("The ONE", "0 900 0 1000 0 1000\n0.0 0 43.0 781.4\n0.0 1 920.1 740.7\n"),
@@ -23,8 +23,8 @@ BEGINNINGS = {
     "imn": ("CORE", "node n1 {\n    type router\n    iconcoords {100.0 200.0}\n}\n"),
     "fcd": ("SUMO's floating car", '<?xml version="1.0"?>\n<!-- long -->\n<fcd-export>\n<timestep time="0.00">\n'),
     "fcd, csv": ("SUMO's floating car", "timestep_time;vehicle_id;vehicle_x\n0.0;a;3.5\n"),
-    "eel": ("EMANE", "0.0  nem:1 location gps 40.025495,-74.315441,3.0\n"),
-    "ns-3": ("ns-3", "now=+0ns node=0 pos=1.000:1.000:0.000 vel=-0.293:-0.956:0.000\n"),
+    "eel": ("EMANE", "0.0  nem:1 location gps 50.7,7.1,2.0\n"),
+    "ns-3": ("ns-3", "now=+0ns node=0 pos=5.000:8.000:0.000 vel=-0.600:-0.800:0.000\n"),
     "glomosim": ("GloMoSim", "0 502.9S (48.4, 235.5, 0.0)\n0 531.4S (48.4, 235.5, 0.0)\n"),
     "wiseml": ("WiseML", '<timestamp>0.0</timestamp>\n<node id="0">\n'),
     "ansim": ("ANSim", "<simulation>\n<mobility>\n"),
@@ -81,8 +81,8 @@ def test_given_the_wrong_format_the_error_names_the_right_one(read, name, format
     ("export", "source", "step", "meters"),
     [
         ("fcd/sumo30.fcd.csv.xz", SUMO, 0.5, 0),
-        ("other/sumo20_newyork.omnet.anim.xz", NEW_YORK, 1, 0),
-        ("other/sumo20_newyork.shawn.xml.xz", NEW_YORK, 0.5, 0),
+        ("other/sumo3.omnet.anim", THREE_CARS, 1, 0),
+        ("other/sumo3.shawn.xml", THREE_CARS, 0.5, 0),
         ("glomosim/bm_rwp3d_15.glomo_mobility", "bonnmotion/rwp3d_15.movements", 3.7, 0),
         ("wiseml/bm_rwp3d_15_10s.wml.xz", "bonnmotion/rwp3d_15.movements", 10, 0),
         ("ansim/bm_rwp50_ped.xml.xz", "bonnmotion/rwp50_ped.movements", 3.7, 0),
@@ -93,7 +93,7 @@ def test_given_the_wrong_format_the_error_names_the_right_one(read, name, format
 def test_an_export_moves_like_its_source(export, source, step, meters):
     movement = real(export)
     assert not movement.trouble and not noted(movement, "jumps") and movement.duration > 20
-    times = np.arange(0, movement.duration, step)
+    times = np.arange(0, min(movement.duration, real(source).duration), step)  # SUMO adds an empty last snapshot
     found, wanted = ([one.positions(t)[: len(movement)] for t in times] for one in (movement, real(source)))
     np.testing.assert_allclose(found, wanted, rtol=0, atol=meters + 1e-9)
 
@@ -101,7 +101,7 @@ def test_an_export_moves_like_its_source(export, source, step, meters):
 @pytest.mark.parametrize(
     ("path", "sentence"),
     [
-        ("eel/emane_tutorial2_pathloss_only.eel", 'only "pathloss" events'),
+        ("eel/pathloss_only.eel", 'only "pathloss" events'),
         ("mininet-wifi/throughputData.dat", "replay of throughput"),
         ("mininet-wifi/node1_rssiData.dat", "replay of rssi"),
         ("mininet-wifi/clientTrace.txt", "replay of link conditions"),
@@ -224,17 +224,17 @@ def test_a_folder_of_replays(tmp_path):
         real("mininet-wifi")
     movement = real("mininet-wifi", step=0.25)
     assert movement.names == ["node1", "node2"] and noted(movement, "throughputData") and noted(movement, "clientTrace")
-    assert xs(movement, 0, 0.24, 0.25, 12.25) == [10, 10, 11, 59] and not movement.trouble
+    assert xs(movement, 0, 0.24, 0.25, 2.25) == [20, 20, 22, 38] and not movement.trouble
     with pytest.raises(TraceError, match="begins at 100 s"):
         mobility.write(real("odd/static20_offset_names.one"), tmp_path / "x", "mininet-wifi")
 
 
 def test_both_scenario_formats_of_core_agree_with_its_script():
-    new, old = real("core/sample1.xml.xz"), real("core/sample1.imn.xz")
-    assert new.names == old.names and not {"4", "10"} & set(new.names)
+    new, old = real("core/patrol.xml"), real("core/patrol.imn")
+    assert new.names == old.names == ["1", "3", "4"]
     assert (new.positions(0) == old.positions(0)).all()
-    assert (new.positions(0)[4:8] == real("ns2/core_sample1.scen").positions(0)).all()
-    assert noted(new, "1.5 m per pixel") and noted(new, "sample1.scen") and noted(old, "sample1.scen")
+    assert (new.positions(0)[1:] == real("ns2/core_patrol.scen").positions(0)).all()
+    assert noted(new, "1.5 m per pixel") and noted(new, "core_patrol.scen") and noted(old, "core_patrol.scen")
 
 
 def test_a_location_holds_until_the_next(read):

@@ -71,9 +71,9 @@ def test_degrees_and_missing_heights(tmp_path):
 
 
 def test_gpsbabel_with_a_date_and_a_time():
-    movement = mobility.read(Path(__file__).parents[1] / "data/traces/other/around-visnjan-with-car.unicsv.csv")
+    movement = mobility.read(Path(__file__).parents[1] / "data/traces/other/drive.unicsv.csv")
     [way] = movement.trajectories
-    assert (len(way.times), way.times[0], way.times[-1]) == (104, 1608272150, 1608272664)
+    assert (len(way.times), way.times[0], way.times[-1]) == (12, 1714557600, 1714557655)
 
 
 def test_parquet_with_timestamps_and_errors_by_row(tmp_path):

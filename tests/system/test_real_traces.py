@@ -30,7 +30,7 @@ OPTIONS = {name: facts.get("read_as", {}) for name, facts in FACTS.items()} | {
     "odd/sumo30_truncated.fcd.xml.xz": {"truncated": "keep"},
 }
 NO_MOVEMENT = (
-    "eel/emane_tutorial2_pathloss_only.eel",
+    "eel/pathloss_only.eel",
     "mininet-wifi/clientTrace.txt",
     "mininet-wifi/node1_rssiData.dat",
     "mininet-wifi/throughputData.dat",

@@ -1,0 +1,29 @@
+<?xml version="1.0"?>
+<simulation>
+<mobility>
+<position_change>
+  <node_id>0</node_id>
+  <start_time>0.0</start_time>
+  <end_time>4.0</end_time>
+  <destination><xpos>30.0</xpos><ypos>40.0</ypos></destination>
+</position_change>
+<position_change>
+  <node_id>1</node_id>
+  <start_time>0.0</start_time>
+  <end_time>5.0</end_time>
+  <destination><xpos>220.0</xpos><ypos>70.0</ypos></destination>
+</position_change>
+<position_change>
+  <node_id>0</node_id>
+  <start_time>6.0</start_time>
+  <end_time>16.0</end_time>
+  <destination><xpos>130.0</xpos><ypos>60.0</ypos></destination>
+</position_change>
+<position_change>
+  <node_id>1</node_id>
+  <start_time>8.0</start_time>
+  <end_time>16.0</end_time>
+  <destination><xpos>220.0</xpos><ypos>150.0</ypos></destination>
+</position_change>
+</mobility>
+</simulation>

@@ -1,0 +1,22 @@
+"""Access to the optional corpus of other projects' files (see tests/data/README.md)."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import pytest
+
+
+def path(name: str) -> Path:
+    """Return the path of a corpus file, such as "maps/village.osm.gz". Call it inside a test or fixture.
+
+    Skips the test if ROAMCAST_CORPUS is not set, and fails it if the corpus lacks the file.
+    """
+    folder = os.environ.get("ROAMCAST_CORPUS")
+    if not folder:
+        pytest.skip("needs other projects' files: set ROAMCAST_CORPUS (see tests/data/README.md)")
+    file = Path(folder, name)
+    if not file.exists():
+        pytest.fail(f"ROAMCAST_CORPUS is set, but {file} does not exist")
+    return file
