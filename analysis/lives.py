@@ -13,7 +13,8 @@ import pandas as pd
 
 from roamcast.analysis.ingest import Ingest
 from roamcast.analysis.run import Run, some
-from roamcast.topologies.lint.settings import MOST_UNCOUNTED
+
+MAX_UNCOUNTED = 0.03  # share of all hosts' time whose traffic records may be lost in crashes
 
 HOLE = 3.0  # of these intervals between two such reports: some are missing, or the host stood still
 WORLD_QUIET = 3.0  # s that a world may be without a record if it tells of its radio each second ...
@@ -93,7 +94,7 @@ def notes(run: Run, cut: pd.DataFrame) -> list[str]:
 
 def uncounted(run: Run, found: Ingest, cut: pd.DataFrame) -> list[str]:
     """A note if such lives can have left much traffic unrecorded. `run` has its end."""
-    if cut.empty or len(cut) * _interval(run) <= MOST_UNCOUNTED * len(found.nodes) * run.ended:
+    if cut.empty or len(cut) * _interval(run) <= MAX_UNCOUNTED * len(found.nodes) * run.ended:
         return []
     return [
         f"a life that was cut off has not recorded up to {_interval(run):g} s of its traffic, so the overhead may be "

@@ -23,6 +23,7 @@ from typing import Any, NamedTuple
 from roamcast.analysis import clocks, intact
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.timeline import moment
+from roamcast.diagnostics import format_stored
 from roamcast.node.schema.once import Twice, once
 
 SECTIONS = ("run", "hosts", "mobility", "radio", "node", "workload")
@@ -309,6 +310,7 @@ def _manifest_notes(run: Run) -> list[str]:
     fidelity = manifest.get("fidelity", {})
     if "roamcast" in manifest and run.world in REAL_TIME and fidelity.get("valid") is None and not run.invalid_because:
         notes.append("manifest.json does not say whether the run kept to real time: it may not be valid")
+    notes += format_stored(manifest.get("warnings"))
     for said in (manifest.get("notes"), fidelity.get("notes")):  # before the run, and in it
         if isinstance(said, list):
             notes += map(str, said)

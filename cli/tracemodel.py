@@ -55,7 +55,7 @@ def generate(args: Arguments) -> Movement:
     from roamcast.mobility.geo import Origin
     from roamcast.mobility.models import MODELS
     from roamcast.topologies import ScenarioError, build
-    from roamcast.topologies.lint.places import model_notes
+    from roamcast.topologies.lint.mobility import check
 
     parameters = assignments(args.parameters, "x=600")
     for key, cure in {"model": "give it as MODEL only", "trace": "use `roamcast trace convert` for a file"}.items():
@@ -74,7 +74,7 @@ def generate(args: Arguments) -> Movement:
     except ScenarioError as error:
         text = str(error).replace(": mobility.", ": --set ")
         raise UserError(text.replace("use hosts.count", "use --hosts").replace("use run.", "use --")) from None
-    notes = [note.removeprefix("mobility.") for note in model_notes(scenario)]
+    notes = [str(warning).removeprefix("mobility.") for warning in check(scenario)]
     if args.seed != 1 and not MODELS[args.model].seeded:
         notes.append(f"--seed: has no effect, because {args.model} draws nothing")
     return scenario.movement().replace(notes=notes, origin=Origin(*args.origin) if args.origin else None)

@@ -128,14 +128,12 @@ def remarks(movement: Movement, speeds_told: bool = False) -> list[str]:
     """A line for each note and each trouble. `speeds_told`: the caller prints `outliers` itself."""
     from roamcast.mobility import tail
     from roamcast.mobility.statistics import legs, period
-    from roamcast.topologies.lint.mobility import misplaced, spikes
 
-    notes = (*movement.notes, *tail.notes(movement, *period(movement)), *misplaced(movement))
+    notes = (*movement.notes, *tail.notes(movement, *period(movement)))
     speeds = []
     if movement.links is None and len(movement):
-        notes += (sudden := tuple(spikes(movement, 0.0, period(movement)[1], "--max-speed and --teleports")))
-        if not sudden and not speeds_told and len((moves := legs(movement, *period(movement))).host):
-            speeds = outliers(moves, None)  # `spikes` needs evenly spaced fixes
+        if not speeds_told and len((moves := legs(movement, *period(movement))).host):
+            speeds = outliers(moves, None)
     lines = (*(f"note: {note}" for note in notes), *(f"trouble: {one}" for one in movement.trouble))
     return [*speeds, *map(with_flags, lines)]
 

@@ -11,14 +11,14 @@ from collections.abc import Callable, Collection, Iterator
 from functools import partial
 from pathlib import Path
 
+from roamcast.diagnostics import Diagnostic
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.scheduler import Clock
 from roamcast.node.broker import Broker
 from roamcast.node.injection import Injection, Saved, save
 from roamcast.topologies import Scenario
-from roamcast.topologies.lint.workload import down
+from roamcast.topologies.churn import is_down
 from roamcast.topologies.schema.faults import Corruption, HostFault, damaging
-from roamcast.topologies.validation.stabilization import brokers
 
 LEAD = 1.0  # s before the first fault at which brokers start recording their tables
 
@@ -29,18 +29,15 @@ def _hit(seed: int, number: int, fault: Corruption, host: int) -> random.Random 
     return draws if (fault.hosts is None or host in fault.hosts) and draws.random() < fault.chance else None
 
 
-def notes(scenario: Scenario) -> Iterator[str]:
-    """Corruptions whose chance spares every running broker, drawn as the run will."""
-    faults, seed = damaging(scenario.faults), scenario.run.seed
-    by_chance = {k: fault for k, fault in faults.items() if isinstance(fault, Corruption) and fault.chance < 1}
-    spans = down(scenario) if by_chance else {}
-    for k, fault in by_chance.items():
-        hit = (host for host in fault.hosts or brokers(scenario) if _hit(seed, k, fault, host))
-        if all(any(begin <= fault.at < end for begin, end in spans.get(host, ())) for host in hit):
-            yield (
-                f"faults[{k}].chance: with seed {seed}, {fault.chance:g} hits no running broker, so nothing is "
-                "corrupted; raise it, or use another seed"
-            )
+def warnings(scenario: Scenario) -> Iterator[Diagnostic]:
+    """Yield a warning for each corruption that hits no running broker, drawn exactly as the run will."""
+    faults = {index: fault for index, fault in enumerate(scenario.faults) if isinstance(fault, Corruption)}
+    seed, downtime = scenario.run.seed, scenario.downtime() if faults else {}
+    for index, fault in faults.items():
+        hosts = (host for host in fault.hosts or scenario.brokers if _hit(seed, index, fault, host))
+        if all(is_down(downtime, host, fault.at) for host in hosts):
+            message = f"with seed {seed}, the corruption hits no running broker"
+            yield Diagnostic("ineffective-fault", f"faults[{index}]", message, "change its chance, hosts or time")
 
 
 class Corrupter:

@@ -18,7 +18,7 @@ import re
 import shutil
 import sys
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from datetime import UTC, datetime
 from importlib import metadata
 from pathlib import Path
@@ -29,7 +29,7 @@ from roamcast.node import __version__
 from roamcast.util.checksums import fingerprint, with_checksum
 
 MANIFEST_BYTES = 1 << 14  # reserved when the run starts, so that a full disk cannot hinder the last word
-MOST_NOTES, LONGEST_NOTE = 20, 300  # on the scenario, in the manifest; bytes of each
+MAX_LISTED_CAPTURES = 20
 MOST_NAME = 128  # bytes: file systems take 255
 # what an analysis reads, and the manifest has fingerprints of
 READ_AGAIN = ("scenario.toml", "trace.*.gz", "footprints", "world.jsonl", "nodes/*.jsonl", "captures/*.pcap")
@@ -58,10 +58,9 @@ class RunDirectory:
         *,
         world: str,
         now: Callable[[], float],
-        notes: Sequence[str] = (),
         **more: object,
     ) -> None:
-        """Makes the folder; `notes` on the scenario are for its report, as many as fit, and `more` goes into the
+        """Makes the folder; `more` goes into the
         manifest. Raises RunDirError when it exists, or cannot be created."""
         try:
             str(path.absolute()).encode()
@@ -92,7 +91,7 @@ class RunDirectory:
             "machine": _machine(),
             "packages": _versions(),
             "fidelity": {},
-            "notes": _fitting(notes),
+            "notes": [],
             **more,
         }
         self._reserved = MANIFEST_BYTES + (len(json.dumps(more, indent=1)) if more else 0)
@@ -170,8 +169,8 @@ class RunDirectory:
             (self.path / CUT).unlink()
         except OSError:
             return
-        shown = ", ".join(names[:MOST_NOTES]) + (
-            f" and {len(names) - MOST_NOTES} more" if len(names) > MOST_NOTES else ""
+        shown = ", ".join(names[:MAX_LISTED_CAPTURES]) + (
+            f" and {len(names) - MAX_LISTED_CAPTURES} more" if len(names) > MAX_LISTED_CAPTURES else ""
         )
         self.manifest["captures_cut"] = len(names)
         notes = self.manifest["notes"]
@@ -223,20 +222,6 @@ class RunDirectory:
             if is_disk_full(error):
                 raise DiskFull(f"manifest.json: {error.strerror}") from None
             raise
-
-
-def _fitting(notes: Sequence[str]) -> list[str]:
-    """Of the notes as much as a manifest has room for, and that there were more."""
-    kept = list(notes[:MOST_NOTES])
-    for k, note in enumerate(kept):
-        while len(json.dumps(kept[k])) > LONGEST_NOTE:
-            note = note[: len(note) * 3 // 4]
-            kept[k] = note + " ..."
-    return kept + (
-        [f"and {len(notes) - MOST_NOTES} more notes on the scenario; see `roamcast check`"]
-        if len(notes) > MOST_NOTES
-        else []
-    )
 
 
 def _cannot_be_made(path: Path, error: Exception) -> RunDirError:

@@ -11,27 +11,26 @@ import signal
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
-from roamcast import mobility, topologies
+from roamcast import mobility
 from roamcast.diagnostics import Diagnostic
 from roamcast.emulation import corruption, rundir, watchdog, worlds
 from roamcast.emulation.radio.propagation import TRUTH_INTERVAL
 from roamcast.emulation.records import DiskFull, is_disk_full
 from roamcast.emulation.rundir import RunDirectory
-from roamcast.emulation.workload import floodrate, lint
-from roamcast.emulation.workload.driver import check_advertisements, check_log, check_workload
-from roamcast.emulation.workload.driver import notes as workload_notes
+from roamcast.emulation.workload import lint as workload_lint
+from roamcast.emulation.workload import validation
 from roamcast.emulation.worlds.base import Refusal, Report, Run, Say, World, WorldError
 from roamcast.mobility import plugins
 from roamcast.mobility.io.trace import CONTACTS, MOVEMENTS
 from roamcast.node import trial
 from roamcast.node.config import NodeConfig
 from roamcast.node.schema import config
-from roamcast.topologies import Scenario
+from roamcast.topologies import Scenario, lint
 from roamcast.topologies.churn import churn
-from roamcast.topologies.lint import few
 from roamcast.topologies.schema.mininet import TOPOLOGY
 from roamcast.topologies.schema.mobility import Outside, Trace
 from roamcast.topologies.schema.obstacles import FOOTPRINTS
@@ -45,21 +44,13 @@ def check(scenario: Scenario) -> None:
     """Check what topologies cannot without the node. Raises WorkloadError, and OutsideError for parts from outside that
     do not fit."""
     trial.check(NodeConfig(**scenario.node.model_dump()))
-    check_workload(scenario.workload)
-    check_log(scenario)
-    check_advertisements(scenario)
-
-
-def notes(scenario: Scenario) -> list[str]:
-    """What a person should know of a sound scenario (topologies.notes, and what needs the node). Raises
-    mobility.TraceError."""
-    told = [*topologies.notes(scenario), *workload_notes(scenario), *few(corruption.notes(scenario))]
-    return [*told, *floodrate.notes(scenario), *lint.notes(scenario, told)]
+    validation.check(scenario)
 
 
 def warnings(scenario: Scenario) -> list[Diagnostic]:
-    """Return the warnings about a valid scenario."""
-    return [Diagnostic("node-setting", *note.partition(": ")[::2]) for note in notes(scenario)]
+    """Return the warnings about a valid scenario, except those in run.ignore_warnings. Raises mobility.TraceError."""
+    candidates = [*lint.check(scenario), *workload_lint.check(scenario), *corruption.warnings(scenario)]
+    return lint.select(candidates, scenario.run.ignore_warnings or ())
 
 
 def run(
@@ -90,7 +81,7 @@ def run(
         scenario.to_toml(trace, LOG, FOOTPRINTS, TOPOLOGY),
         world=scenario.run.world,
         now=run.now,
-        notes=notes(scenario),
+        warnings=[asdict(warning) for warning in warnings(scenario)],
         **_about(scenario, movement),
     )
     outcome, reason, refused = rundir.FAILED, None, False

@@ -12,7 +12,6 @@ from importlib import import_module
 from typing import Any
 
 from roamcast.node.schema import config, doubts, stabilization
-from roamcast.node.schema.air import SLOW_RATE
 from roamcast.node.schema.config import Finding
 from roamcast.node.schema.keys import Keys
 
@@ -39,11 +38,7 @@ class NodeConfig(Keys):
     def doubts(self, given: Collection[str] = ()) -> Iterator[tuple[str, str]]:
         """(key, consequence) for each value that is valid but probably unintended. `given`: the keys of a file, whose
         author expects an effect even of a default."""
-        yield from (found := list(self._doubts(() if config.spells_out(given) else given)))
-        told = dict(found)
-        yield from (doubt for doubt in doubts.like_ms(asdict(self)) if doubt[0] not in told)
-
-    def _doubts(self, given: Collection[str]) -> Iterator[tuple[str, str]]:
+        given = () if config.spells_out(given) else given
         values, defaults = asdict(self), config.defaults()
         chosen = {key for key in values if key in given or values[key] != defaults[key]}
         for names, without in config.idle(values):
@@ -51,8 +46,6 @@ class NodeConfig(Keys):
         if (self.tree == "none" or not self.multicast) and self.optimize == "none":  # a scenario's radio uses them
             rates = (key for key in ("base_rate", "data_rate") if values[key] != defaults[key])
             yield from ((key, "has no effect without multicast in a tree, or node.optimize") for key in rates)
-        for key in (key for key in ("base_rate", "data_rate") if values[key] < SLOW_RATE):
-            yield key, f"{values[key]:g} bit/s; expected a rate in bit/s, not kbit/s"
         for key in (key for key in ("roam_margin", "roam_dwell") if values[key] != defaults[key]):
             yield key, "has no effect on a broker; give it to each RoamingClient, which decides when it moves"
         for key in ("max_devices", "client_buffer", "client_age", "handoff_wait"):

@@ -12,90 +12,104 @@ from typing import NamedTuple
 from roamcast.mobility import Movement, Trajectory
 from roamcast.topologies.schema.faults import AnyFault, Corruption, HostFault, LinkFault
 
-SHORTEST = 1e-5  # s: a shorter life is left out, because records could not tell its start from its end
-_LEAVES, _FAULT, _ARRIVES = range(3)  # the order within one instant, so that no host starts only to stop at once
+MIN_UPTIME = 1e-5  # s: records cannot tell a start from a stop that follows sooner
+_DEPARTURE, _FAULT, _ARRIVAL = range(3)  # the order within one instant, so that no host starts only to stop at once
 
-Spans = dict[int, list[tuple[float, float]]]  # by host: from, until (s)
+Spans = dict[int, list[tuple[float, float]]]  # by host: half-open intervals (s)
 
 
 class Churn(NamedTuple):
-    """What a world does to its hosts and links. Both lists are sorted by time."""
+    """The state changes of a run's hosts and links. Both lists are sorted by time."""
 
     late: set[int]  # hosts that are down when the run begins
     presence: list[HostFault]  # "start" on arrival, "stop" on departure
     faults: list[HostFault | LinkFault]  # the scenario's faults, without those that hit an absent host
 
     def of_hosts(self) -> list[HostFault]:
-        """Everything that happens to hosts, sorted by time."""
+        """Return all state changes of hosts, sorted by time."""
         changes = [change for change in (*self.presence, *self.faults) if isinstance(change, HostFault)]
         return sorted(changes, key=lambda change: change.at)
 
     def down(self) -> Spans:
-        """When hosts are absent, down, or frozen without a thaw, at which they would catch up. A span includes its
-        start, but not its end."""
+        """Return the periods in which hosts are absent, down, or frozen without a later thaw.
+
+        A thawed host catches up on its workload, so its frozen period does not count.
+        """
         spans = {host: [(0.0, math.inf)] for host in self.late}
         for fault in self.of_hosts():
-            of = spans.setdefault(fault.host, [])
-            is_open = bool(of) and of[-1][1] == math.inf
+            periods = spans.setdefault(fault.host, [])
+            is_open = bool(periods) and periods[-1][1] == math.inf
             if fault.action == "start":
-                of.append((of.pop()[0], fault.at))
+                periods.append((periods.pop()[0], fault.at))
             elif fault.action == "thaw":
-                of.pop()
+                periods.pop()
             elif not is_open:
-                of.append((fault.at, math.inf))
-        return {host: of for host, of in spans.items() if of}
+                periods.append((fault.at, math.inf))
+        return {host: periods for host, periods in spans.items() if periods}
 
     def last_start(self, host: int, now: float) -> float:
-        """s: when the life that a host has at `now` was due to begin."""
-        starts = (one.at for one in self.of_hosts() if one.host == host and one.action == "start" and one.at <= now)
+        """Return the scheduled time (s) of the host's most recent start."""
+        starts = (
+            change.at
+            for change in self.of_hosts()
+            if change.host == host and change.action == "start" and change.at <= now
+        )
         return max(starts, default=0.0)
 
     def silent(self, host: int, start: float) -> Spans:
-        """When the life that a host begins at `start` (s) publishes nothing. What is due from its end on belongs to
-        later lives, even if the signal that ends it comes late."""
-        ends = (one.at for one in self.of_hosts() if one.host == host and one.action in ("stop", "crash"))
+        """Return the periods in which the node that starts at `start` (s) must not publish.
+
+        Events after its scheduled stop belong to the host's next node, even if the stop signal arrives late.
+        """
+        ends = (change.at for change in self.of_hosts() if change.host == host and change.action in ("stop", "crash"))
         end = min((at for at in ends if at > start), default=math.inf)
         return {host: [*self.down().get(host, ()), (end, math.inf)]}
 
     def never_up(self) -> list[int]:
-        """The hosts that are down for the whole run."""
+        """Return the hosts that are down for the whole run."""
         return sorted(self.late - {change.host for change in self.of_hosts()})
 
 
+def is_down(downtime: Spans, host: int, start: float, end: float | None = None) -> bool:
+    """Return whether a host is down at `start`, or at any time from then until `end` (s)."""
+    last = start if end is None else end
+    return any(since <= last and start < until for since, until in downtime.get(host, ()))
+
+
 def churn(faults: Sequence[AnyFault], movement: Movement) -> Churn:
-    """The schedule of a run that lasts as long as `movement`."""
-    held = joining_late(faults)  # down or frozen because of a fault
-    stays = [list(_stays(way, movement.duration)) for way in movement.trajectories]
+    """Return the schedule of a run that lasts as long as `movement`."""
+    faulted = late_starters(faults)  # down or frozen because of a fault
+    stays = [list(_presence_periods(trajectory, movement.duration)) for trajectory in movement.trajectories]
     absent = {host for host, spans in enumerate(stays) if not spans or spans[0][0] > 0}
-    found, down = Churn(held | absent, [], []), held | absent
-    for at, kind, change in _in_order(faults, stays, movement.duration):
+    schedule, down = Churn(faulted | absent, [], []), faulted | absent
+    for at, kind, change in _sorted_changes(faults, stays, movement.duration):
         if isinstance(change, LinkFault):
-            found.faults.append(change)
+            schedule.faults.append(change)
             continue
-        host, reasons = change.host, held if kind == _FAULT else absent
+        host, reasons = change.host, faulted if kind == _FAULT else absent
         (reasons.discard if change.action in ("start", "thaw") else reasons.add)(host)
-        changes = found.faults if kind == _FAULT else found.presence
+        changes = schedule.faults if kind == _FAULT else schedule.presence
         if host not in down:
             changes.append(change)
             if change.action in ("stop", "crash"):
                 down.add(host)
-        elif host not in held and host not in absent:  # this includes the thaw of a host that left while frozen
+        elif host not in faulted and host not in absent:  # this includes the thaw of a host that left while frozen
             changes.append(HostFault(at=at, host=host, action="start"))
             down.remove(host)
-    return _without_instant_lives(found)
+    return _drop_brief_uptimes(schedule)
 
 
-def _without_instant_lives(schedule: Churn) -> Churn:
-    """A host that would stop at the instant it starts is not started."""
+def _drop_brief_uptimes(schedule: Churn) -> Churn:
+    """Return the schedule without starts that are followed by a stop within MIN_UPTIME."""
     late, dropped = set(schedule.late), set[int]()
-    lives: dict[int, list[HostFault]] = {}  # the changes in each host's current life
+    since_start: dict[int, list[HostFault]] = {}
     for change in schedule.of_hosts():
-        lives.setdefault(change.host, []).append(change)
+        since_start.setdefault(change.host, []).append(change)
         if change.action in ("stop", "crash"):
-            life = lives.pop(change.host)
-            started = life[0].action == "start"
-            if change.at - (life[0].at if started else 0.0) < SHORTEST:
-                dropped.update(map(id, life))  # by identity, because an equal start may follow
+            changes = since_start.pop(change.host)
+            started = changes[0].action == "start"
+            if change.at - (changes[0].at if started else 0.0) < MIN_UPTIME:
+                dropped.update(map(id, changes))  # by identity, because an equal start may follow
                 if not started:
                     late.add(change.host)
     return Churn(
@@ -105,8 +119,8 @@ def _without_instant_lives(schedule: Churn) -> Churn:
     )
 
 
-def joining_late(faults: Iterable[AnyFault]) -> set[int]:
-    """Hosts whose first fault is `start`: they are down until then."""
+def late_starters(faults: Iterable[AnyFault]) -> set[int]:
+    """Return the hosts whose first fault is "start", and which are down until then."""
     first: dict[int, str] = {}
     for fault in sorted(faults, key=lambda fault: fault.at):
         if isinstance(fault, HostFault):
@@ -114,23 +128,23 @@ def joining_late(faults: Iterable[AnyFault]) -> set[int]:
     return {host for host, action in first.items() if action == "start"}
 
 
-def _stays(way: Trajectory, duration: float) -> Iterator[tuple[float, float]]:
-    """The spans (s) of the run in which a host is present. Lives that touch are one stay."""
+def _presence_periods(trajectory: Trajectory, duration: float) -> Iterator[tuple[float, float]]:
+    """Return the periods (s) in which a host is present, with adjacent periods merged."""
     borders: list[float] = []
-    for time in way.lives.clip(0.0, duration).ravel().tolist():
+    for time in trajectory.lives.clip(0.0, duration).ravel().tolist():
         if borders and borders[-1] == time:
             borders.pop()
         else:
             borders.append(time)
-    return (stay for stay in zip(borders[::2], borders[1::2]) if stay[1] - stay[0] >= min(SHORTEST, duration))
+    return (stay for stay in zip(borders[::2], borders[1::2]) if stay[1] - stay[0] >= min(MIN_UPTIME, duration))
 
 
-def _in_order(
+def _sorted_changes(
     faults: Sequence[AnyFault], stays: list[list[tuple[float, float]]], duration: float
 ) -> list[tuple[float, int, HostFault | LinkFault]]:
-    """(time, kind, change) of all faults, arrivals and departures."""
+    """Return (time, kind, change) for all faults, arrivals and departures."""
     changes = [(fault.at, _FAULT, fault) for fault in faults if not isinstance(fault, Corruption)]
     for host, spans in enumerate(stays):
-        changes += [(at, _ARRIVES, HostFault(at=at, host=host, action="start")) for at, _ in spans if at > 0]
-        changes += [(at, _LEAVES, HostFault(at=at, host=host, action="stop")) for _, at in spans if at < duration]
+        changes += [(at, _ARRIVAL, HostFault(at=at, host=host, action="start")) for at, _ in spans if at > 0]
+        changes += [(at, _DEPARTURE, HostFault(at=at, host=host, action="stop")) for _, at in spans if at < duration]
     return sorted(changes, key=lambda change: change[:2])

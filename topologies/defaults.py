@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -17,7 +17,6 @@ from roamcast.mobility.io.detect import by_name, side_files
 from roamcast.topologies.errors import HOST_LISTS, MOST_TOLD, key_text, line, one_line, show
 from roamcast.topologies.groups import add_hosts, names_beside_trace, subtables
 from roamcast.topologies.hosts import Naming, NoHost
-from roamcast.topologies.inexact import Inexact
 from roamcast.topologies.schema.run import NAME
 
 Tables = dict[str, Any]
@@ -54,23 +53,12 @@ def defaults(
     add_hosts(_table(tables, "hosts"), tables.get("groups"), explicit)
     broken = {"mobility", "hosts"} if problems else set()  # the hosts may be those of the trace
     unknown, where = _ids(path, tables)
-    rounded = list(_rounded(path, workload))
-    return problems + unknown + rounded, broken | where | ({"workload"} if rounded else set())
+    return problems + unknown, broken | where
 
 
 def is_explicit(workload: Tables) -> bool:
     """Whether [workload] has its own events or subscriptions, which switch the generator off by default."""
     return any(workload.get(key) for key in ("subscribe", "publish", "log"))
-
-
-def numbered(tables: Tables) -> list[str]:
-    """The keys that name a host by a bare number, whose meaning depends on hosts.numbers."""
-    return [
-        key_text((*place, key))
-        for place, table, keys in _naming(dict(tables))
-        for key, value in table.items()
-        if key in keys and int in map(type, value if isinstance(value, list) else [value])
-    ]
 
 
 def _table(tables: Tables, name: str) -> Tables:
@@ -150,28 +138,6 @@ def _name_hosts(hosts: Tables, trace: mobility.Movement, count: object) -> None:
             hosts["count"] = count
         else:
             hosts["names"] = names
-
-
-def _rounded(path: Path, workload: Tables) -> Iterator[str]:
-    """Values of events that would be other numbers than are written, as no filter would find them."""
-    rows = workload.get("publish")
-    tables = [(("workload", "publish", k), row) for k, row in enumerate(rows if isinstance(rows, list) else ())]
-    for place, row in [(("workload",), workload), *tables]:
-        event = row.get("event") if isinstance(row, dict) else None
-        for name, value in event.items() if isinstance(event, dict) else ():
-            drawn = value.values() if isinstance(value, dict) else (value,)
-            for found in (
-                one
-                for item in drawn
-                for one in (item if isinstance(item, list) else (item,))
-                if isinstance(one, Inexact)
-            ):
-                yield line(
-                    path,
-                    key_text((*place, "event", name)),
-                    f"{found.text[:40]}, with more digits than a number can hold",
-                    f"use {float(found)!r}, its nearest value, or a text",
-                )
 
 
 def _ids(path: Path, tables: Tables) -> tuple[list[str], set[str]]:

@@ -56,6 +56,12 @@ class Naming:
         name = self.names[host] if self.names is not None and 0 <= host < self.count else str(host)
         return f"host {host}" if name == str(host) else f'host {host} ("{name}")'
 
+    def describe_all(self, hosts: Sequence[int]) -> str:
+        """Return a phrase such as `hosts 0, 1 ("ann") and 4 more`."""
+        shown = ", ".join(self.who(host).removeprefix("host ") for host in hosts[:MOST_SHOWN])
+        more = f" and {len(hosts) - MOST_SHOWN:,} more" if len(hosts) > MOST_SHOWN else ""
+        return f"host{'s' if len(hosts) != 1 else ''} {shown}{more}"
+
     @property
     def muddled(self) -> bool:
         """Whether an id could be mistaken for another host's name, or for a number in it."""

@@ -19,7 +19,6 @@ from roamcast.mobility import TraceError
 from roamcast.mobility.io.detect import format_of
 from roamcast.mobility.models import MODELS
 from roamcast.node.schema import secret
-from roamcast.topologies import inexact
 from roamcast.topologies.errors import ScenarioError, line, show
 from roamcast.topologies.schema.mobility import kind_of
 from roamcast.topologies.schema.radio import AnyRadio
@@ -60,7 +59,7 @@ def read(path: Path) -> Tables:
                     "scenario, whose keys have fewer"
                 ]
             )
-        tables = tomllib.loads(text, parse_float=inexact.number)
+        tables = tomllib.loads(text)
     except FileNotFoundError:
         raise ScenarioError([f"{path}: no such file; {instead(path)}"]) from None
     except OSError as error:
@@ -179,6 +178,18 @@ def whole(found: Sequence[tuple[Path, Tables]]) -> Tables:
     for _, own in reversed(found):
         tables = on_top(tables, own)
     return tables
+
+
+def replaced_lists(layers: Sequence[tuple[Path, Tables]]) -> tuple[str, ...]:
+    """Return the keys of the lists of tables from which a file drops some tables of its base."""
+    final = dict(flat(whole(layers)))
+    replaced = []
+    for key, old in (item for _, tables in layers[1:] for item in flat(tables)):
+        new = final.get(key)
+        if isinstance(old, list) and isinstance(new, list) and new and new != old:
+            if any(isinstance(table, dict) and table not in new for table in old):
+                replaced.append(key)
+    return tuple(replaced)
 
 
 def on_top(below: Tables, above: Mapping[str, Any], inner: bool = False) -> Tables:
@@ -318,7 +329,7 @@ def value_of(text: str) -> Any:
     also for True and NaN, which are hardly meant as texts."""
     if re.fullmatch(r"[A-Za-z_][\w./-]*", text, re.ASCII) and text.lower() not in ("true", "false", "inf", "nan"):
         return text
-    tables = tomllib.loads(f"value = {text}", parse_float=inexact.number)  # its errors are ValueErrors
+    tables = tomllib.loads(f"value = {text}")  # its errors are ValueErrors
     if tables.keys() != {"value"}:
         raise ValueError(text)
     tomllib.loads(f"value = [{text}]")  # fails if # has turned the end of the text into a comment

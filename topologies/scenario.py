@@ -18,11 +18,11 @@ from roamcast import mobility
 from roamcast.mobility import Movement
 from roamcast.mobility.models import RandomWaypoint
 from roamcast.node.schema import config, secret
-from roamcast.topologies import defaults, loader
+from roamcast.topologies import defaults, loader, publications
+from roamcast.topologies.churn import Churn, Spans, churn, late_starters
 from roamcast.topologies.errors import ScenarioError, from_validation, line
 from roamcast.topologies.groups import combine, followers, inherit_area, subtables
 from roamcast.topologies.hosts import Naming
-from roamcast.topologies.inherited import Inherited, inherited
 from roamcast.topologies.schema.base import Section
 from roamcast.topologies.schema.faults import Fault, Faults, HostFault, LinkFault
 from roamcast.topologies.schema.groups import Group
@@ -83,12 +83,16 @@ class Scenario(Section):
     parts: dict[str, str] = Field(
         {}, description="the table [parts]: SHA-256 of parts of the node from outside the checkout, by name"
     )
-    _inherited: Inherited = PrivateAttr(default_factory=Inherited)
+    _inherited: tuple[str, ...] = PrivateAttr(())
+
+    def __eq__(self, other: object) -> bool:
+        """Compare the keys only, whichever files they came from."""
+        return isinstance(other, Scenario) and dict(self) == dict(other)
 
     @property
     def inherited(self) -> tuple[str, ...]:
-        """Notes on how it was put together from its bases."""
-        return self._inherited.notes
+        """The keys of the base scenario's lists of tables that this scenario replaces."""
+        return self._inherited
 
     @property
     def names(self) -> list[str]:
@@ -99,6 +103,22 @@ class Scenario(Section):
     def naming(self) -> Naming:
         """The names and ids by which people may refer to hosts of this scenario."""
         return Naming(self.hosts.names, len(self.names), self.hosts.numbers)
+
+    @property
+    def brokers(self) -> list[int]:
+        """The ids of the hosts that are not roaming clients."""
+        return sorted(set(range(len(self.names))) - set(self.workload.roam))
+
+    @property
+    def expected_events(self) -> float:
+        """The mean number of events in a run, without those of workload.log."""
+        return self.workload.expected_events(len(self.names), self.run.duration)
+
+    @property
+    def has_external_programs(self) -> bool:
+        """Whether commands, real devices or a Mininet script may subscribe and publish besides the workload."""
+        per_host = any(host.command or host.interface for host in self.hosts.each.values())
+        return bool(self.mininet or self.hosts.command or per_host)
 
     @property
     def spelled_out(self) -> bool:
@@ -156,6 +176,17 @@ class Scenario(Section):
             paths = [mobility.Trajectory.fixed(position) for position in table.positions]
             return Movement([str(host) for host in range(len(paths))], paths, duration)
         return table.movement(count, duration, self.run.seed)
+
+    def downtime(self) -> Spans:
+        """Return the periods in which hosts are absent or stopped by a fault. Raises mobility.TraceError."""
+        if isinstance(self.mobility, Trace | Outside):
+            return churn(self.faults, self.movement()).down()
+        # Hosts of built-in models are always present, so their movement need not be computed.
+        return Churn(late_starters(self.faults), [], [f for f in self.faults if isinstance(f, HostFault)]).down()
+
+    def logged_publications(self) -> Sequence[publications.Publication]:
+        """Return the rows of workload.log, sorted by time. Raises publications.LogError."""
+        return () if self.workload.log is None else publications.read(Path(self.workload.log), self.naming)
 
     def to_toml(
         self,
@@ -222,7 +253,7 @@ def extend(
         scenario = build(loader.whole(layers), path)
     except ScenarioError as error:
         raise loader.blamed(error, layers) from None
-    scenario._inherited = inherited(layers)
+    scenario._inherited = loader.replaced_lists(below)
     return scenario
 
 
@@ -250,7 +281,7 @@ def build(tables: dict[str, Any], path: Path = Path("scenario"), notes: Sequence
     problems += check.problems(path, scenario, lambda: _trace_of(tables["mobility"]), broken)
     if problems := problems or check.obstacles(path, scenario):
         raise ScenarioError(map(spelling.as_written, problems), more)
-    scenario._inherited = Inherited(tuple(notes))
+    scenario._inherited = tuple(notes)
     return scenario
 
 

@@ -34,13 +34,13 @@ def _check(path: Path) -> None:
     from roamcast.cli.commands.run import commands, load
     from roamcast.emulation import runner
     from roamcast.emulation.studies import savings
-    from roamcast.emulation.workload.driver import expected
+    from roamcast.emulation.workload import plan
     from roamcast.topologies.validation.stabilization import promise
 
     scenario = load(path, {})
     print(
         f"{path}: OK: {len(scenario.names)} hosts, {scenario.run.duration:g} s in {scenario.run.world}, "
-        f"{expected(scenario)}"
+        f"{plan.describe(scenario)}"
     )
     if (trace := scenario.trace()) is not None and trace.units:
         print(f"{path}: mobility.trace: {trace.units}")
@@ -49,5 +49,5 @@ def _check(path: Path) -> None:
     print(f"{path}: {savings.describe(scenario)}")
     for command in commands(scenario):
         print(f"{path}: {command}; `roamcast run` starts it only with --allow-commands")
-    for note in runner.notes(scenario):
+    for note in runner.warnings(scenario):
         print(f"{path}: note: {note}")

@@ -273,7 +273,7 @@ def _run_seeds(args: Arguments, file: Path, seeds: tuple[int, ...]) -> int:
             "use `roamcast sweep`, which keeps only metrics"
         )
     say_units([scenario])
-    for sentence in (*_allowed_in_vain(args, scenario), *runner.notes(scenario)):
+    for sentence in (*_allowed_in_vain(args, scenario), *runner.warnings(scenario)):
         warn(sentence)
     try:
         with for_runs(raw(sys.stderr)) as report:
@@ -308,7 +308,7 @@ def _run(args: Arguments, file: Path) -> int:
         raise UserError("--watch: found together with -q, which hides progress; use one of the two")
     if args.watch and scenario.run.world == "sim":
         raise UserError("--watch: the simulator ends before you could look; use it for runs in real time")
-    for sentence in (*_allowed_in_vain(args, scenario), *runner.notes(scenario)):
+    for sentence in (*_allowed_in_vain(args, scenario), *runner.warnings(scenario)):
         warn(sentence)
     if not args.no_analysis and scenario.run.world == "sim":  # in real time the machine is for the nodes
         from roamcast import analysis
@@ -356,7 +356,7 @@ def load(path: Path, overrides: dict[str, object], sets: Sequence[str] = ()) -> 
     """The checked scenario; UserError tells every problem it has. `sets`: the KEY=VALUE of each --set."""
     from roamcast import topologies
     from roamcast.emulation import runner
-    from roamcast.emulation.workload.driver import WorkloadError
+    from roamcast.emulation.workload.validation import WorkloadError
     from roamcast.topologies import study
 
     try:

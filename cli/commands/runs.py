@@ -16,6 +16,7 @@ from typing import Any
 
 from roamcast.cli.arguments import integer, number
 from roamcast.cli.console import info
+from roamcast.diagnostics import format_stored
 
 HELP = "list, show and remove run directories"
 FOLDER = Path("runs")
@@ -65,7 +66,11 @@ class Found:
         from roamcast.analysis.intact import edits
 
         said = (self.fidelity.get("invalid_because"), self.manifest.get("notes"), self.fidelity.get("notes"))
-        return edits(self.manifest) + [note for some in said for note in _texts(some)]
+        return (
+            edits(self.manifest)
+            + format_stored(self.manifest.get("warnings"))
+            + [note for some in said for note in _texts(some)]
+        )
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

@@ -89,7 +89,7 @@ def load(path: Path) -> Study:
     """The checked study, the units of its traces and its notes told. Raises UserError with every problem."""
     from roamcast import topologies
     from roamcast.emulation.studies.study import StudyError, notes
-    from roamcast.emulation.workload.driver import WorkloadError
+    from roamcast.emulation.workload.validation import WorkloadError
     from roamcast.topologies import study
 
     try:

@@ -15,7 +15,7 @@ import numpy as np
 
 from roamcast.emulation.radio.medium import propagation_of
 from roamcast.mobility import Movement
-from roamcast.topologies import Scenario, publications
+from roamcast.topologies import Scenario
 
 LEADER_SHARE = 2.5  # datagrams of a host for each beacon of its leader, acknowledgements and repairs included
 EVENT_SHARE = 0.3  # datagrams of a host for each event of the network, retransmissions included
@@ -60,7 +60,7 @@ def events(scenario: Scenario, hosts: int) -> float:
     workload = scenario.workload
     rate = hosts / workload.publish_interval if workload.kinds and workload.publish_interval else 0.0
     explicit = (len(entry.hosts or range(hosts)) * entry.busiest() for entry in workload.publish)
-    log = publications.of(scenario)
+    log = scenario.logged_publications()
     return rate + sum(explicit) + (len(log) / max(log[-1].time - log[0].time, 1.0) if log else 0.0)
 
 

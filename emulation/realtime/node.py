@@ -36,7 +36,7 @@ from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.realtime.live import control_socket
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.scheduler import Clock
-from roamcast.emulation.workload.driver import Workload
+from roamcast.emulation.workload.driver import Driver
 from roamcast.node import daemon
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
@@ -45,7 +45,6 @@ from roamcast.node.roaming.device import Device
 from roamcast.node.settings import Settings
 from roamcast.node.shell.logs import Journal, Records
 from roamcast.node.shell.radio import Radio
-from roamcast.topologies import publications
 
 ENDS = signal.SIGUSR1  # tells a node that the run is over
 COUNT = 0.5  # s between two looks at what was lost
@@ -183,7 +182,7 @@ class _Client:
         self._clock = Clock()
         self._up = False
         scenario, start = plan.scenario, plan.churn.last_start(host, port.tick() + CLOCKS_AGREE)
-        self._workload = Workload(
+        self._workload = Driver(
             self._clock,
             scenario.workload,
             plan.hosts,
@@ -192,7 +191,7 @@ class _Client:
             self._of,
             only=[host],
             counts=_Counts(self._tally),
-            log=publications.of(scenario),
+            log=scenario.logged_publications(),
             advertise=scenario.node.advertisements == "on",
             down=plan.churn.silent(host, start),
         )

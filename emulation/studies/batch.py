@@ -15,7 +15,7 @@ from roamcast.emulation.reproduction.overlay import OverlayError, Parameters
 from roamcast.emulation.studies import engine, results
 from roamcast.emulation.studies.simulators import done
 from roamcast.node.schema.once import Twice, once
-from roamcast.topologies import ScenarioError, inexact
+from roamcast.topologies import ScenarioError
 from roamcast.topologies.loader import PATHS, flat, has_secret
 
 NAMED = 10  # runs that a note names
@@ -125,7 +125,7 @@ def _read(lines: Iterable[str], folder: Path = Path()) -> dict[str, dict[str, An
             if not line.strip():
                 continue
             try:
-                given = json.loads(line, object_pairs_hook=once, parse_float=inexact.number)
+                given = json.loads(line, object_pairs_hook=once)
                 key, values = given["key"], {**given["parameters"]}
             except Twice as error:
                 raise OverlayError(f"line {number}: found {str(error)[:60]!r} twice; give it once") from None

@@ -33,7 +33,7 @@ def only_sim(world: str) -> None:
 def notes(scenario: Scenario) -> list[str]:
     """Those of any run, and on files that the scenario asks for in vain."""
     unused = [f"run.{key}" for key in ("journal", "capture_most") if getattr(scenario.run, key)]
-    return [*runner.notes(scenario), *(f"{key}: has no effect without a run directory" for key in unused)]
+    return [*map(str, runner.warnings(scenario)), *(f"{key}: has no effect without a run directory" for key in unused)]
 
 
 class Measure:

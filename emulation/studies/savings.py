@@ -17,14 +17,14 @@ from scipy.sparse.csgraph import breadth_first_order
 
 from roamcast.analysis.markov.recursive import Array, Traffic, Tree
 from roamcast.emulation.radio import keyed_random
-from roamcast.emulation.workload import driver, schedule
+from roamcast.emulation.workload import schedule
+from roamcast.emulation.workload.plan import MAX_COUNTED_EVENTS, all_events, generate
 from roamcast.mobility import Movement, TraceError
 from roamcast.mobility.models import Model, ParameterError
 from roamcast.node.filters import Attributes, Filter, Index, parse
 from roamcast.topologies import Scenario
 from roamcast.topologies.lint.radio import half_range
 from roamcast.topologies.schema.radio import LogDistanceRadio
-from roamcast.topologies.schema.workload import planned_events
 
 COVERED = {  # by the model; covering and merging route events as identity does
     "strategy": ("subscription", "hierarchical", "leased"),
@@ -106,10 +106,10 @@ def _check(scenario: Scenario) -> None:
         raise NoEstimate("the model needs a broker on every host")
     if scenario.radio_overrides:
         raise NoEstimate("the model needs the same range for all hosts")
-    changes = sum(row.changes(duration) * len(row.hosts or range(hosts)) for row in plan.subscribe)
+    changes = sum(row.expected_changes(duration) * len(row.hosts or range(hosts)) for row in plan.subscribe)
     _limit(hosts, MOST_HOSTS, "hosts")
     _limit(hosts * plan.subscriptions + changes, MOST_CHANGES, "subscriptions and unsubscriptions")
-    _limit(planned_events(scenario), driver.MOST_COUNTED, "publications")
+    _limit(scenario.expected_events, MAX_COUNTED_EVENTS, "publications")
     if isinstance(scenario.mobility, Model) and scenario.mobility.speeds():
         try:
             scenario.mobility.check(hosts * MOVEMENT_FACTOR, duration)
@@ -122,16 +122,18 @@ def _limit(found: float, most: int, what: str) -> None:
         raise NoEstimate(f"it would take too long with more than {most:,} {what}")
 
 
-def _holdings(scenario: Scenario) -> Iterator[tuple[int, schedule.Holding]]:
+def _holdings(scenario: Scenario) -> Iterator[tuple[int, schedule.SubscriptionPeriod]]:
     """Each host's subscriptions, as the run will draw them."""
     plan, seed, end = scenario.workload, scenario.run.seed, scenario.run.duration
     everybody = range(len(scenario.names))
     for host in everybody if plan.hosts is None else plan.hosts:
-        yield host, schedule.Holding(plan.start, None, tuple(driver.generated(plan, host, seed, end)[0]))
+        yield host, schedule.SubscriptionPeriod(plan.start, None, tuple(generate(plan, host, seed, end)[0]))
     for number, row in enumerate(plan.subscribe):
         hosts = everybody if row.hosts is None else row.hosts
         for host in hosts:
-            yield from ((host, held) for held in schedule.holdings(row, number, host, len(hosts), seed, end))
+            yield from (
+                (host, held) for held in schedule.subscription_periods(row, number, host, len(hosts), seed, end)
+            )
 
 
 def _subscriptions(scenario: Scenario) -> tuple[list[Filter], Array, Array]:
@@ -163,7 +165,7 @@ def _events(scenario: Scenario, filters: list[Filter]) -> tuple[Array, Array]:
     Returns which filters match, as 0 or 1 of shape (filters, classes), and events per second of shape (hosts, classes).
     """
     low, high = scenario.run.window
-    events = [(host, event[1]) for host, event in driver.by_publisher(scenario) if low <= event[0] < high]
+    events = [(host, event[1]) for _, host, event in all_events(scenario) if low <= event[0] < high]
     if not events:
         raise NoEstimate("the workload publishes nothing in the measured window")
     sample = keyed_random.stream(scenario.run.seed, "savings").sample(events, min(len(events), MOST_MATCHED))

@@ -1,109 +1,168 @@
-"""Tables of a workload that add nothing to the results, found by drawing the workload as the run will.
-
-Other notes each know one reason for that. These catch whatever the window, the seed and the faults do together.
-"""
+"""Warnings about a workload, found by drawing its events exactly as the run will."""
 
 from __future__ import annotations
 
 import math
-import re
-from collections.abc import Iterator, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
 
-from roamcast.emulation.workload import schedule
-from roamcast.emulation.workload.driver import by_publisher
-from roamcast.node.filters import parse
-from roamcast.topologies import Scenario, publications
-from roamcast.topologies.churn import Spans
-from roamcast.topologies.lint import few
-from roamcast.topologies.lint.workload import down
-from roamcast.topologies.schema.workload import Publish, Subscribe, planned_events
+from roamcast.diagnostics import Diagnostic
+from roamcast.emulation.workload import plan, schedule
+from roamcast.node import wire
+from roamcast.node.bucket import Bucket
+from roamcast.node.event import size_of
+from roamcast.node.filters import never, parse
+from roamcast.node.routing.flooding import MAX_EVENT
+from roamcast.node.routing.repeats import REPEATS
+from roamcast.node.signatures import SIGNATURE_BYTES
+from roamcast.topologies.churn import Spans, is_down
+from roamcast.topologies.scenario import Scenario
+from roamcast.topologies.schema.distributions import Scalar
 
-MOST_EVENTS = 50_000  # larger workloads take too long to draw, and are left to the other notes
-MOST_TRIES = 500_000  # pairs of a subscription and an event, for all tables together
-_VERDICT = re.compile(
-    r"(nothing|none) is (expected|measured|delivered)|none of its events|do not count|all hosts are down"
-    r"|no event of the workload matches|can never match"
-)
-
-
-def notes(scenario: Scenario, told: Sequence[str]) -> Iterator[str]:
-    """One note for each such table, unless one of those `told` has said so already."""
-    workload = scenario.workload
-    keys = {re.match(r"(workload\.\w+\[\d+\])?", note)[0] for note in told if _VERDICT.search(note)}  # type: ignore[index]
-    if "" in keys or not (workload.subscribe or workload.publish):  # "": a verdict on the whole run
-        return
-    if any(fault.action == "freeze" for fault in scenario.faults):  # it puts off what is due
-        return
-    if planned_events(scenario) + len(publications.of(scenario)) <= MOST_EVENTS:
-        found = (*_silent(scenario), *_unserved(scenario))
-        yield from few(f"{key}: {note}" for key, note in found if key not in keys)
+MAX_EVENTS = 50_000  # larger workloads take too long to draw
+MAX_COMPARISONS = 1_000_000  # of filters with events, and of subscription periods with events
+MIN_SIMULTANEOUS = 3  # publishers; two hardly delay each other
 
 
-def _is_up(spans: Spans, host: int, begin: float, end: float) -> bool:
-    return not any(since <= end and begin < until for since, until in spans.get(host, ()))
+class _Publication(NamedTuple):
+    source: str  # scenario key
+    host: int
+    time: float  # s
+    attributes: Mapping[str, Scalar]
+    payload_size: int  # bytes
 
 
-def _hosts(scenario: Scenario, row: Publish | Subscribe) -> Sequence[int]:
-    return range(len(scenario.names)) if row.hosts is None else row.hosts
-
-
-def _silent(scenario: Scenario) -> Iterator[tuple[str, str]]:
-    """Tables of publications without a measured event."""
-    run, spans = scenario.run, down(scenario)
-    low, high = run.window[0], run.last_measured
-    for k, row in enumerate(scenario.workload.publish):
-        hosts = _hosts(scenario, row)
-        if not any(
-            low <= time <= high and _is_up(spans, host, time, time)
-            for rank, host in enumerate(hosts)
-            for time in schedule.publications(row, k, host, rank, len(hosts), run.seed, run.duration)
-        ):
-            yield (
-                f"workload.publish[{k}]",
-                f"with seed {run.seed}, it publishes no event from {low:g} to {high:g} s, so none is measured; check "
-                "its times and run.window",
-            )
-
-
-def _unserved(scenario: Scenario) -> Iterator[tuple[str, str]]:
-    """Tables of subscriptions at which no event is expected."""
-    run, spans, workload = scenario.run, down(scenario), scenario.workload
-    own_programs = scenario.hosts.commands(len(scenario.names)) or scenario.hosts.each  # which may publish, too
-    if own_programs or not workload.subscribe:
+def check(scenario: Scenario) -> Iterator[Diagnostic]:
+    """Yield the warnings about a valid workload. Raises mobility.TraceError."""
+    if scenario.expected_events + len(scenario.logged_publications()) > MAX_EVENTS:
+        if scenario.node.strategy == "flood" and scenario.expected_events > REPEATS[1] * scenario.run.duration:
+            yield _flooding_overload("on average")
         return
     events = [
-        (host, time, attributes)
-        for host, (time, attributes, _) in by_publisher(scenario)
-        if run.window[0] <= time <= run.last_measured and _is_up(spans, host, time, time)
+        _Publication(source, host, event.time, event.attributes, len(event.payload))
+        for source, host, event in plan.all_events(scenario)
     ]
-    if not events and workload.publish:  # each of those tables has its note
+    yield from _check_sizes(scenario, events)
+    yield from _check_simultaneous(scenario, events)
+    yield from _check_flooding_rate(scenario, events)
+    # A short run has its own warning, and a freeze postpones events.
+    if not scenario.run.is_short and not any(fault.action == "freeze" for fault in scenario.faults):
+        downtime = scenario.downtime()
+        measured = {event.source for event in events if _is_measured(scenario, downtime, event)}
+        yield from _check_sources(scenario, measured)
+        if measured and not scenario.has_external_programs:
+            yield from _check_subscriptions(scenario, downtime, events)
+
+
+def _is_measured(scenario: Scenario, downtime: Spans, event: _Publication) -> bool:
+    run = scenario.run
+    return run.window[0] <= event.time <= run.last_measured and not is_down(downtime, event.host, event.time)
+
+
+def _check_sources(scenario: Scenario, measured: set[str]) -> Iterator[Diagnostic]:
+    workload, run = scenario.workload, scenario.run
+    sources = [f"workload.publish[{index}]" for index in range(len(workload.publish))]
+    if workload.kinds and workload.publish_interval and not scenario.has_external_programs:
+        sources.append("workload")
+    if workload.log is not None:
+        sources.append("workload.log")
+    for source in sources:
+        if source not in measured:
+            message = f"no event is published in the measured window, {run.window[0]:g} to {run.last_measured:g} s"
+            hint = "change the times of the events, run.warm_up or run.duration"
+            yield Diagnostic("unmeasured-events", source, message, hint)
+
+
+def _check_subscriptions(scenario: Scenario, downtime: Spans, events: Sequence[_Publication]) -> Iterator[Diagnostic]:
+    run, tables = scenario.run, scenario.workload.subscribe
+    if sum(len(table.all_filters) for table in tables) * len(events) > MAX_COMPARISONS:
         return
-    tries = 0
-    for k, row in enumerate(workload.subscribe):
-        for host, begin, end, text in _held(scenario, k, row):
-            wanted = parse(text)
-            if (tries := tries + len(events) + 100) > MOST_TRIES:  # parsing costs about a hundred
-                return
-            if any(
-                begin <= time <= end
-                and host != publisher
-                and wanted.matches(attributes)  # type: ignore[arg-type]
-                and _is_up(spans, host, time - run.grace, time + run.deadline)
-                for publisher, time, attributes in events
-            ):
-                break
-        else:
-            yield (
-                f"workload.subscribe[{k}]",
-                f"with seed {run.seed}, no other host publishes a matching event in run.window while a host is up and "
-                f"subscribed from run.grace = {run.grace:g} s before it until run.deadline = {run.deadline:g} s after "
-                "it, so nothing is expected",
+    for index, table in enumerate(tables):
+        key, filters = f"workload.subscribe[{index}]", {text: parse(text) for text in table.all_filters}
+        matches = {text: [event for event in events if filters[text].matches(event.attributes)] for text in filters}
+        if not any(matches.values()):
+            first = filters[table.all_filters[0]]
+            hint = never(first) or "check the names, types and values of the attributes"
+            yield Diagnostic("unmatched-filter", key, f"no event of the workload matches {first}", hint)
+        elif not _expects_delivery(scenario, downtime, index, matches):
+            yield Diagnostic(
+                "unmeasured-subscription",
+                key,
+                "no delivery is expected, because no other host publishes a measured event for it in time",
+                f"subscribe from run.grace = {run.grace:g} s before an event until run.deadline = "
+                f"{run.deadline:g} s after it",
             )
 
 
-def _held(scenario: Scenario, number: int, row: Subscribe) -> Iterator[tuple[int, float, float, str]]:
-    """(host, from, until, filter) of each subscription of a table: the times (s) of events that count for it."""
-    run, hosts = scenario.run, _hosts(scenario, row)
-    for host in hosts:
-        for begin, until, filters in schedule.holdings(row, number, host, len(hosts), run.seed, run.duration):
-            yield from ((host, begin + run.grace, (until or math.inf) - run.deadline, text) for text in filters)
+def _expects_delivery(
+    scenario: Scenario, downtime: Spans, index: int, matches: Mapping[str, Sequence[_Publication]]
+) -> bool:
+    """Return whether a delivery counts for workload.subscribe[index], or True if that takes too long to decide."""
+    run, table = scenario.run, scenario.workload.subscribe[index]
+    hosts = table.hosts or range(len(scenario.names))
+    candidates = (
+        (host, period, event)
+        for host in hosts
+        for period in schedule.subscription_periods(table, index, host, len(hosts), run.seed, run.duration)
+        for text in period.filters
+        for event in matches[text]
+    )
+    for comparisons, (host, period, event) in enumerate(candidates):
+        if comparisons > MAX_COMPARISONS or (
+            period.begin + run.grace <= event.time <= (period.until or math.inf) - run.deadline
+            and host != event.host
+            and _is_measured(scenario, downtime, event)
+            and not is_down(downtime, host, event.time - run.grace, event.time + run.deadline)
+        ):
+            return True
+    return False
+
+
+def _check_simultaneous(scenario: Scenario, events: Sequence[_Publication]) -> Iterator[Diagnostic]:
+    """A log and a table with `spread = 0` ask for their exact times, and get no warning."""
+    tables = {f"workload.publish[{k}]" for k, table in enumerate(scenario.workload.publish) if table.spread != 0}
+    publishers: defaultdict[float, set[int]] = defaultdict(set)
+    for event in (event for event in events if event.source in tables):
+        publishers[event.time].add(event.host)
+    if times := [time for time, hosts in publishers.items() if len(hosts) >= MIN_SIMULTANEOUS]:
+        first = min(times)
+        message = f"{len(publishers[first])} hosts publish at exactly {first:g} s, so contention inflates the latency"
+        yield Diagnostic("simultaneous-events", "workload.publish", message, "stagger the hosts with `spread` or `at`")
+
+
+def _check_sizes(scenario: Scenario, events: Sequence[_Publication]) -> Iterator[Diagnostic]:
+    if not events:
+        return
+    node, largest = scenario.node, max(events, key=lambda event: event.payload_size + len(str(event.attributes)))
+    event = wire.Event(largest.host, 1, len(events), 0.0, 1, largest.attributes, bytes(largest.payload_size))
+    if node.signatures:
+        event = event._replace(signature=bytes(SIGNATURE_BYTES))
+    encoded = len(wire.encode_message(event))
+    for key, applies, size, limit, outcome in (
+        ("strategy", node.strategy == "flood", encoded, MAX_EVENT, "flooded"),
+        ("channel_queue", node.tree != "none", encoded, node.channel_queue, "forwarded"),
+        ("cache_bytes", node.recovery != "none", size_of(event), node.cache_bytes, "recovered"),
+        ("client_buffer", bool(scenario.workload.roam), encoded, node.client_buffer, "buffered for a roaming client"),
+    ):
+        if applies and size > limit:
+            message = f"an event of {size:,} bytes exceeds the limit of {limit:,} bytes and is never {outcome}"
+            yield Diagnostic("oversized-event", f"node.{key}", message, "change this key, or publish smaller events")
+
+
+def _check_flooding_rate(scenario: Scenario, events: Sequence[_Publication]) -> Iterator[Diagnostic]:
+    """Replay the rate limit of the host that publishes least, because a host's own events are exempt."""
+    if scenario.node.strategy != "flood":
+        return
+    published = Counter(event.host for event in events)
+    receiver = min(range(len(scenario.names)), key=published.__getitem__)
+    bucket = Bucket(*REPEATS, 0.0)
+    for time in sorted(event.time for event in events if event.host != receiver):
+        if not bucket.take(1, time):
+            yield _flooding_overload(f"at {time:.1f} s")
+            return
+
+
+def _flooding_overload(when: str) -> Diagnostic:
+    message = f"the workload exceeds flooding's limit of {REPEATS[1]} events per second {when}, so some may be dropped"
+    return Diagnostic("overload", "node.strategy", message, "publish fewer events")

@@ -1,7 +1,6 @@
-"""When a table of the workload acts: times of publications, spans of subscriptions, from streams of its own.
+"""Draws the times of publications and the periods of subscriptions.
 
-A host's times come from (seed, "workload.times", table, host), its spans of being on from "workload.on", its values
-from "workload.values", so that an attribute more changes no time, and no host's draws depend on another's.
+Each table, host and purpose has its own random stream, so adding an attribute or a host changes no other draw.
 """
 
 from __future__ import annotations
@@ -15,146 +14,160 @@ from typing import NamedTuple
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.workload import sampling
 from roamcast.topologies.schema.distributions import Amount, Exponential, Normal, Walk, bounds
-from roamcast.topologies.schema.workload import MOST_PAYLOAD, SHORTEST, Publish, Subscribe, instant
+from roamcast.topologies.schema.workload import MAX_PAYLOAD, MIN_INTERVAL, Publish, Subscribe, snap_time
 
-LOOKS = 60  # halvings of a span of time, until nothing is left of it
-MOST_CYCLES = 10_000  # that are drawn to find the one under way
-ROUNDING = 1e-9  # s: an event that is due this close to the end of an on period belongs to the next one
+BISECTION_STEPS = 60
+MAX_REJECTIONS = 10_000
+EPSILON = 1e-9  # s: an event that is due this close to the end of an on period belongs to the next one
 
 
-def spans(
-    seed: int, key: str, on: Amount | None, off: Amount | None, begin: float, end: float, anywhere: bool
+def on_periods(
+    seed: int, key: str, on: Amount | None, off: Amount | None, begin: float, end: float, random_phase: bool
 ) -> Iterator[tuple[float, float]]:
-    """(from, to) of each span of being on between `begin` and `end`, in s. `key` names the table and the host.
-    `anywhere`: the first cycle is entered at a random moment."""
+    """Yield (start, end) of each on period between `begin` and `end` (s).
+
+    `key` identifies the table and the host. With `random_phase`, the process starts in its steady state.
+    """
     if on is None or off is None:
         yield begin, end
         return
-    draw = keyed_random.stream(seed, f"workload.on/{key}")
-    on_of, off_of = sampling.number(on), sampling.number(off)
+    rng = keyed_random.stream(seed, f"workload.on/{key}")
+    sample_on, sample_off = sampling.number_sampler(on), sampling.number_sampler(off)
     time, first = begin, True
     while time < end:
-        up, down = max(on_of(draw), SHORTEST), max(off_of(draw), SHORTEST)
-        if first and anywhere:
-            up, down = _under_way(draw, on, off, up, down)
-            time -= draw.random() * (up + down)
+        up, down = max(sample_on(rng), MIN_INTERVAL), max(sample_off(rng), MIN_INTERVAL)
+        if first and random_phase:
+            up, down = _length_biased_cycle(rng, on, off, up, down)
+            time -= rng.random() * (up + down)
         first = False
         if time + up > begin:
-            yield max(time, begin), min(instant(time + up), end)
-        time = instant(time + (up + down))
+            yield max(time, begin), min(snap_time(time + up), end)
+        time = snap_time(time + (up + down))
 
 
-def _under_way(draw: random.Random, on: Amount, off: Amount, up: float, down: float) -> tuple[float, float]:
-    """The spans (s) of the cycle into which a random moment falls, beginning with the candidate `up`, `down`.
+def _length_biased_cycle(rng: random.Random, on: Amount, off: Amount, up: float, down: float) -> tuple[float, float]:
+    """Return the on and off durations (s) of the cycle that contains a random instant.
 
-    A cycle is met in proportion to its length. With any cycle taken as it comes, short ones would be too frequent, and
-    hosts that mostly rest would be on far too often at the start. A walk stays at its first value.
+    Such a cycle is chosen in proportion to its length (the inspection paradox), here by rejection sampling from the
+    candidate `up`, `down`. Without the bias, too many hosts would be on at the start.
     """
     on, off = (span.mean() if isinstance(span, Walk) else span for span in (on, off))
-    on_of, off_of, longest = sampling.number(on), sampling.number(off), _longest(on) + _longest(off)
-    for _ in range(MOST_CYCLES):
-        if up + down >= longest or draw.random() * longest < up + down:
+    sample_on, sample_off, longest = (
+        sampling.number_sampler(on),
+        sampling.number_sampler(off),
+        _upper_quantile(on) + _upper_quantile(off),
+    )
+    for _ in range(MAX_REJECTIONS):
+        if up + down >= longest or rng.random() * longest < up + down:
             break
-        up, down = max(on_of(draw), SHORTEST), max(off_of(draw), SHORTEST)
+        up, down = max(sample_on(rng), MIN_INTERVAL), max(sample_off(rng), MIN_INTERVAL)
     return up, down
 
 
-def _longest(span: Amount) -> float:
-    """s that fewer than one draw in a million exceeds."""
+def _upper_quantile(span: Amount) -> float:
+    """Return a duration (s) that fewer than one draw in a million exceeds."""
     if isinstance(span, Exponential):
         return 14 * span.exponential
-    return max(span.normal[0] + 5 * span.normal[1] if isinstance(span, Normal) else bounds(span)[1], SHORTEST)
+    return max(span.normal[0] + 5 * span.normal[1] if isinstance(span, Normal) else bounds(span)[1], MIN_INTERVAL)
 
 
-def publications(row: Publish, number: int, host: int, rank: int, hosts: int, seed: int, end: float) -> Iterator[float]:
-    """The times before `end` at which a host publishes by a table, rising. `number`: of the table; `rank`: of the host
-    among the `hosts` of the table."""
-    key = f"{number}/{host}"
-    draw = keyed_random.stream(seed, f"workload.times/{key}")
-    stop = min(end, math.inf if row.until is None else row.until)
-    burst = sampling.number(row.burst)
-    waiting: list[float] = []  # events of bursts that go on
-    for time in _occasions(row, key, rank, hosts, seed, stop):
-        while waiting and waiting[0] <= time:
-            yield heapq.heappop(waiting)
-        for k in range(1 if row.burst == 1 else max(round(burst(draw)), 0)):
-            if (then := instant(time + k * row.gap)) < stop:
-                heapq.heappush(waiting, then)
-    while waiting:
-        yield heapq.heappop(waiting)
+def publication_times(
+    table: Publish, index: int, host: int, rank: int, hosts: int, seed: int, end: float
+) -> Iterator[float]:
+    """Yield, in ascending order, the times before `end` (s) at which a host publishes from workload.publish[index].
+
+    The table has `hosts` publishers, among which this host has the position `rank`.
+    """
+    key = f"{index}/{host}"
+    rng = keyed_random.stream(seed, f"workload.times/{key}")
+    stop = min(end, math.inf if table.until is None else table.until)
+    burst = sampling.number_sampler(table.burst)
+    pending: list[float] = []  # remaining events of earlier bursts
+    for time in _arrival_times(table, key, rank, hosts, seed, stop):
+        while pending and pending[0] <= time:
+            yield heapq.heappop(pending)
+        for k in range(1 if table.burst == 1 else max(round(burst(rng)), 0)):
+            if (due := snap_time(time + k * table.gap)) < stop:
+                heapq.heappush(pending, due)
+    while pending:
+        yield heapq.heappop(pending)
 
 
-def _occasions(row: Publish, key: str, rank: int, hosts: int, seed: int, stop: float) -> Iterator[float]:
-    """Times at which a host publishes an event or a burst. They are drawn in time that passes only while the host is
-    on, faster by day."""
-    draw = keyed_random.stream(seed, f"workload.occasions/{key}")
-    anywhere = row.spread is None and hosts > 1 and row.every is not None
-    begin = instant(row.at + (row.spread or 0.0) * rank / hosts)
-    if row.every is None:
+def _arrival_times(table: Publish, key: str, rank: int, hosts: int, seed: int, stop: float) -> Iterator[float]:
+    """Yield the start times (s) of a host's events or bursts.
+
+    Arrivals are drawn in operational time, which runs only during on periods and at the diurnal rate.
+    """
+    rng = keyed_random.stream(seed, f"workload.occasions/{key}")
+    random_phase = table.spread is None and hosts > 1 and table.every is not None
+    begin = snap_time(table.at + (table.spread or 0.0) * rank / hosts)
+    if table.every is None:
         if begin < stop:
             yield begin
         return
-    wait = draw.random() * row.every if anywhere else 0.0
-    plain = row.on is None and row.day is None
-    passing = iter(()) if plain else spans(seed, key, row.on, row.off, begin, stop, anywhere)
-    time, count, span, before = begin + wait, 0, (0.0, 0.0), 0.0
-    if row.process == "poisson":
-        time = begin + draw.expovariate(1.0 / row.every)
+    wait = rng.random() * table.every if random_phase else 0.0
+    stationary = table.on is None and table.day is None
+    periods = iter(()) if stationary else on_periods(seed, key, table.on, table.off, begin, stop, random_phase)
+    time, count, span, elapsed = begin + wait, 0, (0.0, 0.0), 0.0
+    if table.process == "poisson":
+        time = begin + rng.expovariate(1.0 / table.every)
     first = time
     while True:
-        if plain:
+        if stationary:
             if time >= stop:
                 return
             yield time
         else:
-            while before + row.passed(span[1]) - row.passed(span[0]) <= time - begin + ROUNDING:
-                before += row.passed(span[1]) - row.passed(span[0])
-                if (following := next(passing, None)) is None:
+            while elapsed + table.integrated_rate(span[1]) - table.integrated_rate(span[0]) <= time - begin + EPSILON:
+                elapsed += table.integrated_rate(span[1]) - table.integrated_rate(span[0])
+                if (following := next(periods, None)) is None:
                     return
                 span = following
-            yield _when(row, span, max(time - begin - before, 0.0))
+            yield _to_run_time(table, span, max(time - begin - elapsed, 0.0))
         count += 1
-        if row.process == "poisson":
-            time += draw.expovariate(1.0 / row.every)
+        if table.process == "poisson":
+            time += rng.expovariate(1.0 / table.every)
         else:
-            shift = row.jitter * (2.0 * draw.random() - 1.0) if row.jitter else 0.0
-            time = instant(first + (count + shift) * row.every)
+            shift = table.jitter * (2.0 * rng.random() - 1.0) if table.jitter else 0.0
+            time = snap_time(first + (count + shift) * table.every)
 
 
-def _when(row: Publish, span: tuple[float, float], passed: float) -> float:
-    """The moment of a span at which so much of the day's rate has passed since its begin."""
-    if row.day is None:
-        moment = instant(span[0] + passed)
-        drifted = row.process != "poisson" and abs(round(moment, 6) - moment) < ROUNDING  # by summing many spans
+def _to_run_time(table: Publish, span: tuple[float, float], elapsed: float) -> float:
+    """Return the time (s) at which `elapsed` of operational time has passed since the start of `span`."""
+    if table.day is None:
+        moment = snap_time(span[0] + elapsed)
+        drifted = table.process != "poisson" and abs(round(moment, 6) - moment) < EPSILON  # by summing many spans
         return round(moment, 6) if drifted else moment
     low, high = span
-    wanted = row.passed(low) + passed
-    for _ in range(LOOKS):
+    target = table.integrated_rate(low) + elapsed
+    for _ in range(BISECTION_STEPS):
         middle = (low + high) / 2
-        low, high = (middle, high) if row.passed(middle) < wanted else (low, middle)
+        low, high = (middle, high) if table.integrated_rate(middle) < target else (low, middle)
     return high
 
 
-class Holding(NamedTuple):
-    """Filters that a host holds for a while."""
+class SubscriptionPeriod(NamedTuple):
+    """A period during which a host subscribes to some filters."""
 
     begin: float  # s
-    until: float | None  # s; None: for good
+    until: float | None  # s; None: until the end of the run
     filters: tuple[str, ...]
 
 
-def holdings(row: Subscribe, number: int, host: int, hosts: int, seed: int, end: float) -> Iterator[Holding]:
-    """A host's subscriptions by a table, one after the other."""
-    key = f"subscribe/{number}/{host}"
-    draw = keyed_random.stream(seed, f"workload.filters/{key}")
-    stop = min(end, math.inf if row.until is None else row.until)
-    for begin, until in spans(seed, key, row.on, row.off, row.at, stop, hosts > 1):
-        picked = row.all_filters if row.pick is None else tuple(draw.sample(row.all_filters, row.pick))
-        yield Holding(begin, row.until if until >= stop else until, picked)
+def subscription_periods(
+    table: Subscribe, index: int, host: int, hosts: int, seed: int, end: float
+) -> Iterator[SubscriptionPeriod]:
+    """Yield a host's periods from workload.subscribe[index] in time order. The table has `hosts` subscribers."""
+    key = f"subscribe/{index}/{host}"
+    rng = keyed_random.stream(seed, f"workload.filters/{key}")
+    stop = min(end, math.inf if table.until is None else table.until)
+    for begin, until in on_periods(seed, key, table.on, table.off, table.at, stop, hosts > 1):
+        picked = table.all_filters if table.pick is None else tuple(rng.sample(table.all_filters, table.pick))
+        yield SubscriptionPeriod(begin, table.until if until >= stop else until, picked)
 
 
-def payloads(row: Publish, number: int, host: int, seed: int) -> Iterator[bytes]:
-    """The bytes added to each event of a host."""
-    draw, size = keyed_random.stream(seed, f"workload.payload/{number}/{host}"), sampling.number(row.payload)
+def payloads(table: Publish, index: int, host: int, seed: int) -> Iterator[bytes]:
+    """Yield the payload of each of a host's events, without end."""
+    rng, size = keyed_random.stream(seed, f"workload.payload/{index}/{host}"), sampling.number_sampler(table.payload)
     while True:
-        yield draw.randbytes(min(max(round(size(draw)), 0), MOST_PAYLOAD)) if row.payload != 0 else b""
+        yield rng.randbytes(min(max(round(size(rng)), 0), MAX_PAYLOAD)) if table.payload != 0 else b""

@@ -17,7 +17,6 @@ PREAMBLE = 20e-6  # s, with the signal field; sent before any frame at any rate
 SYMBOL = 4e-6  # s
 SERVICE_AND_TAIL = 16 + 6  # bits added to every frame
 OFDM = (6e6, 9e6, 12e6, 18e6, 24e6, 36e6, 48e6, 54e6)  # bit/s
-SLOW_RATE = 1e5  # bit/s; less is more likely kbit/s, as no radio for such a network is so slow
 DSSS, DSSS_PREAMBLE = (1e6, 2e6, 5.5e6, 11e6), 192e-6  # bit/s, s
 SHORT_PREAMBLE = 96e-6  # s, of DSSS above 1 Mbit/s
 HT_PREAMBLE, GREENFIELD_PREAMBLE = 36e-6, 24e-6  # s, for one stream; each further training field adds a symbol

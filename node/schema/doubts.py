@@ -12,9 +12,6 @@ Doubt = tuple[str, str]  # the key, and what follows from its value
 MANY_NEIGHBORS = 10
 FEWEST_TRIES = 3  # of a message before its link is given up, as in node/channel.py
 SMALL_CACHE = 2000  # bytes: less holds fewer than ten events, as node/event.py counts them
-LIKE_MS = 100.0  # times its default, from which on a timer is more likely in ms
-SHORT_LIKE_MS = 20.0  # s, likewise for one whose default is a second at most
-_LONG_ON_PURPOSE = ("traffic_interval", "lost_patience")  # to save a disk, and never to give up
 
 
 def doubts(values: Mapping[str, Any], roaming: bool) -> Iterator[Doubt]:
@@ -31,16 +28,6 @@ def doubts(values: Mapping[str, Any], roaming: bool) -> Iterator[Doubt]:
         yield "flush", 'with advertisements = "on", a new link gets its subscriptions only after FLUSH: it is broadcast'
     if weak := secret.doubt(values["secret"]):
         yield "secret", weak
-
-
-def like_ms(values: Mapping[str, Any]) -> Iterator[Doubt]:
-    """Times in use that were more likely meant in ms. A caller leaves out those of which it knows more."""
-    idle = {key for keys, _ in config.idle(values) for key in keys}
-    for name, key in config.keys().items():
-        if key.unit == "s" and name not in (*idle, *_LONG_ON_PURPOSE):
-            default = config.defaults()[name]
-            if values[name] >= (LIKE_MS * default if default > 1.0 else SHORT_LIKE_MS):
-                yield name, f"{values[name]:g} s, but the default is {default:g} s; expected s, not ms"
 
 
 def keeps_order(values: Mapping[str, Any]) -> bool:
@@ -86,7 +73,7 @@ def _recovery(values: Mapping[str, Any]) -> Iterator[Doubt]:
                 "anybody asks for them",
             )
     if (size := values["cache_bytes"]) < SMALL_CACHE:
-        yield "cache_bytes", f"{size} bytes hold fewer than ten events; expected bytes, not kB or events"
+        yield "cache_bytes", f"{size} bytes hold fewer than ten events, so few can be recovered"
     if values["gossip_forward"] == 0:
         told = "gossip ends at the first broker" if is_pushed else "a pull from subscribers ends at the first of them"
         yield "gossip_forward", f"0, so {told}"

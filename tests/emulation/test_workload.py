@@ -6,10 +6,11 @@ import pytest
 from pydantic import ValidationError
 
 from roamcast.emulation.scheduler import Clock
-from roamcast.emulation.workload.driver import Workload, WorkloadError, check_workload
+from roamcast.emulation.workload.driver import Driver
+from roamcast.emulation.workload.validation import WorkloadError, check_tables
 from roamcast.node.clients import MAX_FILTERS_PER_CLIENT, MAX_PAYLOAD
 from roamcast.topologies.scenario import Publish, Subscribe
-from roamcast.topologies.schema.workload import MOST_FILTERS
+from roamcast.topologies.schema.workload import MAX_FILTERS
 from roamcast.topologies.schema.workload import Workload as Table
 
 
@@ -29,11 +30,11 @@ def table(**keys) -> Table:
 )
 def test_what_no_node_would_take_is_named_with_its_key(keys, place):
     with pytest.raises(WorkloadError, match=place):
-        check_workload(table(**keys))
+        check_tables(table(**keys))
 
 
 def test_the_tables_bounds_are_the_nodes():
-    assert table(payload=MAX_PAYLOAD).payload == MAX_PAYLOAD and MOST_FILTERS == MAX_FILTERS_PER_CLIENT
+    assert table(payload=MAX_PAYLOAD).payload == MAX_PAYLOAD and MAX_FILTERS == MAX_FILTERS_PER_CLIENT
     with pytest.raises(ValidationError, match=f"less than or equal to {MAX_PAYLOAD}"):
         table(payload=MAX_PAYLOAD + 1)
 
@@ -41,7 +42,7 @@ def test_the_tables_bounds_are_the_nodes():
 def test_all_of_it_is_told_at_once_a_line_each():
     plan = table(subscribe=(Subscribe(filter="value\n>"), Subscribe(filter="(")), publish=(Publish(event={"": 1}),))
     with pytest.raises(WorkloadError) as error:
-        check_workload(plan)
+        check_tables(plan)
     assert [told.split(": ")[0] for told in str(error.value).split("\n")] == [
         "workload.subscribe[0].filter",
         "workload.subscribe[1].filter",
@@ -72,7 +73,7 @@ def diary(plan: Table, hosts: int = 2, seed: int = 1, end: float = 100.0, down: 
     """What the clients do; `down` hosts have no broker."""
     clock, lines = Clock(), []
     brokers = [None if host in down else Diary(clock, host, lines) for host in range(hosts)]
-    workload = Workload(clock, plan, hosts, seed, end, brokers.__getitem__)
+    workload = Driver(clock, plan, hosts, seed, end, brokers.__getitem__)
     for host, broker in enumerate(brokers):
         if broker is not None:
             workload.started(host, broker)

@@ -17,16 +17,11 @@ import pytest
 from roamcast import topologies
 from roamcast.emulation import runner
 from roamcast.emulation.workload import schedule
-from roamcast.emulation.workload.driver import (
-    WorkloadError,
-    by_publisher,
-    check_workload,
-    expected,
-    planned,
-    publications,
-)
+from roamcast.emulation.workload.driver import by_publisher, expected, publications
+from roamcast.emulation.workload.plan import table_events
+from roamcast.emulation.workload.validation import WorkloadError, check_tables
 from roamcast.topologies import ScenarioError
-from roamcast.topologies.schema.workload import Publish, Subscribe, planned_events
+from roamcast.topologies.schema.workload import Publish, Subscribe
 from tests.emulation.test_workload import diary, table
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "workload.md"
@@ -36,12 +31,12 @@ SIGMAS = 4.5  # of a count: a seed that was chosen before the code stays within
 
 def times(end: float = 10_000.0, hosts: int = 1, host: int = 0, seed: int = 1, **keys) -> list[float]:
     row = Publish.model_validate({"event": {"a": 1}, **keys})
-    return [event[0] for event in planned(row, 0, host, host, hosts, seed, end)]
+    return [event[0] for event in table_events(row, 0, host, host, hosts, seed, end)]
 
 
 def values(value, count: int = 20_000, host: int = 0) -> list:
     row = Publish.model_validate({"event": {"a": value}, "every": 1.0})
-    return [event[1]["a"] for event in planned(row, 0, host, 0, 1, 1, float(count))]
+    return [event[1]["a"] for event in table_events(row, 0, host, 0, 1, 1, float(count))]
 
 
 def near(count: float, mean: float) -> bool:
@@ -107,7 +102,7 @@ def test_on_and_off_leave_silence():
 def test_as_many_hosts_are_on_at_the_start_as_later(on, off, share):
     hosts = 3000
     row = Subscribe.model_validate({"filter": "a = 1", "on": on, "off": off})
-    held = [one for host in range(hosts) for one in schedule.holdings(row, 0, host, hosts, 1, 100.0)]
+    held = [one for host in range(hosts) for one in schedule.subscription_periods(row, 0, host, hosts, 1, 100.0)]
     for time in (0.0, 15.0, 60.0):
         assert near(sum(one.begin <= time < (one.until or math.inf) for one in held), share * hosts)
 
@@ -183,7 +178,7 @@ def test_a_walk_goes_in_small_steps_by_itself_and_within_its_bounds():
 
 def test_sizes_are_drawn_rounded_and_kept_in_bounds():
     row = Publish.model_validate({"event": {"a": 1}, "every": 1.0, "payload": {"normal": [100, 80]}})
-    sizes = [len(event[2]) for event in planned(row, 0, 0, 0, 1, 1, 5000.0)]
+    sizes = [len(event[2]) for event in table_events(row, 0, 0, 0, 1, 1, 5000.0)]
     assert min(sizes) == 0 and 90 < statistics.mean(sizes) < 115 and max(sizes) > 250
     assert (
         max(len(line[3]) for line in diary(table(publish=(Publish(event={"a": 1}, payload=7),))) if len(line) > 3) == 7
@@ -371,7 +366,7 @@ def test_bad_tables_are_refused_with_key_and_cure(tmp_path, value, keys, told):
 def test_a_value_that_may_be_drawn_and_no_node_takes_is_refused():
     row = Publish.model_validate({"event": {"a": {"choice": ["x", "y" * 70_000]}}})
     with pytest.raises(WorkloadError, match=r"workload\.publish\[0\]\.event: "):
-        check_workload(table(publish=(row,)))
+        check_tables(table(publish=(row,)))
 
 
 # ---- how many ---------------------------------------------------------------------------------
@@ -407,7 +402,7 @@ def test_check_counts_as_the_run_draws(tmp_path, capsys):
     count = sum(1 for _ in publications(scenario))
     assert f"4 hosts, 60 s in sim, {count} publications\n" in capsys.readouterr().out
     assert count == len([line for line in diary(scenario.workload, 4, end=60.0) if isinstance(line[2], dict)])
-    assert count == pytest.approx(planned_events(scenario), rel=0.2)
+    assert count == pytest.approx(scenario.expected_events, rel=0.2)
 
 
 def test_every_example_of_the_page_is_a_workload_that_runs(tmp_path):

@@ -9,7 +9,7 @@ from roamcast.analysis import run as analysed
 from roamcast.analysis.findings import findings
 from roamcast.analysis.local import Local
 from roamcast.emulation import runner
-from roamcast.emulation.workload.driver import WorkloadError
+from roamcast.emulation.workload.validation import WorkloadError
 from tests.support import runs
 
 ON = runs.CHAIN + '[node]\nadvertisements = "on"\n'

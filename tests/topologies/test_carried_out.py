@@ -113,7 +113,7 @@ def test_a_trace_is_judged_by_what_is_replayed(tmp_path, last, more, told):
     ({"every": 0.3, "on": 0.9, "off": 1.2}, [0, 0.3, 0.6, 2.1, 2.4, 2.7]),
 ])  # fmt: skip
 def test_rounding_puts_no_event_before_the_end_at_which_it_is_due(keys, times):
-    assert list(schedule.publications(Publish(event={"a": 1}, **keys), 0, 0, 0, 1, 1, 4.0)) == times
+    assert list(schedule.publication_times(Publish(event={"a": 1}, **keys), 0, 0, 0, 1, 1, 4.0)) == times
 
 
 def test_a_link_that_passes_a_tenth_of_the_frames_exists():

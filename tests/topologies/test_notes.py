@@ -10,7 +10,7 @@ import pytest
 from roamcast import topologies
 from roamcast.emulation import rundir, runner
 from roamcast.emulation.scheduler import Clock
-from roamcast.emulation.workload.driver import Workload
+from roamcast.emulation.workload.driver import Driver
 
 WAYPOINTS = "[mobility]\narea = [300, 200]\n"
 FLOW = "[[workload.subscribe]]\nfilter = 'a > 1'\n[[workload.publish]]\nhosts = [0]\nevery = 5\nevent = { a = 2 }\n"
@@ -391,7 +391,7 @@ def test_spread_hosts_begin_one_after_the_other_whoever_drives_them(tmp_path):
             def subscribe(self, client, wanted):
                 pass
 
-        Workload(clock, scenario.workload, 3, 1, 60.0, Broker, only)
+        Driver(clock, scenario.workload, 3, 1, 60.0, Broker, only)
         clock.run(60.0)
         assert seen == [(t, h) for t, h in ((10, 2), (12, 0), (14, 1), (16, 2), (18, 0)) if only is None or h in only]
 

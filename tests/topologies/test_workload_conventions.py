@@ -78,4 +78,4 @@ def test_a_listed_value_that_no_event_has_gets_a_note(wanted, values, absent):
 
 
 def test_a_walk_begins_exactly_at_its_first_value():
-    assert sampling.source(Walk(walk=(0.1, 0.5), within=(-10, 40)))(random.Random(1)) == 0.1
+    assert sampling.sampler(Walk(walk=(0.1, 0.5), within=(-10, 40)))(random.Random(1)) == 0.1

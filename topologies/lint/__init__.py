@@ -1,31 +1,37 @@
-"""Notes about a valid scenario that may not do what its author intended.
+"""Warnings about a valid scenario. Each reports a consequence on which the user probably has to act.
 
-They report omissions and settings that have no effect. radio.py, run.py, places.py, trace.py, workload.py and node.py
-each cover one topic; unlikely.py covers implausible workloads, and topologies/lint/unused.py covers unused keys. Notes that
-need the node's filter language are in emulation/workload/driver.py. `emulation.runner.notes` combines both sets for `check`,
-the run and its report.
+Warnings that need the node's code are in `emulation.workload.lint`. `emulation.runner.warnings` returns both sets.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+
+from roamcast.diagnostics import Diagnostic
 from roamcast.topologies.errors import one_line
-from roamcast.topologies.lint import mobility, places, radio, run, settings, unlikely, workload
-from roamcast.topologies.lint import unused as idle
-from roamcast.topologies.lint.words import few
+from roamcast.topologies.lint import faults, mobility, radio, settings, unused, workload
 from roamcast.topologies.scenario import Scenario
 
-__all__ = ["few", "notes"]
+MAX_PER_CODE = 5
 
 
-def notes(scenario: Scenario) -> list[str]:
-    """Sentences "key: what was found; what to do"; none of them stops the scenario from running."""
-    own = scenario.mininet  # a script decides on the radios, and with `attach` on the places too
-    unused = (*radio.KINDS, *(places.KINDS if own.attached else places.BY_RANGE)) if own and own.script else ()
-    topics = (radio, run, places, workload, unlikely, settings)
-    kinds = [kind(scenario) for topic in topics for kind in topic.KINDS if kind not in unused]
-    obstacles = scenario.obstacles.notes(scenario.movement()) if scenario.obstacles else ()
-    return [
-        *map(one_line, mobility.remarks(scenario)),
-        *(one_line(f"radio.obstacles: {note}") for note in obstacles),
-        *(note for kind in (*kinds, idle.notes(scenario), map(one_line, scenario.inherited)) for note in few(kind)),
-    ]
+def check(scenario: Scenario) -> Iterator[Diagnostic]:
+    """Yield all warnings, including ignored ones. Raises mobility.TraceError."""
+    for module in (mobility, radio, settings, faults, workload, unused):
+        yield from module.check(scenario)
+
+
+def select(warnings: Iterable[Diagnostic], ignored: Iterable[str]) -> list[Diagnostic]:
+    """Return the warnings to show: at most MAX_PER_CODE for each code that is not ignored, each on one line."""
+    by_code: dict[str, list[Diagnostic]] = {}
+    for warning in dict.fromkeys(warnings):
+        by_code.setdefault(warning.code, []).append(warning)
+    for code in ignored:
+        by_code.pop(code, None)
+    selected: list[Diagnostic] = []
+    for code, group in by_code.items():
+        selected += (Diagnostic(code, *map(one_line, (w.key, w.message, w.hint))) for w in group[:MAX_PER_CODE])
+        if (omitted := len(group) - MAX_PER_CODE) > 0:
+            selected[-1] = replace(selected[-1], message=f"{selected[-1].message} (and {omitted:,} similar warnings)")
+    return selected

@@ -1,7 +1,7 @@
-"""Values that are drawn: the distributions that a scenario may name in place of a number, a text or a truth.
+"""Distributions that a workload may use in place of a constant.
 
-A distribution is a table with the key that names it, such as `{ normal = [20, 3] }`. What is drawn, and from which
-stream, is in emulation/workload/sampling.py.
+A distribution is a table with one key that names it, such as `{ normal = [20, 3] }`. Its `problem` method returns a
+hint if the parameters are invalid, and "" otherwise. The samplers are in `emulation.workload.sampling`.
 """
 
 from __future__ import annotations
@@ -16,20 +16,20 @@ from pydantic_core import PydanticCustomError
 
 from roamcast.topologies.schema.base import AsTuple, Section
 
-MOST_RANKS = 100_000  # of a Zipf distribution
-LARGEST = 1e100  # of a parameter: sums and draws stay finite
+MAX_VALUES = 100_000  # of a discrete distribution
+MAX_PARAMETER = 1e100  # keeps sums and samples finite
 Number = int | float
 Scalar = str | bool | int | float
 
 
-def _attribute(value: Any) -> Any:
-    """One finding for a value that is none of the four, not one for each."""
+def _check_scalar(value: Any) -> Any:
+    """Report a value of the wrong type once, not once for each member of the union."""
     if isinstance(value, str | bool | int) or isinstance(value, float) and math.isfinite(value):
         return value
     raise PydanticCustomError("attribute_type", "not an attribute's value")
 
 
-Plain = Annotated[Scalar, BeforeValidator(_attribute)]
+Constant = Annotated[Scalar, BeforeValidator(_check_scalar)]
 
 
 class Uniform(Section):
@@ -43,7 +43,7 @@ class Uniform(Section):
     def bounds(self) -> tuple[float, float]:
         return self.uniform
 
-    def wrong(self) -> str:
+    def problem(self) -> str:
         if self.uniform[1] - self.uniform[0] == math.inf:
             return "expected values that are closer together"
         return "" if self.uniform[0] <= self.uniform[1] else "expected the lower value first"
@@ -58,12 +58,12 @@ class Normal(Section):
     def bounds(self) -> tuple[float, float]:
         return (-math.inf, math.inf) if self.normal[1] else (self.normal[0], self.normal[0])
 
-    def wrong(self) -> str:
+    def problem(self) -> str:
         return "" if self.normal[1] >= 0 else "expected a deviation of 0 or more"
 
 
 class Exponential(Section):
-    exponential: Annotated[Number, Field(gt=0)] = Field(description="mean")
+    exponential: Annotated[Number, Field(gt=0)] = Field(description="mean of the distribution")
 
     def mean(self) -> float:
         return float(self.exponential)
@@ -71,12 +71,12 @@ class Exponential(Section):
     def bounds(self) -> tuple[float, float]:
         return 0.0, math.inf
 
-    def wrong(self) -> str:
+    def problem(self) -> str:
         return ""
 
 
 class Zipf(Section):
-    zipf: Annotated[int | tuple[Plain, ...], AsTuple] = Field(
+    zipf: Annotated[int | tuple[Constant, ...], AsTuple] = Field(
         description="values, the most frequent first; or how many ranks 1, 2, .. there are"
     )
     exponent: Annotated[float, Field(ge=0, le=10)] = Field(
@@ -91,17 +91,17 @@ class Zipf(Section):
         return zipf_weights(len(self.values), self.exponent)
 
     def mean(self) -> float:
-        return _weighted(self.values, self.cumulative())
+        return _weighted_mean(self.values, self.cumulative())
 
     def bounds(self) -> tuple[float, float]:
         return _extremes(self.values)
 
-    def wrong(self) -> str:
-        return "" if 1 <= len(self.values) <= MOST_RANKS else f"expected from 1 to {MOST_RANKS:,} values"
+    def problem(self) -> str:
+        return "" if 1 <= len(self.values) <= MAX_VALUES else f"expected from 1 to {MAX_VALUES:,} values"
 
 
 class Choice(Section):
-    choice: Annotated[tuple[Plain, ...], AsTuple] = Field(description="values")
+    choice: Annotated[tuple[Constant, ...], AsTuple] = Field(description="the values to choose from")
     weights: Annotated[tuple[Annotated[float, Field(ge=0)], ...], AsTuple] = Field(
         (), description="weights of the values, in any unit; equal by default"
     )
@@ -114,14 +114,14 @@ class Choice(Section):
         return tuple(accumulate(self.weights or (1.0,) * len(self.choice)))
 
     def mean(self) -> float:
-        return _weighted(self.values, self.cumulative())
+        return _weighted_mean(self.values, self.cumulative())
 
     def bounds(self) -> tuple[float, float]:
         return _extremes(self.values)
 
-    def wrong(self) -> str:
-        if not 1 <= len(self.choice) <= MOST_RANKS:
-            return f"expected from 1 to {MOST_RANKS:,} values"
+    def problem(self) -> str:
+        if not 1 <= len(self.choice) <= MAX_VALUES:
+            return f"expected from 1 to {MAX_VALUES:,} values"
         if self.weights and len(self.weights) != len(self.choice):
             return f"expected as many weights as values, {len(self.choice)}"
         if sum(self.weights) == math.inf:
@@ -134,7 +134,7 @@ class Walk(Section):
         description="first value, and the standard deviation of a step from event to event"
     )
     within: Annotated[tuple[Number, Number], AsTuple] | None = Field(
-        None, description="lowest and highest value, from which the walk turns back"
+        None, description="lowest and highest value, at which the walk is reflected; unbounded by default"
     )
 
     def mean(self) -> float:
@@ -143,7 +143,7 @@ class Walk(Section):
     def bounds(self) -> tuple[float, float]:
         return (-math.inf, math.inf) if self.within is None else self.within
 
-    def wrong(self) -> str:
+    def problem(self) -> str:
         if self.walk[1] < 0:
             return "expected a step of 0 or more"
         if self.within is None or self.within[0] <= self.walk[0] <= self.within[1] and self.within[0] < self.within[1]:
@@ -151,8 +151,8 @@ class Walk(Section):
         return "expected the first value within its bounds, the lower one first"
 
 
-Draw = Uniform | Normal | Exponential | Zipf | Choice | Walk
-KINDS: dict[str, type[Draw]] = {
+Distribution = Uniform | Normal | Exponential | Zipf | Choice | Walk
+KINDS: dict[str, type[Distribution]] = {
     "uniform": Uniform,
     "normal": Normal,
     "exponential": Exponential,
@@ -160,89 +160,91 @@ KINDS: dict[str, type[Draw]] = {
     "choice": Choice,
     "walk": Walk,
 }
-FORMS = (
+EXAMPLES = (
     "{ uniform = [0, 9] }, { normal = [20, 3] }, { exponential = 5 }, { zipf = 100 "
     "}, { choice = ['a', 'b'] } or { walk = [20, 0.5] }"
 )
 
 
-def _drawn(value: Any) -> Any:
-    """A table becomes the distribution that it names; all else is for the next check."""
+def _parse_distribution(value: Any) -> Any:
+    """Convert a table to the distribution that it names, and return other values unchanged."""
     if not isinstance(value, dict):
         return value
-    named = [key for key in value if key in KINDS]
-    if len(named) != 1:
-        raise _refused(f"expected one distribution: {FORMS}")
+    kinds = [key for key in value if key in KINDS]
+    if len(kinds) != 1:
+        raise _error(f"expected one distribution: {EXAMPLES}")
     try:
-        draw = KINDS[named[0]].model_validate(value)
+        distribution = KINDS[kinds[0]].model_validate(value)
     except ValidationError as error:
         first = error.errors(include_url=False)[0]
-        place = str(first["loc"][0]) if first["loc"] else named[0]
-        known = ", ".join(KINDS[named[0]].model_fields)
+        field = str(first["loc"][0]) if first["loc"] else kinds[0]
+        known = ", ".join(KINDS[kinds[0]].model_fields)
         if first["type"] == "extra_forbidden":
-            raise _refused(f'"{place}" is no key of {named[0]}; known: {known}') from None
-        raise _refused(
-            f"{place}: {KINDS[named[0]].model_fields[place].description}"
-            if place in KINDS[named[0]].model_fields
-            else f"expected {FORMS}"
+            raise _error(f'"{field}" is not a key of {kinds[0]}; known: {known}') from None
+        raise _error(
+            f"{field}: {KINDS[kinds[0]].model_fields[field].description}"
+            if field in KINDS[kinds[0]].model_fields
+            else f"expected {EXAMPLES}"
         ) from None
-    for key, given in draw:
+    for key, given in distribution:
         numbers = given if isinstance(given, tuple) else (given,)
-        if any(isinstance(number, int | float) and abs(number) > LARGEST for number in numbers):
-            raise _refused(f"{key}: expected numbers between {-LARGEST:g} and {LARGEST:g}")
-    if why := draw.wrong():
-        raise _refused(why)
-    return draw
+        if any(isinstance(number, int | float) and abs(number) > MAX_PARAMETER for number in numbers):
+            raise _error(f"{key}: expected numbers between {-MAX_PARAMETER:g} and {MAX_PARAMETER:g}")
+    if hint := distribution.problem():
+        raise _error(hint)
+    return distribution
 
 
-def _refused(cure: str) -> PydanticCustomError:
-    return PydanticCustomError("draw", "{cure}", {"cure": cure})
+def _error(hint: str) -> PydanticCustomError:
+    return PydanticCustomError("hint", "{hint}", {"hint": hint})
 
 
-def _value(value: Any) -> Any:
-    return value if isinstance(value, Section) else _attribute(value)
+def _check_value(value: Any) -> Any:
+    return value if isinstance(value, Section) else _check_scalar(value)
 
 
-def _amount(value: Any) -> Any:
+def _check_amount(value: Any) -> Any:
     if isinstance(value, Section):
-        if not numeric(value):  # type: ignore[arg-type]
-            raise _refused("expected a distribution of numbers")
+        if not is_numeric(value):  # type: ignore[arg-type]
+            raise _error("expected a distribution of numbers")
         return value
     if isinstance(value, bool) or not isinstance(value, int | float) or not math.isfinite(value):
-        raise _refused("expected a number, or a distribution such as { exponential = 5 }")
+        raise _error("expected a number, or a distribution such as { exponential = 5 }")
     return value
 
 
 # The inner check runs first.
-Value = Annotated[str | bool | int | float | Draw, BeforeValidator(_value), BeforeValidator(_drawn)]
-Amount = Annotated[int | float | Draw, BeforeValidator(_amount), BeforeValidator(_drawn)]
+Value = Annotated[
+    str | bool | int | float | Distribution, BeforeValidator(_check_value), BeforeValidator(_parse_distribution)
+]
+Amount = Annotated[int | float | Distribution, BeforeValidator(_check_amount), BeforeValidator(_parse_distribution)]
 
 
-def numeric(draw: Draw) -> bool:
-    return not isinstance(draw, Zipf | Choice) or all(
-        isinstance(value, int | float) and not isinstance(value, bool) for value in draw.values
+def is_numeric(distribution: Distribution) -> bool:
+    return not isinstance(distribution, Zipf | Choice) or all(
+        isinstance(value, int | float) and not isinstance(value, bool) for value in distribution.values
     )
 
 
-def mean(amount: Number | Draw) -> float:
-    """Of a number, or of what is drawn."""
+def mean(amount: Number | Distribution) -> float:
+    """Return the mean of a constant or a numeric distribution."""
     return float(amount) if isinstance(amount, int | float) else amount.mean()
 
 
-def bounds(amount: Number | Draw) -> tuple[float, float]:
-    """The lowest and the highest value that can be; infinite where there is no bound."""
+def bounds(amount: Number | Distribution) -> tuple[float, float]:
+    """Return the lowest and the highest possible value, which may be infinite."""
     return (amount, amount) if isinstance(amount, int | float) else amount.bounds()
 
 
 @lru_cache(maxsize=64)
 def zipf_weights(ranks: int, exponent: float) -> tuple[float, ...]:
-    """Cumulative weights of the ranks 1, 2, .."""
+    """Return the cumulative weights of the ranks 1 to `ranks`."""
     return tuple(accumulate(rank**-exponent for rank in range(1, ranks + 1)))
 
 
-def _weighted(values: tuple[Scalar, ...] | range, cumulative: tuple[float, ...]) -> float:
+def _weighted_mean(values: tuple[Scalar, ...] | range, cumulative: tuple[float, ...]) -> float:
     before = (0.0, *cumulative[:-1])
-    return sum(float(value) * (most - least) for value, least, most in zip(values, before, cumulative)) / cumulative[-1]
+    return sum(float(value) * (high - low) for value, low, high in zip(values, before, cumulative)) / cumulative[-1]
 
 
 def _extremes(values: tuple[Scalar, ...] | range) -> tuple[float, float]:

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import difflib
 from typing import Annotated, Literal
 
-from pydantic import Field
+from pydantic import AfterValidator, Field
+from pydantic_core import PydanticCustomError
 
+from roamcast.diagnostics import CODES
 from roamcast.mobility.io.options import Degrees
 from roamcast.topologies.schema.base import AsTuple, NotNegative, Section
 from roamcast.topologies.schema.mobility import Place
@@ -15,6 +18,17 @@ MOST_HOSTS = 100_000
 NAME = r"^[A-Za-z0-9_.-]{1,32}$"
 INTERFACE = r"^[^\s/]{1,15}$"  # what the kernel takes for a name
 TITLE = r"^[^\x00-\x1f\x7f-\x9f\u2028\u2029]*$"  # what fits in one line
+
+
+def _check_warning_code(code: str) -> str:
+    if code not in CODES:
+        near = difflib.get_close_matches(code, CODES, 1)
+        hint = f'did you mean "{near[0]}"?' if near else "expected the code in brackets at the end of a warning"
+        raise PydanticCustomError("hint", "{hint}", {"hint": hint})
+    return code
+
+
+WarningCode = Annotated[str, AfterValidator(_check_warning_code)]
 
 
 class Run(Section):
@@ -35,6 +49,9 @@ class Run(Section):
     capture: bool = Field(True, description="write a pcap of what every radio saw")
     capture_most: Annotated[int, Field(ge=1024)] | None = Field(
         None, description="bytes: size limit for each radio's pcap; unlimited by default"
+    )
+    ignore_warnings: Annotated[tuple[WarningCode, ...], AsTuple] | None = Field(
+        None, description='codes of warnings to silence, such as `["unused-key"]`'
     )
     fidelity: Fidelity = Field(default_factory=Fidelity, description="the table [run.fidelity]")
 
@@ -98,12 +115,6 @@ class Hosts(Section):
             if command := self.command_of(host):
                 found.setdefault(command, []).append(host)
         return found
-
-    @property
-    def commands_aside(self) -> str:
-        """What to add to a note that nothing is delivered: a command can subscribe and publish, too."""
-        commands = self.command or any(own.command for own in self.each.values())
-        return " (unless a command of [hosts] takes part)" if commands else ""
 
     def runs_node(self, host: int) -> bool:
         own = self.each.get(str(host))

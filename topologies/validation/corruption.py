@@ -5,9 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
-from roamcast.node.schema import stabilization
 from roamcast.topologies.schema.faults import Corruption, HostFault, damaging, hosts_of
-from roamcast.topologies.validation.stabilization import brokers
 
 if TYPE_CHECKING:
     from roamcast.topologies.scenario import Scenario
@@ -71,29 +69,3 @@ def _restart(key: str, fault: HostFault, scenario: Scenario) -> Iterator[tuple[s
     elif saved >= fault.at or following.action in ("start", "thaw") or any(one.at == saved for one in own):
         who = scenario.naming.who(fault.host)
         yield key, f"{saved:g}", f"expected a time before {fault.at:g} s at which {who} is running"
-
-
-def _end(fault: Corruption | HostFault) -> float:
-    return fault.at + (fault.duration if isinstance(fault, Corruption) and "messages" in fault.what else 0.0)
-
-
-def notes(scenario: Scenario) -> Iterator[str]:
-    """Warnings that the healing will not be measured."""
-    faults, node = damaging(scenario.faults), scenario.node.model_dump()
-    if not faults:
-        return
-    for number, fault in faults.items():
-        if (end := _end(fault)) > scenario.run.duration:
-            yield (
-                f"faults[{number}].duration: messages are corrupted until {end:g} s, but the run ends at "
-                f"{scenario.run.duration:g} s, so nothing heals; expected s from `at` on"
-            )
-    if why := unjudged(node):
-        yield f"faults: the time to heal will not be measured, because {why}"
-    elif bound := stabilization.bound(node, len(brokers(scenario))):
-        last = max(map(_end, faults.values()))
-        if last + bound.seconds > scenario.run.duration:
-            yield (
-                f"faults: healing from the corruption at {last:g} s may take {bound.seconds:g} s, but the run ends at "
-                f"{scenario.run.duration:g} s; raise run.duration"
-            )

@@ -22,7 +22,7 @@ from roamcast.topologies.schema.faults import Corruption, LinkFault
 from roamcast.topologies.schema.mobility import Outside, Static, Trace
 from roamcast.topologies.schema.radio import UnitDiskRadio
 from roamcast.topologies.schema.run import Hosts, HostSettings
-from roamcast.topologies.schema.workload import MOST_FILTERS, Publish, Subscribe
+from roamcast.topologies.schema.workload import MAX_FILTERS, Publish, Subscribe
 from roamcast.topologies.validation import corruption, groups, stabilization
 from roamcast.topologies.validation import workload as amount
 
@@ -384,17 +384,17 @@ def _roaming(scenario: Scenario) -> Iterator[Finding]:
 def _amount(scenario: Scenario) -> Iterator[Finding]:
     """More than one client of a node may hold, or than a plan of the whole run should."""
     workload, count = scenario.workload, len(scenario.names)
-    for_all = sum(row.held for row in workload.subscribe if row.hosts is None)
+    for_all = sum(row.filter_count for row in workload.subscribe if row.hosts is None)
     own: Counter[int] = Counter()
     for row in workload.subscribe:
         for host in row.hosts or ():
-            own[host] += row.held
+            own[host] += row.filter_count
     most = workload.subscriptions + for_all + max(own.values(), default=0)
-    if most > MOST_FILTERS:
+    if most > MAX_FILTERS:
         yield (
             "workload.subscribe",
             f"up to {most} filters at one host",
-            f"expected at most {MOST_FILTERS}, a node's limit",
+            f"expected at most {MAX_FILTERS}, a node's limit",
         )
     rows: tuple[Subscribe | Publish, ...] = (*workload.subscribe, *workload.publish)
     yield from amount.of_events(scenario)

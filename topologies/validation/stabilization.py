@@ -17,14 +17,9 @@ if TYPE_CHECKING:
 MOST_PLACES = 2000  # beyond this, a stated diameter is not compared with the positions
 
 
-def brokers(scenario: Scenario) -> list[int]:
-    """The hosts that can be part of the tree."""
-    return sorted(set(range(len(scenario.names))) - set(scenario.workload.roam))
-
-
 def problems(scenario: Scenario) -> Iterator[config.Finding]:
     """A lease that is too short, or a diameter that no tree of these hosts can have."""
-    values, count = scenario.node.model_dump(), len(brokers(scenario))
+    values, count = scenario.node.model_dump(), len(scenario.brokers)
     if stabilization.bound(values, count) is None or any(config.faults(values)):
         return
     for key, found, cure in stabilization.too_short(values, count):
@@ -41,18 +36,6 @@ def problems(scenario: Scenario) -> Iterator[config.Finding]:
         )
 
 
-def notes(scenario: Scenario) -> Iterator[str]:
-    """Warnings that the stabilization time may not hold."""
-    values, count = scenario.node.model_dump(), len(brokers(scenario))
-    for key, consequence in stabilization.doubts(values, count):
-        yield f"node.{key}: {consequence}"
-    if stabilization.bound(values, count) and (delay := scenario.radio.delay) >= (most := scenario.node.hop_delay_max):
-        yield (
-            f"node.hop_delay_max: {most:g} s, but every hop takes more than radio.delay = {delay:g} s, so the time to "
-            "heal and the check of the lease do not hold; raise it"
-        )
-
-
 def _least_diameter(scenario: Scenario) -> int:
     """A number of hops that every spanning tree reaches; 0 if the radio links are not known in advance."""
     motion, radio, count = scenario.mobility, scenario.radio, len(scenario.names)
@@ -61,12 +44,12 @@ def _least_diameter(scenario: Scenario) -> int:
     if scenario.radio_overrides or len(scenario.followers) < count:
         return 0
     well_formed = len(motion.positions) == count and len(set(map(len, motion.positions))) == 1
-    if not well_formed or not 2 < len(brokers(scenario)) <= MOST_PLACES:
+    if not well_formed or not 2 < len(scenario.brokers) <= MOST_PLACES:
         return 0
     from scipy.sparse.csgraph import connected_components, dijkstra  # slow to import, and rarely needed
     from scipy.spatial.distance import cdist
 
-    places = np.array(motion.positions)[brokers(scenario)]
+    places = np.array(motion.positions)[scenario.brokers]
     in_range = cdist(places, places) <= radio.range
     one_per_partition = np.unique(connected_components(in_range)[1], return_index=True)[1]
     outermost = dijkstra(in_range, indices=one_per_partition, min_only=True).argmax()
@@ -76,7 +59,7 @@ def _least_diameter(scenario: Scenario) -> int:
 
 def promise(scenario: Scenario) -> Iterator[str]:
     """For `check`: the stabilization time and its assumptions, a line each; nothing if the strategy has none."""
-    node, count = scenario.node, len(brokers(scenario))
+    node, count = scenario.node, len(scenario.brokers)
     values = node.model_dump()
     bound, times = stabilization.bound(values, count), stabilization.timing(values, count)
     if bound is None:

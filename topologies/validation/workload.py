@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from roamcast.topologies import publications
 from roamcast.topologies.schema.distributions import bounds, mean
-from roamcast.topologies.schema.workload import MOST_PAYLOAD, SHORTEST, Publish, Subscribe, planned_events
+from roamcast.topologies.schema.workload import MAX_PAYLOAD, MIN_INTERVAL, Publish, Subscribe
 
 if TYPE_CHECKING:
     from roamcast.topologies.scenario import Scenario
@@ -38,8 +38,8 @@ def _cycle(key: str, on: Any, off: Any) -> Iterator[Finding]:
         )
         return
     for name, span in (("on", on), ("off", off)):
-        if span is not None and mean(span) < SHORTEST:
-            yield f"{key}.{name}", f"{mean(span):g} s on average", f"expected {SHORTEST:g} s or more"
+        if span is not None and mean(span) < MIN_INTERVAL:
+            yield f"{key}.{name}", f"{mean(span):g} s on average", f"expected {MIN_INTERVAL:g} s or more"
 
 
 def _filters(key: str, row: Subscribe) -> Iterator[Finding]:
@@ -74,21 +74,21 @@ def _times(key: str, row: Publish) -> Iterator[Finding]:
         yield f"{key}.gap", "it without `burst`", "add `burst`, the number of events, or leave it out"
     if not 0 <= mean(row.burst) <= MOST_BURST or bounds(row.burst)[0] == bounds(row.burst)[1] <= 0.5:
         yield f"{key}.burst", f"{mean(row.burst):g} events on average", f"expected from 1 to {MOST_BURST:,}"
-    if not 0 <= mean(row.payload) <= MOST_PAYLOAD:
-        yield f"{key}.payload", f"{mean(row.payload):g} bytes on average", f"expected from 0 to {MOST_PAYLOAD:,}"
+    if not 0 <= mean(row.payload) <= MAX_PAYLOAD:
+        yield f"{key}.payload", f"{mean(row.payload):g} bytes on average", f"expected from 0 to {MAX_PAYLOAD:,}"
 
 
 def of_events(scenario: Scenario) -> Iterator[Finding]:
     """More than a run should plan, in the whole."""
     workload, hosts, duration = scenario.workload, len(scenario.names), scenario.run.duration
-    if (events := planned_events(scenario)) > MOST_EVENTS:
+    if (events := scenario.expected_events) > MOST_EVENTS:
         yield (
             "workload",
             f"about {_count(events)} publications in {duration:g} s",
             f"use a longer `every`, fewer hosts or a shorter run; at most {MOST_EVENTS:,} can be planned",
         )
     changes = sum(
-        (hosts if row.hosts is None else len(row.hosts)) * row.changes(duration)
+        (hosts if row.hosts is None else len(row.hosts)) * row.expected_changes(duration)
         for row in workload.subscribe
         if row.on is not None
     )
@@ -107,7 +107,7 @@ def _count(number: float) -> str:
 def of_log(scenario: Scenario) -> Iterator[Finding]:
     """A log that cannot be replayed, or not at all in this run."""
     try:
-        rows = publications.of(scenario)
+        rows = scenario.logged_publications()
     except publications.LogError as error:
         yield "workload.log", error.found, error.cure
         return

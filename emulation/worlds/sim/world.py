@@ -16,14 +16,14 @@ from roamcast.emulation.corruption import Corrupter
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.rundir import RunDirectory
 from roamcast.emulation.scheduler import Clock
-from roamcast.emulation.workload.driver import Workload
+from roamcast.emulation.workload.driver import Driver
 from roamcast.emulation.worlds.base import Progress, Report, Say, WorldError
 from roamcast.emulation.worlds.sim.simulation import Simulation
 from roamcast.node import wire
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.journal import JournaledBroker
-from roamcast.topologies import Scenario, publications
+from roamcast.topologies import Scenario
 from roamcast.topologies.churn import Churn, churn
 from roamcast.topologies.schema.faults import HostFault, LinkFault
 
@@ -75,14 +75,14 @@ class ScenarioSimulation:
             off=schedule.late,
         )
         self._follow(schedule, hosts)  # ahead of the workload: a host publishes as it starts, but not as it stops
-        self.workload = Workload(
+        self.workload = Driver(
             clock,
             scenario.workload,
             hosts,
             scenario.run.seed,
             self._duration,
             self.simulation.brokers.__getitem__,
-            log=publications.of(scenario),
+            log=scenario.logged_publications(),
             advertise=scenario.node.advertisements == "on",
         )
         self.simulation.started.append(self.workload.started)

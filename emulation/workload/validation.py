@@ -1,0 +1,96 @@
+"""Checks of a workload that need the node's filter language, which `topologies` does not import."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Iterator, Mapping
+
+from roamcast.emulation.workload import advertisements
+from roamcast.node.advertising import MAX_ADVERTISEMENTS
+from roamcast.node.filters import FilterError, parse
+from roamcast.node.filters.language import check_attributes
+from roamcast.topologies import Scenario
+from roamcast.topologies.errors import one_line
+from roamcast.topologies.schema.distributions import Choice, Distribution, Scalar, Zipf
+from roamcast.topologies.schema.workload import Subscribe, Workload
+
+
+class WorkloadError(Exception):
+    """A node would refuse filters or events of the workload. The message has one line per problem."""
+
+
+def check(scenario: Scenario) -> None:
+    """Raise WorkloadError if a node would refuse a filter, an event or an advertisement of the workload."""
+    check_tables(scenario.workload)
+    _check_log(scenario)
+    _check_advertisements(scenario)
+
+
+def check_tables(workload: Workload) -> None:
+    """Raise WorkloadError with every invalid filter and attribute of the workload's tables."""
+    problems = []
+    for k, table in enumerate(workload.subscribe):
+        for key, text in _filters(table):
+            try:
+                parse(text)
+            except FilterError as error:
+                problems.append(f"workload.subscribe[{k}].{key}: {error}")
+    events = [(f"workload.publish[{k}].event", row.event) for k, row in enumerate(workload.publish)]
+    for key, event in [("workload.event", {"kind": "k00", **workload.event}), *events]:
+        try:
+            for attributes in _example_events(event):
+                check_attributes(attributes)
+        except FilterError as error:
+            problems.append(f"{key}: {error}")
+    if problems:
+        raise WorkloadError("\n".join(map(one_line, problems)))
+
+
+def _filters(table: Subscribe) -> Iterator[tuple[str, str]]:
+    """Yield (key, text) for each filter of a table."""
+    if table.filter is not None:
+        yield "filter", table.filter
+    yield from ((f"filters[{k}]", text) for k, text in enumerate(table.filters))
+
+
+def _example_events(event: Mapping[str, Scalar | Distribution]) -> Iterator[dict[str, Scalar]]:
+    """Yield events that together contain every example value of every attribute."""
+    first = {name: next(iter(_example_values(value))) for name, value in event.items()}
+    yield first
+    for name, value in event.items():
+        for other in _example_values(value) if isinstance(value, Distribution) else ():
+            yield {**first, name: other}
+
+
+def _example_values(value: Scalar | Distribution) -> Iterable[Scalar]:
+    """Return the values of a discrete distribution, or the bounds of a continuous one."""
+    if isinstance(value, Zipf | Choice):
+        return value.values
+    return (
+        [value]
+        if not isinstance(value, Distribution)
+        else [bound if math.isfinite(bound) else value.mean() for bound in value.bounds()]
+    )
+
+
+def _check_log(scenario: Scenario) -> None:
+    """Raise WorkloadError for the first row of workload.log with an invalid attribute."""
+    for row in scenario.logged_publications():
+        try:
+            check_attributes(row.event)
+        except FilterError as error:
+            raise WorkloadError(one_line(f"workload.log: {error} (at {row.time:g} s)")) from None
+
+
+def _check_advertisements(scenario: Scenario) -> None:
+    """Raise WorkloadError if a host may need more advertisements than a node allows."""
+    tables, limit = scenario.workload.publish, MAX_ADVERTISEMENTS - 2  # the generator and the log need one each
+    if scenario.node.advertisements == "off" or len(tables) <= limit:
+        return
+    offers = [(row.hosts, advertisements.for_table(row.event)) for row in tables]
+    for host in range(len(scenario.names)):
+        if (count := len({offered for hosts, offered in offers if hosts is None or host in hosts})) > limit:
+            raise WorkloadError(
+                f"workload.publish: found {count} different events to advertise at {scenario.naming.who(host)}; "
+                f'expected at most {limit}, so combine tables or use node.advertisements = "off"'
+            )
