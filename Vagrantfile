@@ -1,4 +1,4 @@
-# A machine with Mininet-WiFi and Roamcast, for the world `mininet` (docs/worlds.md):
+# A machine with Mininet-WiFi and Roamcast, for the world `mininet`:
 #
 #     vagrant up && vagrant ssh -c 'roamcast run topologies/park-12.toml --world mininet'
 #
@@ -77,7 +77,7 @@ Vagrant.configure("2") do |config|
     if [ -e "$finished" ]; then exit 0; fi
     install='apt-get -q install -y --no-install-recommends'
     $install git gcc libc6-dev make patch pkg-config help2man libnl-genl-3-dev libevent-dev
-    $install iw rfkill ethtool iproute2 net-tools psmisc
+    $install iw rfkill ethtool iproute2 net-tools procps psmisc
     $install python3-pip python3-setuptools python3-matplotlib python3-bitstring python3-requests python3-six
     python3 -m pip install -q --break-system-packages '#{FLIGHT_RADAR}'
     rm -rf /opt/mininet-wifi /opt/hwsim-mgmt
@@ -101,6 +101,6 @@ Vagrant.configure("2") do |config|
     printf '%s\\n' '#!/bin/sh' 'exec sudo #{HOME}/roamcast/roamcast "$@"' >/usr/local/bin/roamcast
     chmod 755 /usr/local/bin/roamcast
     ln -sfn roamcast/topologies #{HOME}/topologies
-    #{HOME}/roamcast/roamcast check #{HOME}/topologies/park-12.toml
+    #{HOME}/roamcast/roamcast doctor mininet
   SHELL
 end

@@ -27,7 +27,7 @@ GROUPS = {  # the sections of the help
     "Inspect and debug": ("replay", "dissect", "frames", "capture", "exec"),
     "On real hosts": ("key", "node", "radio", "pub", "sub", "collect"),
     "Repeat the papers' evaluation": ("reproduce",),
-    "Set up and develop": ("guest", "test", "completion"),
+    "Set up and develop": ("doctor", "guest", "test", "completion"),
 }
 
 

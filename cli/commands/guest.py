@@ -14,6 +14,7 @@ HELP = "build the kernel for 802.11 in virtual time, or run a command in it"
 class Arguments(argparse.Namespace):
     verb: str
     qemu: bool
+    source: Path | None
     share: list[Path]
     command: list[str]
 
@@ -22,7 +23,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     verbs = parser.add_subparsers(dest="verb", required=True, metavar="VERB")
     about = "build the guest once, into ~/.cache/roamcast; needs no root"
     building = verbs.add_parser("build", help=about, description=about)
-    building.add_argument("--qemu", action="store_true", help="use QEMU, which is slower but needs no compiler")
+    variants = building.add_mutually_exclusive_group()
+    variants.add_argument(
+        "--source", type=Path, metavar="FILE", help="a source tarball of Linux 6.1 (default: download it through apt)"
+    )
+    variants.add_argument("--qemu", action="store_true", help="use QEMU, which is slower but needs no compiler")
     about = "run a command as the guest's root; only its changes to the current folder are kept"
     running = verbs.add_parser("run", help=about, description=about)
     running.add_argument(
@@ -41,9 +46,13 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: Arguments) -> int:
     """0 or the command's exit code; 2 if the guest cannot be built or started."""
     from roamcast.emulation.guest import GuestError, cache, machine
+    from roamcast.emulation.worlds.mininet import installation
 
     if args.verb == "build":
-        print(f"The guest is ready in {build('qemu' if args.qemu else 'uml')}")
+        if not args.qemu:
+            for problem in installation.missing():
+                say(f"only for --world mininet: {problem}")
+        print(f"The guest is ready in {build('qemu' if args.qemu else 'uml', args.source)}")
         return 0
     command = args.command[1:] if args.command[:1] == ["--"] else args.command
     try:
@@ -56,7 +65,7 @@ def run(args: Arguments) -> int:
         raise UserError(str(error)) from None
 
 
-def build(name: str) -> Path:
+def build(name: str, source: Path | None = None) -> Path:
     """Build that kind of guest unless it exists; returns its folder. Raises UserError."""
     from roamcast.emulation.guest import GuestError, cache
 

@@ -13,12 +13,13 @@ import os
 import platform
 import re
 import shutil
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Protocol
 
 from roamcast.emulation.guest import GuestError, packages, qemu, uml
 from roamcast.emulation.guest.packages import Package, Step
+from roamcast.emulation.linux import programs
 from roamcast.node.shell import users_folder
 
 CHOICE = "ROAMCAST_GUEST"  # environment variable: the kind to use if both are built
@@ -29,15 +30,17 @@ class Kind(Protocol):
     """A kind of guest: the module `uml` or `qemu`."""
 
     NAME: str
-    PACKAGES: tuple[Package, ...]
     TOOLS: dict[str, str]  # programs that it needs, and their Debian packages
     ALTERNATIVE: str  # advice for when it cannot be had
-    ROOM: int  # bytes on disk during the build
+    DISK_SPACE: int  # bytes on disk during the build
     EFFORT: str
     RECIPE: str  # changes whenever the guest must be rebuilt
 
-    def build(self, work: Path, out: Path, step: Step) -> None:
-        """Fill `out` from PACKAGES, which are in `work`."""
+    def downloads(self) -> list[Package]:
+        """Return the packages that the build needs."""
+
+    def build(self, sources: Sequence[Path], work: Path, out: Path, step: Step) -> None:
+        """Build the guest in `out` from the downloaded `sources`, keeping intermediate files in `work`."""
 
     def command(self, built: Path, scratch: Path, memory: int, date: int) -> list[str]:
         """The command that, run in `scratch`, boots into the script `init` there. `memory` is in MiB, and `date` is
@@ -57,64 +60,84 @@ def folder(kind: Kind) -> Path:
     return root() / f"{kind.NAME}-{hashlib.sha256(kind.RECIPE.encode()).hexdigest()[:12]}"
 
 
+def selected() -> Kind:
+    """Return the kind named by $ROAMCAST_GUEST, else the first that is built, else `uml`. Raises GuestError."""
+    if not (name := os.environ.get(CHOICE)):
+        return next(filter(is_built, KINDS.values()), uml)
+    if name not in KINDS:
+        raise GuestError(f"{CHOICE}: found {name!r}, expected {' or '.join(KINDS)}")
+    return KINDS[name]
+
+
+def is_built(kind: Kind) -> bool:
+    return os.path.isdir(folder(kind))
+
+
 def find() -> Kind:
-    """The guest to use. Raises GuestError if none is built."""
-    wanted = os.environ.get(CHOICE)
-    if wanted and wanted not in KINDS:
-        raise GuestError(f"{CHOICE}: found {wanted!r}, expected {' or '.join(KINDS)}")
-    for kind in [KINDS[wanted]] if wanted else KINDS.values():
-        if os.path.isdir(folder(kind)):
-            return kind
-    option = " --qemu" if wanted == qemu.NAME else ""
-    raise GuestError(f"build the guest once with `roamcast guest build{option}` (no root needed)")
+    """Return the guest to use. Raises GuestError, with a line per missing prerequisite, if it is not built."""
+    kind = selected()
+    if not is_built(kind):
+        option = " --qemu" if kind.NAME == qemu.NAME else ""
+        advice = f"build the guest once with `roamcast guest build{option}` (no root needed, {kind.EFFORT})"
+        raise GuestError("\n".join([advice, *missing_for_build(kind)]))
+    return kind
 
 
-def build(kind: Kind, say: Callable[[str], None], step: Step) -> None:
-    """Build that guest unless it exists. `say` first receives what this will take. Raises GuestError."""
-    built = folder(kind)
-    if os.path.isdir(built):
+def missing_for_build(kind: Kind, source: Path | None = None) -> list[str]:
+    """Return a message, with its fix, for each missing prerequisite of `build`."""
+    if (machine := f"{platform.system()} {platform.machine()}") != "Linux x86_64":
+        return [f"the guest needs Linux x86_64, and this is {machine}; use the Vagrantfile, or --world sim"]
+    work = _work_folder(kind)
+    problems = [f"{problem}, or {kind.ALTERNATIVE}" for problem in programs.missing(kind.TOOLS, "the guest")]
+    if kind.NAME == uml.NAME:
+        problems += uml.missing_source(source)
+        if re.search(r"[\s:]", real := os.path.realpath(root())):
+            problems.append(f"{real}: Linux cannot be compiled in a path with spaces or colons; {ELSEWHERE}")
+    else:
+        problems += [
+            f"apt has no Debian mirror for {package.name}; copy that file from Debian's snapshot archive into {work}"
+            for package in kind.downloads()
+            if not package.urls and not os.path.exists(work / package.name)
+        ]
+    free = shutil.disk_usage(next(filter(os.path.exists, work.parents))).free
+    if free < kind.DISK_SPACE and free + sum(file.lstat().st_size for file in work.rglob("*")) < kind.DISK_SPACE:
+        problems.append(
+            f"the build needs {kind.DISK_SPACE / 1e9:.1f} GB, and {root()} has {free / 1e9:.1f} GB free; free some "
+            f"space, or {ELSEWHERE}"
+        )
+    return problems
+
+
+def build(kind: Kind, say: Callable[[str], None], step: Step, source: Path | None = None) -> None:
+    """Build a guest unless it exists. Raises GuestError.
+
+    `say` receives an estimate of the cost. `source` is a kernel source archive that replaces the download.
+    """
+    if is_built(kind):
         return
-    _check_tools(kind)
-    work = built.with_suffix(".unfinished")
-    if kind.NAME == uml.NAME and re.search(r"[\s:]", real := os.path.realpath(root())):
-        raise GuestError(f"{real}: Linux cannot be compiled in a path with spaces or colons; {ELSEWHERE}")
+    if problems := missing_for_build(kind, source):
+        raise GuestError("\n".join(problems))
+    work, downloads = _work_folder(kind), [] if source else kind.downloads()
     try:
         with _locked(work):
-            _check_room(kind, work)
             opening = "resuming; the whole build needs" if any(work.iterdir()) else "the build needs"
+            download = f"a {sum(package.size for package in downloads) / 1e6:.0f} MB download, " if downloads else ""
             say(
-                f"{opening} a {sum(package.size for package in kind.PACKAGES) / 1e6:.0f} MB download, "
-                f"{kind.ROOM / 1e9:.1f} GB of temporary space in {root()}, and {kind.EFFORT}; if you interrupt it, "
-                "run the same command to continue"
+                f"{opening} {download}{kind.DISK_SPACE / 1e9:.1f} GB of temporary space in {root()}, and "
+                f"{kind.EFFORT}; if you interrupt it, run the same command to continue"
             )
-            for package in kind.PACKAGES:
-                packages.download(package, packages.sources(package), work, step)
+            sources = [source] if source else [packages.download(package, work, step) for package in downloads]
             (work / "out").mkdir(exist_ok=True)
-            kind.build(work, work / "out", step)
-            (work / "out").rename(built)
+            kind.build(sources, work, work / "out", step)
+            (work / "out").rename(folder(kind))
             step("removing the build files", 0.0)
             shutil.rmtree(work)
     except OSError as error:
         raise GuestError(f"cannot build the guest in {root()} ({error.strerror}); fix that, or {ELSEWHERE}") from None
 
 
-def _check_tools(kind: Kind) -> None:
-    if (machine := f"{platform.system()} {platform.machine()}") != "Linux x86_64":
-        raise GuestError(f"the guest needs Linux x86_64, and this is {machine}; use the Vagrantfile, or --world sim")
-    if missing := {tool: package for tool, package in kind.TOOLS.items() if shutil.which(tool) is None}:
-        raise GuestError(
-            f"the guest needs {', '.join(missing)}; install what is missing (on Debian: apt install "
-            f"{' '.join(missing.values())}), or {kind.ALTERNATIVE}"
-        )
-
-
-def _check_room(kind: Kind, work: Path) -> None:
-    free = shutil.disk_usage(work).free
-    if free < kind.ROOM and free + sum(file.lstat().st_size for file in work.rglob("*")) < kind.ROOM:
-        raise GuestError(
-            f"the build needs {kind.ROOM / 1e9:.1f} GB, and {root()} has {free / 1e9:.1f} GB free; free some space, "
-            f"or {ELSEWHERE}"
-        )
+def _work_folder(kind: Kind) -> Path:
+    return folder(kind).with_suffix(".unfinished")
 
 
 @contextlib.contextmanager

@@ -13,7 +13,6 @@ import pickle
 import resource
 import socket
 import struct
-import sys
 import threading
 import time
 import traceback
@@ -38,7 +37,7 @@ MOUNTS = (
     ("devpts", "/dev/pts"),
 )
 LINKS = {"fd": "fd", "stdin": "fd/0", "stdout": "fd/1", "stderr": "fd/2"}  # in /dev, to /proc/self
-MS_BIND, SIOCSIFFLAGS, IFF_UP = 0x1000, 0x8914, 1
+SIOCSIFFLAGS, IFF_UP = 0x8914, 1
 FILES = 1 << 16  # that a process may have open
 
 
@@ -47,6 +46,7 @@ class Setup(NamedTuple):
 
     kind: str
     shares: list[Path]  # writable folders, at the same paths as outside
+    read_only: list[Path]  # folders on the search paths that MOUNTS would hide
     job: list[str] | None
     environment: dict[str, str]
     folder: str
@@ -54,7 +54,7 @@ class Setup(NamedTuple):
 
 def main(scratch: Path) -> None:
     setup: Setup = pickle.loads((scratch / "setup").read_bytes())
-    _mount(setup.kind, sorted([scratch, *setup.shares]), scratch.stat().st_uid)
+    _mount(setup.kind, [scratch, *setup.shares], setup.read_only, scratch.stat().st_uid)
     log = os.open(scratch / "log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
     for number in (1, 2):
         os.dup2(log, number)
@@ -62,7 +62,7 @@ def main(scratch: Path) -> None:
     socket.sethostname("guest")
     with socket.socket() as any_socket:
         fcntl.ioctl(any_socket, SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", IFF_UP))
-    path = f"{setup.environment.get('PATH', os.defpath)}:/usr/local/sbin:/usr/sbin:/sbin"
+    path = setup.environment["PATH"]
     overrides = {virtual.VARIABLE: setup.kind, "TMPDIR": "/tmp", "PATH": path, "PYTHONDONTWRITEBYTECODE": "1"}
     overrides[virtual.SHARES] = json.dumps(list(map(str, setup.shares)))
     (scratch / "setup").unlink()  # it holds the user's environment
@@ -81,7 +81,7 @@ def main(scratch: Path) -> None:
         time.sleep(TICK)
 
 
-def _mount(kind: str, shares: list[Path], user: int) -> None:
+def _mount(kind: str, shares: list[Path], read_only: list[Path], user: int) -> None:
     for system, at in MOUNTS:
         os.makedirs(at, exist_ok=True)
         kernel.mount(system, at, system)
@@ -95,14 +95,16 @@ def _mount(kind: str, shares: list[Path], user: int) -> None:
     Path("/proc/sys/fs/protected_symlinks").write_text("1")
     # Programs expect to write to /tmp, but the user's scenario may be there too.
     kernel.mount("tmp", "/tmp", "overlay", options="lowerdir=/tmp,upperdir=/run/tmp/upper,workdir=/run/tmp/work")
-    for share in shares:
+    for share in sorted([*shares, *read_only]):
         share.mkdir(parents=True, exist_ok=True)
         if kind == "uml":
             kernel.mount("share", str(share), "hostfs", options=str(share))
         else:
-            kernel.mount(f"/dev/.shared{share}", str(share), "none", MS_BIND)
+            kernel.mount(f"/dev/.shared{share}", str(share), "none", kernel.MS_BIND)
+        if share in read_only:
+            kernel.mount("none", str(share), "none", kernel.MS_REMOUNT | kernel.MS_BIND | kernel.MS_RDONLY)
     if os.path.exists("/sbin/modprobe"):  # the drivers are already there, and Mininet-WiFi insists on loading one
-        kernel.mount("/bin/true", "/sbin/modprobe", "none", MS_BIND)
+        kernel.mount("/bin/true", "/sbin/modprobe", "none", kernel.MS_BIND)
 
 
 def _connection(scratch: Path, number: int, target: Path | None, overrides: dict[str, str]) -> None:
@@ -128,7 +130,3 @@ def _fork(work: Callable[[], object]) -> int:
         traceback.print_exc()
     finally:
         os._exit(1)
-
-
-if __name__ == "__main__":
-    main(Path(sys.argv[1]))

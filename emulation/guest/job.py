@@ -9,7 +9,6 @@ from __future__ import annotations
 import contextlib
 import os
 import shutil
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -18,7 +17,7 @@ from roamcast.emulation import runner, worlds
 from roamcast.emulation.guest.relay import Mailbox
 from roamcast.emulation.linux import kernel
 from roamcast.emulation.realtime import virtual
-from roamcast.emulation.realtime.launcher import RealTimeWorld
+from roamcast.emulation.realtime.launcher import RealTimeWorld, scenario_problems
 from roamcast.emulation.records import DiskFull
 from roamcast.emulation.worlds.base import Progress, Refusal, WorldError
 from roamcast.mobility import Movement
@@ -37,17 +36,15 @@ class Status(NamedTuple):
     error: WorldError | DiskFull | None = None
 
 
-def main() -> None:
+def main(scratch: Path) -> None:
     """Do the run; the program's argument is the shared folder."""
-    orders, news = Mailbox(Path(sys.argv[1]), "order"), Mailbox(Path(sys.argv[1]), "news")
+    orders, news = Mailbox(scratch, "order"), Mailbox(scratch, "news")
     scenario, movement, path = next(orders.received())
     runner.check(scenario)  # loads the parts from outside the checkout
     world = worlds.named(scenario.run.world)
     assert isinstance(world, RealTimeWorld)
-    try:
-        world.check(scenario)
-    except WorldError as error:
-        news.send(Status(0.0, {}, Refusal(str(error))))
+    if problems := scenario_problems(scenario):
+        news.send(Status(0.0, {}, Refusal("\n".join(problems))))
         return
 
     def report(progress: Progress) -> None:

@@ -19,11 +19,12 @@ import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from types import ModuleType
 
 from roamcast.emulation.guest import GuestError, cache, init, relay, session
 from roamcast.emulation.guest.cache import Kind
 from roamcast.emulation.guest.relay import Mailbox
-from roamcast.emulation.linux import kernel
+from roamcast.emulation.linux import kernel, programs
 
 MEMORY = 2048  # MiB; only what the guest touches is allocated
 STUCK = 600.0  # s that the guest's clock may stand still
@@ -65,10 +66,12 @@ class Machine:
         """Start the guest with these writable folders; `memory` and `date` as in cache.Kind. Raises GuestError."""
         scratch, folder = self.scratch, str(current_folder())
         check_visible(__file__, sys.prefix, sys.executable)
-        modules = os.pathsep.join(os.path.abspath(entry) for entry in sys.path)
-        environment = {**os.environ, "PYTHONPATH": modules}
-        setup = init.Setup(self._kind.NAME, [share.resolve() for share in shares], job, environment, folder)
-        first = ["/usr/bin/env", f"PYTHONPATH={modules}", sys.executable, "-PB", "-m", init.__name__, str(scratch)]
+        writable = [share.resolve() for share in shares]
+        hidden = programs.search_folders_under(Path(folder), "/run", "/dev/shm")
+        read_only = [path for path in hidden if not any(map(path.is_relative_to, writable))]
+        environment = {**os.environ, "PATH": programs.search_path()}
+        setup = init.Setup(self._kind.NAME, writable, read_only, job, environment, folder)
+        first = self.python_command(init)
         mask = os.umask(0)
         os.umask(mask)
         try:
@@ -82,7 +85,7 @@ class Machine:
                 self._process = subprocess.Popen(
                     self._kind.command(cache.folder(self._kind), scratch, memory, date),
                     cwd=scratch,
-                    env={"PATH": os.environ.get("PATH", os.defpath), "TMPDIR": _memory_folder(memory)},
+                    env={"PATH": programs.search_path(), "TMPDIR": _memory_folder(memory)},
                     stdin=subprocess.DEVNULL,
                     stdout=console,
                     stderr=console,
@@ -91,6 +94,15 @@ class Machine:
                 )
         except OSError as error:
             raise GuestError(f"cannot start the guest ({error}); {self._cure()}") from None
+
+    def python_command(self, module: ModuleType) -> list[str]:
+        """Return a command that calls `module.main(scratch)` with this interpreter's module path.
+
+        PYTHONPATH stays the caller's, because Mininet-WiFi and host commands may use another Python.
+        """
+        path = [os.path.abspath(entry) for entry in sys.path]
+        code = f"import pathlib, sys; sys.path[:] = {path!a}; from {module.__name__} import main"
+        return [sys.executable, "-PB", "-c", f"{code}; main(pathlib.Path(sys.argv[1]))", str(self.scratch)]
 
     def _prepare_process(self) -> None:
         assert self._keeper.stdin is not None

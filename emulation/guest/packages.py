@@ -1,10 +1,11 @@
-"""Pinned Debian packages, downloaded and unpacked on any distribution and without root (deb(5))."""
+"""Downloading and unpacking Debian packages without root (deb(5))."""
 
 from __future__ import annotations
 
 import hashlib
 import http.client
 import os
+import re
 import shutil
 import subprocess
 import tarfile
@@ -19,61 +20,71 @@ from roamcast.emulation.records import is_disk_full
 TIMEOUT = 30.0  # s without data
 AR_MAGIC, AR_HEADER = 8, 60  # bytes
 
-Step = Callable[[str, float], None]  # receives what is being done, and the share of it that is complete (0 to 1)
+Step = Callable[[str, float], None]  # progress callback: the activity, and the fraction completed (0 to 1)
 
 
 class Package(NamedTuple):
-    """One file of Debian's."""
+    """A .deb file and its download locations."""
 
-    path: str  # in a mirror's pool/main
+    name: str  # of the file
     size: int  # bytes
     sha256: str
-
-    @property
-    def name(self) -> str:
-        return self.path.rpartition("/")[2]
+    urls: tuple[str, ...]
 
 
-def sources(package: Package) -> list[str]:
-    """Where to look for a package: the Debian mirrors in this machine's apt settings, if any."""
-    listed = []
-    if shutil.which("apt-get"):
-        ask = ["apt-get", "indextargets", "--no-release-info", "--format", "$(REPO_URI)"]
-        listed = subprocess.run(ask, capture_output=True, text=True).stdout.split()
-    mirrors = [url for url in dict.fromkeys(listed) if url.startswith("http") and url.endswith("/debian/")]
-    return [f"{mirror}pool/main/{package.path}" for mirror in mirrors]
+def candidate(name: str) -> Package | None:
+    """Return the version of a package that apt would install, with the checksum from apt's signed index, or None."""
+    match = re.match(r"'(http\S+)' (\S+) (\d+) SHA256:(\w+)", _apt("download", "--print-uris", name))
+    return Package(match[2], int(match[3]), match[4], (match[1],)) if match else None
 
 
-def download(package: Package, urls: list[str], folder: Path, step: Step) -> None:
-    """Put the verified package into `folder`, continuing a partial download. Raises GuestError and OSError."""
+def pinned(path: str, size: int, sha256: str) -> Package:
+    """Return the file `path` of pool/main, with a URL for each Debian mirror in apt's settings."""
+    repositories = _apt("indextargets", "--no-release-info", "--format", "$(REPO_URI)").split()
+    mirrors = [url for url in dict.fromkeys(repositories) if url.startswith("http") and url.endswith("/debian/")]
+    return Package(path.rpartition("/")[2], size, sha256, tuple(f"{mirror}pool/main/{path}" for mirror in mirrors))
+
+
+def _apt(*arguments: str) -> str:
+    if not shutil.which("apt-get"):
+        return ""
+    # In a folder that already holds the package, apt would print no URL.
+    command = ["apt-get", "-o", "Acquire::ForceHash=SHA256", *arguments]
+    return subprocess.run(command, capture_output=True, text=True, cwd="/").stdout
+
+
+def download(package: Package, folder: Path, step: Step) -> Path:
+    """Download and verify a package, resuming a partial file, and return its path. Raises GuestError and OSError."""
     file = folder / package.name
-    problems = []
-    for url in urls:
+    reason: object = "apt has no Debian mirror"
+    for url in package.urls:
         try:
-            _append_rest(url, file, package.size, step)
+            _resume(url, file, package.size, step)
             break
         except (OSError, http.client.HTTPException) as error:
             if isinstance(error, OSError) and is_disk_full(error):
                 raise
-            problems.append(getattr(error, "reason", error))
+            reason = getattr(error, "reason", error)
     if not file.exists() or file.stat().st_size < package.size:
-        why = f"({problems[0]}); check the network and try again, or" if problems else "(apt has no Debian mirror);"
         raise GuestError(
-            f"cannot download {package.name} {why} get that file from Debian's snapshot archive, create the folder "
-            f"{folder} and copy the file there"
+            f"cannot download {package.name} ({reason}); check the network, run `sudo apt update` and try again, or "
+            f"copy that file from Debian's snapshot archive into {folder}"
         )
     with file.open("rb") as content:
-        found = hashlib.file_digest(content, "sha256").hexdigest()
-    if found != package.sha256:
+        digest = hashlib.file_digest(content, "sha256").hexdigest()
+    if digest != package.sha256:
         file.unlink()
-        raise GuestError(f"{package.name}: found SHA-256 {found}, expected {package.sha256}; it was deleted, try again")
+        raise GuestError(
+            f"{package.name}: found SHA-256 {digest}, expected {package.sha256}; it was deleted, try again"
+        )
+    return file
 
 
-def _append_rest(url: str, file: Path, size: int, step: Step) -> None:
-    have = file.stat().st_size if file.exists() else 0
-    if have >= size:
+def _resume(url: str, file: Path, size: int, step: Step) -> None:
+    offset = file.stat().st_size if file.exists() else 0
+    if offset >= size:
         return
-    request = urllib.request.Request(url, headers={"Range": f"bytes={have}-"} if have else {})
+    request = urllib.request.Request(url, headers={"Range": f"bytes={offset}-"} if offset else {})
     with (
         urllib.request.urlopen(request, timeout=TIMEOUT) as response,
         file.open("ab" if response.status == http.client.PARTIAL_CONTENT else "wb") as out,
@@ -86,7 +97,7 @@ def _append_rest(url: str, file: Path, size: int, step: Step) -> None:
 
 
 def files(package: Path) -> Iterator[tuple[str, IO[bytes]]]:
-    """The name and content of each regular file in a verified package. Read each one before asking for the next."""
+    """Yield the name and content of each regular file in a verified package. Read each before asking for the next."""
     with package.open("rb") as archive:
         archive.seek(AR_MAGIC)
         while not (header := archive.read(AR_HEADER)).startswith(b"data.tar"):

@@ -10,7 +10,7 @@ import lzma
 import re
 import stat
 import struct
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -18,20 +18,19 @@ from roamcast.emulation.guest import packages
 from roamcast.emulation.guest.packages import Step
 
 NAME = "qemu"
-KERNEL = packages.Package(
+KERNEL = (
     "l/linux/linux-image-6.1.0-50-amd64-unsigned_6.1.176-1_amd64.deb",
     70_302_080,
     "439422e41d2dbb840b60b81e3bf5e5955bfa56b7a8c268aec83c9ff882d421e6",
 )
-BUSYBOX = packages.Package(
+BUSYBOX = (
     "b/busybox/busybox-static_1.35.0-4+deb12u1+b1_amd64.deb",
     928_188,
     "3d3fdbe91d4660c873e14b092c213fe81c1da6362daa236eb25d0171eb108744",
 )
-PACKAGES: tuple[packages.Package, ...] = (KERNEL, BUSYBOX)
 TOOLS = {"qemu-system-x86_64": "qemu-system-x86"}
 ALTERNATIVE = "use `roamcast guest build` without --qemu, which needs a compiler"
-ROOM = 200_000_000
+DISK_SPACE = 200_000_000
 EFFORT = "less than a minute of unpacking"
 MODULES = ("virtio_pci", "9pnet_virtio", "9p", "overlay", "tun", "veth", "mac80211_hwsim")
 # The root is cached. Shared folders come from a second, uncached mount, so that both sides see each other's changes.
@@ -46,21 +45,27 @@ done
 /busybox mount -t 9p -o trans=virtio,msize=262144 shared /machine/dev/.shared
 exec /busybox switch_root /machine /bin/sh "$script"
 """
-RECIPE = repr((KERNEL.sha256, BUSYBOX.sha256, MODULES, INIT))
+RECIPE = repr((KERNEL[-1], BUSYBOX[-1], MODULES, INIT))
 
 
-def build(work: Path, out: Path, step: Step) -> None:
-    """Make `out`/kernel and `out`/initrd from the packages in `work`. Raises OSError."""
+def downloads() -> list[packages.Package]:
+    """Return the packages of the kernel and BusyBox."""
+    return [packages.pinned(*KERNEL), packages.pinned(*BUSYBOX)]
+
+
+def build(sources: Sequence[Path], work: Path, out: Path, step: Step) -> None:
+    """Make `out`/kernel and `out`/initrd from the downloaded packages. Raises OSError."""
     step("unpacking", 0.0)
+    kernel, busybox = sources
     modules = {}
-    for name, content in packages.files(work / KERNEL.name):
+    for name, content in packages.files(kernel):
         if name.startswith("boot/vmlinuz"):
-            (out / "kernel").write_bytes(_decompressed(content.read()))
+            (out / "kernel").write_bytes(_decompress(content.read()))
         elif name.endswith(".ko"):
             modules[Path(name).stem] = content.read()
     order = dict.fromkeys(_with_dependencies(MODULES, modules))
     files = {f"{number:02}-{name}.ko": modules[name] for number, name in enumerate(order)}
-    files["busybox"] = next(file.read() for name, file in packages.files(work / BUSYBOX.name) if name == "bin/busybox")
+    files["busybox"] = next(file.read() for name, file in packages.files(busybox) if name == "bin/busybox")
     files["init"] = INIT.encode()
     (out / "initrd").write_bytes(b"".join(_cpio(files)))
 
@@ -72,8 +77,8 @@ def _with_dependencies(names: Iterable[str], modules: Mapping[str, bytes]) -> It
         yield name
 
 
-def _decompressed(image: bytes) -> bytes:
-    """An emulated processor would need many seconds for this (Documentation/x86/boot.rst: payload_offset)."""
+def _decompress(image: bytes) -> bytes:
+    """Extract vmlinux, which is slow under emulation (Documentation/x86/boot.rst: payload_offset)."""
     offset, length = struct.unpack_from("<II", image, 0x248)
     start = (image[0x1F1] + 1) * 512 + offset
     return lzma.LZMADecompressor().decompress(image[start : start + length])

@@ -1,4 +1,4 @@
-"""The user-mode Linux guest: a kernel that runs as an ordinary program, compiled from Debian's source package.
+"""The user-mode Linux guest: a kernel that runs as an ordinary program, compiled from source.
 
 With `time-travel=inf-cpu` its clock stands still while anything computes, and jumps to the next timer when everything
 waits (arch/um/kernel/time.c in the kernel).
@@ -8,26 +8,29 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import shutil
 import signal
 import subprocess
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from roamcast.emulation.guest import GuestError, packages
 from roamcast.emulation.guest.packages import Step
+from roamcast.emulation.linux import programs
 
 NAME = "uml"
-SOURCE = packages.Package(
+SERIES = "6.1"
+# For Debian releases that do not offer this series themselves.
+PINNED_SOURCE = (
     "l/linux/linux-source-6.1_6.1.176-1_all.deb",
     139_131_140,
     "9305d1a151b8e83dcb88aa11361e7b9513f0c252bdf7f5647e4542762d99c094",
 )
-PACKAGES: tuple[packages.Package, ...] = (SOURCE,)
 TOOLS = {"gcc": "gcc", "make": "make", "flex": "flex", "bison": "bison", "bc": "bc", "xz": "xz-utils"}
 ALTERNATIVE = "use `roamcast guest build --qemu`, which needs no compiler"
-ROOM = 1_300_000_000
+DISK_SPACE = 1_300_000_000
 EFFORT = "about 10 minutes of processor time"
 UNUSED = ("*/drivers/gpu/*.[ch]", "*/drivers/net/ethernet/*.[ch]", "*/boot/dts")  # large, and never compiled
 OBJECTS = 810  # files that the compiler produces, roughly
@@ -51,14 +54,29 @@ OPTIONS = {
     "MAC80211_RC_MINSTREL MAC80211_DEBUGFS MAC80211_HWSIM FW_LOADER",
     "WPA": "CRYPTO_AES CRYPTO_CCM CRYPTO_GCM CRYPTO_CMAC CRYPTO_LIB_ARC4 CRYPTO_MANAGER_DISABLE_TESTS",
 }
-RECIPE = repr((SOURCE.sha256, OPTIONS, ENTROPY))
+RECIPE = repr((SERIES, OPTIONS, ENTROPY))
 
 
-def build(work: Path, out: Path, step: Step) -> None:
-    """Compile `out`/linux from the package in `work`, continuing an earlier attempt. Raises GuestError and OSError."""
+def downloads() -> list[packages.Package]:
+    """Return the distribution's current source package of SERIES, or else the pinned one."""
+    return [packages.candidate(f"linux-source-{SERIES}") or packages.pinned(*PINNED_SOURCE)]
+
+
+def missing_source(source: Path | None) -> list[str]:
+    """Return a message unless `source` is a tarball of SERIES or, without one, apt can supply the source."""
+    advice = f"get linux-{SERIES}.N.tar.xz from the kernel's site and run `roamcast guest build --source FILE`"
+    if source is None:
+        return [] if all(package.urls for package in downloads()) else [f"apt offers no Linux {SERIES}; {advice}"]
+    if source.is_file() and re.fullmatch(rf"linux\D+{re.escape(SERIES)}\b.*\.tar\.[gx]z", source.name):
+        return []
+    return [f"{source}: found no source tarball of Linux {SERIES}; {advice}"]
+
+
+def build(sources: Sequence[Path], work: Path, out: Path, step: Step) -> None:
+    """Compile `out`/linux from one Debian package or tarball, resuming in `work`. Raises GuestError and OSError."""
     tree = work / "source"
     if not tree.exists():
-        _unpack(work, tree, step)
+        _unpack(sources[0], tree, step)
     step("configuring", 0.0)
     _configure(tree)
     done = sum(1 for _ in tree.rglob("*.o"))
@@ -68,18 +86,20 @@ def build(work: Path, out: Path, step: Step) -> None:
     shutil.copy(tree / "linux", out / "linux")
 
 
-def _unpack(work: Path, tree: Path, step: Step) -> None:
+def _unpack(source: Path, tree: Path, step: Step) -> None:
     step("unpacking", 0.0)
-    partial = work / "unpacking"
-    partial.mkdir(exist_ok=True)
-    with tempfile.NamedTemporaryFile(dir=work) as tarball:
-        for name, content in packages.files(work / SOURCE.name):
-            if name.endswith(".tar.xz"):
-                shutil.copyfileobj(content, tarball)
-        tarball.flush()
+    with tempfile.TemporaryDirectory(dir=tree.parent) as temporary:
+        partial, tarball = Path(temporary), source.absolute()
+        if source.suffix == ".deb":
+            tarball = partial / "source.tar.xz"
+            for name, content in packages.files(source):
+                if name.endswith(".tar.xz"):
+                    with tarball.open("wb") as file:
+                        shutil.copyfileobj(content, file)
         skipped = [f"--exclude={pattern}" for pattern in UNUSED]
-        list(_output(partial, "tar", "-xJf", tarball.name, "--strip-components=1", *skipped))
-    partial.rename(tree)
+        (partial / "tree").mkdir()
+        list(_output(partial, "tar", "-xf", str(tarball), "-C", "tree", "--strip-components=1", *skipped))
+        (partial / "tree").rename(tree)
 
 
 def _configure(tree: Path) -> None:
@@ -107,7 +127,7 @@ def _output(folder: Path, *command: str) -> Iterator[str]:
         subprocess.Popen(
             command,
             cwd=folder,
-            env={"PATH": os.environ.get("PATH", os.defpath), "LC_ALL": "C"},
+            env={"PATH": programs.search_path(), "LC_ALL": "C"},
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,

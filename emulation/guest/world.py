@@ -7,20 +7,19 @@ from __future__ import annotations
 
 import contextlib
 import shutil
-import sys
 from pathlib import Path
 
 from roamcast.emulation import worlds
-from roamcast.emulation.guest import GuestError, cache, job, machine, session
+from roamcast.emulation.guest import GuestError, cache, job, machine, qemu, session
 from roamcast.emulation.guest.cache import Kind
 from roamcast.emulation.guest.relay import Mailbox
-from roamcast.emulation.linux import kernel
+from roamcast.emulation.linux import programs
 from roamcast.emulation.realtime import launcher, virtual
 from roamcast.emulation.records import DiskFull
 from roamcast.emulation.rundir import RunDirectory
-from roamcast.emulation.worlds.base import Progress, Refusal, Report, Say, World, WorldError
+from roamcast.emulation.worlds.base import Progress, Refusal, Report, Say, WorldError
 from roamcast.emulation.worlds.hwsim import radio
-from roamcast.emulation.worlds.mininet import network
+from roamcast.emulation.worlds.mininet import installation
 from roamcast.emulation.worlds.sim.world import EPOCH
 from roamcast.mobility import Movement
 from roamcast.topologies import Scenario
@@ -30,26 +29,40 @@ MEMORY_PER_HOST = 32  # MiB
 FULL = 1 << 20  # bytes free
 
 
-def choose(name: str, virtual_time: bool) -> World:
-    """The real-time world of that name: in a guest if `virtual_time`, or if this kernel cannot supply its radios."""
+def choose(name: str, virtual_time: bool) -> GuestWorld | launcher.RealTimeWorld:
+    """Return a real-time world by name: in a guest if `virtual_time` is set or this kernel has no radios for it."""
     if virtual.guest() is None:
         if virtual_time:
-            return GuestWorld("--virtual-time needs a guest", "leave that option out")
-        if name in NEED_RADIOS and (reason := radio.missing()):
-            return GuestWorld(f"{reason}, so world {name} needs a guest", "use --world netns")
-    return worlds.named(name)
+            return GuestWorld(name, "--virtual-time needs a guest")
+        if name in NEED_RADIOS and (reason := radio.load_module()):
+            return GuestWorld(name, f"{reason}, so world {name} needs a guest")
+    world = worlds.named(name)
+    assert isinstance(world, launcher.RealTimeWorld)
+    return world
 
 
 class GuestWorld:
-    """emulation.world.World. For messages, `reason` says why it is used and `instead` how to do without it."""
+    """A `World` that runs the world `name` in a guest. `reason` explains why, in error messages."""
 
-    def __init__(self, reason: str, instead: str) -> None:
-        self._reason, self._instead = reason, instead
+    def __init__(self, name: str, reason: str) -> None:
+        self._name, self._reason = name, reason
+
+    def missing(self) -> list[str]:
+        """Return a message, with its fix, for each missing prerequisite. The guest uses this machine's software."""
+        problems = installation.missing() if self._name == "mininet" else []
+        try:
+            if self._name == "mininet" and cache.selected().NAME == qemu.NAME:
+                problems.append(f"the QEMU guest does not support world mininet; {qemu.ALTERNATIVE}")
+            cache.find()
+        except GuestError as error:
+            problems += f"{self._reason}; {error}".splitlines()
+        return problems
 
     def check(self, scenario: Scenario) -> None:
+        problems = [*self.missing(), *launcher.missing_commands(scenario, programs.search_path())]
         for host in range(len(scenario.names)):
             if (interface := scenario.hosts.interface_of(host)) is not None:
-                raise WorldError(
+                problems.append(
                     f"{self._reason}, which cannot reach host {host}'s real device behind {interface}; use "
                     "--world netns in real time"
                 )
@@ -58,17 +71,9 @@ class GuestWorld:
             obstacles = scenario.obstacles.file if scenario.obstacles else None
             machine.check_visible(scenario.topology, scenario.workload.log, obstacles)
         except GuestError as error:
-            raise WorldError(str(error)) from None
-        try:
-            if scenario.run.world == "mininet":
-                network.python()  # the guest uses this machine's installation
-            kind = cache.find()
-        except kernel.Unsupported as error:
-            raise WorldError(str(error)) from None
-        except GuestError as error:
-            raise WorldError(f"{self._reason}; {error}, or {self._instead}") from None
-        if kind.NAME == "qemu" and scenario.run.world == "mininet":
-            raise WorldError(f"the QEMU guest does not support world mininet; {kind.ALTERNATIVE}")
+            problems.append(str(error))
+        if problems:
+            raise WorldError("\n".join(problems))
 
     def prepare(self, scenario: Scenario, movement: Movement, progress: Report | None, say: Say) -> GuestRun:
         worlds.named(scenario.run.world)  # the guest cannot cache bytecode itself
@@ -139,7 +144,7 @@ class GuestRun:
     def _follow(self, guest: machine.Machine, path: Path) -> None:
         orders, news, exits = (Mailbox(guest.scratch, name) for name in ("order", "news", "exit"))
         orders.send(job.Order(self._scenario, self._movement, path))
-        command = [sys.executable, "-P", "-c", f"import {job.__name__} as job; job.main()", str(guest.scratch)]
+        command = guest.python_command(job)
         guest.boot([path], command, machine.MEMORY + MEMORY_PER_HOST * len(self._movement), int(EPOCH))
         code, asked = None, False
         while code is None:

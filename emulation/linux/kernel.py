@@ -17,7 +17,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 CLONE_NEWNS, CLONE_NEWUSER, CLONE_NEWPID, CLONE_NEWNET = 0x20000, 0x10000000, 0x20000000, 0x40000000
-MS_REC, MS_PRIVATE = 0x4000, 0x40000
+MS_RDONLY, MS_REMOUNT, MS_BIND, MS_REC, MS_PRIVATE = 0x1, 0x20, 0x1000, 0x4000, 0x40000
 PR_SET_PDEATHSIG, PR_SET_TIMERSLACK = 1, 29
 TUNSETIFF, TUNSETIFINDEX = 0x400454CA, 0x400454DA
 IFF_TAP, IFF_NO_PI = 0x0002, 0x1000
@@ -139,10 +139,7 @@ def open_tap(name: str, index: int) -> int:
 
     `index` of the interface. Raises Unsupported.
     """
-    try:
-        descriptor = os.open(TUN, os.O_RDWR | os.O_NONBLOCK | os.O_CLOEXEC)
-    except OSError as error:
-        raise Unsupported(_no_tun(error)) from None
+    descriptor = open_tun()
     try:
         fcntl.ioctl(descriptor, TUNSETIFINDEX, struct.pack("I", index))
         fcntl.ioctl(descriptor, TUNSETIFF, struct.pack("16sH22x", name.encode(), IFF_TAP | IFF_NO_PI))
@@ -152,26 +149,27 @@ def open_tap(name: str, index: int) -> int:
     return descriptor
 
 
-def _no_tun(error: OSError) -> str:
-    if error.errno in (errno.ENOENT, errno.ENODEV, errno.ENXIO):
-        return f"{TUN} does not exist; load it as root (modprobe tun), or use --world sim"
-    return f"{TUN} cannot be opened ({error.strerror}); make it writable for you, or use --world sim"
+def open_tun() -> int:
+    """Open the TUN/TAP clone device. Raises Unsupported."""
+    try:
+        return os.open(TUN, os.O_RDWR | os.O_NONBLOCK | os.O_CLOEXEC)
+    except OSError as error:
+        if error.errno in (errno.ENOENT, errno.ENODEV, errno.ENXIO):
+            raise Unsupported(f"{TUN} does not exist; load it as root (modprobe tun), or use --world sim") from None
+        raise Unsupported(
+            f"{TUN} cannot be opened ({error.strerror}); make it writable for you, or use --world sim"
+        ) from None
 
 
-def check_support(device: Callable[[], object]) -> None:
-    """Try in a process apart whether namespaces can be had, and a device in them. Raises Unsupported.
-
-    `device` makes one in this process's namespace; it is gone with it.
-    """
+def missing_support(device: Callable[[], object] = lambda: None) -> list[str]:
+    """Create namespaces in a child process and call `device` in them. Return the error message, if any."""
     if not os.path.exists("/proc/self/ns/net"):
-        raise Unsupported("/proc is not mounted; mount it (mount -t proc proc /proc), or use --world sim")
+        return ["/proc is not mounted; mount it (mount -t proc proc /proc), or use --world sim"]
     reading, writing = os.pipe()
     try:
         child = os.fork()
     except OSError as error:
-        raise Unsupported(
-            f"cannot start another process ({error.strerror}); raise the limit (ulimit -u), or use --world sim"
-        ) from None
+        return [f"cannot start another process ({error.strerror}); raise the limit (ulimit -u), or use --world sim"]
     if child == 0:
         reason = ""
         try:
@@ -188,8 +186,7 @@ def check_support(device: Callable[[], object]) -> None:
     with open(reading, "rb") as answer:
         reason = answer.read().decode()
     os.waitpid(child, 0)
-    if reason:
-        raise Unsupported(reason)
+    return [reason] if reason else []
 
 
 def allow_files(wanted: int) -> int:

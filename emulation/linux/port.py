@@ -16,12 +16,6 @@ ALL_PROTOCOLS = 0x0003
 LONGEST = 1518  # bytes: what a host with 1500 takes; longer ones were merged by this machine's card (GRO)
 
 
-def check(interface: str) -> None:
-    """Whether an interface can be a port. Raises Unsupported."""
-    with socket.socket(fileno=open_port(interface)):
-        pass
-
-
 def open_port(interface: str) -> int:
     """The descriptor at which frames of the device come and go. Raises Unsupported."""
     names = [name for _, name in socket.if_nameindex()]

@@ -14,7 +14,6 @@ import traceback
 from pathlib import Path
 from typing import Any
 
-from roamcast.emulation import addresses
 from roamcast.emulation.linux import kernel, netlink, port
 from roamcast.emulation.realtime import virtual
 from roamcast.emulation.realtime.capacity import Forecast, forecast
@@ -41,30 +40,13 @@ class RealTimeWorld:
     def __init__(self, fabric: Fabric) -> None:
         self.fabric = fabric
 
+    def missing(self) -> list[str]:
+        """Return a message, with its fix, for each prerequisite that this machine lacks."""
+        return self.fabric.missing()
+
     def check(self, scenario: Scenario) -> None:
-        hosts = len(scenario.names)
-        if hosts > addresses.MAX_HOSTS:
-            raise WorldError(f"{hosts} hosts: 10.0.0.0/8 has addresses for {addresses.MAX_HOSTS}; use fewer")
-        wanted = hosts * FILES_PER_HOST + FILES
-        if (allowed := kernel.allow_files(wanted)) < wanted:
-            room = max((allowed - FILES) // FILES_PER_HOST, 0)
-            raise WorldError(
-                f"{hosts} hosts need {wanted} open files and this session may have {allowed}, "
-                f"enough for {room} hosts; raise the limit as root (ulimit -Hn {wanted}), or use "
-                "--world sim"
-            )
-        for host in range(hosts):
-            if (interface := scenario.hosts.interface_of(host)) is not None:
-                _check_port(host, interface)
-            command = scenario.hosts.command_of(host)
-            if command and shutil.which(command[0]) is None:
-                raise WorldError(
-                    f"host {host}'s command {command[0]}: there is no such program; install it, or give its path"
-                )
-        try:
-            self.fabric.check()
-        except kernel.Unsupported as error:
-            raise WorldError(str(error)) from None
+        if problems := [*self.missing(), *scenario_problems(scenario)]:
+            raise WorldError("\n".join(problems))
 
     def prepare(self, scenario: Scenario, movement: Movement, progress: Report | None, say: Say) -> RealTimeRun:
         expected = forecast(scenario, movement)
@@ -75,11 +57,36 @@ class RealTimeWorld:
         return RealTimeRun(self.fabric, scenario, movement, expected, progress)
 
 
-def _check_port(host: int, interface: str) -> None:
-    try:
-        port.check(interface)
-    except kernel.Unsupported as error:
-        raise WorldError(f"host {host}: {error}") from None
+def scenario_problems(scenario: Scenario) -> list[str]:
+    """Return the scenario's needs that this machine does not meet, after raising the limit on open files."""
+    hosts, problems = len(scenario.names), missing_commands(scenario)
+    needed = hosts * FILES_PER_HOST + FILES
+    if (allowed := kernel.allow_files(needed)) < needed:
+        max_hosts = max((allowed - FILES) // FILES_PER_HOST, 0)
+        problems.append(
+            f"{hosts} hosts need {needed} open files and this session may have {allowed}, enough for {max_hosts} "
+            f"hosts; raise the limit as root (ulimit -Hn {needed}), or use --world sim"
+        )
+    for host in range(hosts):
+        if (interface := scenario.hosts.interface_of(host)) is not None:
+            try:
+                os.close(port.open_port(interface))
+            except kernel.Unsupported as error:
+                problems.append(f"host {host}: {error}")
+    return problems
+
+
+def missing_commands(scenario: Scenario, path: str | None = None) -> list[str]:
+    """Return a message for each program of a host command that is not on `path` (default: PATH)."""
+    first_host: dict[str, int] = {}
+    for host in range(len(scenario.names)):
+        if command := scenario.hosts.command_of(host):
+            first_host.setdefault(command[0], host)
+    return [
+        f"host {host}'s command {program}: there is no such program; install it, or give its path"
+        for program, host in first_host.items()
+        if shutil.which(program, path=path) is None
+    ]
 
 
 def _crowded_tables(scenario: Scenario) -> str:

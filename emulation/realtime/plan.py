@@ -114,7 +114,7 @@ def nothing(plan: Plan) -> None:
 class Fabric:
     """What a world's hosts and the air between them are made of."""
 
-    check: Callable[[], None]  # whether this machine can; raises kernel.Unsupported
+    missing: Callable[[], list[str]]  # a message, with its fix, for each prerequisite that this machine lacks
     # moves this process into a host's namespace; the descriptor of its wlan0's other end
     make: Callable[[Plan, int], int]
     carrier: Callable[[Setting], Carrier]

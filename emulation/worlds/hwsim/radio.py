@@ -11,14 +11,13 @@ import ctypes
 import errno
 import fcntl
 import os
-import shutil
 import socket
 import struct
 import subprocess
 import time
 
 from roamcast.emulation import addresses
-from roamcast.emulation.linux import genetlink, kernel, netlink
+from roamcast.emulation.linux import genetlink, kernel, netlink, programs
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.worlds.hwsim import frames
 from roamcast.node.shell.netlink import attribute
@@ -159,22 +158,20 @@ def _ethtool(interface: str, command: bytearray) -> None:
         fcntl.ioctl(probe, SIOCETHTOOL, struct.pack("16sP16x", interface.encode(), ctypes.addressof(place)))
 
 
-# ---- is there any of this? ---------------------------------------------------------------------------------
-def check() -> None:
-    """Whether this machine can make such radios; loads the kernel's module where that is allowed. Raises
-    Unsupported."""
-    if reason := missing():
-        raise kernel.Unsupported(f"{reason}; add --virtual-time, or use --world netns")
-    kernel.check_support(lambda: attach().close())
+def missing() -> list[str]:
+    """Return the reasons why this machine cannot create radios in namespaces."""
+    if reason := load_module():
+        return [f"{reason}; add --virtual-time, or use --world netns"]
+    return kernel.missing_support(lambda: attach().close())
 
 
-def missing() -> str | None:
-    """Why this kernel cannot make radios, or None if it can. Loads the module where that is allowed."""
+def load_module() -> str | None:
+    """Load mac80211_hwsim if necessary. Return None if it is available, otherwise the reason."""
     if _there():
         return None
     if os.geteuid() != 0:
         return f"{MODULE} is not loaded (root can try: modprobe {MODULE} radios=0)"
-    if (modprobe := shutil.which("modprobe", path=f"{os.environ.get('PATH', '')}:/usr/sbin:/sbin")) is None:
+    if (modprobe := programs.which("modprobe")) is None:
         return f"{MODULE} is not loaded (there is no modprobe; install kmod)"
     done = subprocess.run([modprobe, MODULE, "radios=0"], stdin=subprocess.DEVNULL, capture_output=True, text=True)
     if done.returncode:

@@ -17,5 +17,5 @@ def _path_loss(scenario: Scenario) -> PathLoss | None:
     return PathLoss(model.tx_power - model.reference_loss, model.reference_distance, model.exponent)
 
 
-FABRIC = Fabric(radio.check, radio.make, carrier, path_loss=_path_loss)
+FABRIC = Fabric(radio.missing, radio.make, carrier, path_loss=_path_loss)
 WORLD = RealTimeWorld(FABRIC)

@@ -11,14 +11,12 @@ In a user's network, each station comes with its "interface", and each answer wi
 
 from __future__ import annotations
 
-import ast
 import contextlib
 import ctypes
 import fcntl
 import json
 import logging
 import os
-import re
 import runpy
 import signal
 import socket
@@ -45,16 +43,11 @@ class Failed(Exception):
 
 # ---- building ------------------------------------------------------------------------------------
 def load() -> None:
-    """Import Mininet-WiFi. Raises Failed."""
+    """Import and configure Mininet-WiFi."""
     logging.basicConfig(stream=sys.stderr, level=logging.WARNING)  # or Mininet-WiFi writes a file into /tmp
-    try:
-        from mininet.log import lg
-        from mn_wifi.net import Mac80211Hwsim
-    except ImportError as error:
-        raise Failed(
-            f"Mininet-WiFi is installed but cannot be loaded ({error}); install what it lacks for "
-            f"{sys.executable} (docs/worlds.md)"
-        ) from None
+    from mininet.log import lg
+    from mn_wifi.net import Mac80211Hwsim
+
     lg.propagate = False  # it has its own handler
     Mac80211Hwsim.externally_managed = True  # already loaded, or built into the kernel, where modprobe may fail
 
@@ -103,15 +96,6 @@ def read_script(path: str) -> dict[str, Any]:
     script = runpy.run_path(path)
     if not callable(script.get("topology")):
         raise Failed(f"{path}: found no function topology(net, stations); define one (docs/mininet.md)")
-    with open(path, "rb") as file:
-        names = [node for node in ast.walk(ast.parse(file.read())) if isinstance(node, ast.Name)]
-    used = {name.id for name in names if isinstance(name.ctx, ast.Load)}
-    for name in () if "OPTIONS" in script else names:
-        if name.id not in used and re.fullmatch("(?i)(net_?)?opt(ion)?s?", name.id):
-            raise Failed(
-                f"{path}: line {name.lineno}: found {name.id}, which nothing reads; give the arguments of Mininet_wifi "
-                "as OPTIONS at the top of the file"
-            )
     return script
 
 

@@ -8,67 +8,35 @@ wmediumd serves this run alone, and the kernel takes everything away with the su
 from __future__ import annotations
 
 import fcntl
-import importlib.util
 import os
-import shutil
 import socket
-import subprocess
-import sys
 from pathlib import Path
 
 from roamcast.emulation import addresses
-from roamcast.emulation.linux import kernel
+from roamcast.emulation.linux import kernel, programs
 from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.realtime.plan import Interface, Plan
 from roamcast.emulation.realtime.processes import Failed, Refused, fork
 from roamcast.emulation.worlds.hwsim import radio
-from roamcast.emulation.worlds.mininet import driver, loop, prompt
+from roamcast.emulation.worlds.mininet import driver, installation, loop, prompt
 from roamcast.emulation.worlds.mininet.wmediumd import Moves, broadcast_rate, path_loss
 from roamcast.topologies.schema.radio import UnitDiskRadio
 
-PROGRAMS = {"wmediumd": "-l", "hwsim_mgmt": "-W", "mnexec": "-n", "iw": "-W"}  # and what of its install.sh brings them
-PYTHONS = ("/usr/bin/python3", "/usr/local/bin/python3")  # besides ours: where its install.sh installs for
-LOOK = (
-    "import importlib.util as u, sys; sys.path[:1] = []; "
-    "sys.exit(not (u.find_spec('mn_wifi') and u.find_spec('mininet')))"
-)
-OTHERS = "--world hwsim and --world netns need no Mininet-WiFi"
 LOCK = Path("/run/lock/roamcast-mininet")
 DRIVER = Path(__file__).with_name("driver.py")
 CELL = "02:72:6f:61:6d:63"
 BEACONS = 1000  # units of 1.024 ms: in ad hoc mode each radio of hwsim sends all of its own
 PATIENCE, EACH = 60.0, 10.0  # s for the stations to be made: for all, and for each besides
 MOUNTS = (("proc", "/proc"), ("sysfs", "/sys"), ("debugfs", "/sys/kernel/debug"), ("tmpfs", "/run"))
-SEARCHED = ("/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")
 
 
-def check() -> None:
-    """Whether Mininet-WiFi, what it needs, and radios can be had here. Raises kernel.Unsupported."""
+def missing() -> list[str]:
+    """Return a message, with its fix, for each missing prerequisite of running Mininet-WiFi on this kernel."""
     if driver.SOCKET in os.environ:
-        return  # a script has built the network already
-    python()
+        return []  # a script has built the network already
     if os.geteuid() != 0:
-        raise kernel.Unsupported("Mininet-WiFi needs root; run this as root (sudo), or use --world netns")
-    for program, part in PROGRAMS.items():
-        if shutil.which(program, path=os.pathsep.join(SEARCHED)) is None:
-            raise kernel.Unsupported(
-                f"Mininet-WiFi is installed, but its program {program} is not; in its folder: "
-                f"sudo util/install.sh {part} (docs/worlds.md); {OTHERS}"
-            )
-    radio.check()
-
-
-def python() -> str:
-    """The interpreter for which Mininet-WiFi is installed. Raises kernel.Unsupported."""
-    if importlib.util.find_spec("mn_wifi") and importlib.util.find_spec("mininet"):
-        return sys.executable
-    for other in PYTHONS:
-        if os.path.exists(other) and subprocess.run([other, "-c", LOOK], capture_output=True, cwd="/").returncode == 0:
-            return other
-    raise kernel.Unsupported(
-        f"Mininet-WiFi is installed neither for {sys.executable} nor for {PYTHONS[0]}: use its install.sh, or build "
-        f"a machine with this project's Vagrantfile (vagrant up; docs/worlds.md); {OTHERS}"
-    )
+        return [*installation.missing(), "Mininet-WiFi needs root; use sudo, or add --virtual-time"]
+    return [*installation.missing(), *radio.missing()]
 
 
 def begin(plan: Plan) -> None:
@@ -79,8 +47,8 @@ def begin(plan: Plan) -> None:
     if custom and custom.attached:
         plan.network = _script(custom.attached)
     else:
-        interpreter = python()
-        _, plan.network = fork(lambda channel: _become(interpreter, channel, bool(custom and custom.cli)))
+        interpreter, _ = installation.find_python(plan.cwd)
+        _, plan.network = fork(lambda channel: _become(interpreter, plan.cwd, channel, bool(custom and custom.cli)))
         plan.network.send(_order(plan))
     patience = PATIENCE + EACH * plan.hosts
     for host in range(plan.hosts):
@@ -153,7 +121,7 @@ def _order(plan: Plan) -> dict[str, object]:
     }
 
 
-def _become(interpreter: str, channel: Channel, cli: bool) -> None:
+def _become(interpreter: str, cwd: Path, channel: Channel, cli: bool) -> None:
     """Be Mininet-WiFi's process, in namespaces of its own. Raises kernel.Unsupported and OSError."""
     descriptors = [channel.fileno()]
     if cli:
@@ -164,16 +132,14 @@ def _become(interpreter: str, channel: Channel, cli: bool) -> None:
         descriptors.append(listener.detach())
     kernel.make_network()
     kernel.make_mounts()
+    hidden = {folder: os.open(folder, os.O_PATH) for folder in programs.search_folders_under(cwd, "/run")}
     for kind, at in MOUNTS:
         kernel.mount(kind, at, kind)
+    for folder, descriptor in hidden.items():
+        folder.mkdir(parents=True, exist_ok=True)
+        kernel.mount(f"/proc/self/fd/{descriptor}", str(folder), "none", kernel.MS_BIND | kernel.MS_REC)
     os.chdir("/run")
     for descriptor in descriptors:
         os.set_inheritable(descriptor, True)
-    environment = {
-        "PATH": os.pathsep.join(SEARCHED),
-        "TMPDIR": "/run",
-        "HOME": "/run",
-        "LC_ALL": "C.UTF-8",
-        "MPLBACKEND": "Agg",
-    }
+    environment = {**installation.environment(cwd), "TMPDIR": "/run", "HOME": "/run"}
     os.execve(interpreter, [interpreter, "-c", DRIVER.read_text(), *map(str, descriptors)], environment)

@@ -8,7 +8,7 @@ from roamcast.emulation.worlds.mininet import monitors, network, station
 from roamcast.emulation.worlds.mininet.carrier import Watcher
 
 FABRIC = Fabric(
-    network.check,
+    network.missing,
     station.make,
     Watcher,
     network.begin,

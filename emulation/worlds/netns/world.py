@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+
 from roamcast.emulation import addresses
 from roamcast.emulation.linux import kernel, netlink
 from roamcast.emulation.realtime.launcher import RealTimeWorld
@@ -9,9 +11,13 @@ from roamcast.emulation.realtime.plan import Fabric, Plan
 from roamcast.emulation.worlds.netns.taps import carrier
 
 
-def check() -> None:
-    """Raises kernel.Unsupported."""
-    kernel.check_support(_open)
+def missing() -> list[str]:
+    """Return the reasons why this machine cannot create namespaces with TAP devices."""
+    try:
+        os.close(kernel.open_tun())
+    except kernel.Unsupported as error:
+        return [*kernel.missing_support(), str(error)]
+    return kernel.missing_support(_open)
 
 
 def make(plan: Plan, host: int) -> int:
@@ -27,5 +33,5 @@ def _open() -> int:
     return kernel.open_tap(addresses.INTERFACE, addresses.INDEX)
 
 
-FABRIC = Fabric(check, make, carrier, compares=True)
+FABRIC = Fabric(missing, make, carrier, compares=True)
 WORLD = RealTimeWorld(FABRIC)
