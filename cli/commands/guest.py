@@ -51,7 +51,7 @@ def run(args: Arguments) -> int:
     if args.verb == "build":
         if not args.qemu:
             for problem in installation.missing():
-                say(f"only for --world mininet: {problem}")
+                info(f"only for --world mininet: {problem}")
         print(f"The guest is ready in {build('qemu' if args.qemu else 'uml', args.source)}")
         return 0
     command = args.command[1:] if args.command[:1] == ["--"] else args.command
@@ -78,7 +78,7 @@ def build(name: str, source: Path | None = None) -> Path:
             info(line)
 
     try:
-        cache.build(cache.KINDS[name], info, step)
+        cache.build(cache.KINDS[name], info, step, source)
     except GuestError as error:
         raise UserError(str(error)) from None
     return cache.folder(cache.KINDS[name])

@@ -60,12 +60,12 @@ class GuestWorld:
 
     def check(self, scenario: Scenario) -> None:
         problems = [*self.missing(), *launcher.missing_commands(scenario, programs.search_path())]
-        for host in range(len(scenario.names)):
-            if (interface := scenario.hosts.interface_of(host)) is not None:
-                problems.append(
-                    f"{self._reason}, which cannot reach host {host}'s real device behind {interface}; use "
-                    "--world netns in real time"
-                )
+        problems += [
+            f"{self._reason}, which cannot reach host {host}'s real device behind {interface}; use --world netns in "
+            "real time"
+            for host in range(len(scenario.names))
+            if (interface := scenario.hosts.interface_of(host)) is not None
+        ]
         try:
             machine.current_folder()
             obstacles = scenario.obstacles.file if scenario.obstacles else None

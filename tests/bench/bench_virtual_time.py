@@ -26,7 +26,7 @@ from roamcast.analysis.findings import findings  # noqa: E402
 from roamcast.analysis.local import Local  # noqa: E402
 from roamcast.analysis.statistics import estimate  # noqa: E402
 from tests.bench import measured  # noqa: E402
-from tests.hwsim.commands import ordinary_user, roamcast  # noqa: E402
+from tests.support.guest import ordinary_user, roamcast  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "virtual-time.md", "tests/bench/bench_virtual_time.py --write"
 SAVED = ROOT / "runs" / "bench-virtual-time.json"
@@ -35,7 +35,7 @@ TINY = {"run.duration": 8, "run.warm_up": 2, "run.deadline": 1, "hosts.count": 4
 FIFTY = {**SHORT, "hosts.count": 50, "mobility.area": [1100, 1100], "run.journal": False}
 LARGE = (
     ("park-30", "topologies/park-30.toml", "hwsim", {}),
-    ("50 walkers, fading links", "tests/hwsim/stations.toml", "hwsim", FIFTY),
+    ("50 walkers, fading links", "tests/emulation/worlds/hwsim/stations.toml", "hwsim", FIFTY),
     ("park-30", "topologies/park-30.toml", "mininet", SHORT),
 )
 WORLDS = ("sim", "netns", "hwsim", "mininet")

@@ -68,12 +68,9 @@ def test_run_refuses_those_of_single_hosts_too(scenario):
 
 
 def test_run_starts_them_with_it(scenario):
-    from roamcast.emulation.linux import kernel
     from roamcast.emulation.worlds.netns.world import FABRIC
 
-    try:
-        FABRIC.check()
-    except kernel.Unsupported as error:
-        pytest.skip(str(error))
+    if missing := FABRIC.missing():
+        pytest.skip(missing[0])
     roamcast("run", "programs.toml", "--allow-commands", "--no-analysis", cwd=scenario)
     assert (scenario / "touched").exists()

@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from roamcast.emulation import watchdog
-from tests.system.test_netns import until
+from tests.support.netns import until
 
 DIES = """
 import os, pathlib, runpy, sys

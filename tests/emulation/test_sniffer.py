@@ -16,7 +16,7 @@ from roamcast.emulation import addresses
 from roamcast.emulation.capture import pcap
 from roamcast.emulation.capture.sniffer import BLOCK, BLOCKS, Monitor, Sniffer, SnifferError
 from roamcast.emulation.linux import kernel, netlink
-from tests.emulation.spaces import elsewhere
+from tests.support.namespace import elsewhere
 
 ROOT = Path(__file__).resolve().parents[2]
 PATIENCE = 300.0  # s

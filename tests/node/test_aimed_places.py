@@ -13,11 +13,11 @@ from roamcast.node import neighbors, wire
 from roamcast.node.ids import Peer
 from roamcast.node.roaming.client import RoamingClient
 from roamcast.node.shell.rates import STRANGERS
-from tests.emulation.spaces import elsewhere
 from tests.node.attacked_chain import ATTACKER, hello
 from tests.node.field_hosts import as_root
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld
+from tests.support.namespace import elsewhere
 
 PLACES = 4
 DEVICES, OTHERS = range(100, 100 + PLACES), range(200, 200 + PLACES)

@@ -1,6 +1,6 @@
 """The client library of a device: what it refuses, and the state that makes it the same device again.
 
-That it works over real sockets, walking from broker to broker, is in tests/system/test_roaming_netns.py.
+That it works over real sockets, walking from broker to broker, is in tests/emulation/worlds/netns/test_roaming.py.
 """
 
 from __future__ import annotations
@@ -22,8 +22,8 @@ from roamcast.node.roaming.client import RoamingClient, _identity
 from roamcast.node.shell import DaemonError
 from roamcast.node.shell.locks import Lock
 from roamcast.node.shell.radio import SAMPLE
-from tests.emulation.spaces import elsewhere
 from tests.node.field_hosts import as_root
+from tests.support.namespace import elsewhere
 
 
 def test_it_says_what_is_wrong(tmp_path):

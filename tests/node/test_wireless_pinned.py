@@ -9,8 +9,8 @@ import subprocess
 import pytest
 
 from roamcast.node import wireless
-from tests.emulation.spaces import elsewhere
 from tests.node.field_hosts import as_root, ip
+from tests.support.namespace import elsewhere
 
 RADIO = wireless.Interface("wlan0", 0, "02:00:00:00:00:01", "IBSS", "", 0)
 PORT = 4000

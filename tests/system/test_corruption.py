@@ -22,7 +22,7 @@ from roamcast.node.shell.kinds import of_the_shell
 from roamcast.topologies.validation.corruption import corruptible
 from tests.analysis.test_causes import LIMITS
 from tests.support import runs
-from tests.system.test_netns import pytestmark as in_namespaces
+from tests.support.netns import NETNS_MARKS
 
 TIMES = {"lease": 2, "refresh": 1, "hop_delay_max": 0.1}
 LEASED, WRAPPED = {"strategy": "leased", **TIMES}, {"strategy": "wrapped", **TIMES}
@@ -117,7 +117,7 @@ def test_the_entries_of_a_roaming_device_are_judged(tmp_path, node, verdict):
         assert found.numbers["heal_tables"] <= found.numbers["heal_bound"] == 4.1  # the device adds no hop
 
 
-@pytest.mark.parametrize("world", ["sim", pytest.param("netns", marks=in_namespaces)])
+@pytest.mark.parametrize("world", ["sim", pytest.param("netns", marks=NETNS_MARKS)])
 @pytest.mark.parametrize(
     "node, roam",
     [({"forwarding": "simple"}, [2]), ({"forwarding": "merging"}, [2]), (WRAPPED, [2]), (WRAPPED | ADVERTISED, [])],
@@ -200,7 +200,7 @@ def test_an_ordinary_change_is_not_blamed_on_the_fault(tmp_path, node, host):
     assert "went down" not in found.episodes[0].says
 
 
-@pytest.mark.parametrize("world", ["sim", pytest.param("netns", marks=in_namespaces)])
+@pytest.mark.parametrize("world", ["sim", pytest.param("netns", marks=NETNS_MARKS)])
 def test_a_restart_brings_back_the_old_table_and_the_journal_replays_it(tmp_path, world):
     faults = [*RESTART, corrupt(at=20, what=EVERYTHING)]
     limits = {"fidelity": LIMITS} if world == "netns" else {}

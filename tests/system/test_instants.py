@@ -7,7 +7,7 @@ import pytest
 from roamcast import topologies
 from roamcast.emulation.worlds.sim.observe import observe
 from tests.support import runs
-from tests.system.test_netns import LIMITS, _supported
+from tests.support.netns import LIMITS, needs_netns
 
 TEXT = """
 [run]
@@ -42,7 +42,7 @@ def test_in_the_simulator(tmp_path):
 
 
 @pytest.mark.real_time
-@pytest.mark.skipif(bool(_supported()), reason=_supported() or "supported")
+@needs_netns
 def test_in_real_time(tmp_path):
     path = scenario(tmp_path, (*RESTART, (2, 0.5, "freeze"), (2, 1.5, "thaw")), f'world = "netns"\n{LIMITS}')
     published = {record["node"]: record["t"] for record in runs.of_kind(runs.run(path, tmp_path / "run"), "published")}
@@ -53,7 +53,7 @@ def test_in_real_time(tmp_path):
 
 
 @pytest.mark.real_time
-@pytest.mark.skipif(bool(_supported()), reason=_supported() or "supported")
+@needs_netns
 def test_a_restart_in_an_instant_repeats_no_event_and_loses_no_freeze(tmp_path):
     faults = ((2, 0.5, "stop"), (2, 0.5, "start"), (2, 0.5, "freeze"), (2, 2, "thaw"), (1, 1, "stop"), (1, 1, "start"))
     run = runs.run(scenario(tmp_path, faults, f'world = "netns"\n{LIMITS}'), tmp_path / "run")
@@ -63,7 +63,7 @@ def test_a_restart_in_an_instant_repeats_no_event_and_loses_no_freeze(tmp_path):
 
 
 @pytest.mark.real_time
-@pytest.mark.skipif(bool(_supported()), reason=_supported() or "supported")
+@needs_netns
 def test_faults_reach_what_a_command_has_started(tmp_path):
     hosts = '[hosts]\ncount = 4\ncommand = ["sh", "-c", "(sleep 1.5 && echo ran) &"]'
     faults = ((0, 0.3, "crash"), (1, 0.3, "stop"), (2, 0.3, "freeze"))

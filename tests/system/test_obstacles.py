@@ -20,9 +20,9 @@ from roamcast.mobility import Movement, Trajectory
 from roamcast.mobility.geo import Origin
 from roamcast.topologies.schema.obstacles import Obstacles
 from tests.emulation.air import Air, standing
+from tests.emulation.worlds.netns import test_system_limits, test_world
 from tests.mobility.test_footprints import osm, way
 from tests.support import runs
-from tests.system import test_netns, test_netns_conditions
 
 SECTION = (runs.ROOT / "docs" / "scenario.md").read_text(encoding="utf-8").partition("\n## Buildings and terrain")[2]
 HOUSE, SCENARIO = re.findall(r"```\w+\n(.*?)```", SECTION, re.DOTALL)[:2]
@@ -169,11 +169,11 @@ def test_hosts_beyond_the_bounds_of_an_export_are_noted(example, east, found):
 
 
 class TestInNamespaces:
-    pytestmark = test_netns.pytestmark
+    pytestmark = test_world.pytestmark
 
     def test_real_frames_go_around_the_house(self, example, tmp_path):
         text = SCENARIO.replace("duration = 30", 'duration = 4\ndeadline = 1\nworld = "netns"')
-        done = test_netns_conditions.run(tmp_path, text)
+        done = test_system_limits.run(tmp_path, text)
         assert runs.manifest(tmp_path / "run")["outcome"] == "complete", done.stderr
         heard = {(record["node"], record["neighbor"]) for record in runs.of_kind(tmp_path / "run", "neighbor_up")}
         assert heard == links(tmp_path / "run") == AROUND

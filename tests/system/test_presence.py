@@ -17,8 +17,8 @@ from roamcast.analysis.setting import headline
 from roamcast.analysis.tally import Tally
 from roamcast.emulation import runner
 from roamcast.emulation.worlds.sim.observe import observe
+from tests.emulation.worlds.netns import test_world
 from tests.support import runs
-from tests.system import test_netns
 
 LIVES = [None, [10, 30, 40, math.inf], [0, 25], [70, 80]]  # s: always, twice, leaves early, after the run
 
@@ -87,10 +87,10 @@ def test_gps_tracks_with_elevations_come_and_go_in_the_run_its_repetition_and_it
 
 
 class TestInNamespaces:
-    pytestmark = test_netns.pytestmark
+    pytestmark = test_world.pytestmark
 
     def test_processes_run_only_while_their_host_is_present(self, tmp_path):
-        run = tomllib.loads(test_netns.CHAIN)["run"] | {"duration": 4}
+        run = tomllib.loads(test_world.CHAIN)["run"] | {"duration": 4}
         hosts = {"command": ["sh", "-c", "echo $$; exec sleep 60"], "node": True}
         lives = [None, [1, 2, 3, math.inf], [0, 2, 2.0001, 2.0002], [70, 80]]  # 2 is back before its node has ended
         path = runner.run(together(tmp_path, lives, run=run, hosts=hosts), tmp_path / "run")

@@ -32,7 +32,7 @@ from roamcast.emulation.realtime.plan import Plan, Setting
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.scheduler import Scheduler
 from roamcast.emulation.worlds.hwsim import radio
-from roamcast.emulation.worlds.mininet import loop, station
+from roamcast.emulation.worlds.mininet import real_devices, station
 from roamcast.emulation.worlds.mininet.custom import Observed
 from roamcast.emulation.worlds.mininet.drops import Drops
 from roamcast.emulation.worlds.mininet.monitors import Monitors
@@ -222,7 +222,7 @@ class Watcher:
             self._observed.end()
         for host, interface in self._setting.plan.ports.items():
             kernel.setns(self._spaces[host], kernel.CLONE_NEWNET)
-            loop.back(interface, self._home)
+            real_devices.back(interface, self._home)
 
     def files(self) -> Iterable[AppendOnlyFile]:
         return [*self._captured, *self._monitors.files.values()]

@@ -18,7 +18,7 @@ from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.realtime.plan import Interface, Plan
 from roamcast.emulation.realtime.processes import Failed, Refused, fork
 from roamcast.emulation.worlds.hwsim import radio
-from roamcast.emulation.worlds.mininet import driver, installation, loop, prompt
+from roamcast.emulation.worlds.mininet import driver, installation, prompt, real_devices
 from roamcast.emulation.worlds.mininet.wmediumd import Moves, broadcast_rate, path_loss
 from roamcast.topologies.schema.radio import UnitDiskRadio
 
@@ -69,7 +69,7 @@ def begin(plan: Plan) -> None:
         if custom and custom.script:
             plan.interfaces[host] = Interface(**answer["interface"])
     for host, interface in plan.ports.items():
-        loop.move(host, interface, plan.stations[host])
+        real_devices.move(host, interface, plan.stations[host])
 
 
 def _script(name: str) -> Channel:

@@ -9,7 +9,7 @@ from roamcast.emulation.capture.sniffer import open_ring
 from roamcast.emulation.linux import kernel, netlink
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.worlds.hwsim.radio import PATIENCE, NotJoined, await_carrier
-from roamcast.emulation.worlds.mininet import loop, monitors
+from roamcast.emulation.worlds.mininet import monitors, real_devices
 
 BLOCKS = 8  # of 256 KiB, which a host's frames wait in
 RETIRE, PORT_RETIRE = 50, 2  # ms that a frame waits there at most; where it has to go on to a device
@@ -28,7 +28,7 @@ def make(plan: Plan, host: int) -> int:
         if host not in plan.interfaces:  # a user's station may reach its access point later
             raise
     if host in plan.ports:
-        loop.switch_on(plan.ports[host])
+        real_devices.switch_on(plan.ports[host])
     elif host not in plan.interfaces:  # a user's network keeps its addresses
         address(plan, host)
     if plan.scenario.run.capture:

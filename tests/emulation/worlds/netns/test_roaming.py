@@ -8,20 +8,10 @@ import sys
 
 import pytest
 
-from roamcast.emulation.linux import kernel
-from roamcast.emulation.worlds.netns.world import FABRIC
 from tests.support import runs
+from tests.support.netns import NETNS_MARKS
 
-
-def _supported() -> str:
-    try:
-        FABRIC.check()
-    except kernel.Unsupported as error:
-        return str(error)
-    return ""
-
-
-pytestmark = [pytest.mark.skipif(bool(_supported()), reason=_supported() or "supported"), pytest.mark.real_time]
+pytestmark = NETNS_MARKS
 
 SECONDS, FROM, TO = 26, 8.0, 20.0  # s: of the run; all that is published in between must come
 BUSY = 0.3  # s that nodes are late; then neighbors seem to be gone that are not

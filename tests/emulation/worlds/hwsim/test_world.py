@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.hwsim import heard, outcomes
-from tests.hwsim.commands import CLI, roamcast
+from tests.emulation.worlds.hwsim import outcomes, reception
+from tests.support.guest import CLI, roamcast
 
 HERE = Path(__file__).parent
 ROAMCAST = shlex.join(CLI)
@@ -42,7 +42,7 @@ def test_an_ordinary_user_learns_which_unicasts_failed_once_the_driver_has_repor
 @pytest.mark.needs("ip", "iw")
 def test_a_capture_in_monitor_mode_knows_signals_and_leaves_no_interface(tmp_path):
     script = f"""
-{sys.executable} -c 'from tests.hwsim import field; field.make_radios(2)'
+{sys.executable} -c 'from tests.emulation.worlds.hwsim import field; field.make_radios(2)'
 sleep 2
 {ROAMCAST} radio up wlan0 --ibss manet --channel 1 --address 10.77.0.1/24
 ip netns add other
@@ -73,7 +73,7 @@ def test_who_heard_whom_is_what_the_radio_model_says(tmp_path):
     assert manifest["outcome"] == "complete" and manifest["world"] == "hwsim"
     assert fidelity["tap_drops"] == fidelity["tap_refused"] == fidelity["socket_drops"] == 0
     assert fidelity["valid"], fidelity["invalid_because"]
-    found = heard.compare(run)
+    found = reception.compare(run)
     print(
         f"{found.decided} receptions; {found.first} were a station's first frame, {found.lost} lost, "
         f"{found.invented} invented"

@@ -20,9 +20,7 @@ from roamcast.analysis.local import Local
 from roamcast.cli.main import main
 from roamcast.emulation.guest import GuestError, cache, machine
 from roamcast.emulation.guest.relay import Mailbox
-from roamcast.emulation.linux.kernel import Unsupported
-from roamcast.emulation.worlds.mininet import network
-from tests.hwsim.commands import CLI, NOBODY, PATIENCE, environment, ordinary_user, roamcast
+from tests.support.guest import CLI, NOBODY, PATIENCE, environment, ordinary_user, require_mininet, roamcast
 
 SCENARIO = """
 [run]
@@ -110,10 +108,7 @@ def live(folder: Path, world: str):
 @pytest.mark.parametrize("world", ["netns", "hwsim", "mininet"])
 def test_one_seed_gives_the_same_bytes_twice_and_needs_no_root(tmp_path, world):
     if world == "mininet":
-        try:
-            network.python()
-        except Unsupported:
-            pytest.skip("Mininet-WiFi is not installed")
+        require_mininet()
     first = recorded(tmp_path, world)
     with tempfile.TemporaryDirectory(suffix=" ä, b:c") as other:
         second = recorded(Path(other), world, "--watch", **ordinary_user(Path(other)))
@@ -276,3 +271,19 @@ def test_a_disk_that_fills_up_under_the_run_and_the_guest_keeps_the_records(tmp_
         assert Path("run/nodes/0.jsonl").stat().st_size and sorted(os.listdir()) == ["run", "s.toml"]
     finally:
         subprocess.run(["umount", "--lazy", tmp_path], check=True)
+
+
+@pytest.mark.wifi
+@pytest.mark.parametrize("parent", ["/tmp", "/var/tmp", "/dev/shm"])
+def test_host_commands_use_the_callers_search_paths(tmp_path, parent):
+    (tmp_path / "s.toml").write_text(PAIR.replace("3600", "3\ndeadline = 1") + '[hosts.0]\ncommand = ["greet"]\n')
+    with tempfile.TemporaryDirectory(dir=parent) as folder:
+        Path(folder, "greeting.py").write_text("import os; print(os.environ['PYTHONPATH'])")
+        Path(folder, "greet").symlink_to(tmp_path / "script")  # /dev/shm may be mounted with noexec
+        (tmp_path / "script").write_text(f"#!/bin/sh\ntouch {folder}/written 2>&-\nexec {CLI[0]} -m greeting\n")
+        (tmp_path / "script").chmod(0o755)
+        variables = environment(PATH=f"{folder}:{os.environ['PATH']}")
+        variables["PYTHONPATH"] += f":{folder}"
+        done = roamcast(tmp_path, *RUN, "--world", "netns", "--allow-commands", env=variables)
+        assert done.returncode == 0 and not Path(folder, "written").exists(), done.stderr
+    assert (tmp_path / "run/programs/0.log").read_text().strip() == variables["PYTHONPATH"]

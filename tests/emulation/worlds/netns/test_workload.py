@@ -5,8 +5,9 @@ from __future__ import annotations
 import pytest
 
 from tests.support import runs
-from tests.system.test_netns import LIMITS
-from tests.system.test_netns import pytestmark as pytestmark
+from tests.support.netns import LIMITS, NETNS_MARKS
+
+pytestmark = NETNS_MARKS
 
 SCENARIO = (
     '[run]\nduration = 6\ndeadline = 2\nworld = "netns"\n'

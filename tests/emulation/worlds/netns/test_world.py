@@ -24,34 +24,14 @@ from roamcast.emulation.linux import kernel
 from roamcast.emulation.radio import airtime
 from roamcast.emulation.realtime import probe
 from roamcast.emulation.worlds.base import WorldError
-from roamcast.emulation.worlds.netns.world import FABRIC
 from roamcast.node import schema, wire
 from roamcast.node.schema.air import AROUND, DIFS, ETHERNET_BYTES
 from roamcast.topologies.scenario import UnitDiskRadio
 from tests.support import runs
+from tests.support.netns import CHAIN, LIMITS, NETNS_MARKS, PATIENCE, environment, family, going, supervisor, until
 
-PATIENCE = 300.0  # s
 LATE = 0.2  # s: later than that and it is the machine that a run shows
 TCP_BYTES = 20 + 32  # of the headers of IPv4 and TCP, with its time stamps
-# the machine may be busy
-LIMITS = "[run.fidelity]\nmedium = 60\nnodes = 60\npositions = 60\nhost = 60\nstall = 60\ndropped = 1\n"
-CHAIN = (
-    """
-[run]
-duration = 5
-deadline = 2
-world = "netns"
-"""
-    + LIMITS
-    + """
-[mobility]
-model = "static"
-positions = [[0, 0], [100, 0], [200, 0]]
-[node]
-hello_interval = 0.2
-leader_interval = 0.3
-"""
-)
 FLOW = """
 [[workload.subscribe]]
 hosts = [2]
@@ -65,53 +45,7 @@ event = { kind = "temp", value = 35 }
 """
 
 
-def _supported() -> str:
-    try:
-        FABRIC.check()
-    except kernel.Unsupported as error:
-        return str(error)
-    return ""
-
-
-pytestmark = [pytest.mark.skipif(bool(_supported()), reason=_supported() or "supported"), pytest.mark.real_time]
-
-
-def environment() -> dict[str, str]:
-    return {**os.environ, "PYTHONPATH": f"{runs.ROOT}/src:{runs.ROOT}"}
-
-
-@contextlib.contextmanager
-def going(scenario: Path, out: Path, *more: str):
-    """`roamcast run` of a scenario in a process of its own, once its run has begun."""
-    command = [
-        sys.executable,
-        "-P",
-        "-m",
-        "roamcast.cli",
-        "run",
-        str(scenario),
-        "--out",
-        str(out),
-        "--no-analysis",
-        *more,
-    ]
-    process = subprocess.Popen(command, env=environment(), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
-    try:
-        until(lambda: (out / "live.json").exists() or process.poll() is not None, "the run does not begin")
-        assert process.poll() is None, process.communicate()
-        yield process
-    finally:
-        process.kill()
-        process.communicate()
-
-
-def until(condition, what: str):
-    end = time.monotonic() + PATIENCE
-    while time.monotonic() < end:
-        if value := condition():
-            return value
-        time.sleep(0.02)
-    raise AssertionError(f"in {PATIENCE:g} s: {what}")
+pytestmark = NETNS_MARKS
 
 
 def command(*words: str) -> subprocess.CompletedProcess:
@@ -122,20 +56,6 @@ def command(*words: str) -> subprocess.CompletedProcess:
         text=True,
         timeout=PATIENCE,
     )
-
-
-def supervisor(out: Path) -> int:
-    return json.loads((out / "live.json").read_text())["pid"]
-
-
-def family(pid: int) -> dict[int, str]:
-    """All processes of a supervisor's pid namespace, with their pid and their network namespace."""
-    space, found = os.readlink(f"/proc/{pid}/ns/pid"), {}
-    for entry in Path("/proc").glob("[0-9]*"):
-        with contextlib.suppress(OSError):
-            if os.readlink(entry / "ns/pid") == space:
-                found[int(entry.name)] = os.readlink(entry / "ns/net")
-    return found
 
 
 def medium_of(out: Path) -> int:

@@ -20,8 +20,8 @@ from roamcast.node import wire
 from roamcast.node.ids import Peer
 from roamcast.node.settings import Settings
 from roamcast.node.shell.radio import Radio
-from tests.hwsim import field
-from tests.hwsim.commands import NOBODY
+from tests.emulation.worlds.hwsim import field
+from tests.support.guest import NOBODY
 
 THERE, DEAF = 1, 2
 ETHERNET = {THERE: "02:00:00:00:01:00", DEAF: "02:00:00:00:02:00"}

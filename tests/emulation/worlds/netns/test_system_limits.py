@@ -16,7 +16,9 @@ import pytest
 from roamcast.emulation.linux import kernel
 from roamcast.emulation.realtime import processes
 from tests.support import runs
-from tests.system.test_netns import CHAIN, PATIENCE, environment, pytestmark  # noqa: F401 (skips where netns cannot be)
+from tests.support.netns import CHAIN, NETNS_MARKS, PATIENCE, environment
+
+pytestmark = NETNS_MARKS
 
 SHORT = CHAIN.replace("duration = 5", "duration = 3").replace("deadline = 2", "deadline = 1")
 ROOT_OF_OWN = ["unshare", "--user", "--map-root-user", "--mount"]  # may mount and limit what is its own

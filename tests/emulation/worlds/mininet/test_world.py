@@ -14,13 +14,13 @@ import pytest
 
 from roamcast.emulation import addresses
 from roamcast.emulation.capture import pcap
-from roamcast.emulation.linux import kernel
 from roamcast.emulation.radio.propagation import Locator
+from roamcast.emulation.worlds.hwsim import radio
 from roamcast.emulation.worlds.mininet import network
 from roamcast.node import wire
 from roamcast.topologies import load
+from tests.emulation.worlds.netns.test_real_devices import device, node, publish
 from tests.support import runs
-from tests.system.test_port import device, node, publish
 
 PATIENCE = 300.0  # s: a station takes seconds to make on a slow machine
 RANGE = 150.0
@@ -64,11 +64,7 @@ PUBLISH = '[[workload.publish]]\nhosts = [2]\nevent = { kind = "temp" }\nat = 2\
 
 
 def _why_not() -> str:
-    try:
-        network.check()
-    except kernel.Unsupported as error:
-        return f"Mininet-WiFi cannot be tried here: {error}"
-    return ""
+    return "needs Mininet-WiFi, root and mac80211_hwsim" if radio.missing() or network.missing() else ""
 
 
 pytestmark = [pytest.mark.skipif(bool(_why_not()), reason=_why_not() or "it can"), pytest.mark.real_time]

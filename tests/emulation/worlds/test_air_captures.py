@@ -19,14 +19,12 @@ from roamcast.analysis.findings import findings
 from roamcast.analysis.frames import capture, table
 from roamcast.analysis.local import Local
 from roamcast.emulation import addresses
-from roamcast.emulation.linux.kernel import Unsupported
 from roamcast.emulation.radio.medium import propagation_of
-from roamcast.emulation.worlds.mininet import network
 from tests.support import runs
+from tests.support.guest import environment, require_mininet
 from tests.system.test_presence import times
 
 pytestmark = pytest.mark.wifi
-ROOT = Path(__file__).resolve().parents[2]
 DURATION = 20  # s
 WAYS = [  # host 1 drives out of range, and host 2 comes late and takes a break
     mobility.Trajectory([0], [[0, 0]]),
@@ -56,13 +54,12 @@ def scenario(folder: Path, world: str, **run: object) -> Path:
 
 def run_in(folder: Path, world: str, **run: object) -> Path:
     if world == "mininet":
-        try:
-            network.python()
-        except Unsupported:
-            pytest.skip("needs Mininet-WiFi")
+        require_mininet()
     words = ["--virtual-time", "--allow-commands", "--no-analysis", "--out", folder / "run"]
     subprocess.run(
-        [sys.executable, "-m", "roamcast.cli", "run", scenario(folder, world, **run), *words], cwd=ROOT, check=True
+        [sys.executable, "-m", "roamcast.cli", "run", scenario(folder, world, **run), *words],
+        env=environment(),
+        check=True,
     )
     return folder / "run"
 

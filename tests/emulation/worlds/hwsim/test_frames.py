@@ -1,12 +1,9 @@
-"""The hwsim world without hwsim: its messages by the kernel's headers, its medium in virtual time, its absence told."""
+"""802.11 frames: hwsim's netlink messages, transmission reports and captures."""
 
 from __future__ import annotations
 
-import os
 import struct
-import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 from hypothesis import given
@@ -24,13 +21,10 @@ from roamcast.emulation.worlds.hwsim import frames, radio
 from roamcast.emulation.worlds.hwsim.ends import RadioFrame
 from roamcast.topologies.scenario import LogDistanceRadio, RadioLink, UnitDiskRadio
 from tests.emulation.air import line, standing
-from tests.emulation.spaces import elsewhere
 
 FAMILY = 30
-PATIENCE = 300.0  # s
 
 
-# ---- netlink as the kernel packs it --------------------------------------------------------------
 def attribute(kind: int, value: bytes) -> bytes:
     """struct nlattr, include/uapi/linux/netlink.h."""
     return struct.pack("=HH", 4 + len(value), kind) + value + bytes(-len(value) % 4)
@@ -170,7 +164,6 @@ def test_generic_netlink_of_this_kernel_answers():
             genetlink.family(control, "no such family")
 
 
-# ---- the medium ----------------------------------------------------------------------------------
 class Radios:
     """`told`: (time, sender, cookie, tries, acknowledged); `got`: (receiver, frame, signal)."""
 
@@ -251,7 +244,6 @@ def test_signals_are_those_of_the_model():
     assert [signal for _, _, signal in plain.got] == [-50]
 
 
-# ---- captures ------------------------------------------------------------------------------------
 @given(st.sampled_from(frames.RATES), st.sampled_from((2412, 5180)), st.none() | st.integers(-200, 200))
 def test_the_radiotap_header_is_read_by_scapy(rate, frequency, signal):
     seen = RadioTap(radiotap.header(rate, frequency, signal) + data_frame(0, 1))
@@ -279,74 +271,3 @@ def test_frames_of_other_worlds_stay_as_they_are(tmp_path):
     captures.sent(Frame(0, None, b"x"), 0.0)
     captures.flush()
     assert (tmp_path / "0.pcap").read_bytes()[20:24] == struct.pack("<I", 1)
-
-
-# ---- bad input -----------------------------------------------------------------------------------
-@pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to make a network namespace")
-def test_a_radio_that_never_joins_is_told():
-    said = elsewhere(lambda: radio.await_carrier("lo", 0.1))  # down, as it is in a new namespace
-    assert said.startswith("NotJoined: its radio lo did not join the ad hoc network in 0.1 s") and "netns" in said
-    radio.await_carrier("lo", 0.1)
-
-
-absent = pytest.mark.skipif(radio._there(), reason="mac80211_hwsim is loaded here")
-
-
-def started(tmp_path: Path, modprobe: str | None) -> subprocess.CompletedProcess:
-    """`roamcast run --world hwsim` where modprobe is this script, or is not there."""
-    scenario = tmp_path / "two.toml"
-    scenario.write_text(
-        '[run]\nduration = 1\ndeadline = 0.1\n[mobility]\nmodel = "static"\npositions = [[0, 0], [9, 0]]\n'
-    )
-    folder = tmp_path / "bin"
-    folder.mkdir()
-    if modprobe is not None:
-        (folder / "modprobe").write_text(modprobe)
-        (folder / "modprobe").chmod(0o755)
-    code = (
-        "import sys; from roamcast.emulation.worlds.hwsim import radio; import shutil; which = shutil.which\n"
-        f"shutil.which = lambda name, path=None: which(name, path={str(folder)!r})\n"
-        "from roamcast.cli.main import main; sys.exit(main(sys.argv[1:]))"
-    )
-    return subprocess.run(
-        [
-            sys.executable,
-            "-P",
-            "-c",
-            code,
-            "run",
-            str(scenario),
-            "--world",
-            "hwsim",
-            "--no-analysis",
-            "--out",
-            str(tmp_path / "run"),
-        ],
-        capture_output=True,
-        text=True,
-        timeout=PATIENCE,
-        env={**os.environ, "PYTHONPATH": str(Path(__file__).resolve().parents[2]), "XDG_CACHE_HOME": str(tmp_path)},
-    )
-
-
-@absent
-@pytest.mark.skipif(os.geteuid() != 0, reason="an ordinary user is told to load the module")
-@pytest.mark.parametrize(
-    ("modprobe", "sign"),
-    [
-        (None, "there is no modprobe; install kmod"),
-        (
-            "#!/bin/sh\necho 'modprobe: FATAL: Module mac80211_hwsim not found.' >&2\nexit 1\n",
-            f"this kernel ({os.uname().release}) has no mac80211_hwsim (FATAL: Module mac80211_hwsim not found.",
-        ),
-        ("#!/bin/sh\nexit 0\n", "is loaded but does not answer"),
-    ],
-)
-def test_a_kernel_without_the_module_is_one_sentence_that_names_netns(tmp_path, modprobe, sign):
-    done = started(tmp_path, modprobe)
-    assert done.returncode == 2 and not (tmp_path / "run").exists()
-    said = [
-        text for text in done.stderr.splitlines() if not text.startswith(("roamcast: note:", "roamcast: expected load"))
-    ]
-    assert len(said) == 1 and sign in said[0] and said[0].endswith("use --world netns")
-    assert "`roamcast guest build`" in said[0]

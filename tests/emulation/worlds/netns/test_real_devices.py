@@ -56,11 +56,7 @@ filter = 'kind = "temp"'
 def _supported() -> str:
     if os.geteuid() != 0:
         return "needs root, for an interface of this machine"
-    try:
-        FABRIC.check()
-    except kernel.Unsupported as error:
-        return str(error)
-    return ""
+    return "; ".join(FABRIC.missing())
 
 
 pytestmark = [

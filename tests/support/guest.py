@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from roamcast.emulation.guest import cache
+from roamcast.emulation.worlds.mininet import installation
 
 CLI = (sys.executable, "-P", "-m", "roamcast.cli")
 ROOT = Path(__file__).resolve().parents[2]
@@ -20,7 +21,16 @@ NOBODY = 65534
 
 
 def environment(**more: str) -> dict[str, str]:
-    return {**os.environ, "PYTHONPATH": f"{ROOT}/src:{ROOT}", **more}
+    path = f"{ROOT}/src:{ROOT}:{os.environ.get('PYTHONPATH', '')}".rstrip(":")
+    return {**os.environ, "PYTHONPATH": path, **more}
+
+
+def require_mininet() -> str:
+    """Return the interpreter that has Mininet-WiFi, or skip the test."""
+    python, absent = installation.find_python(Path.cwd())
+    if "mn_wifi" in absent:
+        pytest.skip("Mininet-WiFi is not installed")
+    return python
 
 
 def roamcast(folder: Path, *words: object, **options: Any) -> subprocess.CompletedProcess[str]:

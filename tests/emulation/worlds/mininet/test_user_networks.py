@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import os
 import subprocess
 from pathlib import Path
 
@@ -14,12 +13,11 @@ from roamcast import topologies
 from roamcast.analysis.findings import Findings, findings
 from roamcast.analysis.local import Local
 from roamcast.analysis.run import read
-from roamcast.emulation.linux import kernel
-from roamcast.emulation.worlds.mininet import driver, network
+from roamcast.emulation.worlds.mininet import driver
 from tests.support import runs
+from tests.support.guest import CLI, environment, require_mininet
 
 pytestmark = pytest.mark.wifi
-ROAMCAST = str(runs.ROOT / "roamcast")
 SCENARIO = """
 run = { duration = 14, warm_up = 5, grace = 1, deadline = 1, world = "mininet" }
 mobility = { model = "static", positions = [[0, 0], [40, 0], [80, 0]] }
@@ -43,24 +41,18 @@ CHAIN = {(0, 1), (1, 2)}
 
 @pytest.fixture(autouse=True)
 def python() -> str:
-    try:
-        return network.python()
-    except kernel.Unsupported:
-        pytest.skip("Mininet-WiFi is not installed")
+    return require_mininet()
 
 
 def start(folder: Path, *command: str, typed: str = "") -> subprocess.CompletedProcess:
-    environment = {**os.environ, "PYTHONPATH": f"{runs.ROOT}/src:{runs.ROOT}", "MPLBACKEND": "Agg"}
     return subprocess.run(
-        command, cwd=folder, env=environment, input=typed, text=True, capture_output=True, timeout=600
+        command, cwd=folder, env=environment(MPLBACKEND="Agg"), input=typed, text=True, capture_output=True, timeout=600
     )
 
 
 def run(folder: Path, *options: str, typed: str = "") -> subprocess.CompletedProcess:
     scenario = str(runs.scenario_file(folder, SCENARIO))
-    return start(
-        folder, ROAMCAST, "run", scenario, "--virtual-time", "--no-analysis", "--out=run", *options, typed=typed
-    )
+    return start(folder, *CLI, "run", scenario, "--virtual-time", "--no-analysis", "--out=run", *options, typed=typed)
 
 
 def run_topology(folder: Path, body: str, options: str = "{}") -> subprocess.CompletedProcess:
@@ -203,7 +195,7 @@ adhoc.topology([])
 def test_nodes_attach_to_the_stock_ad_hoc_example_one_run_at_a_time(tmp_path, python):
     runs.scenario_file(tmp_path, SCENARIO.replace("duration = 14", "duration = 24").replace("[2]", '["sta3"]'))
     (tmp_path / "example.py").write_text(EXAMPLE)
-    done = start(tmp_path, ROAMCAST, "guest", "run", "--", python, "example.py")
+    done = start(tmp_path, *CLI, "guest", "run", "--", python, "example.py")
     found, said = analysed(tmp_path, done), done.stdout + done.stderr
     assert contacts(found) == CHAIN and list(found.run.hosts.values()) == ["sta1", "sta2", "sta3"]
     assert 0.1 < found.numbers["bound"] < 0.9

@@ -1,30 +1,27 @@
-"""The guest without a kernel: downloads, failed builds, refusals and the relay. tests/hwsim boots real ones."""
+"""Building and starting the guest, without a real kernel."""
 
 from __future__ import annotations
 
 import fcntl
-import hashlib
-import http.server
 import os
 import platform
 import socket
 import subprocess
 import sys
-import threading
+import tarfile
 from pathlib import Path
 
 import pytest
 
 from roamcast import topologies
 from roamcast.cli.main import main
-from roamcast.emulation.guest import GuestError, cache, machine, packages, relay, session, uml
-from roamcast.emulation.guest.relay import Mailbox
+from roamcast.emulation.guest import cache, machine, packages, session, uml
 from roamcast.emulation.guest.world import GuestRun
 from roamcast.emulation.realtime.live import NotLive
 from roamcast.emulation.rundir import RunDirectory
 from roamcast.emulation.worlds.base import Refusal
+from roamcast.emulation.worlds.mininet import installation
 
-CONTENT = bytes(range(251)) * 10_000
 PAIR = '[run]\nduration = 60\n[mobility]\nmodel = "static"\npositions = [[0, 0], [9, 0]]\n'
 RUN = ("run", "s.toml", "--virtual-time", "--no-analysis", "--out", "run", "--world", "netns")
 COMMAND = ("guest", "run", "true")
@@ -34,7 +31,8 @@ x86 = pytest.mark.skipif(platform.machine() != "x86_64", reason="the guest needs
 @pytest.fixture(autouse=True)
 def empty_cache(tmp_path, monkeypatch):
     """Nothing is built, and the kernel's source is out of reach."""
-    monkeypatch.setattr(packages, "sources", lambda package: ["http://127.0.0.1:1/source.deb"])
+    monkeypatch.setattr(packages, "_apt", lambda *_: "'http://127.0.0.1:1/source.deb' source.deb 9 SHA256:00")
+    monkeypatch.setattr(installation, "missing", list)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     monkeypatch.setenv("no_proxy", "127.0.0.1")
     monkeypatch.delenv(cache.CHOICE, raising=False)
@@ -46,72 +44,31 @@ def empty_cache(tmp_path, monkeypatch):
 def refused(capsys):
     def sentence(*words: str) -> str:
         assert main(words) == 2
-        return capsys.readouterr().err.splitlines()[-1]
+        return capsys.readouterr().err
 
     return sentence
 
 
-class Mirror(http.server.BaseHTTPRequestHandler):
-    """/half hangs up after half of CONTENT, and /plain ignores ranges."""
-
-    def do_GET(self) -> None:
-        start = int(self.headers.get("Range", "0").strip("bytes=-")) if self.path == "/half" else 0
-        self.send_response(404 if self.path == "/gone" else 206 if start else 200)
-        self.end_headers()
-        self.wfile.write({"/half": CONTENT[start:][: len(CONTENT) // 2], "/plain": CONTENT, "/gone": b""}[self.path])
-
-
-@pytest.fixture
-def download(tmp_path):
-    def fetch(*names: str, content: bytes = CONTENT) -> bytes:
-        urls = tuple(f"http://127.0.0.1:{server.server_port}/{name}" for name in names)
-        package = packages.Package(names[0], len(content), hashlib.sha256(content).hexdigest())
-        packages.download(package, list(urls), tmp_path, lambda what, share: None)
-        return Path(package.name).read_bytes()
-
-    with http.server.HTTPServer(("127.0.0.1", 0), Mirror) as server:
-        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
-        yield fetch
-        server.shutdown()
-
-
-def test_a_download_continues_where_it_broke_off(download):
-    with pytest.raises(GuestError, match="closed early"):
-        download("half")
-    assert download("half") == CONTENT
-
-
-@pytest.mark.parametrize("first", ["gone", "half"])
-def test_a_download_falls_back_to_the_next_address(download, first):
-    assert download(first, "plain") == CONTENT
-
-
-def test_a_download_with_the_wrong_checksum_is_deleted(download):
-    with pytest.raises(GuestError, match="found SHA-256"):
-        download("plain", content=CONTENT[::-1])
-    assert not Path("plain").exists()
-
-
 @x86
 def test_a_build_without_a_compiler_suggests_qemu(refused, monkeypatch):
-    monkeypatch.setenv("PATH", "/nowhere")
+    monkeypatch.setattr(cache.programs, "which", lambda program: None)
     said = refused("guest", "build")
     assert "apt install gcc make" in said and "--qemu" in said and not cache.root().exists()
 
 
 @x86
-@pytest.mark.parametrize(("room", "sign"), [(10**18, "free some space"), (0, "check the network")])
-def test_a_build_without_room_or_network_leaves_nothing(refused, monkeypatch, room, sign):
+@pytest.mark.parametrize(("space", "sign"), [(10**18, "free some space"), (0, "check the network")])
+def test_a_build_without_space_or_network_leaves_nothing(refused, monkeypatch, space, sign):
     monkeypatch.setattr(uml, "TOOLS", {})
-    monkeypatch.setattr(uml, "ROOM", room)
-    assert sign in refused("guest", "build") and not any(cache.root().iterdir())
+    monkeypatch.setattr(uml, "DISK_SPACE", space)
+    assert sign in refused("guest", "build") and not any(cache.root().glob("*"))
 
 
 @x86
 @pytest.mark.needs("make")
 def test_a_failed_build_names_its_error_and_the_next_one_continues(refused, monkeypatch):
     """A makefile of a few lines takes the place of the kernel's source."""
-    for name, value in {"TOOLS": {}, "PACKAGES": (), "ROOM": 0}.items():
+    for name, value in {"TOOLS": {}, "downloads": list, "DISK_SPACE": 0}.items():
         monkeypatch.setattr(uml, name, value)
     tree = cache.folder(uml).with_suffix(".unfinished") / "source"
     (tree / uml.ENTROPY[0]).parent.mkdir(parents=True)
@@ -198,34 +155,15 @@ def test_a_folder_that_cannot_hold_the_sockets_is_refused(tmp_path):
         run.run(directory)
 
 
-def test_the_relay_carries_more_than_its_window_and_answers_after_a_half_close(tmp_path):
-    (client, near), (far, server) = socket.socketpair(), socket.socketpair()
-    threads = [threading.Thread(target=lambda: (client.sendall(CONTENT), client.shutdown(socket.SHUT_WR)))]
-    for end, names in ((near, "ab"), (far, "ba")):
-        boxes = [Mailbox(tmp_path, name) for name in names]
-        threads.append(threading.Thread(target=relay.carry, args=(end, *boxes, threading.Event())))
-    for thread in threads:
-        thread.start()
-    with server, server.makefile("rb") as request:
-        assert request.read() == CONTENT and len(CONTENT) > relay.CHUNK * relay.WINDOW
-        server.sendall(b"done")
-    with client, client.makefile("rb") as answer:
-        assert answer.read() == b"done"
-    for thread in threads:
-        thread.join()
-    assert os.listdir() == ["s.toml"]
-
-
-def test_without_a_mirror_the_user_supplies_the_package_and_it_is_verified(tmp_path):
-    package = packages.Package("p/source.deb", 4, hashlib.sha256(b"good").hexdigest())
-
-    def download() -> None:
-        packages.download(package, [], tmp_path, lambda what, share: None)
-
-    with pytest.raises(GuestError, match=r"no Debian mirror.*snapshot archive"):
-        download()
-    (tmp_path / "source.deb").write_bytes(b"evil")
-    with pytest.raises(GuestError, match="found SHA-256"):
-        download()
-    (tmp_path / "source.deb").write_bytes(b"good")
-    download()
+@x86
+@pytest.mark.needs("make")
+def test_a_build_accepts_a_tarball_of_the_tested_series_only(refused, monkeypatch):
+    monkeypatch.setattr(uml, "TOOLS", {})
+    monkeypatch.setattr(uml, "DISK_SPACE", 0)
+    Path("Makefile").write_text("allnoconfig:\n\tcp wanted.config .config\nlinux:\n\ttouch linux\n")
+    for version in ("6.12.1", "6.1.200"):
+        with tarfile.open(f"linux-{version}.tar.gz", "w:gz") as tarball:
+            for name in ("Makefile", uml.ENTROPY[0]):
+                tarball.add("Makefile", f"linux-{version}/{name}")
+    assert "no source tarball of Linux 6.1" in refused("guest", "build", "--source", "linux-6.12.1.tar.gz")
+    assert main(["guest", "build", "--source", "linux-6.1.200.tar.gz"]) == 0 and cache.is_built(uml)

@@ -1,0 +1,85 @@
+"""`doctor`, `run` and `guest build` report all missing prerequisites at once."""
+
+from __future__ import annotations
+
+import platform
+import venv
+from pathlib import Path
+
+import pytest
+
+from roamcast.cli.commands import doctor
+from roamcast.emulation import worlds
+from roamcast.emulation.guest import cache, uml
+from roamcast.emulation.linux import programs
+from roamcast.emulation.worlds.mininet import installation
+from tests.support import runs
+from tests.support.command import here
+
+pytestmark = pytest.mark.skipif(platform.machine() != "x86_64", reason="the guest needs x86-64")
+DOCTOR = ("doctor", "mininet", "--virtual-time")
+
+
+@pytest.fixture(autouse=True)
+def bare_machine(tmp_path, monkeypatch):
+    """No guest, and only the programs and modules in the relative folders bin and lib."""
+    venv.create(tmp_path / "python", symlinks=True)
+    monkeypatch.setattr("sys.executable", str(tmp_path / "python/bin/python3"))
+    monkeypatch.setattr(programs, "SYSTEM_PATH", ())
+    monkeypatch.setattr("roamcast.analysis.machine.check", lambda: None)
+    for name, value in {"PATH": "bin", "PYTHONPATH": "lib", "XDG_CACHE_HOME": str(tmp_path), cache.CHOICE: ""}.items():
+        monkeypatch.setenv(name, value)
+
+
+def install(path: Path, text: str = "") -> None:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(text)
+    path.chmod(0o755)
+
+
+def test_the_overview_covers_every_world(tmp_path):
+    done = here("doctor", cwd=tmp_path)
+    assert set(doctor.WORLDS) == set(worlds.WORLDS) and done.returncode == 0
+    assert done.stdout.startswith("sim: ready\n") and all(f"\n{name}" in done.stdout for name in doctor.WORLDS[1:])
+
+
+def test_doctor_run_and_build_list_the_same_problems(tmp_path):
+    done = here(*DOCTOR, cwd=tmp_path)
+    assert done.returncode == 1
+    for fix in ("vagrant up", installation.UPSTREAM, "install.sh -Wln", "install iw rfkill", "install gcc", "--source"):
+        assert fix in done.stdout
+    problems = [line.removeprefix("  - ") for line in done.stdout.splitlines() if line.startswith("  - ")]
+    run = here("run", runs.LIBRARY / "chain-5.toml", "--world=mininet", "--virtual-time", "--no-analysis", cwd=tmp_path)
+    build = here("guest", "build", cwd=tmp_path)
+    assert run.returncode == build.returncode == 2 and not (tmp_path / "runs").exists()
+    assert all(problem in run.stderr for problem in problems)
+    assert all(problem in build.stderr for problem in problems if "build the guest once" not in problem)
+
+
+def test_an_installation_on_the_callers_search_paths_is_ready(tmp_path):
+    cache.folder(uml).mkdir(parents=True)
+    install(tmp_path / "lib/mn_wifi/net.py")
+    for program in (*installation.INSTALLER_OPTIONS, *installation.DEBIAN_PACKAGES):
+        install(tmp_path / "bin" / program)
+    done = here(*DOCTOR, cwd=tmp_path)
+    assert done.returncode == 0, done.stdout
+
+
+def test_missing_modules_and_an_old_mininet_are_listed_together(tmp_path):
+    install(tmp_path / "lib/mn_wifi/net.py", "import bitstring, FlightRadar24")
+    install(tmp_path / "lib/mininet/util.py")
+    output = here(*DOCTOR, cwd=tmp_path).stdout
+    assert "bitstring" in output and "'FlightRadarAPI<1.6'" in output and "newer than 2.3.0" in output
+
+
+def test_any_other_import_error_is_quoted(tmp_path):
+    install(tmp_path / "lib/mn_wifi/net.py", "raise ValueError('broken')")
+    for module in ("mininet/util", *installation.REQUIREMENTS):
+        install(tmp_path / f"lib/{module}.py", "fmtBps = None")
+    assert "cannot import Mininet-WiFi (ValueError: broken)" in here(*DOCTOR, cwd=tmp_path).stdout
+
+
+def test_another_python_on_the_path_is_used(tmp_path):
+    venv.create(tmp_path, symlinks=True)
+    install(next(tmp_path.glob("lib/*/site-packages")) / "mn_wifi/net.py")
+    assert installation.find_python(tmp_path)[0] == str(tmp_path / "bin/python3")

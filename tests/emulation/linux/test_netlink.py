@@ -1,0 +1,20 @@
+"""Batching of rtnetlink messages."""
+
+from __future__ import annotations
+
+import struct
+
+from roamcast.emulation.linux import netlink
+
+
+def test_messages_for_the_kernel_are_cut_between_messages():
+    whole = netlink.permanent_neighbors(500)
+    pieces = list(netlink._pieces(whole))
+    assert len(pieces) > 1 and sum(map(len, pieces)) == len(whole)
+    for piece in pieces:
+        at, flags = 0, 0
+        while at < len(piece):
+            assert not flags & netlink.ACKNOWLEDGE
+            length, _, flags = struct.unpack_from("=IHH", piece, at)
+            at += length
+        assert at == len(piece) and flags & netlink.ACKNOWLEDGE

@@ -1,0 +1,13 @@
+"""Channels between the processes of a run."""
+
+from __future__ import annotations
+
+from roamcast.emulation.realtime.ipc import Channel
+
+
+def test_what_was_said_before_an_end_is_heard():
+    here, there = Channel.pair()
+    here.send({"unread": 1})
+    there.send({"last": 2})
+    there.close()
+    assert here.receive() == {"last": 2} and here.receive() is None and here.send({}) is False

@@ -1,0 +1,20 @@
+"""The `roamcast` command with wired_stations.py in place of Mininet-WiFi."""
+
+from __future__ import annotations
+
+import dataclasses
+import sys
+from pathlib import Path
+
+from roamcast.cli.main import main
+from roamcast.emulation.realtime.launcher import RealTimeWorld
+from roamcast.emulation.worlds.hwsim import radio
+from roamcast.emulation.worlds.mininet import installation, network, world
+
+radio.load_module = lambda: None  # or the run would move into the guest
+installation.find_python = lambda cwd: (sys.executable, [])
+network.DRIVER = Path(__file__).with_name("wired_stations.py")
+world.WORLD = RealTimeWorld(dataclasses.replace(world.FABRIC, missing=list))
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

@@ -1,0 +1,122 @@
+"""Scenarios and helpers for runs in the world netns."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pytest
+
+from roamcast.emulation.worlds.netns.world import FABRIC
+from tests.support import runs
+
+PATIENCE = 300.0  # s
+# the machine may be busy
+LIMITS = "[run.fidelity]\nmedium = 60\nnodes = 60\npositions = 60\nhost = 60\nstall = 60\ndropped = 1\n"
+CHAIN = (
+    """
+[run]
+duration = 5
+deadline = 2
+world = "netns"
+"""
+    + LIMITS
+    + """
+[mobility]
+model = "static"
+positions = [[0, 0], [100, 0], [200, 0]]
+[node]
+hello_interval = 0.2
+leader_interval = 0.3
+"""
+)
+_MISSING = FABRIC.missing()
+needs_netns = pytest.mark.skipif(bool(_MISSING), reason="; ".join(_MISSING))
+NETNS_MARKS = [needs_netns, pytest.mark.real_time]
+CLIQUE = """
+[run]
+duration = {duration}
+deadline = 2
+world = "netns"
+{limits}
+[mobility]
+model = "static"
+positions = [[0, 0], [50, 0], [0, 50], [50, 50], [25, 25], [25, 0]]
+[node]
+hello_interval = 0.2
+leader_interval = 0.3
+[[workload.subscribe]]
+filter = 'kind = "temp"'
+[[workload.publish]]
+hosts = [0]
+at = 1
+every = 0.2
+event = {{ kind = "temp", value = 35 }}
+"""
+
+
+def clique(folder: Path, commands: dict[int, str], more: str = "", duration: int = 8, limits: str = LIMITS) -> Path:
+    """Write a scenario of six hosts in mutual range, which run these shell commands."""
+    does = "".join(f'[hosts.{host}]\ncommand = ["sh", "-c", "{text}"]\n' for host, text in commands.items())
+    return runs.scenario_file(folder, CLIQUE.format(duration=duration, limits=limits) + does + more)
+
+
+def deliveries(directory: Path, host: int, after: float) -> int:
+    return sum(record["node"] == host and record["t"] > after for record in runs.of_kind(directory, "delivered"))
+
+
+def environment() -> dict[str, str]:
+    return {**os.environ, "PYTHONPATH": f"{runs.ROOT}/src:{runs.ROOT}"}
+
+
+@contextlib.contextmanager
+def going(scenario: Path, out: Path, *more: str):
+    """`roamcast run` of a scenario in a process of its own, once its run has begun."""
+    command = [
+        sys.executable,
+        "-P",
+        "-m",
+        "roamcast.cli",
+        "run",
+        str(scenario),
+        "--out",
+        str(out),
+        "--no-analysis",
+        *more,
+    ]
+    process = subprocess.Popen(command, env=environment(), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    try:
+        until(lambda: (out / "live.json").exists() or process.poll() is not None, "the run does not begin")
+        assert process.poll() is None, process.communicate()
+        yield process
+    finally:
+        process.kill()
+        process.communicate()
+
+
+def until(condition, what: str):
+    end = time.monotonic() + PATIENCE
+    while time.monotonic() < end:
+        if value := condition():
+            return value
+        time.sleep(0.02)
+    raise AssertionError(f"in {PATIENCE:g} s: {what}")
+
+
+def supervisor(out: Path) -> int:
+    return json.loads((out / "live.json").read_text())["pid"]
+
+
+def family(pid: int) -> dict[int, str]:
+    """All processes of a supervisor's pid namespace, with their pid and their network namespace."""
+    space, found = os.readlink(f"/proc/{pid}/ns/pid"), {}
+    for entry in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            if os.readlink(entry / "ns/pid") == space:
+                found[int(entry.name)] = os.readlink(entry / "ns/net")
+    return found
