@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.notes import merge
 
 if TYPE_CHECKING:
     from roamcast.analysis.run import Run
@@ -52,9 +53,6 @@ def analyse(
 
     check_master(master)
     machine.check()
-    for run in read:
-        for note in runs.version_notes(run, version):
-            say(note)
     say(f"Analysing {f'{len(paths)} runs ' if len(paths) > 1 else ''}(Spark) ...")
     started = begin(master)
     from roamcast.analysis.findings import findings
@@ -74,7 +72,7 @@ def analyse(
             reports.append(write(found, single))
         numbers.append(found.numbers)
         invalid += [f"{run.path.name}: {reason}" if len(read) > 1 else reason for reason in found.run.invalid_because]
-        notes += found.notes if len(read) == 1 else [f"{run.path.name}: {note}" for note in found.notes]
+        notes.append((run.path.name, found.notes))
     seeds = [run.seed for run in read]
     whole = (
         single.title
@@ -84,7 +82,7 @@ def analyse(
             f"{', '.join(map(str, seeds))}) with 95% confidence intervals"
         )
     )
-    return Summary(whole, numbers, about + notes, reports, seeds, invalid)
+    return Summary(whole, numbers, about + merge(notes), reports, seeds, invalid)
 
 
 def prepare(master: str | None = None) -> None:

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.notes import Info
 
 
 def notes(path: Path, manifest: dict[str, Any]) -> list[str]:
@@ -24,10 +25,12 @@ def notes(path: Path, manifest: dict[str, Any]) -> list[str]:
     loose = _nodes(c for c in placed if c.get("by") != "one way" and c.get("wrong") is None)
     said = []
     if len(clocks) > 1 and all(clock.get("by") in ("reference", "machine") for clock in clocks):
-        said.append("all nodes ran on one machine and share its clock")
+        said.append(Info("all nodes ran on one machine and share its clock"))
     elif len(wrong) > 1:
         apart = sum(sorted(wrong)[-2:])  # two clocks may err in opposite directions
-        said.append(f"the nodes' clocks agree to {1000 * apart:.1f} ms or better; latencies are only that accurate")
+        said.append(
+            Info(f"the nodes' clocks agree to {1000 * apart:.1f} ms or better; latencies are only that accurate")
+        )
     if late:
         said.append(
             f"the clocks of nodes {late} were aligned by one-way traffic only: they are late by its "

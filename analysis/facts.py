@@ -138,6 +138,15 @@ class Healing(NamedTuple):
     bound: float  # nan if the strategy has none
 
 
+class Protocol(NamedTuple):
+    """Counts of events that occur in normal operation."""
+
+    links_abandoned: int
+    tables_repaired: int
+    order_given_up: int
+    fragments: int
+
+
 class Repairs(NamedTuple):
     joined: int  # repairs that ended by joining
 

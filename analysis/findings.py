@@ -210,7 +210,7 @@ def _all_notes(whole: Findings, cut: pd.DataFrame, of_captures: list[str]) -> li
         *_notes(whole),
         *healing.notes(run.scenario, found.tables["corrupted"], whole.episodes),
         *of_captures,
-        *overhead.notes(whole.sent, run.treeless),
+        *overhead.notes(whole.sent),
         *incidents.incidents(found.sums | {"event_rejected": found.tables["event_rejected"]}, run.hosts),
     ]
 
@@ -494,6 +494,7 @@ def _facts(whole: Findings) -> list[object]:
             whole.ingest.sums["exchange_ended"], whole.ingest.counts.get("exchange_started", 0), run.exchanges
         ),
         whole.healed,
+        incidents.protocol_facts(whole.ingest.counts, whole.sent),
         signals.facts(whole.heard),
         signals.fade_facts(whole.heard),
         roaming.facts(whole.moves, whole.sent, whole.ingest.counts),

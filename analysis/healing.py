@@ -18,6 +18,7 @@ from roamcast.analysis.flaws import Flaw, Gaps, flaws
 from roamcast.analysis.ingest import Ingest
 from roamcast.analysis.intervals import Intervals
 from roamcast.analysis.losses import SPREAD
+from roamcast.analysis.notes import Info
 from roamcast.analysis.routing import Routing
 from roamcast.analysis.run import Run, some
 from roamcast.node.schema import config, stabilization
@@ -191,17 +192,20 @@ def _when(one: Episode) -> str:
     return f"at {last} s" if first == last else f"from {first} to {last} s (times count from the last injection)"
 
 
+def _describe(episode: Episode) -> str:
+    text = f"{episode.name} {_when(episode)}: {episode.verdict}: {episode.says}"
+    if episode.tables >= 0 and math.isnan(episode.deliveries):
+        text += "; deliveries were not judged outside run.window"
+    return Info(text) if episode.verdict == HEALED else text
+
+
 def notes(scenario: Mapping[str, Any], corrupted: pd.DataFrame, judged: Sequence[Episode]) -> list[str]:
     """A line for each episode, and one for the faults that never struck."""
-    said = [
-        f"{one.name} {_when(one)}: {one.verdict}: {one.says}"
-        + ("; deliveries were not judged outside run.window" if one.tables >= 0 and math.isnan(one.deliveries) else "")
-        for one in judged[:MOST_NOTES]
-    ]
+    said = [_describe(one) for one in judged[:MOST_NOTES]]
     if len(judged) > MOST_NOTES:
-        said.append(f"the report lists {len(judged) - MOST_NOTES} more corruptions")
+        said.append(Info(f"the report lists {len(judged) - MOST_NOTES} more corruptions"))
     if any("clients" in one.what for one in judged):
-        said.append('a corrupted client entry can deliver unwanted events, which count as "not subscribed"')
+        said.append(Info('a corrupted client entry can deliver unwanted events, which count as "not subscribed"'))
     if scenario.get("node", {}).get("tree") == "colored" and any(
         one.changes and LATENT & set(one.what) for one in judged
     ):

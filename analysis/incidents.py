@@ -1,15 +1,16 @@
-"""What a run's records tell beside delivery and a reader of the numbers must know: a line each, with counts.
+"""Warnings about incidents in a run's records, and counts of normal protocol events.
 
-Shared identities, limits that were reached, full queues, tables that had to be healed, links that were given
-up. What is told of each kind the tasks have counted.
+Incidents are shared identities, signs of an attack, limits that were reached, full queues and lost records.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 import pandas as pd
 
+from roamcast.analysis.facts import Protocol
+from roamcast.analysis.overhead import FRAGMENT
 from roamcast.node.schema.words import FLOOD_RATE, REJECTIONS
 
 SHOWN = 5  # names in a line
@@ -22,6 +23,16 @@ def incidents(counted: dict[str, pd.DataFrame], hosts: dict[int, str]) -> list[s
     told = [tell(counted[kind], hosts) for kind, tell in _TELL.items() if len(counted[kind])]
     told += _flood_rate(counted["refused"], hosts), _rejected_unrecorded(counted), _unreadable(counted["dropped"])
     return [note for note in told if note is not None]
+
+
+def protocol_facts(counts: Mapping[str, int], sent: pd.DataFrame) -> Protocol:
+    """Count normal protocol events. `counts` has the records by kind, and `sent` is from `overhead.by_type`."""
+    return Protocol(
+        links_abandoned=counts.get("link_abandoned", 0),
+        tables_repaired=counts.get("table_healed", 0),
+        order_given_up=counts.get("order_given_up", 0),
+        fragments=int(sent.loc[sent["type"] == FRAGMENT, "messages"].sum()),
+    )
 
 
 def _identities(table: pd.DataFrame, hosts: dict[int, str]) -> str:
@@ -122,13 +133,6 @@ def _radios(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     return f"full transmit queues of radios dropped {table['frames'].sum()} frames of {_names(table['host'], hosts)}"
 
 
-def _healed(table: pd.DataFrame, hosts: dict[int, str]) -> str:
-    return (
-        f"digests found a wrong subscription table and repaired it {_times(table['n'].sum())} at "
-        f"{_names(table['node'], hosts)} ({table['added'].sum()} filters added, {table['removed'].sum()} removed)"
-    )
-
-
 def _settings(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     keys = _some([f"node.{key}" + " or node.tree" * (key == "root") for key in sorted(set(table["setting"]))])
     return f"{_names(table['node'], hosts)} had neighbors with a different {keys}, so events may have been lost"
@@ -139,15 +143,6 @@ def _diameter(table: pd.DataFrame, hosts: dict[int, str]) -> str:
         f"{_names(table['node'], hosts)} saw paths of up to {table['hops'].max()} hops, more than node.diameter, so "
         "the stabilization time was not guaranteed; raise node.diameter"
     )
-
-
-def _abandoned(table: pd.DataFrame, hosts: dict[int, str]) -> str:
-    return f"the tree gave up replacing a lost link {_times(table['n'].sum())} at {_names(table['node'], hosts)}"
-
-
-def _disorder(table: pd.DataFrame, hosts: dict[int, str]) -> str:
-    told = [f"{reason} ({n})" for reason, n in table.groupby("reason")["n"].sum().items()]
-    return f"{_names(table['node'], hosts)} gave up the order of events during a planned exchange: {_some(told)}"
 
 
 def _interfaces(table: pd.DataFrame, hosts: dict[int, str]) -> str | None:
@@ -196,11 +191,8 @@ _TELL = {
     "refused": _refused,
     "queue_overflow": _queues,
     "radio_overflow": _radios,
-    "table_healed": _healed,
     "settings_differ": _settings,
     "diameter_exceeded": _diameter,
-    "link_abandoned": _abandoned,
-    "order_given_up": _disorder,
     "interface": _interfaces,
     "records_lost": _unwritten,
     "records_limited": _limited,

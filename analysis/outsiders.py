@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 import pandas as pd
 
+from roamcast.analysis.notes import Info
 from roamcast.analysis.run import Run, some
 
 
@@ -29,8 +30,10 @@ class Outsiders(NamedTuple):
         notes = []
         if self.bystanders:
             notes.append(
-                f"hosts that run no node ({named(self.bystanders)}) are left out of the physical bound and of the "
-                "tree's metrics"
+                Info(
+                    f"hosts that run no node ({named(self.bystanders)}) are left out of the physical bound and of the "
+                    "tree's metrics"
+                )
             )
         if run.treeless:
             return notes

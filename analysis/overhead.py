@@ -73,14 +73,10 @@ def cost(sent: pd.DataFrame, treeless: bool) -> float:
     return float(weighed["cost"].sum(skipna=False)) if len(weighed) and not treeless else np.nan
 
 
-def notes(sent: pd.DataFrame, treeless: bool) -> list[str]:
+def notes(sent: pd.DataFrame) -> list[str]:
     """What the sums by family and the normalized cost may lack. `sent`: from `by_type`."""
-    count = int(sent[sent["type"] == FRAGMENT]["messages"].sum())
     unknown = [name[:40] for name in sorted(set(sent["type"]) - messages().keys())]
     return [
-        f"large messages were sent as {count:,} fragments, which hide their type: they count in the family "
-        f"{families()[FRAGMENT]}, even if they are events, and the normalized cost lacks any filters in them"
-    ] * bool(count and not treeless) + [
         f"reports on traffic name unknown types of messages ({some(unknown)}), as from another version or a damaged "
         "file: they count as other messages, and have no normalized cost"
     ] * bool(unknown)

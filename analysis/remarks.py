@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from roamcast.analysis import portion
+from roamcast.analysis.notes import Info
 from roamcast.analysis.run import Run, some
 
 if TYPE_CHECKING:
@@ -24,7 +25,7 @@ def beyond_bound(deliveries: int) -> str:
 
 
 def out_of_range(reasons: list[str]) -> str:
-    return (
+    return Info(
         f"a loss that counts as {' or '.join(f'`{reason}`' for reason in reasons)} may only mean that hosts were out "
         "of range: no record tells which radio links existed"
     )
@@ -54,8 +55,10 @@ def left_early(left: int, served: int, expected: float, delivered: float) -> lis
     ):
         return []
     return [
-        f"{left:,} pairs do not count because their subscription ended within run.deadline of the publication; "
-        f"{served:,} of them were delivered, and with them the ratio would be {100 * ratio:.1f} %"
+        Info(
+            f"{left:,} pairs do not count because their subscription ended within run.deadline of the publication; "
+            f"{served:,} of them were delivered, and with them the ratio would be {100 * ratio:.1f} %"
+        )
     ]
 
 

@@ -22,6 +22,7 @@ from typing import Any, NamedTuple
 
 from roamcast.analysis import clocks, intact
 from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.notes import Info, of_fidelity
 from roamcast.analysis.timeline import moment
 from roamcast.diagnostics import format_stored
 from roamcast.node.schema.once import Twice, once
@@ -275,13 +276,15 @@ def _radio_notes(run: Run) -> list[str]:
     """Why there is no physical bound, and of a field what is known of clocks. Raises AnalysisError."""
     if run.world == "field":
         return [
-            "a field run: radio links were not recorded, so there is no physical bound",
+            Info("a field run: radio links were not recorded, so there is no physical bound"),
             *clocks.notes(run.path, run.manifest),
         ]
     if run.radio_known:
         return []
     if run.links_unknown:
-        return [f"the radio links of this network are unknown, so there is no physical bound: {run.links_unknown}"]
+        return [
+            Info(f"the radio links of this network are unknown, so there is no physical bound: {run.links_unknown}")
+        ]
     return [
         f"world.jsonl is {'empty' if (run.path / 'world.jsonl').is_file() else 'missing'}: radio contacts are "
         "unknown, so there is no physical bound"
@@ -311,9 +314,9 @@ def _manifest_notes(run: Run) -> list[str]:
     if "roamcast" in manifest and run.world in REAL_TIME and fidelity.get("valid") is None and not run.invalid_because:
         notes.append("manifest.json does not say whether the run kept to real time: it may not be valid")
     notes += format_stored(manifest.get("warnings"))
-    for said in (manifest.get("notes"), fidelity.get("notes")):  # before the run, and in it
+    for said in (manifest.get("notes"), of_fidelity(fidelity) or fidelity.get("notes")):  # before the run, and in it
         if isinstance(said, list):
-            notes += map(str, said)
+            notes += [note if isinstance(note, str) else str(note) for note in said]
         elif said is not None:
             notes.append("notes in manifest.json are not a list and were not read: open the file")
     if manifest and outcome not in (None, *UNFINISHED):

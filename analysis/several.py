@@ -70,7 +70,7 @@ def write_runs(summary: Summary, path: Path) -> None:
         ["number", "mean", *(f"seed {seed}" for seed in summary.seeds)],
         rows,
     )
-    _write(path, summary.title, entries, [table], summary.notes, summary.invalid, summary.correct)
+    _write(path, summary.title, entries, [table], summary.warnings, summary.invalid, summary.correct)
 
 
 def write_sides(found: Sequence[compare.Comparison], path: Path) -> None:

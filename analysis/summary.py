@@ -8,12 +8,21 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Mapping, Sequence
 
-from roamcast.analysis.metrics import FORMS, METRICS, Metric
+from roamcast.analysis.metrics import FORMS, METRICS, OURS, Metric
+from roamcast.analysis.notes import Info, warnings
 from roamcast.analysis.statistics import Estimate, estimate
 from roamcast.topologies.errors import one_line
 
 SAFETY = [metric.key for metric in METRICS if metric.section == "Correctness"]
 UNSAFE = "safety (nothing twice, unpublished, unsubscribed) is VIOLATED"
+# The rows of the brief table, where a run has them. Losses, violations and the metrics of plug-ins are added.
+HEADLINE = {
+    *("expected", "delivered", "ratio", "bound", "ratio_to_bound"),
+    *("latency_median", "latency_p95", "messages_per_delivery", "bytes_per_delivery"),
+    *("roam_moves", "heal_tables", "heal_bound", "heal_late", "heal_never"),
+}
+MAX_LOSS_ROWS = 3
+Row = tuple[str, str, str, str]  # section, label, value, explanation
 
 
 class Summary(Mapping[str, float]):
@@ -52,14 +61,40 @@ class Summary(Mapping[str, float]):
         """No delivery of any run broke a safety property."""
         return all(n[key] == 0 for n in self.numbers for key in SAFETY)
 
-    def rows(self) -> list[tuple[str, str, str, str]]:
-        """(section, label, value, note) of everything worth a line."""
-        there = [(metric, self.estimate(metric.key)) for metric in METRICS if metric.key in self]
-        return [
-            (metric.section, metric.label, show(found, metric.form), self._says(metric, found))
-            for metric, found in there
-            if _worth(metric, found)
+    @property
+    def warnings(self) -> list[str]:
+        """The notes on which the user probably has to act."""
+        return warnings(self.notes)
+
+    @property
+    def infos(self) -> list[str]:
+        """The notes that need no action."""
+        return [note for note in self.notes if isinstance(note, Info)]
+
+    def brief_rows(self) -> list[Row]:
+        """Return about a dozen rows: delivery, latency, cost and the most frequent reasons for losses."""
+        known = [m for m in METRICS if m.key in self and not math.isnan(self[m.key])]
+        rows = [
+            self._row(m)
+            for m in known
+            if (m.key in HEADLINE or m not in OURS or m.key in SAFETY and self[m.key])
+            and _worth(m, self.estimate(m.key))
         ]
+        losses = [m for m in known if m in OURS and m.section == "Lost" and self[m.key]]
+        losses.sort(key=lambda m: -self[m.key])
+        if len(losses) <= MAX_LOSS_ROWS:
+            return [*rows, *map(self._row, losses)]
+        frequent, rare = losses[: MAX_LOSS_ROWS - 1], losses[MAX_LOSS_ROWS - 1 :]
+        rest = estimate(sum(numbers[m.key] for m in rare) for numbers in self.numbers)
+        return [*rows, *map(self._row, frequent), ("Lost", f"{len(rare)} other reasons", show(rest, "count"), "")]
+
+    def rows(self) -> list[Row]:
+        """(section, label, value, note) of everything worth a line."""
+        return [self._row(m) for m in METRICS if m.key in self and _worth(m, self.estimate(m.key))]
+
+    def _row(self, metric: Metric) -> Row:
+        value = self.estimate(metric.key)
+        return metric.section, metric.label, show(value, metric.form), self._says(metric, value)
 
     def _says(self, metric: Metric, found: Estimate) -> str:
         """The runs without a number are often the worst ones, so a mean says when it leaves some out."""
@@ -78,9 +113,9 @@ class Summary(Mapping[str, float]):
             for head, seed, numbers in zip(["By seed", *[""] * len(self.seeds)], self.seeds, self.numbers, strict=False)
         ]
 
-    def table(self) -> str:
-        """The table that is printed, as plain text."""
-        rows = self.rows()
+    def table(self, brief: bool = False, with_warnings: bool = True) -> str:
+        """Return the table as plain text. A `brief` one has `brief_rows`, and omits the single seeds and `infos`."""
+        rows = self.brief_rows() if brief else self.rows()
         label = max((len(r[1]) for r in rows), default=0)
         value = max((len(r[2]) for r in rows), default=0)
         lines, section = [self.title], None
@@ -91,13 +126,16 @@ class Summary(Mapping[str, float]):
         verdict = "holds" if self.correct else "VIOLATED, see the report"
         lines.append(f"{'Verdict':<12} safety (nothing twice, unpublished, unsubscribed) {verdict}")
         if misordered := [n["misordered"] for n in self.numbers if not math.isnan(n.get("misordered", math.nan))]:
-            lines.append(f"{'':<12} order (node.order) {'VIOLATED, see the notes' if any(misordered) else 'holds'}")
+            lines.append(f"{'':<12} order (node.order) {'VIOLATED, see the report' if any(misordered) else 'holds'}")
         lines += [
             f"{head:<12} NOT VALID, the numbers reflect the machine: {reason}"
             for head, reason in zip(["Validity", *[""] * len(self.invalid)], self.invalid, strict=False)
         ]
-        lines += self._by_seed()
-        lines += [f"note: {note}" for note in self.notes]
+        if not brief:
+            lines += self._by_seed()
+            lines += [f"note: {note}" for note in self.infos]
+        if with_warnings:
+            lines += [f"warning: {note}" for note in self.warnings]
         return "\n".join(map(one_line, lines))  # names and notes come from files
 
 

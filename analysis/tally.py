@@ -26,6 +26,7 @@ from roamcast.analysis.devices import Attached
 from roamcast.analysis.expected import Wishes
 from roamcast.analysis.facts import Breaches, Cost, Delivered, Repairs, Sent
 from roamcast.analysis.intervals import Intervals, put_together
+from roamcast.analysis.notes import Info
 from roamcast.analysis.routes import SLICE
 from roamcast.analysis.summary import SAFETY, UNSAFE
 from roamcast.analysis.timeline import moment
@@ -140,6 +141,7 @@ class Tally:
                 _delivered(bounds, arrivals),
                 self._breaches(spans),
                 *whole,
+                incidents.protocol_facts(self.counts, _by_type(iter(self._of["traffic"]))),
                 *([Repairs(self._repairs())] if self._repairs_recorded else []),
                 unknown=(Repairs,),
             ),
@@ -157,15 +159,15 @@ class Tally:
         broken = ", ".join(f"{numbers[key]:g} {key}" for key in SAFETY if numbers[key])
         possible = {
             f"{UNSAFE}: {broken}": broken,
-            f"node.order = {self._order} {UNJUDGED}": self._order != "none",
-            f"the healing of corrupted tables {UNJUDGED}": self.counts["corrupted"],
+            Info(f"node.order = {self._order} {UNJUDGED}"): self._order != "none",
+            Info(f"the healing of corrupted tables {UNJUDGED}"): self.counts["corrupted"],
             remarks.published_twice(twice): twice,
             remarks.NOTHING_EXPECTED: not numbers["expected"],
             remarks.beyond_bound(int(numbers["beyond_bound"])): numbers["beyond_bound"],
         }
         return [
             *(note for note, applies in possible.items() if applies),
-            *overhead.notes(_by_type(iter(self._of["traffic"])), self.treeless),
+            *overhead.notes(_by_type(iter(self._of["traffic"]))),
             *incidents.incidents(self._incidents(), self._names),
         ]
 

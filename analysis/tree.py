@@ -14,6 +14,7 @@ from scipy.sparse import coo_array
 from scipy.sparse.csgraph import connected_components
 
 from roamcast.analysis.facts import Exchanges
+from roamcast.analysis.notes import Info
 
 MAX_SAMPLES = 1200
 EXCHANGED = "exchanged"  # the reason of a link that closed on purpose, and so was not lost
@@ -80,8 +81,10 @@ def switched_off(lost: pd.DataFrame, lives: pd.DataFrame) -> list[str]:
     if not late:
         return []
     return [
-        f"{late:,} of {len(first):,} lost tree links ended when one of their nodes stopped for good; they count, "
-        "also in the cost per lost link, although the end of a simulation loses none"
+        Info(
+            f"{late:,} of {len(first):,} lost tree links ended when one of their nodes stopped for good; they count, "
+            "also in the cost per lost link, although the end of a simulation loses none"
+        )
     ]
 
 

@@ -26,7 +26,7 @@ class OutputError(Exception):
 
 def warn(warning: object) -> None:
     """Print "warning: ..." for a Diagnostic or a string, unless this command already printed the same warning."""
-    if (text := str(warning)) not in _warned:
+    if (text := str(warning).replace("\n", "\\n")) not in _warned:
         _warned.add(text)
         print_error(f"warning: {text}")
 

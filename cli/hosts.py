@@ -1,4 +1,4 @@
-"""The hosts of a run directory by id or name, and the control sockets of a run that goes on."""
+"""Resolve host names in a run directory, and find a node's control socket."""
 
 from __future__ import annotations
 
@@ -8,25 +8,21 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from roamcast.cli.console import info
+from roamcast.cli.errors import UserError
 
 if TYPE_CHECKING:
     from roamcast.topologies.hosts import Naming
 
 
-# where a node of this host is, unless said otherwise
-VARIABLE, DEFAULT = "ROAMCAST_CONTROL", "/run/roamcast/control.sock"
-LONGEST_PATH = 107  # bytes, of a socket
+CONTROL_VARIABLE, DEFAULT_CONTROL = "ROAMCAST_CONTROL", "/run/roamcast/control.sock"
+MAX_SOCKET_PATH = 107  # bytes
 
 
 def host_of(run: Path, text: str) -> int:
-    """The id of the host of a run directory that the text means, by name or id. Raises UserError.
-
-    Where names are numbers that are not their ids, a person is told which host it is.
-    """
-    from roamcast.cli.errors import UserError
+    """Return the id of the run's host with this name or id. Raises UserError."""
     from roamcast.topologies.hosts import NoHost
 
-    naming = _naming(run)
+    naming = _read_naming(run)
     if naming is None:
         raise UserError(f"{run}: not a run directory; give the one that `roamcast run` made")
     try:
@@ -41,52 +37,51 @@ def host_of(run: Path, text: str) -> int:
 
 
 def whose(file: Path) -> str:
-    """A sentence on whose file of a run directory this is (captures/1.pcap), where its number is not the host's name;
-    else nothing."""
-    place = Path(os.path.abspath(file))
-    naming = _naming(place.parent.parent) if place.parent.name in ("captures", "journals") else None
+    """Name the host of a file such as captures/1.pcap if host names could be mistaken for ids; otherwise return ""."""
+    path = Path(os.path.abspath(file))
+    naming = _read_naming(path.parent.parent) if path.parent.name in ("captures", "journals") else None
     if naming is None or not naming.muddled:
         return ""
-    from roamcast.analysis.frames.capture import name_of  # a host that has the node alone has no runs, and lacks this
+    from roamcast.analysis.frames.capture import name_of  # not in a node-only install
 
-    number = name_of(place) if place.parent.name == "captures" else place.name.partition(".journal")[0]
+    number = name_of(path) if path.parent.name == "captures" else path.name.partition(".journal")[0]
     if not number.isdecimal() or int(number) >= naming.count:
         return ""
     return f"{file}: files are named by id: this one belongs to {naming.who(int(number))}"
 
 
-def _naming(run: Path) -> Naming | None:
-    """How the hosts of a run directory are named; None for what is no run directory."""
+def _read_naming(run: Path) -> Naming | None:
+    """Return the run's host names, or None if `run` is not a run directory."""
     import tomllib
 
     try:
         hosts = tomllib.loads((run / "scenario.toml").read_text(encoding="utf-8"))["hosts"]
     except (OSError, ValueError, KeyError, RecursionError):
         return None
-    from roamcast.topologies.defaults import naming_of  # a host that has the node alone has no runs, and lacks this
+    from roamcast.topologies.defaults import naming_of  # not in a node-only install
 
     naming = naming_of(hosts if isinstance(hosts, dict) else {})
     return naming if naming.count else None
 
 
-class AtNode(argparse.Namespace):
-    """Which node is meant."""
+class NodeArguments(argparse.Namespace):
+    """The options that select a node."""
 
     control: Path | None
     live: Path | None
     host: str | None
 
 
-def add_node(parser: argparse.ArgumentParser) -> None:
-    """Options that say which node is meant: --control PATH, --run RUN --host HOST, or neither for this host's own."""
-    where = parser.add_mutually_exclusive_group()
-    where.add_argument(
+def add_node_options(parser: argparse.ArgumentParser) -> None:
+    """Add --control, --run and --host. Without them, the local node is used."""
+    group = parser.add_mutually_exclusive_group()
+    group.add_argument(
         "--control",
         type=Path,
         metavar="PATH",
-        help=f"control socket of the node (default: ${VARIABLE}, or else {DEFAULT})",
+        help=f"control socket of the node (default: ${CONTROL_VARIABLE}, or else {DEFAULT_CONTROL})",
     )
-    where.add_argument(
+    group.add_argument(
         "--run",
         type=Path,
         metavar="RUN",
@@ -96,19 +91,18 @@ def add_node(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--host", metavar="HOST", help="host of that run, by id or name")
 
 
-def unreachable(args: AtNode, error: Exception) -> str:
-    """What a client's error says, and where the socket's name came from if nobody gave it."""
+def describe_client_error(args: NodeArguments, error: Exception) -> str:
+    """Return the error's message, with a hint if the default socket was tried."""
     if args.control is not None or args.live is not None or "no node listens here" not in str(error):
         return str(error)
-    return f"{error}; or give --control, or set {VARIABLE}"
+    return f"{error}; or give --control, or set {CONTROL_VARIABLE}"
 
 
-def control_of(args: AtNode) -> Path:
-    """The control socket of the node that is meant. Raises UserError.
+def control_of(args: NodeArguments) -> Path:
+    """Return the selected node's control socket. Raises UserError.
 
-    A socket's path is short, and a run directory's may be long, so the process moves there.
+    May change the working directory, because the path of a Unix socket is limited in length.
     """
-    from roamcast.cli.errors import UserError
 
     if args.control is not None:
         if args.host is not None:
@@ -117,12 +111,12 @@ def control_of(args: AtNode) -> Path:
     if args.live is None:
         if args.host is not None:
             raise UserError("--host goes with --run, the directory of a live run")
-        control = Path(os.environ.get(VARIABLE) or DEFAULT)
-        if len(bytes(control)) > LONGEST_PATH and os.access(control.parent, os.X_OK) and control.parent.is_dir():
+        control = Path(os.environ.get(CONTROL_VARIABLE) or DEFAULT_CONTROL)
+        if len(bytes(control)) > MAX_SOCKET_PATH and os.access(control.parent, os.X_OK) and control.parent.is_dir():
             os.chdir(control.parent)
             return Path(control.name)
         return control
-    from roamcast.emulation.guest import session  # a host that has the node alone lacks these
+    from roamcast.emulation.guest import session  # not in a node-only install
     from roamcast.emulation.realtime.live import LiveRun, NotLive, control_socket
 
     if args.host is None:

@@ -1,10 +1,12 @@
-"""`roamcast check`: is this scenario in order, and what would a run of it start? Nothing is started."""
+"""`roamcast check`: validate and summarize scenarios without running them."""
 
 from __future__ import annotations
 
 import argparse
 from pathlib import Path
 
+from roamcast.cli import scenarios
+from roamcast.cli.console import warn
 from roamcast.cli.errors import UserError
 
 HELP = "check scenarios without running them"
@@ -12,17 +14,19 @@ HELP = "check scenarios without running them"
 
 class Arguments(argparse.Namespace):
     scenarios: list[Path]
+    values: list[str]
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("scenarios", type=Path, nargs="+", metavar="SCENARIO", help="scenario, a TOML file")
+    scenarios.add_set(parser)
 
 
 def run(args: Arguments) -> int:
     problems = []
     for path in args.scenarios:
         try:
-            _check(path)
+            _check(path, args)
         except UserError as error:
             problems.append(str(error))
     if problems:
@@ -30,24 +34,23 @@ def run(args: Arguments) -> int:
     return 0
 
 
-def _check(path: Path) -> None:
-    from roamcast.cli.commands.run import commands, load
+def _check(path: Path, args: Arguments) -> None:
     from roamcast.emulation import runner
     from roamcast.emulation.studies import savings
     from roamcast.emulation.workload import plan
     from roamcast.topologies.validation.stabilization import promise
 
-    scenario = load(path, {})
+    scenario = scenarios.load(path, args.values)
     print(
         f"{path}: OK: {len(scenario.names)} hosts, {scenario.run.duration:g} s in {scenario.run.world}, "
         f"{plan.describe(scenario)}"
     )
-    if (trace := scenario.trace()) is not None and trace.units:
-        print(f"{path}: mobility.trace: {trace.units}")
+    if (trace := scenario.trace()) is not None:
+        print(f"{path}: trace: {trace.summary()}")
     for line in promise(scenario):
         print(f"{path}: {line}")
     print(f"{path}: {savings.describe(scenario)}")
-    for command in commands(scenario):
+    for command in scenarios.describe_commands(scenario):
         print(f"{path}: {command}; `roamcast run` starts it only with --allow-commands")
-    for note in runner.warnings(scenario):
-        print(f"{path}: note: {note}")
+    for warning in runner.warnings(scenario):
+        warn(f"{path}: {warning}" if len(args.scenarios) > 1 else warning)

@@ -1,13 +1,12 @@
-"""`roamcast compare`: runs of one scenario side by side, and which differences are noise."""
+"""`roamcast compare`: compare runs of one scenario, and test their differences for significance."""
 
 from __future__ import annotations
 
 import argparse
 from pathlib import Path
 
-from roamcast.cli.commands.run import INVALID
-from roamcast.cli.console import escape, info
-from roamcast.cli.errors import UserError
+from roamcast.cli.console import info
+from roamcast.cli.errors import INVALID, UserError
 
 HELP = "compare runs of one scenario and separate real differences from noise"
 
@@ -19,6 +18,7 @@ class Arguments(argparse.Namespace):
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.epilog = "exit codes: 0 done; 2 the runs cannot be compared; 3 a run is not valid"
     parser.add_argument(
         "runs",
         type=Path,
@@ -45,21 +45,20 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    """0: done; 2: not runs to compare; 3: a run was not valid (see `roamcast run`), and so is the comparison."""
     from roamcast.analysis import AnalysisError, compare, means
     from roamcast.node import __version__
 
     try:
         if args.out is not None:
             means.check_name(args.out, (*means.FORMATS, means.PAGE))
-        found = compare.compare(args.runs, args.right, info, __version__)
-        print(escape("\n\n".join(map(compare.table, found))))
+        comparisons = compare.compare(args.runs, args.right, info, __version__)
+        print("\n\n".join(map(compare.table, comparisons)))
         if args.out is not None and args.out.suffix == means.PAGE:
             from roamcast.analysis import several
 
-            several.write_sides(found, args.out)
+            several.write_sides(comparisons, args.out)
         elif args.out is not None:
-            compare.write(found, args.out)
+            compare.write(comparisons, args.out)
     except AnalysisError as error:
         raise UserError(str(error)) from None
-    return 0 if all(one.valid for one in found) else INVALID
+    return 0 if all(comparison.valid for comparison in comparisons) else INVALID

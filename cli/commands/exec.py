@@ -1,9 +1,13 @@
-"""`roamcast exec`: run a command inside a host of a run that goes on, such as ping, tcpdump or a shell."""
+"""`roamcast exec`: run a command, such as ping or a shell, inside a host of a live run."""
 
 from __future__ import annotations
 
 import argparse
+import os
 from pathlib import Path
+
+from roamcast.cli.errors import UserError
+from roamcast.cli.hosts import host_of
 
 HELP = "run a command inside a host of a live run"
 
@@ -27,11 +31,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    """The command's exit code; 2 when there is no such run or host."""
-    import os
-
-    from roamcast.cli.errors import UserError
-    from roamcast.cli.hosts import host_of
+    """Return the command's exit code."""
     from roamcast.emulation import addresses
     from roamcast.emulation.guest import session
     from roamcast.emulation.realtime.live import LiveRun, NotLive, environment

@@ -1,4 +1,4 @@
-"""`roamcast ingest`: the records and captures of runs into Parquet, once."""
+"""`roamcast ingest`: convert the records and captures of runs to Parquet."""
 
 from __future__ import annotations
 
@@ -7,8 +7,9 @@ from pathlib import Path
 
 from roamcast.cli.arguments import add_master, add_verbosity
 from roamcast.cli.console import info
+from roamcast.cli.errors import UserError
 
-HELP = "read the records and captures of runs into tables, once"
+HELP = "read the records and captures of runs into Parquet tables"
 
 
 class Arguments(argparse.Namespace):
@@ -29,15 +30,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    """0: done; 2: not runs to ingest, and none was."""
-    from roamcast.analysis import AnalysisError
-    from roamcast.analysis import frames as captured
-    from roamcast.cli.errors import UserError
+    from roamcast.analysis import AnalysisError, frames
     from roamcast.node import __version__
 
     try:
-        for told in captured.ingest(args.runs, __version__, args.master, info):
-            print(told)
+        for report in frames.ingest(args.runs, __version__, args.master, info):
+            print(report)
     except AnalysisError as error:
         raise UserError(str(error)) from None
     return 0

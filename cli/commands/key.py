@@ -1,4 +1,4 @@
-"""`roamcast key`: make the group key that keeps strangers out of a network, and keys for signed events."""
+"""`roamcast key`: create group keys and signing keys."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pathlib import Path
 
 from roamcast.cli.errors import UserError
 
-HELP = "make a group key, which keeps strangers out, or a key for signed events"
+HELP = "create a group key for the network, or a signing key for a node"
 
 
 class Arguments(argparse.Namespace):
@@ -19,12 +19,12 @@ class Arguments(argparse.Namespace):
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     verbs = parser.add_subparsers(dest="verb", required=True, metavar="VERB")
-    about = "write a random key to a file that only you can read; a key file that exists gets one more key"
-    verbs.add_parser("new", help=about, description=about).add_argument(
+    description = "write a random key to a file that only you can read; a key file that exists gets one more key"
+    verbs.add_parser("new", help=description, description=description).add_argument(
         "file", type=Path, metavar="FILE", help="the key file; `keys` in node.toml names it"
     )
-    about = "write a node's signing key to a file that only you can read, and add its public key to a roster"
-    sign = verbs.add_parser("sign", help=about, description=about)
+    description = "write a node's signing key to a file that only you can read, and add its public key to a roster"
+    sign = verbs.add_parser("sign", help=description, description=description)
     sign.add_argument("file", type=Path, metavar="FILE", help="the signing key; a file that exists keeps its key")
     sign.add_argument("--id", type=int, required=True, help="id of the node or device that signs with it")
     sign.add_argument("--roster", type=Path, required=True, metavar="FILE", help="the public keys of all nodes")
@@ -34,18 +34,18 @@ def run(args: Arguments) -> int:
     from roamcast.node.shell import keyfile
 
     try:
-        (_new if args.verb == "new" else _sign)(args)
+        (_create_group_key if args.verb == "new" else _create_signing_key)(args)
     except keyfile.KeyFileError as error:
         raise UserError(str(error)) from None
     return 0
 
 
-def _sign(args: Arguments) -> None:
+def _create_signing_key(args: Arguments) -> None:
     from roamcast.node.settings import fault
     from roamcast.node.shell import roster
 
-    if (wrong := fault({"id": args.id})) is not None:
-        raise UserError(f"--id {wrong[1]}: it takes {wrong[2]}")
+    if (problem := fault({"id": args.id})) is not None:
+        raise UserError(f"--id {problem[1]}: it takes {problem[2]}")
     new, count = roster.enroll(args.id, args.file, args.roster)
     print(f"{args.file}: {'wrote' if new else 'kept'} the signing key of node {args.id}; {args.roster} lists it")
     if count == 1:
@@ -55,13 +55,13 @@ def _sign(args: Arguments) -> None:
         )
     else:
         print(
-            f"Node {args.id} now has two keys. Change over in three steps, and after each, reload the nodes (SIGHUP):\n"
+            f"Node {args.id} now has two keys. Rotate keys in three steps, and after each, reload the nodes (SIGHUP):\n"
             f"  1. give every node the roster\n  2. replace the key file of node {args.id}\n"
             "  3. give every node the roster without the line of the old key"
         )
 
 
-def _new(args: Arguments) -> None:
+def _create_group_key(args: Arguments) -> None:
     from roamcast.node.shell import keyfile
 
     number, keys = keyfile.add(args.file)
@@ -69,7 +69,7 @@ def _new(args: Arguments) -> None:
         print(f"{args.file}: wrote key {number}; copy the file to every node, and name it as `keys` in node.toml")
     else:
         print(
-            f"{args.file}: added key {number}; nodes still send with key {keys.sending}. Change over in three steps, "
+            f"{args.file}: added key {number}; nodes still send with key {keys.sending}. Rotate keys in three steps, "
             "and after each, copy the file to every node and reload it (SIGHUP, or `systemctl reload roamcast`):\n"
             f"  1. the file as it is now\n  2. with `send = {number}`\n  3. without the line of key {keys.sending}"
         )

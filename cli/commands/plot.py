@@ -1,5 +1,4 @@
-"""`roamcast plot`: draw the table of a study, means with 95 % intervals or differences paired by seed, as SVG, PDF and
-PNG; or what runs delivered over time, speed, distance or the time since the tree changed."""
+"""`roamcast plot`: plot a study's results, or the deliveries of runs, as SVG, PDF and PNG."""
 
 from __future__ import annotations
 
@@ -48,18 +47,17 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    """0: done; 2: nothing to draw."""
     if args.over is not None:
-        return _over(args, args.over)
+        return _plot_runs(args, args.over)
     if len(args.study) > 1:
         raise UserError(
             f"{args.study[1]}: found a second folder without --over; give one study, or run directories with --over"
         )
-    return _study(args, args.study[0])
+    return _plot_study(args, args.study[0])
 
 
-def _over(args: Arguments, what: str) -> int:
-    """What runs delivered over something, a line for each setting."""
+def _plot_runs(args: Arguments, axis: str) -> int:
+    """Plot deliveries against `axis`, with one line per setting."""
     from roamcast.analysis import AnalysisError, over, plot
 
     for option, given in (("--x", args.x), ("--against", args.against)):
@@ -71,9 +69,9 @@ def _over(args: Arguments, what: str) -> int:
             "give the folder for the figures"
         )
     try:
-        for chart in over.charts(args.study, what, tuple(dict.fromkeys(args.metric or ["ratio"]))):
-            paths = plot.draw(chart, args.out / f"figure-{chart.metric.key}-over-{what}")
-            seeds = sorted({point.runs for of in chart.lines.values() for point in of})
+        for chart in over.charts(args.study, axis, tuple(dict.fromkeys(args.metric or ["ratio"]))):
+            paths = plot.draw(chart, args.out / f"figure-{chart.metric.key}-over-{axis}")
+            seeds = sorted({point.runs for points in chart.lines.values() for point in points})
             print(
                 f"{chart.metric.name} over {chart.xlabel}: "
                 f"{seeds[0] if len(seeds) == 1 else f'{seeds[0]} to {seeds[-1]}'} seeds each, bars are 95 % "
@@ -90,7 +88,7 @@ def _over(args: Arguments, what: str) -> int:
     return 0
 
 
-def _study(args: Arguments, study: Path) -> int:
+def _plot_study(args: Arguments, study: Path) -> int:
     from roamcast.analysis import AnalysisError, plot, table
 
     folder = args.out or study
@@ -99,13 +97,13 @@ def _study(args: Arguments, study: Path) -> int:
             raise AnalysisError(
                 f"{folder}: no such folder; {'make it' if args.out else 'give one that `roamcast sweep` wrote'}"
             )
-        found = table.read(study)
+        results = table.read(study)
         metrics = dict.fromkeys(args.metric or ["ratio"])
-        charts = [plot.chart(found, metric, args.x, args.against) for metric in metrics]
+        charts = [plot.chart(results, metric, args.x, args.against) for metric in metrics]
         for chart in charts:
             stem = f"figure-{chart.metric.key}{'-difference' if args.against else ''}"
             paths = plot.draw(chart, folder / stem)
-            runs = sorted({point.runs for of in chart.lines.values() for point in of})
+            runs = sorted({point.runs for points in chart.lines.values() for point in points})
             drawn = sum(map(len, chart.lines.values()))
             print(
                 f"{chart.metric.name}: {drawn} setting{'s' if drawn > 1 else ''}, "

@@ -1,15 +1,22 @@
-"""`roamcast radio`: sets an 802.11 interface up for a node, in ad hoc mode or in a mesh, and down again.
+"""`roamcast radio`: put an 802.11 interface into ad hoc or mesh mode, or restore it.
 
-It says which commands of `ip`, `iw`, `tc` and `sysctl` it will run, and runs them; node/wireless.py decides on them.
+node/wireless.py plans the calls of `ip`, `iw`, `tc` and `sysctl`. This module prints and runs them.
 """
 
 from __future__ import annotations
 
 import argparse
 import os
+import shutil
+import socket
+import subprocess
+import time
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
+
+from roamcast.cli.errors import UserError
 
 if TYPE_CHECKING:
     from roamcast.node.settings import File
@@ -18,12 +25,12 @@ if TYPE_CHECKING:
 from roamcast.cli.arguments import integer, number
 
 HELP = "put a radio into an ad hoc or mesh network, or restore it"
-PATIENCE = 10.0  # s that one command may take
-JOINING = 20.0  # s
+COMMAND_TIMEOUT = 10.0  # seconds
+JOIN_TIMEOUT = 20.0  # seconds
 
 
 class Arguments(argparse.Namespace):
-    what: str
+    action: str
     interface: str | None
     ibss: str | None
     mesh: str | None
@@ -38,7 +45,7 @@ class Arguments(argparse.Namespace):
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
-        "what", choices=("up", "down"), help="join the network, or leave it and go back to managed mode"
+        "action", choices=("up", "down"), help="join the network, or leave it and go back to managed mode"
     )
     parser.add_argument("interface", nargs="?", help="radio interface, such as wlan0 (default: the one in --config)")
     network = parser.add_mutually_exclusive_group()
@@ -65,18 +72,17 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--wait",
         type=number(0.1, 3600, "seconds"),
         metavar="S",
-        help=f"give the radio S seconds to join (default: {JOINING:g})",
+        help=f"give the radio S seconds to join (default: {JOIN_TIMEOUT:g})",
     )
     parser.add_argument("--dry-run", action="store_true", help="print the commands without running them")
 
 
 def run(args: Arguments) -> int:
-    from roamcast.cli.errors import UserError
     from roamcast.node.wireless import WirelessError
 
     try:
-        name, network = _wanted(args)
-        if args.what == "down":
+        name, network = _resolve_network(args)
+        if args.action == "down":
             return _down(args, name)
         if network is None:
             print(f"{args.config}: names no network in [radio]: the interface stays as it is")
@@ -86,14 +92,11 @@ def run(args: Arguments) -> int:
         raise UserError(str(error)) from None
 
 
-def _wanted(args: Arguments) -> tuple[str, Network | None]:
-    """The interface and, where one is given, the network."""
-    from dataclasses import replace
-
-    from roamcast.cli.errors import UserError
+def _resolve_network(args: Arguments) -> tuple[str, Network | None]:
+    """Return the interface's name and the network, if the flags or the file give one."""
     from roamcast.node import wireless
 
-    file = None if args.config is None else _read(args.config)
+    file = None if args.config is None else _read_config(args.config)
     name = args.interface or (str(file.keys.get("interface", "")) if file else "")
     mode = "ibss" if args.ibss is not None else "mesh" if args.mesh is not None else None
     flags = {
@@ -103,11 +106,11 @@ def _wanted(args: Arguments) -> tuple[str, Network | None]:
         "country": args.country,
     }
     given: dict[str, Any] = {key: value for key, value in flags.items() if value is not None}
-    if args.what == "up" and file is not None and file.network is None and not (mode or given):
-        return name, None  # as a unit calls it, also for a node that goes by its address
+    if args.action == "up" and file is not None and file.network is None and not (mode or given):
+        return name, None  # the systemd unit calls this even if no network is configured
     if not name:
         raise UserError("which interface? `iw dev` lists the radios of this host; give its name, such as wlan0")
-    if args.what == "down" and (mode or given or args.wait):
+    if args.action == "down" and (mode or given or args.wait):
         raise UserError("down: found options of a network, which only `radio up` takes; leave them out")
     if file is not None and file.network is not None:  # flags override the file, key by key
         if mode is not None:
@@ -116,7 +119,7 @@ def _wanted(args: Arguments) -> tuple[str, Network | None]:
         wireless.check(network)
         return name, network
     if mode is None:
-        if args.what == "up":
+        if args.action == "up":
             raise UserError(
                 "which network? give --ibss NAME or --mesh NAME, the same at every node, or --config node.toml"
             )
@@ -128,8 +131,7 @@ def _wanted(args: Arguments) -> tuple[str, Network | None]:
     return name, network
 
 
-def _read(path: Path) -> File:
-    from roamcast.cli.errors import UserError
+def _read_config(path: Path) -> File:
     from roamcast.node import settings
 
     try:
@@ -141,30 +143,30 @@ def _read(path: Path) -> File:
 def _up(args: Arguments, name: str, network: Network) -> int:
     from roamcast.node import wireless
 
-    interface = _interface(args, name)
+    interface = _check_interface(args, name)
     country = wireless.country_steps(network)
-    _tell(country)
+    _print_steps(country)
     if not args.dry_run:
-        _do(country)
-    _, radio = _ask("iw", "phy", f"phy{interface.phy}", "info")
-    domain = _ask("iw", "reg", "get")[1]
+        _run_steps(country)
+    _, radio = _run_command("iw", "phy", f"phy{interface.phy}", "info")
+    domain = _run_command("iw", "reg", "get")[1]
     megahertz = wireless.frequency(network, wireless.phy(radio), wireless.country(domain))
     steps = wireless.up(interface, network, megahertz)
-    _tell(steps)
+    _print_steps(steps)
     if args.dry_run:
         return 0
-    _do(steps)
-    _join(name, network, args.wait or JOINING)
+    _run_steps(steps)
+    _wait_until_joined(name, network, args.wait or JOIN_TIMEOUT)
     return 0
 
 
 def _down(args: Arguments, name: str) -> int:
     from roamcast.node import wireless
 
-    steps = wireless.down(_interface(args, name))
-    _tell(steps)
+    steps = wireless.down(_check_interface(args, name))
+    _print_steps(steps)
     if not args.dry_run:
-        _do(steps)
+        _run_steps(steps)
         print(
             f"{name} is in managed mode and off; `nmcli device set {name} managed yes` or a restart "
             "gives it back to an access point"
@@ -172,12 +174,8 @@ def _down(args: Arguments, name: str) -> int:
     return 0
 
 
-def _interface(args: Arguments, name: str) -> Interface:
-    """The interface, if it can be set up at all. Raises UserError or WirelessError."""
-    import shutil
-    import socket
-
-    from roamcast.cli.errors import UserError
+def _check_interface(args: Arguments, name: str) -> Interface:
+    """Return the interface. Raises UserError or WirelessError if it cannot be configured."""
     from roamcast.node import wireless
 
     for program in ("iw", "ip"):
@@ -185,29 +183,27 @@ def _interface(args: Arguments, name: str) -> Interface:
             raise UserError(
                 f"{program} is not installed here; `apt install {'iw' if program == 'iw' else 'iproute2'}` installs it"
             )
-    found = wireless.interfaces(_ask("iw", "dev")[1])
-    interface = wireless.choose(found, name, [other for _, other in socket.if_nameindex()])
-    holder = wireless.manager(interface, found, *_managers())
-    if holder is not None and args.what == "up":
-        raise UserError(holder)
+    interfaces = wireless.interfaces(_run_command("iw", "dev")[1])
+    interface = wireless.choose(interfaces, name, [other for _, other in socket.if_nameindex()])
+    conflict = wireless.manager(interface, interfaces, *_find_managers())
+    if conflict is not None and args.action == "up":
+        raise UserError(conflict)
     if os.geteuid() != 0 and not args.dry_run:
         raise UserError(
-            f"setting up {name} needs root: sudo roamcast radio {args.what} ..., or --dry-run to see the commands"
+            f"setting up {name} needs root: sudo roamcast radio {args.action} ..., or --dry-run to see the commands"
         )
     return interface
 
 
-def _managers() -> tuple[str, list[list[str]], list[str]]:
-    """What `wireless.manager` judges: NetworkManager's devices, running wpa_supplicants, their sockets."""
-    import shutil
-
-    nmcli = _ask("nmcli", "-t", "-f", "DEVICE,STATE", "device") if shutil.which("nmcli") else (1, "")
+def _find_managers() -> tuple[str, list[list[str]], list[str]]:
+    """Return NetworkManager's device list, and the arguments and sockets of running wpa_supplicants."""
+    nmcli = _run_command("nmcli", "-t", "-f", "DEVICE,STATE", "device") if shutil.which("nmcli") else (1, "")
     supplicants = []
     for path in Path("/proc").glob("[0-9]*/cmdline"):
         try:
             words = path.read_bytes().decode(errors="replace").split("\0")
         except OSError:
-            continue  # it ended
+            continue  # the process has exited
         if words[0].rpartition("/")[2] == "wpa_supplicant":
             supplicants.append(words[1:])
     try:
@@ -217,63 +213,55 @@ def _managers() -> tuple[str, list[list[str]], list[str]]:
     return nmcli[1] if nmcli[0] == 0 else "", supplicants, sockets
 
 
-def _tell(steps: Sequence[Step]) -> None:
+def _print_steps(steps: Sequence[Step]) -> None:
     for step in steps:
         print(f"  {' '.join(step.command):<62} # {step.why}")
 
 
-def _do(steps: Sequence[Step]) -> None:
-    from roamcast.cli.errors import UserError
+def _run_steps(steps: Sequence[Step]) -> None:
     from roamcast.node import wireless
 
     for step in steps:
-        code, said = _ask(*step.command)
+        code, output = _run_command(*step.command)
         if code and step.optional:
-            print(f"  ({' '.join(step.command)}: {' '.join(said.split())}; done without)")
+            print(f"  ({' '.join(step.command)}: {' '.join(output.split())}; done without)")
         elif code:
-            raise UserError(wireless.explain(step, said))
+            raise UserError(wireless.explain(step, output))
 
 
-def _join(name: str, network: Network, wait: float) -> None:
+def _wait_until_joined(name: str, network: Network, wait: float) -> None:
     """Wait until the radio is in its network. Raises UserError."""
-    import time
-
-    from roamcast.cli.errors import UserError
     from roamcast.node import wireless
 
-    end = time.monotonic() + wait
-    while not wireless.joined(network.mode, *(_ask("iw", "dev", name, what)[1] for what in ("link", "info"))):
-        if time.monotonic() >= end:
+    deadline = time.monotonic() + wait
+    while not wireless.joined(network.mode, *(_run_command("iw", "dev", name, query)[1] for query in ("link", "info"))):
+        if time.monotonic() >= deadline:
             raise UserError(
                 f"{name} has not joined {network.name} on channel {network.channel} in {wait:g} s; check the kernel "
                 "log (`dmesg | tail`); possible causes: another program that scans, a driver without ad hoc mode, a "
                 "blocked radio (`rfkill`)"
             )
         time.sleep(0.2)
-    addresses = [line.split()[3] for line in _ask("ip", "-o", "address", "show", "dev", name)[1].splitlines()]
+    addresses = [line.split()[3] for line in _run_command("ip", "-o", "address", "show", "dev", name)[1].splitlines()]
     print(f"{name} is in {network.name} on channel {network.channel}: {', '.join(addresses)}")
 
 
-def _ask(*command: str) -> tuple[int, str]:
-    """Run a command: its exit code and what it said."""
-    import subprocess
-
-    from roamcast.cli.errors import UserError
-
+def _run_command(*command: str) -> tuple[int, str]:
+    """Run a command and return its exit code and output."""
     try:
-        done = subprocess.run(
+        result = subprocess.run(
             command,
             capture_output=True,
             text=True,
             errors="replace",
-            timeout=PATIENCE,
+            timeout=COMMAND_TIMEOUT,
             env={**os.environ, "LC_ALL": "C"},
         )
     except FileNotFoundError:
         return 127, f"{command[0]} is not installed"
     except subprocess.TimeoutExpired:
         raise UserError(
-            f"`{' '.join(command)}` did not end within {PATIENCE:g} s; perhaps the driver hangs: "
+            f"`{' '.join(command)}` did not end within {COMMAND_TIMEOUT:g} s; perhaps the driver hangs: "
             "see `dmesg | tail`, or restart the host"
         ) from None
-    return done.returncode, done.stdout if done.returncode == 0 else done.stderr + done.stdout
+    return result.returncode, result.stdout if result.returncode == 0 else result.stderr + result.stdout

@@ -11,16 +11,17 @@ from itertools import zip_longest
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from roamcast.cli.console import info
+from roamcast.cli.console import info, print_lines
 from roamcast.cli.errors import UserError
+from roamcast.cli.hosts import whose
 
 if TYPE_CHECKING:
     from roamcast.node.keyring import Keyring
 
 Record = Mapping[str, Any]
 HELP = "run one node again from its journal"
-GAPS = ("continued", "records_limited", "records_lost", "records_thinned")  # kinds that say that records are missing
-JOURNALS = (
+GAP_KINDS = ("continued", "records_limited", "records_lost", "records_thinned")  # mark missing records
+JOURNAL_HELP = (
     "a journal holds all of a node's inputs, so the node can be run again; `roamcast run --journal` writes "
     "journals/N.journal for each broker (roaming clients write none), and `roamcast node --journal FILE` writes one "
     "for a field node"
@@ -52,14 +53,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    """0: done, or the records are the same; 1: they differ."""
-    from roamcast.cli.console import print_lines
-    from roamcast.cli.hosts import whose
+    """Return 1 if --check finds a difference, otherwise 0."""
     from roamcast.node.journal import JournalError, NoJournal, replay
     from roamcast.node.shell.logs import pieces
 
-    if told := whose(args.journal):
-        info(told)
+    if owner := whose(args.journal):
+        info(owner)
     if earlier := pieces(args.journal):
         info(
             f"{args.journal}: earlier lives are in files of their own, up to {earlier[-1].name}; replay them one by one"
@@ -68,24 +67,24 @@ def run(args: Arguments) -> int:
     if not until >= 0:
         raise UserError(f"--until {until:g}: it takes a number of seconds, 0 or more")
     try:
-        if args.until is not None and (where := _passed_over(args.journal, until)):
+        if args.until is not None and (position := _find_skipped_restart(args.journal, until)):
             info(
-                f"{where}: a life restarts the clock here, and --until stops in an earlier one; to replay it, copy "
+                f"{position}: a life restarts the clock here, and --until stops in an earlier one; to replay it, copy "
                 "the lines from here on into a file of their own"
             )
-        replayed = _until(replay(args.journal, info, _keys(args.keys) if args.keys else None), until)
+        replayed = _until(replay(args.journal, info, _load_keys(args.keys) if args.keys else None), until)
         if args.check is not None:
-            return _check(replayed, _Originals(args.check), until)
+            return _compare(replayed, _RecordFile(args.check), until)
         print_lines(map(json.dumps, replayed))
     except JournalError as error:
-        raise UserError(f"{error}; {JOURNALS}" if isinstance(error, NoJournal) else str(error)) from None
+        raise UserError(f"{error}; {JOURNAL_HELP}" if isinstance(error, NoJournal) else str(error)) from None
     except OSError as error:
-        what = f"; {JOURNALS}" if str(error.filename) == str(args.journal) else ""
-        raise UserError(f"{error.filename}: {error.strerror}{what}") from None
+        explanation = f"; {JOURNAL_HELP}" if str(error.filename) == str(args.journal) else ""
+        raise UserError(f"{error.filename}: {error.strerror}{explanation}") from None
     return 0
 
 
-def _keys(path: Path) -> Keyring:
+def _load_keys(path: Path) -> Keyring:
     from roamcast.node import settings
     from roamcast.node.keyring import Keyring
     from roamcast.node.shell import keyfile
@@ -99,15 +98,15 @@ def _keys(path: Path) -> Keyring:
         raise UserError(str(error)) from None
 
 
-def _passed_over(journal: Path, until: float) -> str | None:
-    """Where the first life begins that has inputs up to `until` s, behind one with later ones: as in a field."""
+def _find_skipped_restart(journal: Path, until: float) -> str | None:
+    """Return the position of the first restart that resets the clock to before `until`, as field nodes do."""
     from roamcast.node.journal import JournalError, read_lines
 
     header, past = None, False
-    with contextlib.suppress(JournalError):  # the replay says it, if it gets there
-        for where, line in read_lines(journal, "a line of a journal") if journal.is_file() else ():
+    with contextlib.suppress(JournalError):  # the replay reports the error
+        for position, line in read_lines(journal, "a line of a journal") if journal.is_file() else ():
             if "journal" in line:
-                header = where
+                header = position
             elif isinstance(t := line.get("t"), int | float):
                 if past and t <= until and line.get("in") == "start":
                     return header
@@ -122,11 +121,11 @@ def _until(records: Iterator[Record], until: float) -> Iterator[Record]:
         yield record
 
 
-class _Originals:
-    """The records of a file that a replay makes too. `where` the last one stands, and the kinds of `gaps` in it."""
+class _RecordFile:
+    """Reads the records that a replay reproduces, and tracks the current `position` and the kinds of `gaps`."""
 
     def __init__(self, path: Path) -> None:
-        self.path, self.where = path, str(path)
+        self.path, self.position = path, str(path)
         self.gaps: set[str] = set()
         self.records = self._read()
 
@@ -134,31 +133,31 @@ class _Originals:
         from roamcast.node.journal import JournalError, read_lines
         from roamcast.node.shell.kinds import of_the_shell
 
-        for self.where, record in read_lines(self.path, "a record", info):
+        for self.position, record in read_lines(self.path, "a record", info):
             if not isinstance(record.get("t"), int | float):
-                raise JournalError(f"{self.where}: not a record; restore the file from a copy")
-            if record.get("kind") in GAPS:
+                raise JournalError(f"{self.position}: not a record; restore the file from a copy")
+            if record.get("kind") in GAP_KINDS:
                 self.gaps.add(record["kind"])
             if not of_the_shell(record):
                 yield record
 
 
-def _check(replayed: Iterator[Record], originals: _Originals, until: float) -> int:
+def _compare(replayed: Iterator[Record], originals: _RecordFile, until: float) -> int:
     from roamcast.node.journal import JournalError
 
     count = 0
-    for again, original in zip_longest(replayed, _until(originals.records, until)):
+    for record, original in zip_longest(replayed, _until(originals.records, until)):
         count += 1
-        again = None if again is None else json.loads(json.dumps(again))
-        if again != original:
-            print(f"{originals.where}: the first difference")
-            print(f"  recorded: {_show(original)}")
-            print(f"  replayed: {_show(again)}")
-            if _goes_on(again) and not _goes_on(original):
+        record = None if record is None else json.loads(json.dumps(record))
+        if record != original:
+            print(f"{originals.position}: the first difference")
+            print(f"  recorded: {_format_record(original)}")
+            print(f"  replayed: {_format_record(record)}")
+            if _continues_epoch(record) and not _continues_epoch(original):
                 print(
                     "  the records of this life end here: a node that is killed loses its last records, not its inputs"
                 )
-            with contextlib.suppress(JournalError):  # a gap is recorded after the place where it is
+            with contextlib.suppress(JournalError):  # a gap is recorded only after it ends
                 deque(originals.records, maxlen=0)
             if originals.gaps:
                 print(f"  the file says that it lacks records ({', '.join(sorted(originals.gaps))}), which may be why")
@@ -169,10 +168,10 @@ def _check(replayed: Iterator[Record], originals: _Originals, until: float) -> i
     return 0
 
 
-def _goes_on(record: Record | None) -> bool:
-    """Whether the life of the record before has this one, too."""
+def _continues_epoch(record: Record | None) -> bool:
+    """Return whether a record belongs to the same boot epoch as its predecessor."""
     return record is not None and record.get("kind") != "node_started"
 
 
-def _show(record: Record | None) -> str:
+def _format_record(record: Record | None) -> str:
     return "nothing" if record is None else json.dumps(record)

@@ -1,4 +1,4 @@
-"""`roamcast runs`: the run directories of a folder: list them, show one, sum their sizes, remove some by rule."""
+"""`roamcast runs`: list, show, measure and remove run directories."""
 
 from __future__ import annotations
 
@@ -16,19 +16,20 @@ from typing import Any
 
 from roamcast.cli.arguments import integer, number
 from roamcast.cli.console import info
+from roamcast.cli.errors import FAILED, UserError
 from roamcast.diagnostics import format_stored
 
 HELP = "list, show and remove run directories"
 FOLDER = Path("runs")
-MOST_MANIFEST = 1 << 24  # bytes
+MAX_MANIFEST_SIZE = 1 << 24  # bytes
 DAY = 86_400.0  # s
-PARTS = ("captures", "nodes", "journals", "tables")  # folders of which sizes are told
-OURS = ("roamcast", "world", "outcome", "started")  # keys of a manifest that no other program writes together
+PARTS = ("captures", "nodes", "journals", "tables")  # folders whose sizes are listed
+MANIFEST_KEYS = ("roamcast", "world", "outcome", "started")  # identify a manifest as Roamcast's
 
 
 class Arguments(argparse.Namespace):
     folder: Path
-    what: str
+    action: str
     runs: list[Path]
     older: float | None
     invalid: bool
@@ -39,7 +40,7 @@ class Arguments(argparse.Namespace):
 
 
 @dataclass(frozen=True, slots=True)
-class Found:
+class RunInfo:
     """A run directory."""
 
     path: Path
@@ -50,27 +51,24 @@ class Found:
 
     @property
     def state(self) -> str:
-        """complete, invalid, interrupted, .."""
+        """The outcome in the manifest, or "invalid" for a complete run that is not valid."""
         valid, outcome = self.fidelity.get("valid"), str(self.manifest.get("outcome"))
-        invalid = valid is not None and valid is not True or self.fidelity.get("invalid_because")  # as the analysis
+        invalid = valid is not None and valid is not True or self.fidelity.get("invalid_because")
         return "invalid" if outcome == "complete" and invalid else outcome
 
     @property
     def fidelity(self) -> dict[str, Any]:
-        found = self.manifest.get("fidelity")
-        return found if isinstance(found, dict) else {}
+        table = self.manifest.get("fidelity")
+        return table if isinstance(table, dict) else {}
 
     @property
     def notes(self) -> list[str]:
-        """Why it is not valid, and the notes from before the run and from in it."""
+        """The manifest's warnings, and its reasons why the run is not valid."""
         from roamcast.analysis.intact import edits
 
-        said = (self.fidelity.get("invalid_because"), self.manifest.get("notes"), self.fidelity.get("notes"))
-        return (
-            edits(self.manifest)
-            + format_stored(self.manifest.get("warnings"))
-            + [note for some in said for note in _texts(some)]
-        )
+        sources = (self.fidelity.get("invalid_because"), self.manifest.get("notes"), self.fidelity.get("notes"))
+        notes = [note for source in sources for note in _as_strings(source)]
+        return [*edits(self.manifest), *format_stored(self.manifest.get("warnings")), *notes]
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -79,7 +77,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "Roamcast manifest.json count; symbolic links are skipped; a run in progress is never removed"
     )
     parser.add_argument(
-        "what",
+        "action",
         nargs="?",
         choices=("list", "show", "size", "remove"),
         default="list",
@@ -109,80 +107,75 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    """0: done; 1: not confirmed, or something is still there."""
-    from roamcast.cli.errors import UserError
-
     if args.runs and args.folder != FOLDER:
         raise UserError("--folder: found together with RUN; leave it out, and give the path of each run")
-    if args.what == "remove":
+    if args.action == "remove":
         if args.as_json:
             raise UserError("--json: found together with remove; leave it out")
         return _remove(args)
     for key in ("keep", "captures", "yes"):
         if (value := getattr(args, key)) is not None and value is not False:  # 0 is a value
-            raise UserError(f"--{key}: found together with {args.what}; it goes with remove")
-    if args.what == "show" and not args.runs:
+            raise UserError(f"--{key}: found together with {args.action}; it goes with remove")
+    if args.action == "show" and not args.runs:
         raise UserError("found no RUN to show; give one, such as one that `roamcast runs` lists")
-    found = _chosen(args)
+    runs = _select(args)
     if args.as_json:
-        print(json.dumps([_told(one) for one in found], ensure_ascii=False, indent=1))
-    elif args.what == "show":
-        print("\n\n".join(map(_shown, found)))
-    elif args.what == "size":
-        print("\n".join(_sizes(found)))
+        print(json.dumps([_to_json(entry) for entry in runs], ensure_ascii=False, indent=1))
+    elif args.action == "show":
+        print("\n\n".join(map(_format_details, runs)))
+    elif args.action == "size":
+        print("\n".join(_format_sizes(runs)))
     else:
-        print("\n".join(_lines(found)) if found else f"{args.folder}: no matching run directory")
+        print("\n".join(_format_list(runs)) if runs else f"{args.folder}: no matching run directory")
     return 0
 
 
-def look(path: Path) -> Found | None:
-    """A run directory; None for anything else, symbolic links included."""
+def read_run(path: Path) -> RunInfo | None:
+    """Read a run directory. Return None for anything else, including a symbolic link."""
     try:
         descriptor = os.open(path / "manifest.json", os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK)
         with open(descriptor, "rb") as file:
-            is_file, text = stat.S_ISREG(os.fstat(file.fileno()).st_mode), file.read(MOST_MANIFEST)
+            is_file, text = stat.S_ISREG(os.fstat(file.fileno()).st_mode), file.read(MAX_MANIFEST_SIZE)
         manifest = json.loads(text)
         if (
             path.is_symlink()
             or not is_file
             or not isinstance(manifest, dict)
-            or not all(key in manifest for key in OURS)
+            or not all(key in manifest for key in MANIFEST_KEYS)
         ):
             return None
-        # a walk without any wall clock has only the time at which it was collected
+        # A field run without a wall clock has only its collection time.
         started = datetime.fromisoformat(str(manifest["started"] or manifest.get("stopped")))
         started = (started if started.tzinfo else started.replace(tzinfo=UTC)).astimezone(UTC)
         started.astimezone()  # the list shows local time, which may be out of range
         parts = {name: size_of(path / name) for name in PARTS}
-        return Found(path, manifest, started, size_of(path), parts)
+        return RunInfo(path, manifest, started, size_of(path), parts)
     except (OSError, ValueError, OverflowError, RecursionError):
         return None
 
 
 def size_of(path: Path) -> int:
-    """Bytes of a folder's files; links count as what they are and are not followed."""
+    """Return the total size of a folder's files in bytes, without following links."""
     total = 0
     for folder, _, names in os.walk(path):
         for name in names:
             try:
                 total += os.lstat(Path(folder, name)).st_size
             except OSError:
-                continue  # gone meanwhile
+                continue  # deleted in the meantime
     return total
 
 
-def _chosen(args: Arguments) -> list[Found]:
-    """The runs that are meant, oldest first. Raises UserError for a path that is none."""
-    from roamcast.cli.errors import UserError
-
+def _select(args: Arguments) -> list[RunInfo]:
+    """Return the selected runs, oldest first."""
     if args.runs:
-        found = []
+        runs = []
         for path in args.runs:
-            if (one := look(path)) is None:
+            if (entry := read_run(path)) is None:
                 link = "a symbolic link" if path.is_symlink() else "not a run directory"
                 raise UserError(f"{path}: {link}; give one that `roamcast runs` lists")
-            found.append(one)
-        found = list({one.path.resolve(): one for one in found}.values())  # however its path is written
+            runs.append(entry)
+        runs = list({entry.path.resolve(): entry for entry in runs}.values())  # one run may have several paths
     else:
         try:
             paths = [path for path in args.folder.iterdir() if path.is_dir()]
@@ -191,67 +184,67 @@ def _chosen(args: Arguments) -> list[Found]:
                 f"{args.folder}: {(error.strerror or 'cannot be read').lower()}; give the folder of run "
                 "directories with --folder"
             ) from None
-        looked = {path: look(path) for path in sorted(paths)}
-        found = [one for one in looked.values() if one is not None]
-        for path in (path for path, one in looked.items() if one is None and not path.is_symlink()):
+        candidates = {path: read_run(path) for path in sorted(paths)}
+        runs = [entry for entry in candidates.values() if entry is not None]
+        for path in (path for path, entry in candidates.items() if entry is None and not path.is_symlink()):
             if all(map(os.path.exists, (path / "scenario.toml", path / "nodes"))):
                 info(f"{path}: left out, because its manifest.json is missing or damaged")
-            elif any(look(manifest.parent) for manifest in path.glob("*/manifest.json")):
+            elif any(read_run(manifest.parent) for manifest in path.glob("*/manifest.json")):
                 info(f"{path}: the runs in it are left out; use --folder {path} to see them")
     now = datetime.now(UTC)
     return sorted(
         (
-            one
-            for one in found
-            if (args.older is None or (now - one.started).total_seconds() > args.older * DAY)
-            and (not args.invalid or one.state not in ("complete", "running"))
+            entry
+            for entry in runs
+            if (args.older is None or (now - entry.started).total_seconds() > args.older * DAY)
+            and (not args.invalid or entry.state not in ("complete", "running"))
         ),
-        key=lambda one: (one.started, one.path.name),
+        key=lambda entry: (entry.started, entry.path.name),
     )
 
 
 def _remove(args: Arguments) -> int:
-    from roamcast.cli.errors import FAILED, UserError
-
     if not args.runs and args.older is None and not args.invalid and args.keep is None:
         raise UserError("no runs selected for removal; give runs, --older DAYS, --invalid or --keep N")
-    found = _chosen(args)
+    runs = _select(args)
     if args.keep is not None:
-        found = found[: max(len(found) - args.keep, 0)]
-    for one in (one for one in found if one.state == "running"):
-        info(f"{one.path}: still running, or was killed; not removed (if nothing runs there, remove it by hand)")
-    found = [one for one in found if one.state != "running" and (not args.captures or one.parts["captures"])]
-    if not found:
+        runs = runs[: max(len(runs) - args.keep, 0)]
+    for entry in (entry for entry in runs if entry.state == "running"):
+        info(f"{entry.path}: still running, or was killed; not removed (if nothing runs there, remove it by hand)")
+    runs = [entry for entry in runs if entry.state != "running" and (not args.captures or entry.parts["captures"])]
+    if not runs:
         print("no run to remove")
         return 0
-    _refuse_inner([one.path / "captures" if args.captures else one.path for one in found])
-    print("\n".join(_lines(found)))
-    size = sum(one.parts["captures"] if args.captures else one.bytes for one in found)
-    what = (
-        f"{'the captures of ' if args.captures else ''}{len(found)} run{'s' if len(found) > 1 else ''}, {_bytes(size)}"
-    )
-    if not args.yes and not _confirmed(f"Remove {what}? [y/N] "):
+    _refuse_nested([entry.path / "captures" if args.captures else entry.path for entry in runs])
+    print("\n".join(_format_list(runs)))
+    size = sum(entry.parts["captures"] if args.captures else entry.bytes for entry in runs)
+    description = f"{len(runs)} run{'s' if len(runs) > 1 else ''}, {_format_bytes(size)}"
+    if args.captures:
+        description = f"the captures of {description}"
+    if not args.yes and not _confirm(f"Remove {description}? [y/N] "):
         print("nothing was removed; answer y, or give --yes", file=sys.stderr)
         return FAILED
-    left = [str(one.path) for one in found if not _gone(one.path / "captures" if args.captures else one.path)]
-    for path in left:
+    remaining = [
+        str(entry.path)
+        for entry in runs
+        if not _remove_folder(entry.path / "captures" if args.captures else entry.path)
+    ]
+    for path in remaining:
         info(f"{path}: could not be removed completely")
-    print(f"removed {what}" if not left else f"removed {len(found) - len(left)} of {len(found)}")
-    return FAILED if left else 0
+    print(f"removed {description}" if not remaining else f"removed {len(runs) - len(remaining)} of {len(runs)}")
+    return FAILED if remaining else 0
 
 
-def _refuse_inner(folders: Sequence[Path]) -> None:
+def _refuse_nested(folders: Sequence[Path]) -> None:
     """Raises UserError if a run that was not selected would be removed with these folders."""
-    from roamcast.cli.errors import UserError
-
     selected = {folder.resolve() for folder in folders}
     for folder in folders:
         for inner in (Path(name) for name, _, _ in os.walk(folder)):
-            if inner.resolve() not in selected and look(inner) is not None:
+            if inner.resolve() not in selected and read_run(inner) is not None:
                 raise UserError(f"{folder}: contains another run, {inner}; move that one, or remove it first")
 
 
-def _confirmed(question: str) -> bool:
+def _confirm(question: str) -> bool:
     if not sys.stdin.isatty():
         return False
     try:
@@ -260,8 +253,8 @@ def _confirmed(question: str) -> bool:
         return False
 
 
-def _gone(path: Path) -> bool:
-    """Remove a folder; rmtree removes links in it, never what they lead to, and refuses a folder that is a link."""
+def _remove_folder(path: Path) -> bool:
+    """Remove a folder without following links, and return whether it is gone."""
     try:
         shutil.rmtree(path)
     except OSError:
@@ -269,62 +262,62 @@ def _gone(path: Path) -> bool:
     return True
 
 
-def _lines(found: Sequence[Found]) -> Iterator[str]:
-    for one in found:
+def _format_list(runs: Sequence[RunInfo]) -> Iterator[str]:
+    for entry in runs:
         yield (
-            f"{one.started.astimezone():%Y-%m-%d %H:%M}  {one.state:<11}  {str(one.manifest.get('world')):<7}  "
-            f"{_bytes(one.bytes):>8}  {one.path}"
+            f"{entry.started.astimezone():%Y-%m-%d %H:%M}  {entry.state:<11}  {str(entry.manifest.get('world')):<7}  "
+            f"{_format_bytes(entry.bytes):>8}  {entry.path}"
         )
 
 
-def _sizes(found: Sequence[Found]) -> Iterator[str]:
-    total = sum(one.bytes for one in found)
+def _format_sizes(runs: Sequence[RunInfo]) -> Iterator[str]:
+    total = sum(entry.bytes for entry in runs)
     for name in PARTS:
-        size = sum(one.parts[name] for one in found)
-        yield f"{name:<9} {_bytes(size):>8}  {size / total if total else 0:.0%}"
-    rest = total - sum(sum(one.parts.values()) for one in found)
-    yield f"{'other':<9} {_bytes(rest):>8}  {rest / total if total else 0:.0%}"
-    yield f"{'all':<9} {_bytes(total):>8}  {len(found)} run{'' if len(found) == 1 else 's'}"
+        size = sum(entry.parts[name] for entry in runs)
+        yield f"{name:<9} {_format_bytes(size):>8}  {size / total if total else 0:.0%}"
+    rest = total - sum(sum(entry.parts.values()) for entry in runs)
+    yield f"{'other':<9} {_format_bytes(rest):>8}  {rest / total if total else 0:.0%}"
+    yield f"{'all':<9} {_format_bytes(total):>8}  {len(runs)} run{'' if len(runs) == 1 else 's'}"
 
 
-def _shown(one: Found) -> str:
-    manifest = one.manifest
-    report = "report.html" if (one.path / "report.html").is_file() else f"none; roamcast analyse {one.path}"
+def _format_details(entry: RunInfo) -> str:
+    manifest = entry.manifest
+    report = "report.html" if (entry.path / "report.html").is_file() else f"none; roamcast analyse {entry.path}"
     rows = {
-        "state": one.state,
+        "state": entry.state,
         "world": manifest.get("world"),
         "started": manifest.get("started"),
         "ran": f"{manifest.get('ended')} s",
         "reason": manifest.get("reason"),
         "version": f"{manifest.get('roamcast')} {str(manifest.get('commit') or '')[:12]}".strip(),
-        "size": _bytes(one.bytes),
-        "captures": _bytes(one.parts["captures"]),
+        "size": _format_bytes(entry.bytes),
+        "captures": _format_bytes(entry.parts["captures"]),
         "report": report,
     }
     return "\n".join(
         [
-            str(one.path),
+            str(entry.path),
             *(f"  {key:<9} {value}" for key, value in rows.items() if value not in (None, "")),
-            *(f"  note      {note}" for note in one.notes),
+            *(f"  note      {note}" for note in entry.notes),
         ]
     )
 
 
-def _texts(value: object) -> list[str]:
+def _as_strings(value: object) -> list[str]:
     return list(map(str, value)) if isinstance(value, list) else [str(value)] if value else []
 
 
-def _told(one: Found) -> dict[str, object]:
+def _to_json(entry: RunInfo) -> dict[str, object]:
     return {
-        "path": str(one.path),
-        "state": one.state,
-        "world": one.manifest.get("world"),
-        "started": one.started.isoformat(),
-        "bytes": one.bytes,
-        "parts": one.parts,
-        "notes": one.notes,
+        "path": str(entry.path),
+        "state": entry.state,
+        "world": entry.manifest.get("world"),
+        "started": entry.started.isoformat(),
+        "bytes": entry.bytes,
+        "parts": entry.parts,
+        "notes": entry.notes,
     }
 
 
-def _bytes(size: int) -> str:
+def _format_bytes(size: int) -> str:
     return f"{size / 1e6:,.1f} MB" if size >= 100_000 else f"{size / 1e3:,.1f} kB"

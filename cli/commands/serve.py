@@ -1,4 +1,4 @@
-"""`roamcast serve`: a folder of runs in the browser, for this machine alone, until Ctrl-C."""
+"""`roamcast serve`: serve a folder of runs on localhost."""
 
 from __future__ import annotations
 
@@ -38,21 +38,20 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    """0: ended by Ctrl-C or SIGTERM; 2: nothing to serve, or nowhere."""
     from roamcast.analysis import AnalysisError
     from roamcast.analysis.serve import HOST, listed, server
 
     try:
-        serving = server(args.folder, args.port)
+        httpd = server(args.folder, args.port)
     except AnalysisError as error:
         raise UserError(str(error)) from None
-    with serving:
+    with httpd:
         try:
             print(
-                f"{len(listed(args.folder)[0])} runs in {args.folder}: http://{HOST}:{serving.port}/ (Ctrl-C to stop)",
+                f"{len(listed(args.folder)[0])} runs in {args.folder}: http://{HOST}:{httpd.port}/ (Ctrl-C to stop)",
                 flush=True,
             )
-            serving.serve_forever()
+            httpd.serve_forever()
         except KeyboardInterrupt:
             signals.acknowledge()
         except OSError as error:

@@ -70,7 +70,7 @@ def run(args: Arguments) -> int:
     """0: done; 1: some runs failed or violated safety; 2: nothing was started; 130: Ctrl-C, and what is done is
     kept."""
     from roamcast.analysis import AnalysisError
-    from roamcast.cli.commands.run import check_analysis
+    from roamcast.cli.commands.analyse import check_analysis
     from roamcast.emulation.studies.study import sweep
 
     study = load(args.study)
