@@ -48,7 +48,7 @@ def test_attempts_count_once_by_their_outcome_at_the_initiator(tmp_path):
         }
     )
     assert whole.links.lost == {"exchanged": 1, "silent": 1} and whole.links.broken == 1 and whole.outages.empty
-    assert "host h2 gave up the order of events during a planned exchange: timeout (1)" in whole.notes
+    assert whole.numbers["order_given_up"] == 1
 
 
 def test_a_run_without_exchanges_says_nothing_of_them(tmp_path):

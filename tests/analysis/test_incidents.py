@@ -61,11 +61,9 @@ NOTES = [
     "publish fewer events",
     "full channel queues refused 3 messages at hosts h1, h2: EVENT (2), SUB (1)",
     "full transmit queues of radios dropped 42 frames of host h3",
-    "digests found a wrong subscription table and repaired it 2 times at hosts h0, h1 (5 filters added, 1 removed)",
     "host h3 had neighbors with a different node.lease, so events may have been lost",
     "host h3 saw paths of up to 3 hops, more than node.diameter, so the stabilization time was not guaranteed; raise "
     "node.diameter",
-    "the tree gave up replacing a lost link once at host h0",
     "interfaces changed: gone once at host h2",
     "1,200 records could not be written at host h3, and are missing; the disk was full, or deliveries, past changes "
     "of the tree or samples for the clocks gave way to publications within `disk`",
@@ -80,7 +78,7 @@ NOTES = [
 @pytest.mark.parametrize("note", NOTES)
 def test_trouble_is_told_in_the_table_and_in_the_report(troubled, note):
     summary, report = troubled
-    assert f"note: {note}" in summary.table().splitlines()
+    assert f"warning: {note}" in summary.table().splitlines()
     assert f"<li>{note}</li>" in report
 
 
@@ -118,7 +116,7 @@ def test_an_interrupted_run_is_red_and_a_whole_one_is_not(spark, tmp_path, outco
     assert [
         line
         for line in summary.table().splitlines()
-        if line.startswith("note: ") and not line.removeprefix("note: ").startswith(expected)
+        if line.startswith("warning: ") and not line.removeprefix("warning: ").startswith(expected)
     ] == []
 
 
@@ -127,3 +125,14 @@ def test_a_device_between_two_trees_is_named(tmp_path, spark):
     log.up(*range(3))
     log.add(2, 40.0, "partition_heard", broker=0, other=1)
     assert "h2 stayed at host h0 while hearing host h1" in " ".join(analyse(log.write(tmp_path / "run")).notes)
+
+
+def test_normal_protocol_events_are_metrics(troubled):
+    summary, _ = troubled
+    assert (summary["links_abandoned"], summary["tables_repaired"]) == (1, 2)
+    assert not [note for note in summary.notes if "lost link" in note or "digest" in note]
+
+
+def test_the_report_leads_with_results(troubled):
+    parts = ('class="cards"', 'id="outcome"', 'id="warnings"', "<h2>Delivery", 'id="map-title"')
+    assert sorted(parts, key=troubled[1].index) == list(parts)

@@ -24,7 +24,7 @@ from roamcast.analysis.local import Local
 from roamcast.analysis.summary import SAFETY, UNSAFE, Summary
 from roamcast.analysis.tally import Tally
 from roamcast.cli import dissecttext, hosts
-from roamcast.cli.commands.runs import look
+from roamcast.cli.commands.runs import read_run
 from roamcast.emulation import runner
 from roamcast.emulation.reproduction.points import Tables
 from roamcast.emulation.studies.measure import Measure
@@ -99,10 +99,10 @@ def test_a_measured_run_says_what_it_violates_and_what_it_does_not_check():
 def test_measure_and_batch_print_and_keep_these_notes(tmp_path):
     keys = {"run.duration": 20, "run.warm_up": 5, "hosts.count": 2, "mobility.area": [9, 9], "workload.kinds": 0}
     (tmp_path / "a.toml").write_text("".join(f"{key} = {value}\n" for key, value in keys.items()))
-    done = here("run", "a.toml", "--measure", cwd=tmp_path)
+    done = here("run", "a.toml", "--measure", "--json", cwd=tmp_path)
     notes = json.loads(done.stdout)["notes"]
     assert notes[-1].startswith("nothing was expected")
-    assert done.stderr.splitlines() == [f"roamcast: note: {note}" for note in notes]
+    assert done.stderr.splitlines() == [f"warning: {note}" for note in notes]
     assert Measure()(keys)["notes"] == notes  # a run of a batch
 
 
@@ -300,7 +300,7 @@ def test_any_edit_of_a_manifest_is_named(path, keys):
     file.write_text(json.dumps(json.loads(file.read_text()) | keys))  # its layout does not matter
     assert (intact.EDITED in runs.read(path).notes) == bool(keys)
     assert (sides._summary(runs.read(path), ()) is None) == bool(keys)
-    assert any("was changed after" in note for note in look(path).notes) == bool(keys)
+    assert any("was changed after" in note for note in read_run(path).notes) == bool(keys)
 
 
 @pytest.mark.parametrize("name", ["manifest.json", "summary.json", "tables/ingested.json"])
@@ -312,7 +312,7 @@ def test_a_file_without_its_checksum_is_not_believed(path, name, seal):
     run = runs.read(path)
     if name == "manifest.json":
         note = intact.EDITED if seal else intact.UNSEALED
-        assert note in run.notes and note in look(path).notes
+        assert note in run.notes and note in read_run(path).notes
     assert sides._summary(run, ()) is None and bool(stored.state(run)) != name.startswith("tables")
 
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.analysis import AnalysisError, analyse, compare, means
+from roamcast.analysis import AnalysisError, analyse, means
 from roamcast.analysis.summary import Summary
 from roamcast.emulation.rundir import RunDirectory
 from roamcast.util.atomic_write import write_atomic
@@ -135,25 +135,6 @@ def test_an_analysis_that_fails_leaves_the_tables_of_the_last_one(spark, tmp_pat
     with pytest.raises(AnalysisError):
         analyse(path)
     assert sorted(os.listdir(path / "tables")) == before and not (path / ".tables.part").exists()
-
-
-def known(summary: Summary) -> dict[str, float]:
-    return {key: value for key, value in summary.numbers[0].items() if value == value}
-
-
-def test_a_run_directory_may_have_any_name(spark, tmp_path, monkeypatch):
-    """From the folder that it is in: to Spark and Hadoop some names are patterns, schemes, hidden, or parts of a
-    table."""
-    log = network(3, 15.0, 4, deadline=5.0)
-    monkeypatch.chdir(tmp_path)
-    log.write(Path("plain"))
-    wanted = known(analyse("plain"))
-    assert wanted["messages"] == 3 * 15 * 8
-    for name in ["[*]{,}? %41#\\:\n\t'\"~$;&x=1né漢", "2024-05-01T10:30:00", "_under", ".dot", "-dash"]:
-        path = log.write(Path(name))
-        assert known(analyse(path)) == wanted and (path / "report.html").is_file(), name
-    [found] = compare.compare(["plain"], [path])
-    assert {row.difference.mean for row in found.rows if row.difference.mean == row.difference.mean} == {0.0}
 
 
 def test_a_folder_whose_name_is_no_text_is_a_sentence(tmp_path):

@@ -7,7 +7,9 @@ import math
 import pytest
 
 from roamcast.analysis.metrics import METRICS
+from roamcast.analysis.notes import Info, merge, of_fidelity
 from roamcast.analysis.summary import Summary, seconds, show
+from roamcast.emulation.realtime import virtual
 
 
 def numbers(**some: float) -> dict[str, float]:
@@ -63,3 +65,26 @@ def test_runs_that_lack_a_number_do_not_count_in_its_mean():
 def test_a_broken_safety_property_is_said():
     assert "VIOLATED" in Summary("park", [numbers(), numbers(twice=1)]).table()
     assert "holds" in Summary("park", [numbers()]).table()
+
+
+def test_the_brief_table_accounts_for_all_losses_and_shows_violations():
+    reasons = [metric for metric in METRICS if metric.section == "Lost"][:5]
+    losses = {metric.key: count for metric, count in zip(reasons, (1, 50, 2, 70, 4), strict=True)}
+    rows = Summary("park", [numbers(twice=1, **losses)]).brief_rows()
+    assert [row[1:3] for row in rows if row[0] in ("Correctness", "Lost")] == [
+        ("delivered twice", "1"),
+        (reasons[3].label, "70"),
+        (reasons[1].label, "50"),
+        ("3 other reasons", "7"),
+    ]
+
+
+def test_notes_of_several_runs_keep_their_level_and_are_not_repeated():
+    summary = Summary("park", [numbers()], merge([("a", ["shared", Info("fine")]), ("b", ["shared", "own"])]))
+    assert summary.warnings == ["shared", "b: own"]
+    assert "note: a: fine" in summary.table() and "fine" not in summary.table(brief=True)
+
+
+def test_virtual_time_is_not_a_warning():
+    notes = of_fidelity(virtual.marked({"notes": ["wlan0 was removed"]}, "uml"))
+    assert Summary("park", [numbers()], notes).warnings == ["wlan0 was removed"]

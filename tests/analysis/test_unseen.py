@@ -15,7 +15,7 @@ def studied(tables, out):
     return findings(Local(), runs.read(runner.run(topologies.build(tables), out)))
 
 
-def test_a_misrouted_event_costs_the_same_in_fragments_and_fragments_are_noted(tmp_path):
+def test_a_misrouted_event_costs_the_same_in_fragments_and_fragments_are_counted(tmp_path):
     small, large = (
         studied(
             scenario(1, ROW[:3], [burst(15, 16, every=0.1) | {"payload": payload}], [1], node={"strategy": "event"}),
@@ -24,7 +24,7 @@ def test_a_misrouted_event_costs_the_same_in_fragments_and_fragments_are_noted(t
         for payload in (0, 2000)
     )
     assert small.numbers["normalized_cost"] == large.numbers["normalized_cost"] == 10
-    assert [any("40 fragments" in note for note in one.notes) for one in (small, large)] == [False, True]
+    assert [one.numbers["message_fragments"] for one in (small, large)] == [0, 40]
 
 
 def test_rejected_events_without_a_record_are_counted(tmp_path):

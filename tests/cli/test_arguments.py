@@ -1,84 +1,75 @@
-"""What nobody can do with is refused by one sentence, whatever argparse would say."""
+"""The argument parser and its value types, across all commands."""
 
 from __future__ import annotations
 
 import argparse
 import importlib
 import typing
-from pathlib import Path
 
 import pytest
 
-from roamcast.cli import main
-from roamcast.cli.arguments import Parser
+from roamcast.cli.arguments import walk
+from roamcast.cli.main import build_parser, commands
+from tests.support.command import here
+
+# Validated later, together with the file that they override.
+VALIDATED_BY_COMMAND = [
+    "run x.toml --measure --seed",
+    "key sign x.key --roster x.roster --id",
+    "node --interface lo --id",
+    *(f"node --interface lo --id 1 --{name}" for name in ("port", "disk", "began")),
+    "replay x.journal --until",
+    "reproduce epidemic --seeds",
+    *(f"trace inspect x.movements --{name}" for name in ("dimensions", "step", "max-gap", "max-speed")),
+]
 
 
-@pytest.mark.parametrize(("arguments", "told"), [
-    *((("run", "x.toml", "--seed", text), f'--seed: found "{text}"; give a whole number')
-      for text in ("x", "1.0", "1e3", "1_000", "٣", "0x1", "nan")),
-    *((("replay", "3.journal", "--until", text), f'--until: found "{text}"; give a number')
-      for text in ("soon", "nan", "inf", "1_0", "1e999", "٣")),
-    (("radio", "up", "wlan0", "--wait", "5s"), '--wait: found "5s"; give a number'),
-    (("run",), "found none of SCENARIO --batch; give one of them"),
-    (("analyse",), "found no RUN; give it"),
-    (("run", "x.toml", "--seed"), "--seed: found nothing after it; give a value"),
-    (("run", "x.toml", "--out", ""), '--out: found ""; give a value'),
-    (("run", "x.toml", "--out=~/a"), '--out: found "~/a", whose ~ no shell has expanded'),
-    (("run", "x.toml", "y.toml"), 'found "y.toml", which is one too many'),
-    (("run", "x.toml", "--sed", "3"), 'found "--sed", an unknown option; did you mean --seed?'),
-    (("run", "x.toml", "--frobnicate"), 'found "--frobnicate", an unknown option; leave it out'),
-    (("run", "x.toml", "--journal=yes"), "--journal: found 'yes' after it; it takes no value"),
-    (("sub", "--control", "a", "--run", "b", "*"), "--run: found together with --control; use one of the two"),
-    (("node", "--family", "ipv5"), "--family: found 'ipv5'; give one of "),
-    (("run", "x.toml", "--w"), 'found "--w", an unknown option; did you mean --world or --watch?'),
-    (("run", "x.toml", "--all"), 'found "--all", an unknown option; did you mean --allow-commands?'),
-    (("run", "x.toml", "--se=3"), 'found "--se=3", an unknown option; did you mean --seed or --seeds or --set?'),
-])  # fmt: skip
-def test_a_command_line_that_cannot_be_is_one_sentence(arguments, told, capsys):
-    assert main.main(arguments) == 2
-    out, err = capsys.readouterr()
-    assert err.startswith(f"roamcast: {told}") and err.count("\n") == 1 and out == ""
-    assert f"(`roamcast {arguments[0]} --help` lists all)" in err
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        ("run x.toml --seed x", "--seed: invalid int value: 'x'"),
+        ("run x.toml --out=", "--out: invalid Path value: ''"),
+        ("run x.toml --sed 3", "unrecognized arguments: --sed 3; did you mean --seed?"),
+        ("run x.toml --allow", "unrecognized arguments: --allow"),
+        ("run x.toml -q -v", "-v/--verbose: not allowed with"),
+        ("analyse", "the following arguments are required: RUN"),
+        ("radio up --wait 0", '--wait: found "0"; seconds, from 0.1 to 3600'),
+        ("serve --port 65536", '--port: found "65536"; a port, from 0 to 65535'),
+    ],
+)
+def test_a_usage_error_is_one_line(tmp_path, arguments, message):
+    result = here(*arguments.split(), cwd=tmp_path)
+    [line] = result.stderr.splitlines()
+    assert (result.returncode, result.stdout) == (2, "")
+    assert line.startswith(f"roamcast: {message}") and f"`roamcast {arguments.split()[0]} --help`" in line
 
 
-@pytest.mark.parametrize(("text", "seed"), [("7", 7), ("-7", -7), ("+7", 7), ("007", 7)])
-def test_whole_numbers_as_people_write_them(text, seed, capsys):
-    assert main.main(["run", "nowhere.toml", "--no-analysis", "--seed", text]) == 2
-    assert "nowhere.toml: no such file" in capsys.readouterr().err
+@pytest.mark.parametrize("name", commands())
+def test_arguments_class_declares_every_option(name):
+    actions = [action for parser in walk(build_parser(name)) for action in parser._actions]
+    declared = typing.get_type_hints(importlib.import_module(f"roamcast.cli.commands.{name}").Arguments)
+    assert {action.dest for action in actions if action.default != argparse.SUPPRESS} == declared.keys() - {"others"}
 
 
-def found(parser: argparse.ArgumentParser) -> set[str]:
-    """What a parser finds, its subcommands' parsers included."""
-    names = set()
-    for action in parser._actions:
-        if isinstance(action, argparse._SubParsersAction):
-            names |= set().union(*map(found, action.choices.values()))
-        if action.default != argparse.SUPPRESS:
-            names.add(action.dest)
-    return names
+def test_numeric_options_refuse_non_numbers_and_values_out_of_range():
+    options = [
+        (parser, action)
+        for name in commands()
+        for parser in walk(build_parser(name))
+        for action in parser._actions
+        if getattr(action.type, "__name__", "") in ("int", "float")
+    ]
+    assert len(options) > 20
+    for parser, action in options:
+        out_of_range = [] if action.type in (int, float) else ["-1000", "1" + "0" * 20]
+        for text in ["nan", "inf", "-inf", "1e400", "", "5s", *out_of_range]:
+            with pytest.raises(argparse.ArgumentError):
+                parser._get_value(action, text)
 
 
-@pytest.mark.parametrize("name", main.commands())
-def test_what_a_command_finds_is_what_it_says(name):
-    command, parser = importlib.import_module(f"roamcast.cli.commands.{name}"), argparse.ArgumentParser()
-    command.add_arguments(parser)
-    assert found(parser) == typing.get_type_hints(command.Arguments).keys() - {"others"}
-
-
-def valued(parser: argparse.ArgumentParser) -> typing.Iterator[tuple[argparse.ArgumentParser, argparse.Action]]:
-    """The options and positional arguments that take a value, those of subcommands included."""
-    for action in parser._actions:
-        if isinstance(action, argparse._SubParsersAction):
-            for command in action.choices.values():
-                yield from valued(command)
-        elif action.nargs not in (0, argparse.REMAINDER):
-            yield parser, action
-
-
-@pytest.mark.parametrize("name", main.commands())
-def test_no_argument_takes_what_a_shell_did_not_fill_in(name):
-    importlib.import_module(f"roamcast.cli.commands.{name}").add_arguments(whole := Parser("roamcast", ""))
-    for parser, action in valued(whole):
-        for text in ("", *["--"] * bool(action.option_strings), *["~", "~/runs"] * (action.type is Path)):
-            with pytest.raises(argparse.ArgumentError, match=f'found "{text}"'):
-                parser._get_values(action, [text])
+@pytest.mark.parametrize("arguments", VALIDATED_BY_COMMAND)
+def test_a_negative_value_is_refused_by_the_command(tmp_path, arguments):
+    (tmp_path / "x.toml").write_text("run.duration = 20\nhosts.count = 2\nmobility.area = [100, 100]\n")
+    (tmp_path / "x.movements").write_text("0 1 1 9 2 2\n")
+    result = here(*f"{arguments}=-5".split(), cwd=tmp_path)
+    assert result.returncode == 2 and "-5" in result.stderr

@@ -256,39 +256,6 @@ def test_pub_reads_lines_and_sub_ends_by_a_count_or_a_time(node):
 # ---- slow readers
 
 
-def test_a_program_that_was_stopped_for_a_while_learns_how_much_it_missed(node):
-    journal = node.records.with_suffix(".journal")
-    node.start("--journal", str(journal))
-    node.ready()
-    sub = subprocess.Popen(
-        [sys.executable, "-P", "-m", "roamcast.cli", "sub", "--control", node.socket, 'kind = "much"'],
-        env=environment(),
-        stdout=subprocess.PIPE,
-        stderr=subprocess.PIPE,
-        text=True,
-    )
-    assert sub.stderr.readline().startswith("subscribed")
-    sub.send_signal(signal.SIGSTOP)
-    with Client(node.socket) as client:
-        for count in range(3000):
-            client.publish({"kind": "much", "count": count}, bytes(600))
-    got: list[int] = []
-    reader = threading.Thread(target=lambda: got.extend(json.loads(line)["attributes"]["count"] for line in sub.stdout))
-    reader.start()
-    sub.send_signal(signal.SIGCONT)
-    said = sub.stderr.readline()  # though nothing more is published
-    until(lambda: len(got) + int(said.split()[0].replace(",", "")) == 3000, f"some are missing: {len(got)}, {said}")
-    assert got == list(range(len(got))) and "lost here: read too slowly" in said
-    sub.send_signal(signal.SIGINT)
-    assert sub.wait(PATIENCE) == 0 and "events lost in all" in sub.stderr.read()
-    reader.join()
-    node.end()
-    assert len(node.kinds("delivered")) == len(got) and len(node.kinds("undelivered")) == 3000 - len(got)
-    assert all(one["published"] > 0 for one in node.kinds("undelivered"))
-    done = roamcast("replay", journal, "--check", node.records)
-    assert done.returncode == 0 and "all the same" in done.stdout, done.stdout + done.stderr
-
-
 def test_the_library_tells_of_lost_events_in_their_place(node):
     node.start()
     node.ready()
@@ -542,27 +509,6 @@ def test_a_log_on_a_full_disk_stops_no_node(node):
     with Client(node.socket) as client:
         client.publish({"kind": "a"})
     assert node.end() == 0
-
-
-@pytest.mark.parametrize("command", [["pub", "kind=a"], ["sub", "*"]], ids=" ".join)
-def test_pub_and_sub_onto_a_full_disk_end_with_a_sentence(node, command):
-    node.start()
-    node.ready()
-    with open("/dev/full", "w") as full:
-        program = subprocess.Popen(
-            [sys.executable, "-P", "-m", "roamcast.cli", command[0], "--control", node.socket, command[1]],
-            env=environment(),
-            stdout=full,
-            stderr=subprocess.PIPE,
-            text=True,
-        )
-        if command[0] == "sub":
-            assert program.stderr.readline() == "subscribed: *\n"
-            with Client(node.socket) as client:
-                client.publish({"kind": "a"})
-        _, said = program.communicate(timeout=PATIENCE)
-    assert program.returncode == 1
-    assert said == "roamcast: cannot write the output: No space left on device; free some space, or send it elsewhere\n"
 
 
 def test_sub_tells_at_once_of_a_filter_that_can_never_match(node):

@@ -1,14 +1,38 @@
-"""`roamcast check` prints the stabilization time with its assumptions, and refuses leases that cannot work."""
+"""`roamcast check`: the summary, --set, and the stabilization time."""
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
 
 from roamcast.cli.main import main
+from tests.support.command import ROOT, here
 
-SCENARIO = """
+PARK = (ROOT / "topologies" / "park-12.toml").read_text()
+
+
+def test_check_runs_nothing(tmp_path):
+    (tmp_path / "good.toml").write_text(PARK)
+    shown = here("check", "good.toml", cwd=tmp_path)
+    summary, savings = shown.stdout.splitlines()
+    assert (shown.returncode, summary) == (0, "good.toml: OK: 12 hosts, 120 s in sim, 288 publications")
+    assert savings.startswith("good.toml: filtering: about 57 % fewer messages")
+    assert [file.name for file in tmp_path.iterdir()] == ["good.toml"]
+
+
+def test_set_applies_to_every_scenario_and_warnings_name_the_file(tmp_path):
+    for name in ("a.toml", "b.toml"):
+        (tmp_path / name).write_text(PARK)
+    result = here(
+        "check", "a.toml", "b.toml", "--set", "hosts.count=9", "--set", "node.gossip_interval=2", cwd=tmp_path
+    )
+    assert result.returncode == 0 and result.stdout.count("OK: 9 hosts") == 2
+    assert re.findall(r"warning: (\S+): node.gossip_interval", result.stderr) == ["a.toml", "b.toml"]
+
+
+LEASED = """
 [run]
 duration = 120
 [mobility]
@@ -22,7 +46,7 @@ strategy = "leased"
 def check(tmp_path, capsys, monkeypatch):
     def run(more, strategy="leased"):
         monkeypatch.chdir(tmp_path)
-        Path("heal.toml").write_text(SCENARIO.replace("leased", strategy) + more)
+        Path("heal.toml").write_text(LEASED.replace("leased", strategy) + more)
         return main(["check", "heal.toml"]), "".join(capsys.readouterr())
 
     return run
@@ -59,7 +83,7 @@ def test_what_check_says(check, more, code, said):
 
 
 def test_the_page_shows_what_check_prints(check):
-    page = (Path(__file__).resolve().parents[2] / "docs/stabilization.md").read_text()
+    page = (Path(__file__).resolve().parents[3] / "docs/stabilization.md").read_text()
     shown = {line.strip() for line in page.splitlines() if line.startswith("    heal.toml: ")}
     assert shown and shown <= set(check("")[1].splitlines())
 

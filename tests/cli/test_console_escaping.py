@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import io
 import json
 import sys
 
@@ -12,8 +11,7 @@ from scapy.all import wrpcap
 from roamcast import topologies
 from roamcast.analysis.metrics import METRICS
 from roamcast.analysis.summary import Summary
-from roamcast.cli.console import escape
-from roamcast.cli.terminal import Visible
+from roamcast.cli.console import escape, raw, safe_stdout
 from roamcast.node import wire
 from roamcast.node.ids import Peer
 from tests.emulation.test_dissect import frame
@@ -38,12 +36,12 @@ def test_what_would_not_print_is_written_as_json_writes_it():
     assert harmless(escape("".join(map(chr, range(sys.maxunicode + 1)))))
 
 
-def test_a_safe_stream_is_the_stream_otherwise():
-    stream = io.StringIO()
-    safe = Visible(stream)
-    print(EVIL, 5, sep="|", file=safe, flush=True)
-    safe.writelines([EVIL, "\n"])
-    assert stream.getvalue() == f"{SHOWN}|5\n{SHOWN}\n" and safe.raw is stream and not safe.isatty()
+def test_a_stream_escapes_everything_but_raw_output(capsys):
+    with safe_stdout():
+        print(EVIL, 5, sep="|", flush=True)
+        sys.stdout.writelines([EVIL, "\n"])
+        raw(sys.stdout).write("\x1b[J")
+    assert capsys.readouterr().out == f"{SHOWN}|5\n{SHOWN}\n\x1b[J"
 
 
 def test_problems_and_notes_of_a_scenario(tmp_path):

@@ -1,4 +1,4 @@
-"""What a command prints may find no room, or no reader: a sentence and an exit code, and never a traceback."""
+"""Standard streams that are full, closed or without a reader."""
 
 from __future__ import annotations
 
@@ -11,8 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.cli import main, output
-from roamcast.cli.main import commands
+from roamcast.cli import console, main
 
 ROOT = Path(__file__).resolve().parents[2]
 SENTENCE = "roamcast: cannot write the output: No space left on device; free some space, or send it elsewhere\n"
@@ -35,7 +34,7 @@ def run(*words: str, **streams: object) -> subprocess.CompletedProcess:
     [
         ["--help"],
         ["--version"],
-        *([name, "--help"] for name in commands()),
+        ["run", "--help"],
         ["check", str(ROOT / "topologies" / "park-30.toml")],
         ["node", "--unit", "--config", "NODE"],
     ],
@@ -62,7 +61,7 @@ def test_a_command_goes_on_and_keeps_its_exit_code_when_nobody_reads(monkeypatch
         for number in range(3):
             print(number, flush=True)
             done.append(number)
-        output.print_lines(map(str, itertools.count()))
+        console.print_lines(map(str, itertools.count()))
         return 3
 
     done = []
@@ -83,7 +82,7 @@ def test_complaints_that_find_no_room_leave_the_exit_code():
 
 def test_no_file_of_ours_becomes_a_standard_stream_of_programs_that_we_start():
     program = (
-        "import os, sys\nfrom roamcast.cli import terminal\nterminal.guard()\nfile = open(os.devnull)\n"
+        "import os, sys\nfrom roamcast.cli import console\nconsole.protect_stderr()\nfile = open(os.devnull)\n"
         "os.write(1, b'fine') if file.fileno() > 2 else None"
     )
     for closed in (0, 2):

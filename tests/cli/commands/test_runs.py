@@ -155,31 +155,6 @@ def test_a_run_that_goes_on_is_kept(folder, capsys):
     )
 
 
-@pytest.mark.parametrize(
-    ("word", "meant"),
-    [
-        ("list", "runs"),
-        ("ls", "runs"),
-        ("rm", "runs remove"),
-        ("publish", "pub"),
-        ("analyze", "analyse"),
-        ("rum", "run"),
-    ],
-)
-def test_a_command_is_suggested_by_what_is_meant(word, meant, capsys):
-    assert main.main([word]) == 2
-    assert f"did you mean {meant}? " in capsys.readouterr().err
-
-
-def test_every_word_that_is_meant_leads_to_a_command(capsys):
-    known = main.commands()
-    assert all(name.split()[0] in known and word not in known for word, name in main.MEANT.items())
-    with pytest.raises(SystemExit) as ended:
-        main.main(["help", "runs"])
-    assert ended.value.code == 0 and capsys.readouterr().out.startswith("usage: roamcast runs")
-    assert main.main(["help", "frobnicate"]) == 2
-
-
 def test_runs_in_a_subfolder_are_not_passed_over_in_silence(folder, capsys):
     made(folder / "five" / "s1", 1, "complete")  # as `run --seeds --out runs/five` leaves them
     assert main.main(["runs"]) == 0

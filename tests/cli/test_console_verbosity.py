@@ -1,0 +1,85 @@
+"""-q hides progress and hints, and -v adds the duration of each stage."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from tests.support.command import here
+
+SCENARIO = """
+[run]
+duration = 20
+deadline = 2
+[mobility]
+model = "static"
+positions = [[0, 0], [100, 0], [200, 0]]
+[workload]
+publish_interval = 2.0
+[node]
+gossip_interval = 2.0  # a warning: it has no effect
+"""
+STUDY = 'base = "small.toml"\nseeds = "1-2"\n[grid]\nnode.hello_interval = [0.5]\n'
+STAGE = re.compile(r"^roamcast: (.+): \d+\.\d\d s$", re.MULTILINE)
+
+
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("talk")
+    (folder / "small.toml").write_text(SCENARIO)
+    assert here("run", "small.toml", "--out", "kept", "--no-analysis", "-q", cwd=folder).returncode == 0
+    return folder
+
+
+COMMANDS = {
+    "run": (
+        ["run", "small.toml"],
+        "of 20 s, ",
+        {"compute the movement", "run", "read the records", "write the report"},
+    ),
+    "analyse": (
+        ["analyse", "kept"],
+        "Analysing (Spark) ...",
+        {"start Spark", "read the records", "judge events, follow the tree", "write the report"},
+    ),
+    "ingest": (["ingest", "kept"], "Ingesting (Spark) ...", {"start Spark", "ingest kept"}),
+    "frames": (
+        ["frames", "kept/captures/1.pcap"],
+        "Reading frames (Spark) ...",
+        {"start Spark", "read and count frames"},
+    ),
+    "sweep": (["sweep", "study.toml"], "2 of 2 runs", {"runs up to 2 seeds", "write the table"}),
+    "collect": (
+        ["collect", "kept/nodes"],
+        "",
+        {"survey the records", "align the clocks", "write the records in the run's time"},
+    ),
+}
+
+
+@pytest.mark.parametrize("name", COMMANDS)
+def test_q_leaves_the_work_out_and_v_tells_its_stages(name, folder):
+    words, progress, stages = COMMANDS[name]
+    (folder / "study.toml").write_text(STUDY)
+    results = {}
+    for how in ("", "-q", "-v"):
+        if name == "ingest":
+            (folder / "kept" / "tables").exists() and [
+                one.unlink() for one in (folder / "kept" / "tables").rglob("*") if one.is_file()
+            ]
+        out = ["--out", f"{name}{how}"] if name in ("run", "sweep", "collect") else []
+        done = here(*words, *out, *([how] if how else []), cwd=folder)
+        assert done.returncode == 0, done.stderr
+        results[how] = done
+    assert progress in results[""].stderr and not STAGE.search(results[""].stderr)
+    assert progress in results["-v"].stderr and stages <= set(STAGE.findall(results["-v"].stderr)), results["-v"].stderr
+    assert not STAGE.search(results["-q"].stderr)
+    warnings = [line for line in results[""].stderr.splitlines() if line.startswith("warning: ")]
+    # warnings stay, and nothing else
+    assert results["-q"].stderr.splitlines() == warnings and (warnings or name not in ("run", "sweep"))
+    hints = ("Draw it: ", "Add --full", "roamcast analyse ")  # what to type next
+    timed = re.compile(r" in \d+\.\d s|-[qv]\b")
+    assert [timed.sub("", line) for line in results["-q"].stdout.splitlines()] == [
+        timed.sub("", line) for line in results[""].stdout.splitlines() if not line.startswith(hints)
+    ]

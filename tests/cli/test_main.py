@@ -1,0 +1,116 @@
+"""Help, version, and the dispatch of commands."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+import sys
+
+import pytest
+
+from roamcast.cli.main import commands
+from tests.support.command import ENVIRONMENT, ROOT, here, roamcast
+
+PARK = (ROOT / "topologies" / "park-12.toml").read_text()
+
+
+def test_help_lists_every_command_with_a_line(tmp_path):
+    shown = roamcast("--help", cwd=tmp_path)
+    assert shown.returncode == 0 and shown.stderr == ""
+    listed = re.findall(r"^  (\w+) +\w.+$", shown.stdout, re.MULTILINE)
+    assert sorted(listed) == commands() and listed[0] == "run"
+    assert max(map(len, shown.stdout.splitlines())) <= 110
+
+
+def test_an_unknown_command_names_the_nearest(tmp_path):
+    shown = here("rum", cwd=tmp_path)
+    assert shown.returncode == 2 and shown.stdout == ""
+    assert shown.stderr == "roamcast: rum: no such command; did you mean run? (see `roamcast --help`)\n"
+
+
+def test_the_version_is_the_nodes(tmp_path):
+    from roamcast.node import __version__
+
+    assert roamcast("--version", cwd=tmp_path).stdout == f"roamcast {__version__}\n"
+
+
+def test_help_imports_nothing_heavy():
+    program = (
+        "import sys; from roamcast.cli.main import main; main(['--help']); "
+        "print(sorted(m for m in sys.modules if m.split('.')[0] in "
+        "('numpy', 'scipy', 'pydantic', 'pyspark', 'trio', 'pandas', 'scapy', 'matplotlib', 'analysis')))"
+    )
+    shown = subprocess.run(
+        [sys.executable, "-c", program], env=ENVIRONMENT, cwd=ROOT, capture_output=True, text=True, check=True
+    )
+    assert shown.stdout.splitlines()[-1] == "[]"
+
+
+WORDS = [
+    ["run"],
+    ["run", "a.toml", "b.toml"],
+    ["run", "a.toml", "--seed", "x"],
+    ["run", "a.toml", "--out"],
+    ["run", "walk.toml", "--seed", "-1"],
+    ["run", "walk.toml", "--world", "mars"],
+    ["run", "walk.toml", "--out", ""],
+    ["run", "walk.toml", "--master", "spark://here"],
+    ["run", "walk.toml", "--out", "walk.toml/x"],
+    ["run", "walk.toml", "--bogus"],
+    ["check"],
+    ["check", "."],
+    ["analyse"],
+    ["analyse", "gone"],
+    ["analyse", "walk.toml"],
+    ["analyse", ""],
+    ["analyse", "gone", "--out", "means.txt"],
+    ["analyse", "\x1b[31mred", "--out", "gone/means.csv"],
+    ["replay"],
+    ["replay", "."],
+    ["replay", "walk.toml"],
+    ["pub"],
+    ["pub", "x:=" + "[" * 5000],
+    ["sub"],
+    ["node"],
+    ["node", "--id", "x"],
+    ["exec"],
+    ["exec", "gone", "0", "ls"],
+    ["reproduce", "overlay", "x"],
+    ["reproduce", "overlay", "rate=1", "--batch", "walk.toml", "--out", "out"],
+    ["reproduce", "overlay", "--batch", "walk.toml"],
+    ["reproduce", "x"],
+    ["reproduce"],
+    ["measure", "walk.toml"],
+    ["overlay"],
+    *(
+        ["run", "walk.toml", "--measure", *more]
+        for more in (["--out", "run"], ["--journal"], ["--world", "netns"], ["--batch", "walk.toml"])
+    ),
+    ["run", "--batch", "walk.toml"],
+    ["run", "--batch", "walk.toml", "--out", "out", "--seed", "3"],
+    ["\x1b[31mred"],
+    ["\u00e9\n"],
+    ["--bogus"],
+    ["../run"],
+    ["main"],
+]
+
+
+@pytest.mark.parametrize("words", WORDS, ids=repr)
+def test_whatever_the_words_nobody_sees_a_traceback(tmp_path, monkeypatch, capsys, words):
+    from roamcast.cli.main import main
+
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "walk.toml").write_text(PARK)
+    try:
+        code = main(words)
+    except SystemExit as end:  # argparse
+        code = end.code
+    told = capsys.readouterr()
+    assert code == 2 and told.out == "" and told.err.strip() and "\x1b" not in told.err
+    assert [file.name for file in tmp_path.iterdir()] == ["walk.toml"]
+
+
+def test_help_of_every_command_needs_only_the_standard_library():
+    program = "from roamcast.cli.main import *; [build_parser(name).format_help() for name in commands()]"
+    subprocess.run([sys.executable, "-S", "-c", program], env=ENVIRONMENT, check=True)

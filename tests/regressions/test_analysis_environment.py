@@ -1,0 +1,66 @@
+"""Cases 16 and 25: unusual folder names and machines for the analysis."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from pathlib import Path
+
+from roamcast.analysis import analyse, compare
+from tests.analysis.rundirs import network
+from tests.support.command import ENVIRONMENT, ROOT
+from tests.support.mounts import own_mounts
+
+PARK = (ROOT / "topologies" / "park-12.toml").read_text()
+
+
+def known(summary: Summary) -> dict[str, float]:
+    return {key: value for key, value in summary.numbers[0].items() if value == value}
+
+
+def test_case_16_a_run_directory_may_have_any_name(spark, tmp_path, monkeypatch):
+    """From the folder that it is in: to Spark and Hadoop some names are patterns, schemes, hidden, or parts of a
+    table."""
+    log = network(3, 15.0, 4, deadline=5.0)
+    monkeypatch.chdir(tmp_path)
+    log.write(Path("plain"))
+    wanted = known(analyse("plain"))
+    assert wanted["messages"] == 3 * 15 * 8
+    for name in ["[*]{,}? %41#\\:\n\t'\"~$;&x=1né漢", "2024-05-01T10:30:00", "_under", ".dot", "-dash"]:
+        path = log.write(Path(name))
+        assert known(analyse(path)) == wanted and (path / "report.html").is_file(), name
+    [found] = compare.compare(["plain"], [path])
+    assert {row.difference.mean for row in found.rows if row.difference.mean == row.difference.mean} == {0.0}
+
+
+NO_RESOLVER = """
+for file in /etc/hosts /etc/resolv.conf /etc/nsswitch.conf; do
+    [ -e $file ] && mount --bind "$1" $file
+done
+shift
+exec "$@"
+"""
+
+
+def test_case_25_missing_localhost_is_reported_before_the_run(tmp_path):
+    """Names are looked up in a hosts file and by a resolver that say nothing."""
+    (tmp_path / "nothing").touch()
+    (tmp_path / "walk.toml").write_text(PARK.replace("duration = 120", "duration = 40"))
+    without = own_mounts(NO_RESOLVER, tmp_path / "nothing", sys.executable, "-P", "-m", "roamcast.cli")
+    recorded = subprocess.run(
+        [*without, "run", "walk.toml", "--no-analysis", "--out", "recorded"],
+        cwd=tmp_path,
+        env=ENVIRONMENT,
+        capture_output=True,
+        text=True,
+    )
+    assert recorded.returncode == 0, recorded.stderr
+    for words in (["run", "walk.toml", "--out", "run"], ["analyse", "recorded"]):
+        done = subprocess.run([*without, *words], cwd=tmp_path, env=ENVIRONMENT, capture_output=True, text=True)
+        assert done.returncode == 2 and not (tmp_path / "run").exists()
+        said = done.stderr.splitlines()[-1]
+        assert (
+            said.startswith("roamcast: this machine cannot resolve localhost (")
+            and "echo '127.0.0.1 localhost' >> /etc/hosts" in said
+        )
+        assert "Ran" not in done.stdout and "Traceback" not in done.stderr

@@ -1,0 +1,103 @@
+"""Cases 14, 15, 17 and 18: programs that publish and subscribe through a real node."""
+
+from __future__ import annotations
+
+import json
+import signal
+import subprocess
+import sys
+import threading
+
+import pytest
+
+from roamcast.node import filters, lines
+from roamcast.node.client import Client
+from tests.node.field_hosts import PATIENCE, as_root, environment, hosts, joined, three, until
+from tests.node.test_programs import node, nodes, roamcast
+
+__all__ = ["hosts", "node", "nodes", "three"]  # fixtures
+
+
+def test_case_14_a_slow_reader_learns_how_many_events_it_missed(node):
+    journal = node.records.with_suffix(".journal")
+    node.start("--journal", str(journal))
+    node.ready()
+    sub = subprocess.Popen(
+        [sys.executable, "-P", "-m", "roamcast.cli", "sub", "--control", node.socket, 'kind = "much"'],
+        env=environment(),
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+    )
+    assert sub.stderr.readline().startswith("subscribed")
+    sub.send_signal(signal.SIGSTOP)
+    with Client(node.socket) as client:
+        for count in range(3000):
+            client.publish({"kind": "much", "count": count}, bytes(600))
+    got: list[int] = []
+    reader = threading.Thread(target=lambda: got.extend(json.loads(line)["attributes"]["count"] for line in sub.stdout))
+    reader.start()
+    sub.send_signal(signal.SIGCONT)
+    said = sub.stderr.readline()  # though nothing more is published
+    until(lambda: len(got) + int(said.split()[0].replace(",", "")) == 3000, f"some are missing: {len(got)}, {said}")
+    assert got == list(range(len(got))) and "lost here: read too slowly" in said
+    sub.send_signal(signal.SIGINT)
+    assert sub.wait(PATIENCE) == 0 and "events lost in all" in sub.stderr.read()
+    reader.join()
+    node.end()
+    assert len(node.kinds("delivered")) == len(got) and len(node.kinds("undelivered")) == 3000 - len(got)
+    assert all(one["published"] > 0 for one in node.kinds("undelivered"))
+    done = roamcast("replay", journal, "--check", node.records)
+    assert done.returncode == 0 and "all the same" in done.stdout, done.stdout + done.stderr
+
+
+@pytest.mark.parametrize("command", [["pub", "kind=a"], ["sub", "*"]], ids=" ".join)
+def test_case_15_a_full_disk_is_a_one_line_error(node, command):
+    node.start()
+    node.ready()
+    with open("/dev/full", "w") as full:
+        program = subprocess.Popen(
+            [sys.executable, "-P", "-m", "roamcast.cli", command[0], "--control", node.socket, command[1]],
+            env=environment(),
+            stdout=full,
+            stderr=subprocess.PIPE,
+            text=True,
+        )
+        if command[0] == "sub":
+            assert program.stderr.readline() == "subscribed: *\n"
+            with Client(node.socket) as client:
+                client.publish({"kind": "a"})
+        _, said = program.communicate(timeout=PATIENCE)
+    assert program.returncode == 1
+    assert said == "roamcast: cannot write the output: No space left on device; free some space, or send it elsewhere\n"
+
+
+@pytest.mark.parametrize(
+    ("text", "translation"),
+    [("color IN ('red','blue')", 'color in ["red", "blue"]'), ("a/#", 'topic prefix "a/"'), ("a = 'it''s'", '"it\'s"')],
+)
+def test_case_17_a_filter_in_another_dialect_is_translated(text, translation):
+    with pytest.raises(filters.FilterError) as error:
+        filters.parse(text)
+    assert translation in str(error.value)
+
+
+@pytest.mark.needs("ip", "nsenter")
+@pytest.mark.real_time
+@as_root
+def test_case_18_settle_waits_until_neighbors_have_the_subscription(three):
+    a, b, _ = three
+    for host in (a, b):
+        host.start()
+        host.ready()
+    joined([a, b])
+    with Client(a.socket) as one, Client(b.socket) as two:
+        for turn in range(20):
+            one.subscribe(f'kind = "{turn}"')
+            assert one.settle(lines.LONGEST_WAIT) is True
+            two.publish({"kind": f"{turn}"})  # once, and it comes
+            assert one.receive(PATIENCE).attributes == {"kind": f"{turn}"}
+        b.process.send_signal(signal.SIGSTOP)
+        one.subscribe('kind = "more"')
+        assert one.settle(0.1) is False
+        b.process.send_signal(signal.SIGCONT)

@@ -1,0 +1,26 @@
+"""Healthy scenarios cause no warning, before or after the run."""
+
+from __future__ import annotations
+
+import pytest
+
+from roamcast.analysis import notes
+from roamcast.analysis.findings import findings
+from roamcast.analysis.local import Local
+from roamcast.analysis.run import read
+from tests.support.command import ROOT, here
+
+SHIPPED = sorted((ROOT / "topologies").glob("*.toml"))
+
+
+@pytest.mark.parametrize("path", SHIPPED, ids=lambda path: path.stem)
+def test_check_prints_no_warning(tmp_path, path):
+    result = here("check", path, cwd=tmp_path)
+    assert (result.returncode, result.stderr) == (0, "")
+
+
+@pytest.mark.parametrize("path", SHIPPED, ids=lambda path: path.stem)
+def test_run_and_analysis_give_no_warning(tmp_path, path):
+    result = here("run", path, "--no-analysis", "--no-capture", "-q", "--out", "run", cwd=tmp_path)
+    assert (result.returncode, result.stderr) == (0, "")
+    assert notes.warnings(findings(Local(), read(tmp_path / "run")).notes) == []
