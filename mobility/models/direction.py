@@ -13,17 +13,25 @@ from typing import Literal
 
 from pydantic import Field
 
+from roamcast.diagnostics import Diagnostic
 from roamcast.mobility.models.model import (
     Ignore,
     Pauses,
     SpeedRangeModel,
     check_pause,
     check_speed,
+    check_warm_up,
     check_work,
-    long_pauses,
-    short_ignore,
 )
-from roamcast.mobility.models.paths import Waypoint, advance, anywhere, collect, mean_pace, steady_speed, streams
+from roamcast.mobility.models.paths import (
+    Waypoint,
+    advance,
+    collect,
+    mean_pace,
+    random_position,
+    random_streams,
+    steady_speed,
+)
 from roamcast.mobility.trajectory import Trajectory
 
 
@@ -37,22 +45,21 @@ class RandomDirection(SpeedRangeModel):
     def check(self, count: int, duration: float) -> None:
         check_speed(self.speed)
         check_pause(self.pause)
-        legs = (self.ignore + duration) / (self._leg() + sum(self.pause) / 2)
+        legs = (self.ignore + duration) / (self._mean_leg_time() + sum(self.pause) / 2)
         check_work(2 * count * legs, "area", "a larger area, lower speeds, a shorter ignore")
 
-    def notes(self, count: int, duration: float) -> Iterator[str]:
-        yield from long_pauses("pause", self.pause, self._leg(), duration)
-        yield from short_ignore(self.ignore, 3 * (self._leg() + sum(self.pause) / 2))
+    def warnings(self, table: str = "mobility") -> Iterator[Diagnostic]:
+        return check_warm_up(table, self.ignore, 3 * (self._mean_leg_time() + sum(self.pause) / 2))
 
-    def _leg(self) -> float:
-        """Roughly how long a leg lasts (s), from Cauchy's mean chord: pi * area / perimeter."""
+    def _mean_leg_time(self) -> float:
+        """Estimate the duration of a leg (s) from Cauchy's mean chord: pi * area / perimeter."""
         return math.pi * math.prod(self.area) / (2 * sum(self.area)) * mean_pace(self.speed)
 
     def _trajectories(self, count: int, duration: float, seed: int) -> Iterator[Trajectory]:
-        return (collect(self._path(stream), duration) for stream in streams(count, seed))
+        return (collect(self._path(stream), duration) for stream in random_streams(count, seed))
 
     def _path(self, stream: Random) -> Iterator[Waypoint]:
-        t, (x, y) = -self.ignore, anywhere(stream, self.area)
+        t, (x, y) = -self.ignore, random_position(stream, self.area)
         heading, speed = stream.uniform(0.0, math.tau), steady_speed(stream, self.speed)
         yield t, x, y
         while True:

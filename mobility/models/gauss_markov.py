@@ -15,8 +15,24 @@ from typing import Literal
 
 from pydantic import Field
 
-from roamcast.mobility.models.model import Ignore, Speed, SpeedRangeModel, Speeds, check_speed, check_work, short_ignore
-from roamcast.mobility.models.paths import Waypoint, anywhere, bounce_rate, bouncing, collect, streams
+from roamcast.diagnostics import Diagnostic
+from roamcast.mobility.models.model import (
+    Ignore,
+    Speed,
+    SpeedRangeModel,
+    Speeds,
+    check_speed,
+    check_warm_up,
+    check_work,
+)
+from roamcast.mobility.models.paths import (
+    Waypoint,
+    bounce_rate,
+    collect,
+    random_position,
+    random_streams,
+    reflected_leg,
+)
 from roamcast.mobility.trajectory import Trajectory
 
 
@@ -24,7 +40,7 @@ class GaussMarkov(SpeedRangeModel):
     """BonnMotion's GaussMarkov."""
 
     model: Literal["gauss_markov"] = Field("gauss_markov", description="change speed and heading gradually")
-    speed: Speeds = Field((0.0, 1.5), description="m/s: minimum and maximum")
+    speed: Speeds = Field((0.0, 1.5), description="m/s: a constant, or [min, max]")
     updateFrequency: float = Field(2.5, ge=1e-3, le=1e6, description="s: time between changes of speed and heading")
     angleStdDev: float = Field(
         math.pi / 8, ge=0, le=math.tau, description="standard deviation of a change of heading, in radians"
@@ -41,46 +57,35 @@ class GaussMarkov(SpeedRangeModel):
         if self.bounce:
             check_work(time * bounce_rate(self.area, self.speed[1]), "area", "a larger area, lower speeds")
 
-    def notes(self, count: int, duration: float) -> Iterator[str]:
+    def warnings(self, table: str = "mobility") -> Iterator[Diagnostic]:
         if not (self.bounce and self.uniformSpeed):
-            yield from short_ignore(self.ignore, 20 * self.updateFrequency)
-        if is_fixed := self.speed[0] == self.speed[1]:
-            yield from self._idle("the lowest speed is also the highest", "speedStdDev", "uniformSpeed")
-        elif not self.speedStdDev:
-            yield from self._idle("speedStdDev is 0", "uniformSpeed")
-        if self.bounce and not self.angleStdDev and (is_fixed or not self.speedStdDev):
-            yield from self._idle("neither speed nor heading changes", "updateFrequency")
-        if self.angleStdDev >= 2:  # little is left of the last heading
-            yield (
-                f"angleStdDev: {self.angleStdDev:g} is in radians, so each heading is nearly random; give "
-                f"{math.radians(self.angleStdDev):.3g} for {self.angleStdDev:g} degrees"
-            )
+            yield from check_warm_up(table, self.ignore, 20 * self.updateFrequency)
 
     def _trajectories(self, count: int, duration: float, seed: int) -> Iterator[Trajectory]:
-        return (collect(self._path(stream), duration) for stream in streams(count, seed))
+        return (collect(self._path(stream), duration) for stream in random_streams(count, seed))
 
     def _path(self, stream: Random) -> Iterator[Waypoint]:
-        here = (-self.ignore, *anywhere(stream, self.area))
+        here = (-self.ignore, *random_position(stream, self.area))
         heading, speed = stream.uniform(0.0, math.tau), stream.uniform(*self.speed)
-        lasts = self.updateFrequency * stream.random()  # hosts do not all turn at the same instants
+        interval = self.updateFrequency * stream.random()  # hosts do not all turn at the same instants
         yield here
         while True:
             if self.bounce:
-                here, heading = yield from bouncing(self.area, here, heading, speed, lasts)
+                here, heading = yield from reflected_leg(self.area, here, heading, speed, interval)
             else:
                 t, x, y = here
-                here = t + lasts, x + speed * lasts * math.cos(heading), y + speed * lasts * math.sin(heading)
-                heading = self._inward(here[1], here[2], heading)
+                here = t + interval, x + speed * interval * math.cos(heading), y + speed * interval * math.sin(heading)
+                heading = self._inward_heading(here[1], here[2], heading)
                 yield here
             heading = stream.gauss(heading, self.angleStdDev)
-            speed, lasts = self._limited(stream.gauss(speed, self.speedStdDev)), self.updateFrequency
+            speed, interval = self._limit_speed(stream.gauss(speed, self.speedStdDev)), self.updateFrequency
 
-    def _inward(self, x: float, y: float, heading: float) -> float:
+    def _inward_heading(self, x: float, y: float, heading: float) -> float:
         """The heading back to the area for a host outside it, otherwise `heading`."""
         dx, dy = (x < 0) - (x > self.area[0]), (y < 0) - (y > self.area[1])
         return math.atan2(dy, dx) if dx or dy else heading
 
-    def _limited(self, speed: float) -> float:
+    def _limit_speed(self, speed: float) -> float:
         low, high = self.speed
         if self.uniformSpeed and low < high:
             return low + abs(math.remainder(speed - low, 2 * (high - low)))

@@ -28,15 +28,14 @@ from roamcast.mobility.models.model import (
     check_pause,
     check_speed,
     check_work,
-    long_pauses,
 )
-from roamcast.mobility.models.paths import Pair, Waypoint, collect, mean_pace, streams
+from roamcast.mobility.models.paths import Pair, Waypoint, collect, mean_pace, random_streams
 from roamcast.mobility.trajectory import Trajectory
 
-TRIES = 20  # to find a new offset that a host can reach within the speed limits
+MAX_ATTEMPTS = 20  # to find a new offset that a host can reach within the speed limits
 
 
-class _Line:
+class _Polyline:
     """A path with fast scalar lookups, which `Trajectory` does not offer."""
 
     def __init__(self, times: list[float], points: list[complex]) -> None:
@@ -66,58 +65,51 @@ class ReferencePointGroup(SpeedRangeModel):
     def check(self, count: int, duration: float) -> None:
         check_speed(self.speed)
         check_pause(self.pause)
-        if min(self._inner()) <= 0:
-            cure = f"expected less than half the area's shorter side ({min(self.area) / 2:g} m)"
-            raise ParameterError("maxdist", f"{self.maxdist:g}", cure)
-        legs = 2 * count * (1 + (self.ignore + duration) / (self._leg() + sum(self.pause) / 2))
-        check_work(legs * TRIES / 2, "area", "a larger area, lower speeds, a shorter ignore")
+        if min(self._reference_area()) <= 0:
+            hint = f"expected less than half the area's shorter side ({min(self.area) / 2:g} m)"
+            raise ParameterError("maxdist", f"{self.maxdist:g}", hint)
+        legs = 2 * count * (1 + (self.ignore + duration) / (self._mean_leg_time() + sum(self.pause) / 2))
+        check_work(legs * MAX_ATTEMPTS / 2, "area", "a larger area, lower speeds, a shorter ignore")
         candidates = self.pGroupChange * count / self.groupsize_E  # per leg
-        changes = candidates * min(1.0, 2 * self.maxdist / min(self._inner()))  # each of which starts another leg
+        changes = candidates * min(
+            1.0, 2 * self.maxdist / min(self._reference_area())
+        )  # each of which starts another leg
         check_work(legs * (1 + changes) * candidates, "pGroupChange", "a lower probability, a shorter ignore")
 
-    def notes(self, count: int, duration: float) -> Iterator[str]:
-        yield from long_pauses("pause", self.pause, self._leg(), duration)
-        mean, spread = self.groupsize_E, self.groupsize_S
-        if mean > count and "groupsize_E" in self.model_fields_set:
-            yield f"groupsize_E: {mean:g}, but there are only {count} hosts, so groups are smaller than that"
-        elif spread > mean:
-            yield f"groupsize_S: {spread:g}, and sizes below 1 are drawn again, so their mean is well above {mean:g}"
-        elif not spread and mean % 1:
-            yield f"groupsize_E: {mean:g} is rounded to {round(mean)} for all groups, because groupsize_S is 0"
-        elif not spread and mean == count:
-            yield from self._idle("all hosts are in one group", "pGroupChange")
-
-    def _inner(self) -> Pair:
+    def _reference_area(self) -> Pair:
         """The size of the reference points' area, which keeps whole groups within the border."""
         return self.area[0] - 2 * self.maxdist, self.area[1] - 2 * self.maxdist
 
-    def _leg(self) -> float:
-        return waypoint.mean_leg(self._inner()) * mean_pace(self.speed)
+    def _mean_leg_time(self) -> float:
+        return waypoint.mean_leg(self._reference_area()) * mean_pace(self.speed)
 
     def _trajectories(self, count: int, duration: float, seed: int) -> Iterator[Trajectory]:
-        groups: list[_Line] = []
-        homes: list[_Line] = []  # by host
-        for stream in streams(count, seed, "mobility/group"):
+        groups: list[_Polyline] = []
+        initial_groups: list[_Polyline] = []  # by host
+        for stream in random_streams(count, seed, "mobility/group"):
             while (size := round(stream.gauss(self.groupsize_E, self.groupsize_S))) < 1:
                 pass
-            path = waypoint.trajectory(stream, self._inner(), self.speed, self.pause, self.ignore + duration, "steady")
+            path = waypoint.trajectory(
+                stream, self._reference_area(), self.speed, self.pause, self.ignore + duration, "steady"
+            )
             points = [complex(x, y) for x, y in (path.points + self.maxdist).tolist()]
-            groups.append(_Line((path.times - self.ignore).tolist(), points))
-            homes += [groups[-1]] * size
-            if len(homes) >= count:
+            groups.append(_Polyline((path.times - self.ignore).tolist(), points))
+            initial_groups += [groups[-1]] * size
+            if len(initial_groups) >= count:
                 break
         return (
-            collect(self._path(stream, home, groups), duration) for stream, home in zip(streams(count, seed), homes)
+            collect(self._path(stream, home, groups), duration)
+            for stream, home in zip(random_streams(count, seed), initial_groups)
         )
 
-    def _path(self, stream: Random, group: _Line, groups: list[_Line]) -> Iterator[Waypoint]:
+    def _path(self, stream: Random, group: _Polyline, groups: list[_Polyline]) -> Iterator[Waypoint]:
         t, here = group.times[0], group.points[0] + self._offset(stream)
         yield t, here.real, here.imag
         while (k := bisect_right(group.times, t)) < len(group.times):
-            leg = _Line([t, group.times[k]], [here, self._target(stream, group, k, t, here)])
+            leg = _Polyline([t, group.times[k]], [here, self._target(stream, group, k, t, here)])
             t, own = group.times[k], group
             for other in self._candidates(stream, groups):
-                if other is not own and (met := self._meeting(leg, other)) <= t:
+                if other is not own and (met := self._meeting_time(leg, other)) <= t:
                     t, group = met, other
             here = leg.at(t)
             yield t, here.real, here.imag
@@ -125,18 +117,18 @@ class ReferencePointGroup(SpeedRangeModel):
     def _offset(self, stream: Random) -> complex:
         return cmath.rect(stream.uniform(0.0, self.maxdist), stream.uniform(0.0, math.tau))
 
-    def _target(self, stream: Random, group: _Line, k: int, t: float, here: complex) -> complex:
-        """Where a host that is `here` at `t` will be when its group reaches waypoint k."""
+    def _target(self, stream: Random, group: _Polyline, k: int, t: float, here: complex) -> complex:
+        """Return where a host that is `here` at `t` will be when its group reaches waypoint k."""
         if group.points[k] == group.points[k - 1]:
             return here
-        for _ in range(TRIES):
+        for _ in range(MAX_ATTEMPTS):
             target = group.points[k] + self._offset(stream)
             if self.speed[0] <= abs(target - here) / (group.times[k] - t) <= self.speed[1]:
                 return target
         return group.points[k] + here - group.at(t)  # the same offset, and so the group's own speed
 
-    def _candidates(self, stream: Random, groups: list[_Line]) -> Iterator[_Line]:
-        """Each group with probability pGroupChange. Geometric gaps save a draw for every group that is skipped."""
+    def _candidates(self, stream: Random, groups: list[_Polyline]) -> Iterator[_Polyline]:
+        """Yield each group with probability pGroupChange. Geometric gaps save a draw for every skipped group."""
         if self.pGroupChange == 1:
             yield from groups
         elif self.pGroupChange:
@@ -145,8 +137,8 @@ class ReferencePointGroup(SpeedRangeModel):
                 index += int(gap) + 1
                 yield groups[index - 1]
 
-    def _meeting(self, leg: _Line, group: _Line) -> float:
-        """The time of closest approach when a host on `leg` first runs into a group; infinite if it never does."""
+    def _meeting_time(self, leg: _Polyline, group: _Polyline) -> float:
+        """The time of closest approach when a host on `leg` first runs into a group, or infinity."""
         start, end = leg.times
         if abs(leg.at(start) - group.at(start)) <= self.maxdist:
             return math.inf

@@ -15,8 +15,9 @@ from typing import Literal
 
 from pydantic import Field
 
+from roamcast.diagnostics import Diagnostic
 from roamcast.mobility.models.model import (
-    SLOWEST,
+    MIN_SPEED,
     Length,
     Model,
     ParameterError,
@@ -24,9 +25,8 @@ from roamcast.mobility.models.model import (
     Seconds,
     Speed,
     check_work,
-    long_pauses,
 )
-from roamcast.mobility.models.paths import Pair, Waypoint, collect, streams
+from roamcast.mobility.models.paths import Pair, Waypoint, collect, random_streams
 from roamcast.mobility.trajectory import Trajectory
 
 
@@ -43,7 +43,7 @@ class ManhattanGrid(Model):
     speedChangeProb: Probability = Field(0.2, description="probability of a new speed at an update")
     meanSpeed: Speed = Field(1.0, description="m/s: mean of the normal distribution of new speeds")
     speedStdDev: Speed = Field(0.2, description="m/s: standard deviation of new speeds")
-    minSpeed: float = Field(0.5, ge=SLOWEST, le=1e6, description="m/s: lower speeds are raised to this one")
+    minSpeed: float = Field(0.5, ge=MIN_SPEED, le=1e6, description="m/s: lower speeds are raised to this one")
     pauseProb: Probability = Field(0.0, description="probability of a pause, followed by a new speed, at an update")
     maxPause: Seconds = Field(120.0, description="s: longest pause; uniform from 0")
 
@@ -57,31 +57,18 @@ class ManhattanGrid(Model):
         block = min(self.area[0] / self.xblocks, self.area[1] / self.yblocks)
         check_work(count * duration * fast / self.updateDist, "updateDist", "a longer distance, lower speeds")
         check_work(count * duration * fast / block, "area", "larger blocks, lower speeds")
-        tries = self._longest_stretch() / (self.updateDist / fast + self.pauseProb * self.maxPause / 2)
+        tries = self._max_stretch_time() / (self.updateDist / fast + self.pauseProb * self.maxPause / 2)
         check_work(count * tries, "minSpeed", "a higher minSpeed, a shorter maxPause")
 
-    def notes(self, count: int, duration: float) -> Iterator[str]:
-        if self.pauseProb:
-            moving = self.updateDist / self.meanSpeed / self.pauseProb
-            yield from long_pauses("maxPause", (0.0, self.maxPause), moving, duration)
-        else:
-            yield from self._idle("pauseProb is 0; raise pauseProb for pauses", "maxPause")
-        updates = () if self.pauseProb else ("updateDist",)
-        if not self.speedStdDev:
-            yield from self._idle("speedStdDev is 0", "speedChangeProb", "minSpeed", *updates)
-        elif not (self.speedChangeProb or self.pauseProb):
-            yield "speedChangeProb: 0, so all hosts move at exactly meanSpeed and speedStdDev has no effect"
-            yield from self._idle("speedChangeProb is 0", "minSpeed", *updates)
-        if self.xblocks == self.yblocks == 1:
-            yield from self._idle("a single block has no crossings", "turnProb")
-        elif not self.turnProb:
-            yield "turnProb: 0, so all hosts circle the border and never use the inner streets"
+    def warnings(self, table: str = "mobility") -> Iterator[Diagnostic]:
+        if not self.pauseProb and self.maxPause not in (0, ManhattanGrid.model_fields["maxPause"].default):
+            yield Diagnostic("unused-key", f"{table}.maxPause", "has no effect with pauseProb = 0", "raise pauseProb")
 
     def speeds(self) -> tuple[str, Pair]:
         return "meanSpeed", (self.meanSpeed, self.meanSpeed + 2 * self.speedStdDev)
 
     def _trajectories(self, count: int, duration: float, seed: int) -> Iterator[Trajectory]:
-        return (collect(self._path(stream, duration), duration) for stream in streams(count, seed))
+        return (collect(self._path(stream, duration), duration) for stream in random_streams(count, seed))
 
     def _path(self, stream: Random, duration: float) -> Iterator[Waypoint]:
         route = _Route(self, stream)
@@ -113,14 +100,14 @@ class ManhattanGrid(Model):
             return stream.uniform(0.0, self.maxPause)
         return 0.0 if chance < self.pauseProb + self.speedChangeProb else None
 
-    def _longest_stretch(self) -> float:
+    def _max_stretch_time(self) -> float:
         return self.updateDist / self.minSpeed + (self.maxPause if self.pauseProb else 0.0)
 
     def _first_stretch(self, stream: Random) -> tuple[float, float, float | None]:
-        """Remaining distance, speed and remaining pause at a random instant, by rejection sampling."""
+        """Draw the remaining distance, speed and remaining pause at a random instant, by rejection sampling."""
         while True:
             speed = self._speed(stream) if self.speedChangeProb or self.pauseProb else self.meanSpeed
-            pause, elapsed = self._update(stream), stream.uniform(0.0, self._longest_stretch())
+            pause, elapsed = self._update(stream), stream.uniform(0.0, self._max_stretch_time())
             moving = self.updateDist / speed - elapsed
             if moving > 0:
                 return moving * speed, speed, pause

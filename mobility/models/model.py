@@ -9,12 +9,13 @@ from typing import Annotated, ClassVar
 
 from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, Strict
 
+from roamcast.diagnostics import Diagnostic
 from roamcast.mobility.models.paths import Pair
 from roamcast.mobility.movement import Movement
 from roamcast.mobility.trajectory import Trajectory
 
-SLOWEST = 1e-6  # m/s; slower legs last too long for floating-point times
-MOST_STEPS = 20_000_000  # expected, for all hosts together, to bound time and memory
+MIN_SPEED = 1e-6  # m/s; slower legs last too long for floating-point times
+MAX_STEPS = 20_000_000  # expected, for all hosts together, to bound time and memory
 
 
 def _constant_as_range(value: object) -> object:
@@ -71,18 +72,9 @@ class Model(BaseModel):
     def check(self, count: int, duration: float) -> None:
         """Raise ParameterError if the parameters conflict, or need too much work for these hosts and `duration` (s)."""
 
-    def notes(self, count: int, duration: float) -> Iterator[str]:
-        """Doubts about valid parameters for these hosts and `duration` (s), each as "key: finding; advice"."""
+    def warnings(self, table: str = "mobility") -> Iterator[Diagnostic]:
+        """Yield the warnings about valid parameters. `table` is the scenario key of the model's table."""
         return iter(())
-
-    def _idle(self, because: str, *keys: str) -> Iterator[str]:
-        """A note on each of these keys without effect from which somebody expects one. Nobody does of a 0, or of a
-        default in a list of all parameters, as a run directory has it."""
-        fields = type(self).model_fields
-        typed = self.model_fields_set if len(self.model_fields_set) < len(fields) else ()
-        for key in keys:
-            if (value := getattr(self, key)) and (key in typed or value != fields[key].default):
-                yield f"{key}: has no effect, because {because}"
 
     def speeds(self) -> tuple[str, Pair] | None:
         """The key that sets the speed, and the range of typical speeds (m/s); None if nobody moves."""
@@ -90,7 +82,7 @@ class Model(BaseModel):
 
     @abstractmethod
     def _trajectories(self, count: int, duration: float, seed: int) -> Iterator[Trajectory]:
-        """One trajectory per host, covering at least 0 to `duration`."""
+        """Yield one trajectory per host, covering at least 0 to `duration`."""
 
 
 class SpeedRangeModel(Model):
@@ -111,7 +103,7 @@ def check_size(count: int, duration: float) -> None:
 
 
 def check_speed(speed: Pair, *, may_stop: bool = False) -> None:
-    """Raise ParameterError for an unusable range (m/s). Only hosts whose legs end by the clock `may_stop`."""
+    """Raise ParameterError for an unusable range (m/s). `may_stop` allows a minimum of 0."""
     found = f"a minimum speed of {speed[0]:g}"
     if not may_stop and not speed[0] > 0:
         raise ParameterError(
@@ -120,8 +112,8 @@ def check_speed(speed: Pair, *, may_stop: bool = False) -> None:
             "expected above 0 m/s, because with 0 the mean speed keeps falling towards 0 and there is no steady state "
             "(Yoon, Liu, Noble)",
         )
-    if not may_stop and speed[0] < SLOWEST:
-        raise ParameterError("speed", found, f"expected {SLOWEST:g} m/s or more")
+    if not may_stop and speed[0] < MIN_SPEED:
+        raise ParameterError("speed", found, f"expected {MIN_SPEED:g} m/s or more")
     if not speed[0] <= speed[1] < math.inf:
         raise ParameterError("speed", f"{speed[0]:g} to {speed[1]:g}", "expected the lower one first")
 
@@ -134,19 +126,13 @@ def check_pause(pause: Pair) -> None:
 
 def check_work(steps: float, key: str, hint: str) -> None:
     """Raise ParameterError, which blames `key`, if generating the movement would take too many steps."""
-    if steps > MOST_STEPS:
-        found = f"a movement that takes about {steps:.1e} steps to generate (the limit is {MOST_STEPS:,})"
+    if steps > MAX_STEPS:
+        found = f"a movement that takes about {steps:.1e} steps to generate (the limit is {MAX_STEPS:,})"
         raise ParameterError(key, found, f"use {hint}, fewer hosts or a shorter run")
 
 
-def long_pauses(key: str, pause: Pair, moving: float, duration: float) -> Iterator[str]:
-    """A note if pauses outlast the run and the mean time spent `moving` between them; all in s."""
-    if pause[1] > duration and moving < sum(pause) / 2:
-        pauses = f"{pause[0]:g} s and more" if pause[0] > duration else f"up to {pause[1]:g} s"
-        yield f"{key}: {pauses}, but the run lasts {duration:g} s, so most hosts never move; expected s"
-
-
-def short_ignore(ignore: float, needed: float) -> Iterator[str]:
-    """A note if less time is discarded than the model needs to forget its start; both in s."""
+def check_warm_up(table: str, ignore: float, needed: float) -> Iterator[Diagnostic]:
+    """Warn if less time is discarded than the model needs to reach its steady state; both in s."""
     if ignore < needed:
-        yield f"ignore: {ignore:g} s is probably too short to reach the steady state; use {math.ceil(needed)} or more"
+        message = f"{ignore:g} s is probably too short to reach the steady state"
+        yield Diagnostic("mobility-model", f"{table}.ignore", message, f"use {math.ceil(needed)} or more")

@@ -15,27 +15,25 @@ Pair = tuple[float, float]
 Waypoint = tuple[float, float, float]  # t, x, y
 
 
-def streams(count: int, seed: int, purpose: str = "mobility") -> Iterator[Random]:
+def random_streams(count: int, seed: int, purpose: str = "mobility") -> Iterator[Random]:
     """An independent stream for each of `count` hosts or groups, keyed by (seed, purpose, index)."""
     return (Random(f"{seed}/{purpose}/{index}") for index in range(count))
 
 
-def anywhere(stream: Random, area: Pair) -> Pair:
+def random_position(stream: Random, area: Pair) -> Pair:
     """A uniformly random position in the area."""
     return stream.random() * area[0], stream.random() * area[1]
 
 
 def steady_speed(stream: Random, speed: Pair) -> float:
-    """The speed at a random instant, if legs draw theirs uniformly. Slow legs last longer, so its density is 1/v."""
+    """Draw the speed at a random instant. Legs draw uniformly and slow legs last longer, so the density is 1/v."""
     u = stream.random()
     return float(speed[1] ** u / speed[0] ** (u - 1))
 
 
 def mean_pace(speed: Pair) -> float:
-    """Mean time (s) a leg takes per meter: the mean of 1/v over uniform v."""
+    """Return the mean time (s) a leg takes per meter: the mean of 1/v over uniform v."""
     v0, v1 = speed
-    if not v0:
-        return math.inf
     return math.log(v1 / v0) / (v1 - v0) if v1 > v0 else 1 / v0
 
 
@@ -52,29 +50,31 @@ def collect(waypoints: Iterable[Waypoint], duration: float) -> Trajectory:
     return Trajectory(rows[:, 0], rows[:, 1:])
 
 
-def advance(area: Pair, x: float, y: float, heading: float, most: float) -> tuple[float, float, float, float | None]:
-    """Go straight for `most` meters, or to the border if that is closer.
+def advance(
+    area: Pair, x: float, y: float, heading: float, max_distance: float
+) -> tuple[float, float, float, float | None]:
+    """Go straight for `max_distance` meters, or to the border if that is closer.
 
     Returns the distance covered, the new x and y, and the heading of the border's inward normal if it was reached.
     """
     dx, dy = math.cos(heading), math.sin(heading)
     to_x = ((area[0] if dx > 0 else 0.0) - x) / dx if dx else math.inf
     to_y = ((area[1] if dy > 0 else 0.0) - y) / dy if dy else math.inf
-    distance = min(most, to_x, to_y)
+    distance = min(max_distance, to_x, to_y)
     x, y = min(max(x + distance * dx, 0.0), area[0]), min(max(y + distance * dy, 0.0), area[1])
-    if distance == most:
+    if distance == max_distance:
         return distance, x, y, None
     if distance == to_x:
         return distance, x, y, math.pi if dx > 0 else 0.0
     return distance, x, y, math.copysign(math.pi / 2, -dy)
 
 
-def bouncing(
-    area: Pair, start: Waypoint, heading: float, speed: float, lasts: float
+def reflected_leg(
+    area: Pair, start: Waypoint, heading: float, speed: float, duration: float
 ) -> Generator[Waypoint, None, tuple[Waypoint, float]]:
     """Yield the waypoints after `start` of a leg that is reflected at the border; return its end and final heading."""
     t, x, y = start
-    end = t + lasts
+    end = t + duration
     while True:
         distance, x, y, normal = advance(area, x, y, heading, speed * (end - t))
         if normal is None:

@@ -13,7 +13,7 @@ from typing import ClassVar, Literal
 from pydantic import Field
 
 from roamcast.mobility.models.model import Model, ParameterError
-from roamcast.mobility.models.paths import anywhere, collect, streams
+from roamcast.mobility.models.paths import collect, random_position, random_streams
 from roamcast.mobility.trajectory import Trajectory
 
 
@@ -50,9 +50,9 @@ class StaticRandom(Model):
         _check_per_host("densityLevels", self.densityLevels, count)
 
     def _trajectories(self, count: int, duration: float, seed: int) -> Iterator[Trajectory]:
-        for host, stream in enumerate(streams(count, seed)):
+        for host, stream in enumerate(random_streams(count, seed)):
             share = 1 - host % self.densityLevels / self.densityLevels
-            yield collect([(0.0, *anywhere(stream, (share * self.area[0], self.area[1])))], duration)
+            yield collect([(0.0, *random_position(stream, (share * self.area[0], self.area[1])))], duration)
 
 
 def _check_per_host(key: str, value: int, count: int) -> None:

@@ -17,13 +17,13 @@ from pydantic import Field
 from roamcast.mobility.models.model import Length, SpeedRangeModel, Speeds, check_speed, check_work
 from roamcast.mobility.models.paths import (
     Waypoint,
-    anywhere,
     bounce_rate,
-    bouncing,
     collect,
     mean_pace,
+    random_position,
+    random_streams,
+    reflected_leg,
     steady_speed,
-    streams,
 )
 from roamcast.mobility.trajectory import Trajectory
 
@@ -32,7 +32,7 @@ class RandomWalk(SpeedRangeModel):
     """BonnMotion's RandomWalk."""
 
     model: Literal["random_walk"] = Field("random_walk", description="go in a random direction for a while, repeat")
-    speed: Speeds = Field((0.5, 1.5), description='m/s: minimum (above 0 in mode "s") and maximum; uniform')
+    speed: Speeds = Field((0.5, 1.5), description='m/s: a constant, or [min, max]; above 0 in mode "s"')
     mode: Literal["t", "s"] = Field("t", description='legs have a fixed duration ("t") or a fixed length ("s")')
     modeDelta: Length = Field(60.0, description="the duration (s) or length (m) of a leg")
 
@@ -43,15 +43,15 @@ class RandomWalk(SpeedRangeModel):
         check_work(count * duration * bounce_rate(self.area, self.speed[1]), "area", "a larger area, lower speeds")
 
     def _trajectories(self, count: int, duration: float, seed: int) -> Iterator[Trajectory]:
-        return (collect(self._path(stream), duration) for stream in streams(count, seed))
+        return (collect(self._path(stream), duration) for stream in random_streams(count, seed))
 
     def _path(self, stream: Random) -> Iterator[Waypoint]:
         timed = self.mode == "t"
-        here = (0.0, *anywhere(stream, self.area))
+        here = (0.0, *random_position(stream, self.area))
         speed = stream.uniform(*self.speed) if timed else steady_speed(stream, self.speed)
         left = self.modeDelta * stream.random()  # the first leg is already under way
         yield here
         while True:
             heading = stream.uniform(0.0, math.tau)
-            here, _ = yield from bouncing(self.area, here, heading, speed, left if timed else left / speed)
+            here, _ = yield from reflected_leg(self.area, here, heading, speed, left if timed else left / speed)
             speed, left = stream.uniform(*self.speed), self.modeDelta

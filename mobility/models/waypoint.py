@@ -28,14 +28,13 @@ from roamcast.mobility.models.model import (
     check_pause,
     check_size,
     check_speed,
-    long_pauses,
 )
-from roamcast.mobility.models.paths import Pair, anywhere, mean_pace, steady_speed, streams
+from roamcast.mobility.models.paths import Pair, mean_pace, random_position, random_streams, steady_speed
 from roamcast.mobility.movement import Movement
 from roamcast.mobility.trajectory import Trajectory
 
 STARTS = ("steady", "classic", "setdest")
-MOST_WAYPOINTS = 50_000_000  # of all hosts together, to bound memory
+MAX_WAYPOINTS = 50_000_000  # of all hosts together, to bound memory
 
 
 class RandomWaypoint(SpeedRangeModel):
@@ -61,9 +60,6 @@ class RandomWaypoint(SpeedRangeModel):
     def check(self, count: int, duration: float) -> None:
         _check(count, self.area, self.speed, self.pause, duration, self.start)
 
-    def notes(self, count: int, duration: float) -> Iterator[str]:
-        return long_pauses("pause", self.pause, mean_leg(self.area) * mean_pace(self.speed), duration)
-
     def _trajectories(self, count: int, duration: float, seed: int) -> Iterator[Trajectory]:
         return iter(random_waypoint(count, self.area, self.speed, self.pause, duration, seed, self.start).trajectories)
 
@@ -77,7 +73,7 @@ def random_waypoint(
     seed: int,
     start: str | None = None,
 ) -> Movement:
-    """`count` hosts in [0, w] x [0, h] m, speeds uniform in `speed` m/s, pauses uniform in `pause` s.
+    """Move `count` hosts in [0, w] x [0, h] m, speeds uniform in `speed` m/s, pauses uniform in `pause` s.
 
     Each host has its own random stream, keyed by (seed, "mobility", host): adding hosts or time does
     not change how the others move. `start` defaults to "steady", or to "setdest" if the minimum speed is 0.
@@ -85,7 +81,7 @@ def random_waypoint(
     """
     start = start or ("steady" if speed[0] else "setdest")
     _check(count, area, speed, pause, duration, start)
-    trajectories = [trajectory(stream, area, speed, pause, duration, start) for stream in streams(count, seed)]
+    trajectories = [trajectory(stream, area, speed, pause, duration, start) for stream in random_streams(count, seed)]
     return Movement([str(host) for host in range(count)], trajectories, duration)
 
 
@@ -104,7 +100,7 @@ def _check(count: int, area: Pair, speed: Pair, pause: Pair, duration: float, st
         return
     pace = mean_pace(speed) if speed[0] else 2 / speed[1]  # a lower bound, since the mean is infinite
     waypoints = 2 * count * (1 + duration / (mean_leg(area) * pace + (pause[0] + pause[1]) / 2))
-    if waypoints > MOST_WAYPOINTS:
+    if waypoints > MAX_WAYPOINTS:
         raise ParameterError(
             "area",
             f"legs so short that there are {waypoints:.0e} waypoints",
@@ -113,7 +109,7 @@ def _check(count: int, area: Pair, speed: Pair, pause: Pair, duration: float, st
 
 
 def mean_leg(area: tuple[float, float]) -> float:
-    """Mean distance (m) of two uniform points in a rectangle (Ghosh 1951)."""
+    """Return the mean distance (m) of two uniform points in a rectangle (Ghosh 1951)."""
     a, b = area
     if max(area) > 1e5 * min(area):  # practically a line, for which the terms below cancel to noise
         return max(area) / 3
@@ -127,43 +123,43 @@ def mean_leg(area: tuple[float, float]) -> float:
 
 
 def moving_share(area: tuple[float, float], speed: tuple[float, float], pause: tuple[float, float]) -> float:
-    """Share of time during which a host moves, in the steady state."""
+    """Return the share of time during which a host moves, in the steady state."""
     moving = mean_leg(area) * mean_pace(speed)
     return moving / (moving + (pause[0] + pause[1]) / 2)
 
 
 def mean_speed(area: tuple[float, float], speed: tuple[float, float], pause: tuple[float, float]) -> float:
-    """Mean speed (m/s) over time in the steady state, pauses counted as 0."""
+    """Return the mean speed (m/s) over time in the steady state, pauses counted as 0."""
     return moving_share(area, speed, pause) / mean_pace(speed)
 
 
 def trajectory(stream: random.Random, area: Pair, speed: Pair, pause: Pair, duration: float, start: str) -> Trajectory:
-    """One path from 0 to at least `duration`, for parameters as in `random_waypoint`, which are not checked here."""
+    """Return one path from 0 to at least `duration`. The parameters are those of `random_waypoint`, unchecked."""
     target: Pair | None
     if start != "steady":
-        place, target, pace = anywhere(stream, area), None, 0.0
-        pending = stream.uniform(*pause) if start == "setdest" else 0.0
+        position, target, leg_speed = random_position(stream, area), None, 0.0
+        initial_pause = stream.uniform(*pause) if start == "setdest" else 0.0
     else:
-        place, pending, target, pace = _steady_state(stream, area, speed, pause)
-    t, times, points = 0.0, [0.0], [place]
-    if pending > 0:
-        t += pending
+        position, initial_pause, target, leg_speed = _steady_state(stream, area, speed, pause)
+    t, times, points = 0.0, [0.0], [position]
+    if initial_pause > 0:
+        t += initial_pause
         times.append(t)
-        points.append(place)
+        points.append(position)
     while t < duration:
         if target is None:
-            target, pace = anywhere(stream, area), stream.uniform(*speed)
-        if not pace:
+            target, leg_speed = random_position(stream, area), stream.uniform(*speed)
+        if not leg_speed:
             break
-        t += math.dist(place, target) / pace
+        t += math.dist(position, target) / leg_speed
         times.append(t)
         points.append(target)
-        place, target = target, None
-        rest = stream.uniform(*pause)
-        if rest > 0:
-            t += rest
+        position, target = target, None
+        pause_time = stream.uniform(*pause)
+        if pause_time > 0:
+            t += pause_time
             times.append(t)
-            points.append(place)
+            points.append(position)
     # waypoints beyond the end stay: the last leg is under way when the run ends
     return Trajectory(np.array(times), np.array(points))
 
@@ -171,16 +167,16 @@ def trajectory(stream: random.Random, area: Pair, speed: Pair, pause: Pair, dura
 def _steady_state(
     stream: random.Random, area: Pair, speed: Pair, pause: Pair
 ) -> tuple[Pair, float, Pair | None, float]:
-    """Place, residual pause (s), and, for a host under way, where it goes and how fast (m/s)."""
+    """Draw the position, the residual pause (s), and a moving host's destination and speed (m/s)."""
     if stream.random() >= moving_share(area, speed, pause):
-        # a host is met in a long pause more often: density p on [p0, p1], and at a uniform point of it
-        whole = math.sqrt(pause[0] ** 2 + stream.random() * (pause[1] ** 2 - pause[0] ** 2))
-        return anywhere(stream, area), whole * stream.random(), None, 0.0
+        # a random instant falls into a pause with a probability proportional to its length
+        length = math.sqrt(pause[0] ** 2 + stream.random() * (pause[1] ** 2 - pause[0] ** 2))
+        return random_position(stream, area), length * stream.random(), None, 0.0
     diagonal = math.hypot(*area)
-    while True:  # and on a long leg more often: accepted with probability proportional to its length
-        origin, target = anywhere(stream, area), anywhere(stream, area)
+    while True:  # likewise for legs, by rejection sampling
+        origin, target = random_position(stream, area), random_position(stream, area)
         if stream.random() * diagonal < math.dist(origin, target):
             break
     along = stream.random()
-    place = origin[0] + along * (target[0] - origin[0]), origin[1] + along * (target[1] - origin[1])
-    return place, 0.0, target, steady_speed(stream, speed)
+    position = origin[0] + along * (target[0] - origin[0]), origin[1] + along * (target[1] - origin[1])
+    return position, 0.0, target, steady_speed(stream, speed)

@@ -11,7 +11,9 @@ from dataclasses import dataclass
 # Each code with its meaning, from which the reference page is generated.
 TRACE_CODES: dict[str, str] = {}
 
-OBSTACLE_CODES: dict[str, str] = {}
+OBSTACLE_CODES: dict[str, str] = {
+    "map-coverage": "The map of obstacles does not cover the area in which the hosts move.",
+}
 
 SCENARIO_CODES: dict[str, str] = {
     "unused-key": "A key has no effect with the scenario's other settings.",

@@ -11,7 +11,7 @@ import pytest
 
 from roamcast import mobility
 from roamcast.mobility import CONTACT, Movement, TraceError, Trajectory
-from roamcast.mobility.io.contacts.sightings import named
+from roamcast.mobility.io.contacts.common import named
 
 TRACES = Path(__file__).resolve().parents[1] / "data" / "traces"
 ONE, DTNSIM2 = "contacts/one_s_connectivity.txt", "contacts/one_s_dtnsim2.txt"

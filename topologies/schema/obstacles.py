@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Annotated
 import numpy as np
 from pydantic import Field
 
+from roamcast.diagnostics import Diagnostic
 from roamcast.mobility import Movement, TraceError
 from roamcast.mobility.geo import Origin
 from roamcast.mobility.io.options import Degrees
@@ -20,9 +21,8 @@ if TYPE_CHECKING:
     from roamcast.mobility.obstacles.site import Site
 
 FOOTPRINTS = "footprints"  # the copy of the file in a run directory, whatever its format
-NEAR = 1000.0  # m: a map with no footprint this close to the hosts shows another place
+MAX_GAP = 1000.0  # m: a map with no footprint this close to the hosts shows another place
 MARGIN = 200.0  # m, about a radio range: hosts farther outside the footprints may have left the map
-EDGE = 25.0  # m, about a house: an export has the whole of those that its bounds touch
 
 
 class ObstacleKind(Section):
@@ -62,52 +62,47 @@ class Obstacles(Section):
         return _read(self, origin, (status.st_mtime_ns, status.st_size))
 
     def problem(self, movement: Movement) -> str | None:
-        """Why these obstacles do not fit the movement, as "found ...; what to do". Raises mobility.TraceError."""
+        """Return why these obstacles do not fit the movement, as "found ...; hint". Raises mobility.TraceError."""
         if movement.links is not None:
             return "found obstacles with a contact trace, which has no positions; leave them out"
         if tag := next((kind.tag for kind in self.kinds if not kind.tag.partition("=")[2] and "=" in kind.tag), ""):
             return f"found the kind {show(tag)} without a value; add one, or leave out the = to match any"
         if self.origin and movement.origin and self.origin != movement.origin:
             return f"found origin = {list(self.origin)}, but the movement has {list(movement.origin)}; leave it out"
-        if (gap := self._gap(movement)) > NEAR:
+        if (gap := self._gap(movement)) > MAX_GAP:
             return (
                 f"found the nearest footprint {gap / 1000:,.1f} km from the hosts; check the origin, and that the map "
                 "shows the area in which they move"
             )
         return None
 
-    def notes(self, movement: Movement) -> Iterator[str]:
-        """What was read, skipped and ignored, for obstacles without a `problem`. Raises mobility.TraceError."""
+    def summary(self, movement: Movement) -> str:
+        """Return one line on the content of the map. Raises mobility.TraceError."""
         site = self.site(movement.origin)
-        count = len(site.footprints)
-        yield (
-            f"read {count:,} footprint{'s' if count > 1 else ''}; heights are ignored, so no signal passes over "
-            f"an obstacle{', however high the hosts are' if movement.dimensions == 3 else ''}"
-        )
-        yield from site.notes
-        for key in ("wall_loss", "depth_loss"):
-            if (value := getattr(self, key)) != Obstacles.model_fields[key].default and key not in site.defaults:
-                lines = ", or is a line" if key == "depth_loss" else ""
-                yield f"{key} = {value:g} has no effect, because each obstacle has a kind or its own {key}{lines}"
+        return f"footprints read: {len(site.footprints):,}; features skipped: {site.skipped:,}; heights ignored"
+
+    def warnings(self, movement: Movement) -> Iterator[Diagnostic]:
+        """Yield the warnings for obstacles without a `problem`. Raises mobility.TraceError."""
+        site = self.site(movement.origin)
+        for index, kind in enumerate(self.kinds):
+            if kind.tag not in site.used_kinds:
+                message = f"{show(kind.tag)} applies to no feature of the map"
+                hint = "check the spelling, and list specific kinds before general ones"
+                yield Diagnostic("unused-key", f"radio.obstacles.kinds[{index}]", message, hint)
+        hint = "check the origin, and that the map covers the hosts' area"
         if (gap := self._gap(movement)) > 0:
-            yield f"the nearest footprint is {gap:.3g} m outside the hosts' area, so none matters; check the origin"
-        elif (beyond := site.beyond(_points(movement))) > MARGIN:
-            yield (
-                f"hosts get {beyond:,.0f} m beyond the outermost footprints, where the ground counts as open; check "
-                "the origin, and that the map covers their area"
-            )
-        elif (beyond := site.unexported(*(way.points[:, :2] for way in movement.trajectories))) > EDGE:
-            yield (
-                f"hosts get {beyond:,.0f} m beyond the <bounds> of the map, where it lacks obstacles; export all of "
-                "their area"
-            )
+            message = f"the nearest footprint is {gap:.3g} m outside the hosts' area, so no path is obstructed"
+            yield Diagnostic("map-coverage", "radio.obstacles", message, hint)
+        elif (distance := site.overshoot(_points(movement))) > MARGIN:
+            message = f"hosts move {distance:,.0f} m beyond the outermost footprints, where the ground counts as open"
+            yield Diagnostic("map-coverage", "radio.obstacles", message, hint)
 
     def _gap(self, movement: Movement) -> float:
         return float(self.site(movement.origin).distances(_points(movement)).min())
 
 
 def _points(movement: Movement) -> np.ndarray:
-    return np.vstack([way.points[:, :2] for way in movement.trajectories])
+    return np.vstack([path.points[:, :2] for path in movement.trajectories])
 
 
 @lru_cache(maxsize=2)

@@ -3,119 +3,70 @@
 from __future__ import annotations
 
 import re
-from array import array
-from collections.abc import Iterator
-
-import numpy as np
 
 from roamcast.mobility.io.base import Files, Format, Head, Holds, Match, Source, Target
-from roamcast.mobility.io.contacts.sightings import (
-    DECLARES,
+from roamcast.mobility.io.contacts.common import (
+    DECLARATION_PREFIX,
     ID,
     NAME,
-    Sightings,
-    declarations,
+    ContactParser,
+    format_declarations,
     is_header,
-    misnamed,
-    named,
-    words_of,
+    named_contacts,
+    split_fields,
 )
-from roamcast.mobility.io.textfile import natural
 from roamcast.mobility.io.values import is_number
 from roamcast.mobility.movement import Movement
 
 _TIME = r"-?\d+(?:\.\d*)?(?:[eE][-+]?\d+)?"
 _SPAN = re.compile(f"({_TIME})-({_TIME})")  # Java writes small times as 1.5E-4
-_ROUNDED = 1.0  # by which a gap may differ from its times, in their unit
+_ENOUGH_ROWS = 20  # to recognize a Haggle file that begins with first contacts only
 
 
 def _read(source: Source, haggle: bool) -> Movement:
-    found = Sightings(source, "HOST HOST START END" + " COUNT GAP" * haggle)
-    seeing, width, step, stretched = set(), 0, source.options.step, False
-    counted = array("d")
-    for words in found.rows(header=True):
+    parser = ContactParser(source, "HOST HOST START END" + " COUNT GAP" * haggle)
+    pairs, width, step = set(), 0, source.options.step
+    for words in parser.rows(header=True):
         width = width or len(words)
         if words[0] == "a" and words[1:2] in (["contact"], ["range"]):
-            raise found.error("looks like ION's contact plan; convert it to lines of `HOST HOST START END`")
+            raise parser.error("looks like ION's contact plan; convert it to lines of `HOST HOST START END`")
         if len(words) != width or width < 4 or not is_number(words[2]):
-            raise found.misfit()
-        if width not in ((4, 6) if haggle else (4,)) or haggle and not all(map(is_number, words[4:])):
-            found.note("further columns are ignored")
-        up, down = found.time(words[2]), found.time(words[3])
-        if step and up == down:
-            found.note(f"single sightings last {step:g} s")
-            down, stretched = down + step, True
-        if step:  # so that sightings 0.1 s apart touch
-            up, down = round(up, 6), round(down, 6)
-        found.add(found.host(words[0]), found.host(words[1]), up, down)
-        seeing.add(words[0])
-        if haggle and width >= 6 and all(map(is_number, words[4:6])):
-            counted.extend((*map(found.host, words[:2]), *map(float, words[2:6]), found.line))
-    if step and not stretched:
-        found.notes.append("step has no effect, because no contact begins and ends at the same time")
-    movement = found.movement()
-    if not haggle:
-        return movement
-    notes = [
-        *movement.notes,
-        *misnamed(movement),
-        *_miscounted(np.frombuffer(counted).reshape(-1, 7)),
-        "a sighting in one direction counts as a link in both",
-    ]
-    if external := [name for name in movement.names if name not in seeing]:
-        cure = f"; use hosts.count = {len(seeing)} to leave them out" * (external == movement.names[len(seeing) :])
-        notes.append(
-            f"devices that are only seen by others are hosts too ({len(external)}, the first: {external[0]}){cure}"
-        )
-    return movement.replace(notes=notes)
+            raise parser.layout_error()
+        up, down = parser.time(words[2]), parser.time(words[3])
+        if step:  # rounded, so that sightings 0.1 s apart touch
+            up, down = round(up, 6), round(down + step if up == down else down, 6)
+        parser.add(parser.host(words[0]), parser.host(words[1]), up, down)
+        pairs.add((words[0], words[1]))
+    if width > (6 if haggle else 4):
+        source.assume("extra columns ignored")
+    external = _external_devices(pairs) if haggle else set()
+    source.count("external devices dropped", len(external))
+    return parser.movement(exclude=external)
 
 
-def _miscounted(table: np.ndarray) -> Iterator[str]:
-    """Sightings that do not follow the one before of their pair, or lack it.
-
-    table: (k, 7), a line's six columns and its number.
-    """
-    a, b, start, end, count, gap, line = table[np.lexsort(table.T[[4, 2, 1, 0]])].T
-    with np.errstate(all="ignore"):  # count and gap may be any number
-        fits = (np.diff(count) == 1) & (np.abs(start[1:] - end[:-1] - gap[1:]) <= _ROUNDED)
-    first = (np.diff(a, prepend=-1) != 0) | (np.diff(b, prepend=-1) != 0)
-    if len(odd := line[np.where(first, (count != 1) | (gap != 0), np.append(False, ~fits)[: len(line)])]):
-        yield (
-            f"sightings whose count or gap does not follow from the one before ({len(odd)}, the first: line "
-            f"{odd.min():.0f}): lines may be missing, damaged or from another experiment"
-        )
+def _external_devices(sightings: set[tuple[str, str]]) -> set[str]:
+    """Return the devices that are seen but never scan. A file that lists each pair in one direction has none."""
+    if not any(a != b and (b, a) in sightings for a, b in sightings):
+        return set()
+    return {seen for _, seen in sightings} - {scanner for scanner, _ in sightings}
 
 
 def _read_linkdump(source: Source) -> Movement:
-    found = Sightings(source, "HOST HOST UP-DOWN UP-DOWN ...")
-    pairs, before = set[frozenset[str]](), [natural("")]
-    for words in found.rows():
-        if words[0][:1].isalpha() and (not pairs or words[0] in ("LinkDump", "Runtime:")):
-            found.note("BonnMotion's messages are skipped")
-            continue
-        pair, hosts = frozenset(words[:2]), [*map(natural, words[:2])]
-        numbered = all(re.fullmatch("[0-9]+", name) for name in pair)
-        if pair in pairs:
-            found.note("a pair has a second line, as when the dumps of several runs are joined; all are used")
-        elif numbered and (hosts < before or hosts[0] > hosts[-1]):
-            found.note("BonnMotion lists hosts and pairs in rising order, so those that break it may be damaged")
-        pairs.add(pair)
-        before = hosts if numbered else before
-        if not numbered:
-            found.note("BonnMotion numbers its hosts, so lines with other names may be damaged; they are read as hosts")
-        down = -np.inf
+    parser, in_preamble = ContactParser(source, "HOST HOST UP-DOWN UP-DOWN ..."), True
+    for words in parser.rows():
+        if words[0][:1].isalpha() and (in_preamble or words[0] in ("LinkDump", "Runtime:")):
+            continue  # BonnMotion prints its messages to the same stream
+        in_preamble = False
         for word in words[2:] or [""]:
             if not (span := _SPAN.fullmatch(word)):
-                raise found.misfit()
-            if (up := found.time(span[1])) < down:
-                found.note("BonnMotion lists a pair's contacts in order, so those that go back in time may be damaged")
-            found.add(found.host(words[0]), found.host(words[1]), up, down := found.time(span[2]))
-    return found.movement()
+                raise parser.layout_error()
+            parser.add(parser.host(words[0]), parser.host(words[1]), parser.time(span[1]), parser.time(span[2]))
+    return parser.movement()
 
 
 def _intervals(head: Head, widths: tuple[int, ...]) -> list[list[str]]:
     """The first records, if they all could be `a b start end` with one of these numbers of fields."""
-    rows = [words_of(line) for line in head.lines]
+    rows = [split_fields(line) for line in head.lines]
     rows = rows[1:] if rows and is_header(rows[0]) else rows
     fits = all(
         len(row) in widths
@@ -130,12 +81,12 @@ def _intervals(head: Head, widths: tuple[int, ...]) -> list[list[str]]:
 def _recognize_plain(head: Head) -> Match:
     if not _intervals(head, (4, 5)):
         return Match.NO
-    titled = re.fullmatch(r"(?i)(start|begin|up) (end|stop|down)", " ".join(words_of(head.lines[0])[2:4]))
-    return Match.SURE if titled or head.text.startswith(DECLARES) else Match.MAYBE
+    titled = re.fullmatch(r"(?i)(start|begin|up) (end|stop|down)", " ".join(split_fields(head.lines[0])[2:4]))
+    return Match.SURE if titled or head.text.startswith(DECLARATION_PREFIX) else Match.MAYBE
 
 
 def _recognize_haggle(head: Head) -> Match:
-    """Sure only if some pair meets again, and every count and gap follows from the pair's previous contact."""
+    """Match if every count and gap follows from the pair's previous contact, and chance is unlikely."""
     rows = _intervals(head, (6, 7))
     before: dict[tuple[str, str], tuple[float, float]] = {}
     for a, b, *numbers in rows:
@@ -144,7 +95,7 @@ def _recognize_haggle(head: Head) -> Match:
         if (count, gap) != (counted + 1, start - ended):
             return Match.MAYBE
         before[a, b] = count, end
-    return Match.SURE if len(before) < len(rows) else Match.MAYBE if rows else Match.NO
+    return Match.SURE if len(before) < len(rows) or len(rows) >= _ENOUGH_ROWS else Match.MAYBE if rows else Match.NO
 
 
 def _recognize_linkdump(head: Head) -> Match:
@@ -154,7 +105,7 @@ def _recognize_linkdump(head: Head) -> Match:
 
 def _by_pair(movement: Movement, both_ways: bool) -> list[tuple[tuple[int, int], list[tuple[float, float]]]]:
     spans: dict[tuple[int, int], list[tuple[float, float]]] = {}
-    for a, b, up, down in named(movement):
+    for a, b, up, down in named_contacts(movement):
         low, high = sorted((int(a), int(b)))
         for pair in [(low, high), (high, low)][: 1 + both_ways]:
             spans.setdefault(pair, []).append((up, down))
@@ -162,8 +113,8 @@ def _by_pair(movement: Movement, both_ways: bool) -> list[tuple[tuple[int, int],
 
 
 def _write_plain(movement: Movement, target: Target) -> Files:
-    lines = [f"{a} {b} {up} {down}\n" for a, b, up, down in named(movement)]
-    return {target.path: declarations(movement) + "".join(lines)}
+    lines = [f"{a} {b} {up} {down}\n" for a, b, up, down in named_contacts(movement)]
+    return {target.path: format_declarations(movement) + "".join(lines)}
 
 
 def _write_haggle(movement: Movement, target: Target) -> Files:

@@ -5,14 +5,13 @@ from __future__ import annotations
 import math
 
 from roamcast.mobility.io.base import Files, Format, Head, Holds, Match, Source, Target
-from roamcast.mobility.io.contacts.sightings import (
+from roamcast.mobility.io.contacts.common import (
     ID,
-    MOST_RECORDS,
-    Sightings,
+    MAX_RECORDS,
+    ContactParser,
     is_header,
-    misnamed,
-    named,
-    words_of,
+    named_contacts,
+    split_fields,
 )
 from roamcast.mobility.io.textfile import TraceError
 from roamcast.mobility.io.values import is_number
@@ -22,8 +21,8 @@ SLOT = 20  # s
 
 
 def _recognize(head: Head) -> Match:
-    """Sure only with the two columns of groups, because three whole numbers could be anything."""
-    rows = [words_of(line) for line in head.lines]
+    """Match for certain only with the two columns of groups, because three whole numbers could be anything."""
+    rows = [split_fields(line) for line in head.lines]
     rows = rows[1:] if rows and is_header(rows[0]) else rows
     if not rows or not all(len(row) >= 3 and all(word.isdecimal() for word in row[:3]) for row in rows):
         return Match.NO
@@ -36,31 +35,26 @@ def _recognize(head: Head) -> Match:
 
 
 def _read(source: Source) -> Movement:
-    found, slot, width = Sightings(source, "TIME HOST HOST"), source.options.step or SLOT, 0
+    parser, slot, width = ContactParser(source, "TIME HOST HOST"), source.options.step or SLOT, 0
     if not source.options.step:
-        found.notes.append(f"each line is a contact during the {SLOT} s before its time; use step for another length")
-    for words in found.rows(header=True):
+        source.assume(f"slots of {SLOT} s")
+    for words in parser.rows(header=True):
         width = width or len(words)
         if len(words) != width or width < 3 or not is_number(words[0]):
-            raise found.misfit()
-        if width > 3:
-            found.note("further columns are ignored")
-        end = found.time(words[0])
+            raise parser.layout_error()
+        end = parser.time(words[0])
         # rounded, so that consecutive slots of 0.1 s touch
-        found.add(found.host(words[1]), found.host(words[2]), round(end - slot, 6), round(end, 6))
-    movement = found.movement(slot=slot)
-    return movement.replace(notes=(*movement.notes, *misnamed(movement)))
+        parser.add(parser.host(words[1]), parser.host(words[2]), round(end - slot, 6), round(end, 6))
+    return parser.movement()
 
 
 def _write(movement: Movement, target: Target) -> Files:
     spans = []
-    for a, b, up, down in named(movement):
+    for a, b, up, down in named_contacts(movement):
         first = math.floor(up / SLOT) + 1
         spans.append((int(a), int(b), range(first, max(first, math.ceil(down / SLOT)) + 1)))
-    if sum(len(slots) for _, _, slots in spans) > MOST_RECORDS:
-        raise TraceError(
-            target.path, None, f'the contacts need more than {MOST_RECORDS:,} lines; use format "contacts"'
-        )
+    if sum(len(slots) for _, _, slots in spans) > MAX_RECORDS:
+        raise TraceError(target.path, None, f'the contacts need more than {MAX_RECORDS:,} lines; use format "contacts"')
     rows = sorted({(slot * SLOT, a, b) for a, b, slots in spans for slot in slots})
     return {target.path: "".join(f"{time}\t{a}\t{b}\n" for time, a, b in rows)}
 

@@ -1,0 +1,171 @@
+"""The parser that the line-based contact formats share, and their declarations (docs/formats/contacts.md)."""
+
+from __future__ import annotations
+
+import re
+from array import array
+from collections.abc import Collection, Iterator
+
+import numpy as np
+
+from roamcast.mobility.contacts import CONTACT
+from roamcast.mobility.io.base import Source
+from roamcast.mobility.io.options import SECONDS
+from roamcast.mobility.io.samples import in_order
+from roamcast.mobility.io.textfile import MOST_NODES, NotUnderstood, TraceError, natural, read_lines
+from roamcast.mobility.io.values import is_number, number, quoted
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.trajectory import ALWAYS, Trajectory
+
+MAX_RECORDS = 3_000_000
+NAME = r"(?!-?\d*\.\d+$)[\w.:-]{1,64}"  # a fraction is more likely a time in the wrong column
+ID = r"0|[1-9][0-9]{0,8}"
+DECLARATION_PREFIX = "# roamcast "
+_TIME_HEADINGS = {"t", "time", "timestamp", "start", "begin", "end", "stop"}
+# words that a header must not have in the place of each column
+_WRONG_HEADINGS = {"HOST": _TIME_HEADINGS, "START": {"end", "stop"}, "END": {"duration", "dur", "length"}}
+
+
+def split_fields(text: str) -> list[str]:
+    """The fields of a line, separated by blanks, commas or semicolons."""
+    words = text.split()
+    if words and not words[0][0].isdigit() and not words[-1][-1].isdigit() and sum(map(is_number, words)) < 2:
+        for separator in ";\t,":
+            if is_header(headings := [word.strip() for word in text.split(separator)]):  # they may contain blanks
+                return headings
+    if len(words) < 3 or words[0][-1] in ",;":  # elsewhere, a comma may be a decimal comma
+        separator = ";" if ";" in text else ","
+        if separator in text:
+            return [word.strip() for word in text.split(separator)]
+    return words
+
+
+def format_declarations(movement: Movement) -> str:
+    """Return comment lines that declare the duration, all hosts, and when they are present."""
+    lines = [f"duration {movement.duration!r}"]
+    for name, trajectory in zip(movement.names, movement.trajectories):
+        lives = [] if trajectory.always_present else ["present", *map(repr, trajectory.lives.ravel().tolist())]
+        lines.append(" ".join(["host", name, *lives]))
+    return "".join(f"{DECLARATION_PREFIX}{line}\n" for line in lines)
+
+
+def named_contacts(movement: Movement) -> list[tuple[str, str, float, float]]:
+    """Return (host, host, up, down) of each contact of a contact trace, sorted by up."""
+    assert movement.links is not None
+    return [(movement.names[i], movement.names[j], up, down) for i, j, up, down in movement.links.tolist()]
+
+
+class ContactParser:
+    """Collects the contacts of one file. All methods raise TraceError for the line that `rows` yielded last."""
+
+    def __init__(self, source: Source, layout: str) -> None:
+        """`layout` describes the fields of a line, such as "HOST HOST START END"."""
+        self.source = source
+        self.line = 0
+        self.duration: float | None = None  # s, if the file declares it
+        self._path, self._layout = source.path, layout
+        self._unit = SECONDS[source.options.time_unit or "s"]
+        self._ids: dict[str, int] = {}
+        self._declared: dict[str, Trajectory] = {}
+        self._contacts = array("d")  # i, j, up, down, i, ...
+        self._last = -np.inf
+
+    def rows(self, header: bool = False) -> Iterator[list[str]]:
+        """Yield the fields of each record. With `header`, the first line may name the columns."""
+        for self.line, text in enumerate(map(str.strip, read_lines(self._path)), 1):
+            self._check_size(self.line)
+            if text.startswith(DECLARATION_PREFIX):
+                self._declare(text.removeprefix(DECLARATION_PREFIX).split())
+            elif text and text[0] != "#":
+                words = split_fields(text)
+                if header and is_header(words):
+                    self._check_header(words)
+                else:
+                    yield words
+                header = False
+
+    def error(self, problem: str) -> TraceError:
+        return TraceError(self._path, self.line, problem)
+
+    def layout_error(self) -> NotUnderstood:
+        """The error for a line with another layout. Nothing is quoted, since the file may not be a trace."""
+        return NotUnderstood(self._path, self.line, f"found another kind of line; expected `{self._layout}`")
+
+    def time(self, word: str) -> float:
+        """Parse a time, and return it in s."""
+        time = number(self._path, self.line, word, self._unit)
+        self._last = max(self._last, time)
+        return time
+
+    def host(self, name: str) -> int:
+        """Return a host's index for `add`."""
+        if name not in self._ids:
+            if not re.fullmatch(NAME, name):
+                raise self.error(f"found host {quoted(name)}; expected a whole number or a name, in `{self._layout}`")
+            if len(self._ids) == MOST_NODES:
+                raise self.error(f"found more than {MOST_NODES} hosts; split the trace")
+            self._ids[name] = len(self._ids)
+        return self._ids[name]
+
+    def add(self, a: int, b: int, up: float, down: float) -> None:
+        """Add a contact from `up` to `down` (s)."""
+        if down < up:
+            raise self.error(f"found a contact from {up:.15g} s to {down:.15g} s; expected its start, then its end")
+        if a == b:
+            self.source.count("self-contacts skipped")
+        else:
+            self._contacts.extend((a, b, up, down))
+            self._check_size(len(self._contacts) // 4)
+
+    def movement(self, exclude: Collection[str] = ()) -> Movement:
+        """Return the trace, without the hosts named in `exclude`."""
+        if not self._contacts and not (self._declared and self.duration is not None):
+            raise NotUnderstood(self._path, None, f"found no contact; expected lines of `{self._layout}`")
+        # a written file declares all its hosts, which preserves their order
+        names = list(self._declared) if len(self._declared) == len(self._ids) else sorted(self._ids, key=natural)
+        names = in_order([name for name in names if name not in exclude])
+        rank = np.full(len(self._ids), -1)
+        rank[[self._ids[name] for name in names]] = np.arange(len(names))
+        i, j, up, down = np.frombuffer(self._contacts).reshape(-1, 4).T
+        links = np.rec.fromarrays((rank[i.astype(int)], rank[j.astype(int)], up, down), dtype=CONTACT)
+        duration = float(down.max(initial=self._last)) if self.duration is None else self.duration
+        lasts = f"from its last record, unless a line `{DECLARATION_PREFIX}duration SECONDS` sets it"
+        movement = Movement.of_contacts(names, links[(links.i >= 0) & (links.j >= 0)], duration, lasts=lasts)
+        assert movement.links is not None
+        self.source.count("contacts of zero length", (movement.links.up == movement.links.down).sum())
+        trajectories = [self._declared.get(name, default) for name, default in zip(names, movement.trajectories)]
+        return movement.replace(trajectories=trajectories)
+
+    def _check_header(self, headings: list[str]) -> None:
+        """Refuse a header that contradicts the order or the unit of the columns."""
+        for heading, role in zip(headings, self._layout.split()[:4]):
+            words = re.findall("[a-z]+", re.sub("(?<=[a-z])(?=[A-Z])", " ", heading).lower())
+            found = f"found the column {quoted(heading)}"
+            if len(words) > 1 and role != "HOST" and SECONDS.get(words[-1], self._unit) != self._unit:
+                raise self.error(f'{found}; use time_unit = "{words[-1]}"')
+            if _WRONG_HEADINGS.get(role, set()).intersection(words) and not {"node", "id"}.intersection(words):
+                raise self.error(f"{found} in the place of {role}; give the columns `{self._layout}`")
+
+    def _check_size(self, records: int) -> None:
+        if records > MAX_RECORDS:
+            raise self.error(f"found more than {MAX_RECORDS:,} lines or contacts; split the trace")
+
+    def _declare(self, words: list[str]) -> None:
+        match words:
+            case ["duration", word] if self.duration is None:
+                self.duration = number(self._path, self.line, word)
+                if self.duration < 0:
+                    raise self.error(f"found a duration of {self.duration:g}; expected 0 s or more")
+            case ["host", name, *rest] if name not in self._declared and rest[:1] in ([], ["present"]):
+                self.host(name)
+                times = [float(t) if t in ("inf", "-inf") else number(self._path, self.line, t) for t in rest[1:]]
+                if len(times) % 2 or times != sorted(times):
+                    raise self.error("found unpaired or decreasing times; expected `present FROM UNTIL FROM UNTIL ...`")
+                self._declared[name] = Trajectory(np.zeros(1), np.zeros((1, 2)), np.array(times if rest else ALWAYS))
+            case _:
+                raise self.error("found a repeated or unknown declaration; give `duration SECONDS` or `host NAME` once")
+
+
+def is_header(words: list[str]) -> bool:
+    """Whether fields are the names of columns."""
+    return len(words) >= 3 and all(re.match(r'"?[A-Za-z]', word) for word in words)

@@ -1,0 +1,100 @@
+"""Static topologies as JSON graphs: NetJSON's NetworkGraph, and node-link JSON (docs/formats/graph.md).
+
+A graph becomes a contact trace of duration 0 whose contacts never end, so it fits a run of any duration.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+import reprlib
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from roamcast.mobility.contacts import CONTACT
+from roamcast.mobility.io.base import Format, Head, Holds, Match, Source
+from roamcast.mobility.io.jsonfile import read_json
+from roamcast.mobility.io.samples import in_order
+from roamcast.mobility.io.textfile import TraceError
+from roamcast.mobility.movement import Movement
+
+_ID_KEYS = ("id", "node_id", "name")  # in order of precedence
+
+
+def _recognize(head: Head) -> Match:
+    is_object = head.text.lstrip().startswith("{")
+    has_lists = re.search(r'"(nodes|links|edges)"\s*:\s*\[', head.text)
+    is_geojson = re.search(r'"type"\s*:\s*"Feature(Collection)?"', head.text)
+    return Match.SURE if is_object and has_lists and not is_geojson else Match.NO
+
+
+def _read(source: Source) -> Movement:
+    path, graph = source.path, read_json(source.path)
+    match graph:
+        case {"type": "NetworkCollection", "collection": [only]}:
+            graph = only
+    match graph:
+        case {"links": list(links)} | {"edges": list(links)} if isinstance(nodes := graph.get("nodes", []), list):
+            listed = _node_names(path, nodes)
+        case _:
+            raise TraceError(path, None, 'found no single graph; expected lists of "nodes" and "links" or "edges"')
+    pairs = _endpoints(path, links, listed)
+    names = in_order(list(dict.fromkeys([*listed, *(name for pair in pairs for name in pair)])))
+    if not names:
+        raise TraceError(path, None, "found a graph without nodes; expected at least one")
+    ids = {name: host for host, name in enumerate(names)}
+    contacts = [(ids[a], ids[b], 0.0, math.inf) for a, b in pairs if a != b]
+    source.stated.add("times")
+    source.assume("links are permanent and two-way, and their attributes are ignored")
+    source.count("self-loops skipped", len(pairs) - len(contacts))
+    source.count("unlisted nodes added", len(names) - len(listed) if listed else 0)
+    return Movement.of_contacts(names, np.array(contacts, dtype=CONTACT), 0.0)
+
+
+def _node_names(path: Path, nodes: list[Any]) -> list[str]:
+    """Return the name of each node. A node without an identifier is named by its index."""
+    names: dict[str, None] = {}
+    for index, node in enumerate(nodes):
+        is_anonymous = isinstance(node, dict) and node.keys().isdisjoint(_ID_KEYS)
+        name = _name(path, f"nodes[{index}]", index if is_anonymous else node)
+        if name in names:
+            raise TraceError(path, None, f"nodes[{index}]: found {reprlib.repr(name)} twice; give each node its own id")
+        names[name] = None
+    return list(names)
+
+
+def _endpoints(path: Path, links: list[Any], names: list[str]) -> list[tuple[str, str]]:
+    """Return the names of the two nodes of each link."""
+    ends: list[Any] = []
+    for index, link in enumerate(links):
+        match link:
+            case {"source": a, "target": b} | {"from": a, "to": b} | [a, b]:
+                ends += a, b
+            case _:
+                problem = f'found {reprlib.repr(link)}; expected a "source" and a "target"'
+                raise TraceError(path, None, f"links[{index}]: {problem}")
+    resolved = [_name(path, f"links[{k // 2}]", end) for k, end in enumerate(ends)]
+    if not set(resolved) <= set(names) and all(type(end) is int and 0 <= end < len(names) for end in ends):
+        resolved = [names[end] for end in ends]  # d3 and NetworkX 1 refer to nodes by index
+    return list(zip(resolved[::2], resolved[1::2], strict=True))
+
+
+def _name(path: Path, key: str, node: Any) -> str:
+    """Return the name for a node or its identifier. NetworkX writes the tuple (0, 1) as a list, which becomes "0_1"."""
+    identifier = next((node[name] for name in _ID_KEYS if name in node), None) if isinstance(node, dict) else node
+    parts = identifier if isinstance(identifier, list) else [identifier]
+    if not parts or not all(type(part) in (int, str) and part != "" for part in parts):
+        raise TraceError(path, None, f"{key}: found the id {reprlib.repr(identifier)}; expected a text or an integer")
+    return re.sub(r"[\s:]", "-", "_".join(map(str, parts)))  # so that a scenario can name a host by its MAC address
+
+
+GRAPH = Format(
+    name="graph",
+    title="a network graph (NetJSON or node-link JSON)",
+    endings=(".json", ".netjson"),
+    recognize=_recognize,
+    read=_read,
+    holds=Holds(motion="contacts"),
+)
