@@ -12,16 +12,16 @@ from roamcast.node.schema.air import ACK_BYTES, CW_MAX, CW_MIN, PREAMBLE, SERVIC
 
 
 def frame_time(size: int, rate: float) -> float:
-    """Seconds on the air of a frame of `size` bytes, all headers included, at `rate` bit/s."""
+    """Return the airtime (s) of a frame of `size` bytes, all headers included, at `rate` bit/s."""
     symbols = math.ceil((SERVICE_AND_TAIL + 8 * size) / (rate * SYMBOL) - 1e-9)
     return PREAMBLE + symbols * SYMBOL
 
 
 def ack_time(base_rate: float) -> float:
-    """Seconds from the end of a unicast frame to the end of its acknowledgement."""
+    """Return the time (s) from the end of a unicast frame to the end of its acknowledgement."""
     return SIFS + frame_time(ACK_BYTES, base_rate)
 
 
 def backoff_window(failures: int) -> int:
-    """Slots of the contention window after so many failed tries of one frame."""
+    """Return the contention window, in slots, after `failures` failed attempts to send one frame."""
     return min(((CW_MIN + 1) << failures) - 1, CW_MAX)

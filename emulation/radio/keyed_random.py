@@ -1,9 +1,9 @@
-"""Chance without state: draws that depend only on a key and a time.
+"""Counter-based random numbers: draws that depend only on a key and a time.
 
-A stream of random numbers makes two runs differ from the first frame on that one of them sends
-more. Here a draw is a hash of (seed, purpose, ids, time), so that two protocols that transmit at
-the same moment meet the same channel, whatever they sent before. The hash is the finaliser of
-SplitMix64 (Steele, Lea and Flood, "Fast splittable pseudorandom number generators", 2014).
+With a sequential generator, two runs diverge as soon as one of them sends an extra frame. Here a draw is a hash of
+(seed, purpose, ids, time), so two protocols that transmit at the same time see the same channel (common random
+numbers). The hash is the finalizer of SplitMix64 (Steele, Lea and Flood, "Fast splittable pseudorandom number
+generators", 2014).
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ _normal_quantile = NormalDist().inv_cdf
 
 
 def mix(word: int) -> int:
-    """A bijection of 64-bit words in which every input bit moves half of the output bits."""
+    """Hash a 64-bit word bijectively; each input bit flips about half of the output bits."""
     word &= _MASK
     word = ((word ^ (word >> 30)) * 0xBF58476D1CE4E5B9) & _MASK
     word = ((word ^ (word >> 27)) * 0x94D049BB133111EB) & _MASK
@@ -26,7 +26,7 @@ def mix(word: int) -> int:
 
 
 def key(seed: int, purpose: str, *ids: int) -> int:
-    """A 64-bit key of a seed, a purpose and some ids; the same on every machine."""
+    """Return a 64-bit key of a seed, a purpose and some ids; the same on every machine."""
     word = mix(seed)
     for part in (int.from_bytes(purpose.encode(), "big"), *ids):
         while True:  # a long purpose is folded in, 64 bits at a time
@@ -37,19 +37,19 @@ def key(seed: int, purpose: str, *ids: int) -> int:
     return word
 
 
-def uniform(stream: int, moment: int) -> float:
-    """The draw of a key at a moment (an integer: nanoseconds, an index), in [0, 1)."""
-    word = (stream + moment * _GOLDEN) & _MASK
+def uniform(stream: int, counter: int) -> float:
+    """Return the draw of a key for a counter (nanoseconds, or an index), uniform in [0, 1)."""
+    word = (stream + counter * _GOLDEN) & _MASK
     word = ((word ^ (word >> 30)) * 0xBF58476D1CE4E5B9) & _MASK
     word = ((word ^ (word >> 27)) * 0x94D049BB133111EB) & _MASK
     return ((word ^ (word >> 31)) >> 11) * _TO_UNIT
 
 
-def normal(stream: int, moment: int) -> float:
-    """A standard normal draw of a key at a moment."""
-    return _normal_quantile(max(uniform(stream, moment), _TO_UNIT))
+def normal(stream: int, counter: int) -> float:
+    """Return a standard normal draw of a key for a counter."""
+    return _normal_quantile(max(uniform(stream, counter), _TO_UNIT))
 
 
 def stream(seed: int, purpose: str, *ids: int) -> random.Random:
-    """A generator of its own for one purpose, e.g. (seed, "workload", host)."""
+    """Return an independent generator for one purpose, e.g. (seed, "workload", host)."""
     return random.Random("/".join(map(str, (seed, purpose, *ids))))

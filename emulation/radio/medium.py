@@ -1,15 +1,11 @@
-"""The radio medium that the hosts of a run share, one model for all worlds of ours.
+"""The shared radio medium of the worlds sim, netns and hwsim: IEEE 802.11 in ad hoc mode.
 
-IEEE 802.11 in ad hoc mode, as far as a broker can tell the difference: a frame occupies the air
-around its sender for its airtime, a sender waits until the channel around it is idle and then
-backs off, counting idle slots only (distributed coordination function, clause 10.3.4.3). Broadcasts go
-out once at the base rate, unicasts at the data rate with acknowledgement and retries. Two frames
-that overlap at a receiver are both lost there: hidden terminals, and senders that begin within
-the slot in which they cannot sense each other yet. There is no capture effect.
+A frame occupies the channel around its sender for its airtime. A sender waits until the channel is idle and then backs
+off, counting idle slots only (distributed coordination function, clause 10.3.4.3). Broadcasts go out once at the base
+rate, and unicasts at the data rate with acknowledgement and retries. Two frames that overlap at a receiver are both
+lost there. This affects hidden terminals, and senders that start in the same slot. There is no capture effect.
 
-The medium has no clock of its own: a scheduler with now() and call_at(time, action) drives it,
-the simulator's heap or a real-time loop. What becomes of frames it tells whoever asked: `deliver` of each
-reception, a capture of what radios sent and received, `tried` of each try, `done` of the end of each frame.
+The medium has no clock of its own. A `Scheduler` drives it, in virtual or in real time.
 """
 
 from __future__ import annotations
@@ -33,7 +29,7 @@ ROUNDING = 1e-8  # s: sums of slots that differ by less are the same instant, in
 
 
 class Capture(Protocol):
-    """What notes the frames that each radio sent and received."""
+    """A recorder of the frames that each radio sends and receives."""
 
     def sent(self, frame: Frame, time: float) -> None: ...
     def received(self, frame: Frame, hosts: list[int], time: float) -> None: ...
@@ -52,63 +48,65 @@ class Frame:
         self.tries = 0
         self.acknowledged = False
         self.arrived = False  # a retry after a lost acknowledgement is not handed up again
-        self.ethernet: bytes | None = None  # what a capture writes of it, made once
+        self.ethernet: bytes | None = None  # the captured bytes, cached
 
 
 class Transmission:
-    """One try of a frame, on the air from start until end (s); `receivers`: hosts in range when it began, `spoiled`:
-    those that heard overlaps, None for nobody."""
+    """One attempt to send a frame, on the air from `start` to `end` (s).
 
-    __slots__ = ("end", "frame", "receivers", "spoiled", "start")
+    `receivers` are the hosts in range at the start. `collided` has those that heard an overlapping frame, or is None.
+    """
+
+    __slots__ = ("end", "frame", "receivers", "collided", "start")
 
     def __init__(self, frame: Frame, start: float, end: float, receivers: tuple[int, ...]) -> None:
         self.frame = frame
         self.start = start
         self.end = end
         self.receivers = receivers
-        self.spoiled: set[int] | None = None
+        self.collided: set[int] | None = None
 
-    def spoil(self, host: int) -> None:
-        if self.spoiled is None:
-            self.spoiled = set()
-        self.spoiled.add(host)
+    def mark_collision(self, host: int) -> None:
+        if self.collided is None:
+            self.collided = set()
+        self.collided.add(host)
 
 
-Deliver = Callable[[int, Frame], None]  # the receiver, and what has arrived there
-Tried = Callable[[Transmission, Sequence[int]], None]  # a try that has ended, and the hosts at which it arrived
-Done = Callable[[Frame], None]  # the sender's radio has no more to do with the frame
+Deliver = Callable[[int, Frame], None]  # the receiver and the frame
+Tried = Callable[[Transmission, Sequence[int]], None]  # a finished attempt, and the hosts reached
+Done = Callable[[Frame], None]  # the sender's radio has finished with the frame
 
 
 class _Radio:
-    """The transmitter of one host: the frame in hand, those waiting, and the back-off's state."""
+    """The transmitter of one host: the current frame, the queue and the back-off state."""
 
-    __slots__ = ("count_from", "frame", "host", "leaving", "life", "on", "slots", "waiting")
+    __slots__ = ("count_from", "frame", "host", "leaving", "generation", "on", "slots", "waiting")
 
     def __init__(self, host: int) -> None:
         self.host = host
         self.frame: Frame | None = None
         self.waiting: deque[Frame] = deque()
-        self.slots = 0  # of the back-off that are left
-        self.count_from = 0.0  # s, when they begin to count
+        self.slots = 0  # remaining back-off slots
+        self.count_from = 0.0  # s, when the countdown resumes
         self.on = True
-        self.leaving = False  # goes off when what is queued has been sent
-        self.life = 0  # grows when the radio goes off: actions of a former life do nothing
+        self.leaving = False  # switches off once the queue is empty
+        self.generation = 0  # incremented on switch-off, which cancels pending actions
 
     @property
-    def fires(self) -> float:
+    def backoff_end(self) -> float:
         """When the back-off runs out, in s, if the channel stays idle."""
         return self.count_from + self.slots * SLOT
 
     def freeze(self, transmission: Transmission) -> None:
         """Stop the back-off while a frame that begins now is on the air, unless it runs out before that is sensed."""
-        if self.fires < transmission.start + SLOT - ROUNDING:
+        if self.backoff_end < transmission.start + SLOT - ROUNDING:
             return
         self.slots -= max(0, math.ceil((transmission.start - self.count_from - ROUNDING) / SLOT))
         self.count_from = max(self.count_from, transmission.end + DIFS)
 
 
 class Medium:
-    """The air between the hosts of one run. All times in s, sizes in bytes, rates in bit/s."""
+    """The channel between the hosts of one run. All times in s, sizes in bytes, rates in bit/s."""
 
     def __init__(
         self,
@@ -127,11 +125,19 @@ class Medium:
         tried: Tried | None = None,
         done: Done | None = None,
     ) -> None:
-        """`deliver(receiver, frame)` is called when a frame has arrived; `record(kind, **fields)` takes the
-        world's records; `radio` is the scenario's table [radio]; the hosts of `off` begin with their radios
-        off; `overhead` bytes are on the air with each payload. `tried(transmission, arrived)` is told of every
-        try, before what follows from it; `done(frame)` once of each frame that was queued: sent, given up, or
-        lost with its radio's queue."""
+        """Create the medium, and record the links that exist at time 0.
+
+        Args:
+            radio: The scenario's table [radio].
+            deliver: Called with (receiver, frame) for each reception.
+            record: Called with (kind, **fields) for each record of the world.
+            overrides: The range or power of individual senders, as in `Scenario.radio_overrides`.
+            end: The end of the run; by default the duration of the movement.
+            off: The hosts whose radios start switched off.
+            overhead: The header bytes added to each payload.
+            tried: Called with (transmission, hosts reached) after each attempt, before `done` and `deliver`.
+            done: Called once for each queued frame, when it has been sent, given up, or lost with its queue.
+        """
         self._now = scheduler.now
         self._call_at = scheduler.call_at
         self._deliver = deliver
@@ -139,23 +145,23 @@ class Medium:
         self._capture = capture
         self._tried = tried
         self._done = done
-        self._queue = radio.queue
+        self._queue_limit = radio.queue
         self._delay = radio.delay
         self._max_tries = radio.retries + 1
-        self._shared = radio.carrier_sense
+        self._carrier_sense = radio.carrier_sense
         self._overhead = overhead
         self._rates = {True: radio.base_rate, False: radio.data_rate}
-        self._times: dict[tuple[bool, int], float] = {}
+        self._airtimes: dict[tuple[bool, int], float] = {}
         self._ack = ack_time(radio.base_rate)
         count = len(movement.names)
         self._loss = radio.loss
         self._link_loss = {(link.from_, link.to): link.loss for link in radio.links}
         self._propagation = propagation_of(radio, movement, seed, overrides)
         self._obstacles = self._propagation.obstacles if isinstance(self._propagation, LogDistance) else None
-        self._certain = not (self._propagation.varies or self._loss or self._link_loss)
+        self._lossless = not (self._propagation.varies or self._loss or self._link_loss)
         self._keys = [keyed_random.key(seed, "radio", host) for host in range(count)]
         silence = Transmission(Frame(-1, None, b""), -1.0, -1.0, ())
-        self._on_air = [silence] * count  # what ends last of all that each host hears or sends
+        self._on_air = [silence] * count  # by host: the audible transmission that ends last
         self._busy_since = [-1.0] * count  # s, when each host's channel last ceased to be idle for DIFS
         self._backing_off: set[int] = set()
         self._radios = [_Radio(host) for host in range(count)]
@@ -177,19 +183,19 @@ class Medium:
             off,
         )
 
-    # ---- what hosts and faults do --------------------------------------------------------------
+    # ---- calls from hosts and faults------------------------------------------------------------
     def transmit(self, sender: int, destination: int | None, payload: bytes) -> None:
-        """Queue one datagram for the air: to all in range (None) or to one host."""
+        """Queue one datagram for one host, or as a broadcast (None)."""
         self.queue(Frame(sender, destination, payload))
 
     def queue(self, frame: Frame) -> bool:
-        """Queue a frame for the air; whether its sender's radio takes it: it is on and its queue not full."""
+        """Queue a frame. Return False if the sender's radio is off or its queue is full."""
         radio = self._radios[frame.sender]
         if not radio.on or radio.leaving:
             return False
         if radio.frame is None:
             self._contend(radio, frame)
-        elif len(radio.waiting) < self._queue:
+        elif len(radio.waiting) < self._queue_limit:
             radio.waiting.append(frame)
         else:
             self.counts["overflowed"] += 1
@@ -198,18 +204,18 @@ class Medium:
         return True
 
     def host_leaves(self, host: int) -> None:
-        """Switch a host's radio off as soon as what it has queued is sent."""
+        """Switch a host's radio off once its queue is empty."""
         radio = self._radios[host]
         radio.leaving = True
         if radio.frame is None:
             self.host_down(host)
 
     def host_down(self, host: int) -> None:
-        """Switch a host's radio off; what it had queued is gone."""
+        """Switch a host's radio off, and drop its queued frames."""
         radio = self._radios[host]
         lost = [*radio.waiting] if radio.frame is None else [radio.frame, *radio.waiting]
         radio.on = radio.leaving = False
-        radio.life += 1
+        radio.generation += 1
         radio.frame = None
         radio.waiting.clear()
         self._backing_off.discard(host)
@@ -219,18 +225,18 @@ class Medium:
                 self._done(frame)
 
     def host_up(self, host: int) -> None:
-        """Switch it on again; no-op when it is."""
+        """Switch a host's radio on, unless it is on already."""
         self._radios[host].leaving = False
         if not self._radios[host].on:
             self._radios[host].on = True
             self.neighborhood.up(host)
 
     def power(self, sender: int, receiver: int) -> float:
-        """dBm with which a receiver hears a sender now."""
+        """Return the power (dBm) with which a receiver hears a sender now."""
         return self._propagation.power(sender, receiver, self._now())
 
     def signal(self, sender: int, receiver: int) -> int | None:
-        """Whole dBm that a receiver reports for a frame that arrives now, with its fading; None on the unit disk."""
+        """Return the RSSI (dBm) of a frame that arrives now, including fading; None on the unit disk."""
         propagation = self._propagation
         if not isinstance(propagation, LogDistance):
             return None
@@ -242,7 +248,7 @@ class Medium:
         """Record the counts since the last call, and which queues overflowed."""
         counts, self.counts = self.counts, dict.fromkeys(COUNTS, 0)
         airtime, self.airtime = self.airtime, 0.0
-        if self._now() != self._reported or airtime or any(counts.values()):  # two equal lines would seem a bad copy
+        if self._now() != self._reported or airtime or any(counts.values()):  # avoids a duplicate record
             self._record("radio_traffic", **counts, airtime=round(airtime, 6))
         self._reported = self._now()
         for host, frames in self._overflowed.items():
@@ -260,7 +266,7 @@ class Medium:
             self._send(radio, frame, now)
 
     def _senses(self, host: int, now: float) -> bool:
-        """Whether `host` has sensed a frame within the last DIFS; it takes a slot to sense that one has begun."""
+        """Whether `host` has sensed a frame within the last DIFS; sensing takes one slot."""
         return self._busy_since[host] + SLOT - ROUNDING <= now < self._on_air[host].end + DIFS - ROUNDING
 
     def _back_off(self, radio: _Radio, frame: Frame) -> None:
@@ -269,15 +275,15 @@ class Medium:
         draw = keyed_random.uniform(self._keys[radio.host], int(radio.count_from * 1e9))
         radio.slots = int(draw * (backoff_window(frame.tries) + 1))
         self._backing_off.add(radio.host)
-        self._call_at(radio.fires, partial(self._attempt, radio, frame, radio.life))
+        self._call_at(radio.backoff_end, partial(self._attempt, radio, frame, radio.generation))
 
-    def _attempt(self, radio: _Radio, frame: Frame, life: int) -> None:
-        """Send if the back-off has run out; wait on if frames have stopped it since."""
-        if radio.life != life:
-            return  # it was switched off in between, and its frame is gone
+    def _attempt(self, radio: _Radio, frame: Frame, generation: int) -> None:
+        """Send if the back-off has run out; keep waiting if other frames have frozen it."""
+        if radio.generation != generation:
+            return  # the radio was switched off in the meantime
         now = self._now()
-        if radio.fires > now + ROUNDING:
-            self._call_at(radio.fires, partial(self._attempt, radio, frame, life))
+        if radio.backoff_end > now + ROUNDING:
+            self._call_at(radio.backoff_end, partial(self._attempt, radio, frame, generation))
             return
         self._backing_off.remove(radio.host)
         self._send(radio, frame, now)
@@ -288,9 +294,9 @@ class Medium:
         to = frame.destination
         broadcast = to is None
         size = len(frame.payload)
-        airtime = self._times.get((broadcast, size))
+        airtime = self._airtimes.get((broadcast, size))
         if airtime is None:
-            airtime = self._times[broadcast, size] = frame_time(self._overhead + size, self._rates[broadcast])
+            airtime = self._airtimes[broadcast, size] = frame_time(self._overhead + size, self._rates[broadcast])
         self.airtime += airtime
         if broadcast:
             self.counts["broadcasts"] += 1
@@ -306,20 +312,20 @@ class Medium:
             receivers = tuple(other for other in receivers if not obstacles.between(host, other, now).blocked)
         transmission = Transmission(frame, now, end, receivers)
         self._occupy(host, transmission, now)
-        if self._shared:
-            self._spread(transmission, now)
+        if self._carrier_sense:
+            self._occupy_neighbors(transmission, now)
         self._call_at(
             now + airtime,
-            partial(self._broadcast_ends, radio, radio.life, transmission)
+            partial(self._end_broadcast, radio, radio.generation, transmission)
             if to is None
-            else partial(self._unicast_ends, radio, radio.life, transmission, to),
+            else partial(self._end_unicast, radio, radio.generation, transmission, to),
         )
 
-    def _spread(self, transmission: Transmission, now: float) -> None:
+    def _occupy_neighbors(self, transmission: Transmission, now: float) -> None:
         """Occupy the channel of all hosts in range, and stop their back-offs."""
-        on_air, busy_since, lately = self._on_air, self._busy_since, now - DIFS + ROUNDING
-        for receiver in transmission.receivers:  # the most frequent lines of a run: _occupy for an idle channel
-            if on_air[receiver].end > lately:
+        on_air, busy_since, idle_before = self._on_air, self._busy_since, now - DIFS + ROUNDING
+        for receiver in transmission.receivers:  # hot path: inlines _occupy for an idle channel
+            if on_air[receiver].end > idle_before:
                 self._occupy(receiver, transmission, now)
             else:
                 on_air[receiver] = transmission
@@ -333,39 +339,39 @@ class Medium:
         if heard.end <= now - DIFS + ROUNDING:
             self._busy_since[host] = now
         elif heard.end > now:
-            heard.spoil(host)
-            transmission.spoil(host)
+            heard.mark_collision(host)
+            transmission.mark_collision(host)
             if heard.end > transmission.end:
                 return
         self._on_air[host] = transmission
 
-    def _broadcast_ends(self, radio: _Radio, life: int, transmission: Transmission) -> None:
-        if radio.life != life:
-            return  # the sender went down in the middle of it
-        self._next(radio)
-        if self._certain and transmission.spoiled is None:
+    def _end_broadcast(self, radio: _Radio, generation: int, transmission: Transmission) -> None:
+        if radio.generation != generation:
+            return  # the sender went down during the frame
+        self._dequeue(radio)
+        if self._lossless and transmission.collided is None:
             radios = self._radios
             arrived = [host for host in transmission.receivers if radios[host].on]
         else:
-            arrived = [host for host in transmission.receivers if self._arrives(transmission, host, True)]
+            arrived = [host for host in transmission.receivers if self._is_received(transmission, host, True)]
         if self._tried is not None:
             self._tried(transmission, arrived)
         if self._done is not None:
             self._done(transmission.frame)
         if arrived:
-            self._hand_up(transmission.frame, arrived)
+            self._schedule_delivery(transmission.frame, arrived)
 
-    def _unicast_ends(self, radio: _Radio, life: int, transmission: Transmission, to: int) -> None:
-        if radio.life != life:
+    def _end_unicast(self, radio: _Radio, generation: int, transmission: Transmission, to: int) -> None:
+        if radio.generation != generation:
             return
         frame = transmission.frame
-        arrived = to in transmission.receivers and self._arrives(transmission, to, False)
+        arrived = to in transmission.receivers and self._is_received(transmission, to, False)
         in_reach = self.neighborhood.symmetric or arrived and frame.sender in self.neighborhood.of[to]  # of the ACK
-        frame.acknowledged = arrived and in_reach and not self._fades(to, frame.sender, transmission.end, True)
+        frame.acknowledged = arrived and in_reach and not self._is_lost(to, frame.sender, transmission.end, True)
         done = frame.acknowledged or frame.tries >= self._max_tries
         if done:
             self.counts["gave_up"] += not frame.acknowledged
-            self._next(radio)
+            self._dequeue(radio)
         else:
             self._back_off(radio, frame)
         if self._tried is not None:
@@ -374,10 +380,10 @@ class Medium:
             self._done(frame)
         if arrived and not frame.arrived:
             frame.arrived = True
-            self._hand_up(frame, [to])
+            self._schedule_delivery(frame, [to])
 
-    def _next(self, radio: _Radio) -> None:
-        """The frame in hand is done: take the next, which backs off in any case."""
+    def _dequeue(self, radio: _Radio) -> None:
+        """Take the next queued frame, which always backs off."""
         radio.frame = None
         if radio.waiting:
             radio.frame = radio.waiting.popleft()
@@ -385,13 +391,13 @@ class Medium:
         elif radio.leaving:
             self.host_down(radio.host)
 
-    def _hand_up(self, frame: Frame, hosts: list[int]) -> None:
+    def _schedule_delivery(self, frame: Frame, hosts: list[int]) -> None:
         if self._delay > 0.0:
-            self._call_at(self._now() + self._delay, partial(self._arrived, frame, hosts))
+            self._call_at(self._now() + self._delay, partial(self._deliver_all, frame, hosts))
         else:
-            self._arrived(frame, hosts)
+            self._deliver_all(frame, hosts)
 
-    def _arrived(self, frame: Frame, hosts: list[int]) -> None:
+    def _deliver_all(self, frame: Frame, hosts: list[int]) -> None:
         self.receptions += len(hosts)
         self.counts["receptions"] += len(hosts)
         if self._capture is not None:
@@ -400,28 +406,28 @@ class Medium:
         for host in hosts:
             deliver(host, frame)
 
-    # ---- chance --------------------------------------------------------------------------------
-    def _arrives(self, transmission: Transmission, host: int, base_rate: bool) -> bool:
+    # ---- random loss ---------------------------------------------------------------------------
+    def _is_received(self, transmission: Transmission, host: int, base_rate: bool) -> bool:
         if not self._radios[host].on:
             return False
-        if transmission.spoiled is not None and host in transmission.spoiled:
+        if transmission.collided is not None and host in transmission.collided:
             self.counts["collided"] += 1
             return False
-        if self._fades(transmission.frame.sender, host, transmission.start, base_rate):
+        if self._is_lost(transmission.frame.sender, host, transmission.start, base_rate):
             self.counts["lost"] += 1
             return False
         return True
 
-    def _fades(self, sender: int, receiver: int, time: float, base_rate: bool) -> bool:
+    def _is_lost(self, sender: int, receiver: int, time: float, base_rate: bool) -> bool:
         """Draw whether the channel loses a frame sent at `time`."""
-        if self._certain:
+        if self._lossless:
             return False
-        chance_of = self._propagation.probability(sender, receiver, time, base_rate)
-        chance_of *= 1.0 - self._loss_of(sender, receiver)
-        if chance_of >= 1.0:
+        probability = self._propagation.probability(sender, receiver, time, base_rate)
+        probability *= 1.0 - self._loss_of(sender, receiver)
+        if probability >= 1.0:
             return False
         key = keyed_random.mix(self._keys[sender] + 3 * self._keys[receiver])
-        return keyed_random.uniform(key, int(time * 1e9)) >= chance_of
+        return keyed_random.uniform(key, int(time * 1e9)) >= probability
 
     def _loss_of(self, sender: int, receiver: int) -> float:
         return self._link_loss.get((sender, receiver), self._loss)
@@ -449,5 +455,5 @@ def propagation_of(
         fading=radio.fading,
         sensitivity=radio.sensitivity,
         data_sensitivity=radio.data_sensitivity,
-        shadows=radio.obstacles.site(movement.origin).shadows if radio.obstacles else None,
+        wall_index=radio.obstacles.site(movement.origin).wall_index if radio.obstacles else None,
     )

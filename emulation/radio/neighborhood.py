@@ -1,8 +1,8 @@
-"""Who is in radio reach of whom at this moment, and the truth about it for the analysis.
+"""The hosts that each sender currently reaches, and the ground-truth link records for the analysis.
 
-The sets are kept from the exact contacts of the movement (mobility), one change at a time, so
-that their cost grows with the changes and not with hosts squared. Cut links and hosts that are
-down take pairs out. Every change of a direction is recorded as radio_up or radio_down.
+The sets follow the exact contacts of the movement one change at a time, so the cost grows with the number of changes
+and not with the number of pairs. Cut links and hosts that are down are excluded. Links are directed, because senders
+may differ in reach; each change is recorded as radio_up or radio_down.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ Change = tuple[float, bool, int, int]  # time in s, whether the contact begins, 
 
 
 class Neighborhood:
-    """Who hears whom, by position and faults; `of[host]` is an ordered tuple of host ids."""
+    """The current links. `of[sender]` is the tuple of hosts in reach, in the order in which they came into reach."""
 
     def __init__(
         self,
@@ -33,7 +33,7 @@ class Neighborhood:
         end: float,
         down: Iterable[int] = (),
     ) -> None:
-        """`losses(from, to)`: share of frames lost beside what propagation loses; `end` in s; `down`: off."""
+        """`losses(sender, receiver)` is the loss rate on top of propagation; `end` is in s; `down` hosts start off."""
         count = len(movement.names)
         self.of: list[tuple[int, ...]] = [()] * count
         self._scheduler = scheduler
@@ -44,19 +44,19 @@ class Neighborhood:
         self._reach: list[dict[int, None]] = [{} for _ in range(count)]  # by position alone
         self._cut: set[tuple[int, int]] = set()
         self._down: set[int] = set(down)
-        self._heard: list[set[int]] = [set() for _ in range(count)]  # recorded: host -> who hears it
+        self._recorded: list[set[int]] = [set() for _ in range(count)]  # the receivers of each sender, as recorded
         radii = sorted(set(propagation.reach))
         self.symmetric = len(radii) <= 1  # whether all senders reach equally far
         changes = (_directed_changes(movement, propagation.reach, radius, end) for radius in radii)
         self._changes = iter(merge(*changes, key=lambda change: change[0]))
         self._next: Change | None = next(self._changes, None)
-        self._follow()
+        self._apply_changes()
         if propagation.varies:
-            scheduler.call_at(scheduler.now() + TRUTH_INTERVAL, self._look)
+            scheduler.call_at(scheduler.now() + TRUTH_INTERVAL, self._sample_links)
 
-    # ---- what takes pairs out and brings them back -------------------------------------------
+    # ---- faults ------------------------------------------------------------------------------
     def cut(self, a: int, b: int) -> None:
-        """No frame passes between these two until `restore`."""
+        """Block all frames between two hosts until `restore`."""
         self._cut.add(_pair(a, b))
         self._refresh([(a, b)])
 
@@ -65,7 +65,7 @@ class Neighborhood:
         self._refresh([(a, b)])
 
     def down(self, host: int) -> None:
-        """The host's radio is off until `up`."""
+        """Remove all links of a host until `up`."""
         self._down.add(host)
         self._refresh(self._pairs_of(host))
 
@@ -79,7 +79,7 @@ class Neighborhood:
         return [(host, other) for other in (*self._reach[host], *senders)]
 
     # ---- following the movement --------------------------------------------------------------
-    def _follow(self) -> None:
+    def _apply_changes(self) -> None:
         """Apply all changes up to now and wake again at the next."""
         now = self._scheduler.now()
         changed: dict[tuple[int, int], None] = {}
@@ -93,10 +93,10 @@ class Neighborhood:
             self._next = next(self._changes, None)
         self._refresh(list(changed))
         if self._next is not None and self._next[0] < self._end:
-            self._scheduler.call_at(self._next[0], self._follow)
+            self._scheduler.call_at(self._next[0], self._apply_changes)
 
     def _refresh(self, pairs: list[tuple[int, int]]) -> None:
-        """Rebuild the sets of the hosts of these pairs, and record what became true of the pairs."""
+        """Rebuild the sets of the hosts of these pairs, and record their changed links."""
         for host in dict.fromkeys(host for pair in pairs for host in pair):
             self.of[host] = (
                 tuple(other for other in self._reach[host] if self._is_open(host, other))
@@ -104,32 +104,32 @@ class Neighborhood:
                 else ()
             )
         for a, b in pairs:
-            self._compare(a, b)
-            self._compare(b, a)
+            self._record_change(a, b)
+            self._record_change(b, a)
 
     def _is_open(self, host: int, other: int) -> bool:
         return other not in self._down and (not self._cut or _pair(host, other) not in self._cut)
 
-    def _look(self) -> None:
-        """The quality of links drifts: record which exist now."""
+    def _sample_links(self) -> None:
+        """Record the links that have appeared or vanished as their quality drifted."""
         now = self._scheduler.now()
         for sender, others in enumerate(self.of):
             for receiver in others:
-                self._compare(sender, receiver)
+                self._record_change(sender, receiver)
         if now + TRUTH_INTERVAL < self._end:
-            self._scheduler.call_at(now + TRUTH_INTERVAL, self._look)
+            self._scheduler.call_at(now + TRUTH_INTERVAL, self._sample_links)
 
-    def _compare(self, sender: int, receiver: int) -> None:
-        heard = self._heard[sender]
+    def _record_change(self, sender: int, receiver: int) -> None:
+        recorded = self._recorded[sender]
         exists = receiver in self.of[sender] and link_exists(
             self._propagation.probability(sender, receiver, self._scheduler.now(), True)
             * (1.0 - self._losses(sender, receiver))
         )
-        if exists and receiver not in heard:
-            heard.add(receiver)
+        if exists and receiver not in recorded:
+            recorded.add(receiver)
             self._record("radio_up", **{"from": sender, "to": receiver})
-        elif not exists and receiver in heard:
-            heard.discard(receiver)
+        elif not exists and receiver in recorded:
+            recorded.discard(receiver)
             self._record("radio_down", **{"from": sender, "to": receiver})
 
 
@@ -147,7 +147,7 @@ def _directed_changes(movement: Movement, reach: Sequence[float], radius: float,
 
 
 def contact_changes(contacts: np.ndarray) -> Iterator[Change]:
-    """(time, begins, i, j) in order of time; a contact that begins comes before one that ends."""
+    """Yield (time, begins, i, j) in order of time; a contact that begins comes before one that ends."""
     ends: list[tuple[float, int, int]] = []
     for i, j, up, down in zip(
         contacts["i"].tolist(), contacts["j"].tolist(), contacts["up"].tolist(), contacts["down"].tolist(), strict=True

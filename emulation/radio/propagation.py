@@ -1,4 +1,4 @@
-"""Whether a frame that was sent is received: models of the path between two hosts.
+"""Propagation models: the probability that a frame is received.
 
 Two models: the unit disk of the papers' evaluations, and log-distance path loss with log-normal
 shadowing (Rappaport, "Wireless communications", section 4.9), whose shadowing drifts slowly and
@@ -20,85 +20,85 @@ from roamcast.mobility import Trajectory
 from roamcast.topologies.schema.radio import TAIL
 
 if TYPE_CHECKING:
-    from roamcast.mobility.obstacles.attenuation import Shadows
+    from roamcast.mobility.obstacles.attenuation import WallIndex
 
-TRUTH_INTERVAL = 0.5  # s between two looks at links whose quality varies
-NOMINAL = -50.0  # dBm: what mac80211_hwsim itself shows of any frame
+TRUTH_INTERVAL = 0.5  # s between two samples of links whose quality varies
+NOMINAL = -50.0  # dBm: the signal that mac80211_hwsim reports for any frame
 
 
 class Locator:
-    """Where hosts are, for times that mostly grow: a cursor per host, no search, no arrays."""
+    """Fast position lookups for mostly increasing times, with a cursor per host."""
 
     def __init__(self, trajectories: Sequence[Trajectory]) -> None:
         self._times = [trajectory.times.tolist() for trajectory in trajectories]
         self._points = [[(*point, 0.0)[:3] for point in trajectory.points.tolist()] for trajectory in trajectories]
-        self._at = [0] * len(self._times)
+        self._cursor = [0] * len(self._times)
 
     def position(self, host: int, time: float) -> tuple[float, ...]:
-        """(x, y, z) in meters; before the first waypoint the first, after the last the last."""
-        times, points, k = self._times[host], self._points[host], self._at[host]
+        """Return (x, y, z) in m. A host stands still before its first waypoint and after its last."""
+        times, points, k = self._times[host], self._points[host], self._cursor[host]
         if not (times[k] <= time and (k + 1 == len(times) or time < times[k + 1])):
-            k = self._at[host] = max(0, bisect_right(times, time) - 1)
+            k = self._cursor[host] = max(0, bisect_right(times, time) - 1)
         if k + 1 == len(times) or time <= times[k]:
             return points[k]
-        part = (time - times[k]) / (times[k + 1] - times[k])
+        fraction = (time - times[k]) / (times[k + 1] - times[k])
         (x, y, z), (to_x, to_y, to_z) = points[k], points[k + 1]
-        return x + (to_x - x) * part, y + (to_y - y) * part, z + (to_z - z) * part
+        return x + (to_x - x) * fraction, y + (to_y - y) * fraction, z + (to_z - z) * fraction
 
     def positions(self, time: float) -> np.ndarray:
-        """(hosts, 3) in meters."""
+        """Return all positions as (hosts, 3), in m."""
         return np.array([self.position(host, time) for host in range(len(self._times))])
 
     def distance(self, a: int, b: int, time: float) -> float:
         return math.dist(self.position(a, time), self.position(b, time))
 
 
-class Shade(NamedTuple):
+class Obstruction(NamedTuple):
     loss: float  # dB
-    blocked: bool  # the loss puts the hosts out of each other's reach
+    blocked: bool  # the loss puts the receiver out of the sender's reach
 
 
 class ObstacleLoss:
-    """What obstacles take from the signal between two hosts, the same in both directions.
+    """The attenuation by obstacles between two hosts, which is the same in both directions.
 
     Walls make and break links abruptly. The loss therefore changes only when the links are recorded, every
     TRUTH_INTERVAL, so that no frame slips through a gap between buildings that the records do not show.
     """
 
-    def __init__(self, locator: Locator, shadows: Shadows, reach: Sequence[float], slope: float) -> None:
+    def __init__(self, locator: Locator, wall_index: WallIndex, reach: Sequence[float], slope: float) -> None:
         """reach: m in the open, by sender. slope: dB of path loss for ten times the distance."""
         self._locator = locator
-        self._shadows = shadows
+        self._wall_index = wall_index
         self._reach = np.array(reach)
         self._slope = slope
-        self._steps: dict[int, tuple[np.ndarray, dict[tuple[int, int], Shade]]] = {}
+        self._steps: dict[int, tuple[np.ndarray, dict[tuple[int, int], Obstruction]]] = {}
 
-    def between(self, sender: int, receiver: int, time: float) -> Shade:
+    def between(self, sender: int, receiver: int, time: float) -> Obstruction:
         """Return the effect of obstacles on a frame sent at `time` (s)."""
         step = int(time / TRUTH_INTERVAL)
         if step not in self._steps:
-            self._begin(step)
+            self._start_step(step)
         positions, cache = self._steps[step]
         if (sender, receiver) not in cache:  # the host's other neighbors are needed next, and cost less together
             a, b = sorted((sender, receiver))
             distance = np.linalg.norm(positions - positions[a], axis=1)
             near = np.flatnonzero(distance <= np.maximum(self._reach, self._reach[a])).tolist()
             others = list({b, *(other for other in near if other > a and (a, other) not in cache)})
-            loss = self._shadows.losses(positions[a, :2], positions[others, :2])
+            loss = self._wall_index.losses(positions[a, :2], positions[others, :2])
             scale = 10.0 ** (-loss / self._slope)
             outward, inward = ((loss > 0) & (distance[others] > self._reach[k] * scale) for k in ([a], others))
             for other, decibels, out, back in zip(others, loss.tolist(), outward.tolist(), inward.tolist()):
-                cache[a, other], cache[other, a] = Shade(decibels, out), Shade(decibels, back)
+                cache[a, other], cache[other, a] = Obstruction(decibels, out), Obstruction(decibels, back)
         return cache[sender, receiver]
 
-    def _begin(self, step: int) -> None:
+    def _start_step(self, step: int) -> None:
         at = self._locator.positions(step * TRUTH_INTERVAL)
         self._steps = {k: kept for k, kept in self._steps.items() if abs(k - step) == 1}  # a frame may span two steps
         self._steps[step] = next((kept for kept in self._steps.values() if np.array_equal(kept[0], at)), (at, {}))
 
 
 class UnitDisk:
-    """Everything within `reach` meters is received, nothing beyond."""
+    """A frame is received within its sender's reach, and not beyond."""
 
     varies = False  # the probability is constant while two hosts are in reach
 
@@ -106,11 +106,11 @@ class UnitDisk:
         self.reach = reach  # m, by sender
 
     def probability(self, sender: int, receiver: int, time: float, base_rate: bool) -> float:
-        """Of one frame, for hosts within reach of each other."""
+        """Return the reception probability for a receiver within the sender's reach."""
         return 1.0
 
     def power(self, sender: int, receiver: int, time: float) -> float:
-        """dBm that a receiver shows; the model knows none, and everything that is received is strong."""
+        """Return a nominal received power (dBm), since the model has no path loss."""
         return NOMINAL
 
 
@@ -119,7 +119,7 @@ class LogDistance:
 
     X is normal with `sigma` dB, the same in both directions, and drifts: it has an independent
     value every `coherence` seconds, and blends them in between. A frame is received with probability
-    Phi((power - sensitivity) / fading): `fading` dB stands for what changes from frame to frame.
+    Phi((power - sensitivity) / fading): `fading` dB models the variation from frame to frame.
     """
 
     varies = True
@@ -138,7 +138,7 @@ class LogDistance:
         fading: float,
         sensitivity: float,
         data_sensitivity: float,
-        shadows: Shadows | None = None,
+        wall_index: WallIndex | None = None,
     ) -> None:
         self._locator = locator
         self._seed = seed
@@ -153,34 +153,34 @@ class LogDistance:
         weakest, tail = min(sensitivity, data_sensitivity), TAIL * math.hypot(sigma, fading)
         # m, by sender: the distance beyond which reception is too unlikely to consider
         self.reach = [self._d0 * 10.0 ** (max(budget - weakest + tail, 0.0) / self._slope) for budget in self._budget]
-        self.obstacles = None if shadows is None else ObstacleLoss(locator, shadows, self.reach, self._slope)
+        self.obstacles = None if wall_index is None else ObstacleLoss(locator, wall_index, self.reach, self._slope)
 
     def mean_power(self, sender: int, distance: float) -> float:
-        """dBm at `distance` meters, shadowing and fading averaged out."""
+        """Return the received power (dBm) at `distance` (m), without shadowing and fading."""
         return self._budget[sender] - self._slope * math.log10(max(distance, self._d0) / self._d0)
 
     def shadowing(self, a: int, b: int, time: float) -> float:
-        """dB that the path between two hosts is better than the mean, at this time."""
+        """Return the shadowing gain (dB) between two hosts at `time` (s)."""
         if self._sigma == 0.0:
             return 0.0
         pair = (a, b) if a < b else (b, a)
         knot = int(time / self._coherence)
-        known = self._knots.get(pair)
-        if known is None or known[0] != knot:
+        cached = self._knots.get(pair)
+        if cached is None or cached[0] != knot:
             key = keyed_random.key(self._seed, "shadowing", *pair)
-            known = self._knots[pair] = knot, keyed_random.normal(key, knot), keyed_random.normal(key, knot + 1)
+            cached = self._knots[pair] = knot, keyed_random.normal(key, knot), keyed_random.normal(key, knot + 1)
         angle = (time / self._coherence - knot) * (math.pi / 2)  # keeps the variance at all times
-        return self._sigma * (known[1] * math.cos(angle) + known[2] * math.sin(angle))
+        return self._sigma * (cached[1] * math.cos(angle) + cached[2] * math.sin(angle))
 
     def probability(self, sender: int, receiver: int, time: float, base_rate: bool) -> float:
-        """Of one frame received, the path's state at `time` (s) given."""
+        """Return the reception probability of a frame sent at `time` (s)."""
         if self.obstacles is not None and self.obstacles.between(sender, receiver, time).blocked:
             return 0.0
         margin = self.power(sender, receiver, time) - self._sensitivity[base_rate]
         return _normal_cdf(margin, self.fading)
 
     def power(self, sender: int, receiver: int, time: float) -> float:
-        """dBm received at `time` (s), fading from frame to frame averaged out."""
+        """Return the received power (dBm) at `time` (s), without fading."""
         power = self.mean_power(sender, self._locator.distance(sender, receiver, time))
         if self.obstacles is not None:
             power -= self.obstacles.between(sender, receiver, time).loss

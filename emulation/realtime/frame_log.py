@@ -24,7 +24,7 @@ class Decisions:
 
     def tried(self, transmission: Transmission, arrived: Sequence[int]) -> None:
         frame = transmission.frame
-        to, receivers, spoiled = frame.destination, transmission.receivers, transmission.spoiled or ()
+        to, receivers, collided = frame.destination, transmission.receivers, transmission.collided or ()
         meant = receivers if to is None else (to,) if to in receivers else ()
         failed = [host for host in meant if host not in arrived] if len(arrived) < len(meant) else ()
         line = {
@@ -34,8 +34,8 @@ class Decisions:
             "bytes": len(frame.payload),
             "try": frame.tries,
             "delivered": arrived,
-            "lost": [host for host in failed if host not in spoiled],
-            "collided": [host for host in failed if host in spoiled],
+            "lost": [host for host in failed if host not in collided],
+            "collided": [host for host in failed if host in collided],
         }
         if to is not None and not meant:
             line["out_of_range"] = [to]

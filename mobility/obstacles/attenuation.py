@@ -1,4 +1,4 @@
-"""The loss along straight lines through footprints: so many dB per wall, and so many per meter inside.
+"""The loss along straight lines through footprints: a fixed loss per wall, plus a loss per meter inside.
 
 Sommer, Eckhoff, German, Dressler: "A computationally inexpensive empirical model of IEEE 802.11p radio shadowing in
 urban environments", WONS 2011. Shapely's index finds the footprints near a line. The crossings are computed here, for
@@ -14,8 +14,8 @@ import numpy as np
 import shapely
 from shapely.geometry.polygon import orient
 
-MOST_AT_ONCE = 1 << 20  # pairs of a line and a wall
-SAME_PLACE, SAME_DIRECTION = 0.05, 0.02  # m and radians within which two walls are one; OSM rounds to 1 cm
+MAX_BATCH = 1 << 20  # pairs of a line and a wall
+MERGE_DISTANCE, MERGE_ANGLE = 0.05, 0.02  # m and radians within which two walls are one; OSM rounds to 1 cm
 
 
 class Footprint(NamedTuple):
@@ -32,7 +32,7 @@ class Footprint(NamedTuple):
 
     @property
     def solid(self) -> bool:
-        """Whether it has an inside."""
+        """True for a polygon, false for a line."""
         return isinstance(self.shape, shapely.Polygon)
 
     def outlines(self) -> list[np.ndarray]:
@@ -41,13 +41,13 @@ class Footprint(NamedTuple):
         return [shapely.get_coordinates(line) for line in lines]
 
 
-class Shadows:
+class WallIndex:
     """The walls of one or more footprints, indexed. Losses add up, but a free-standing wall counts only once."""
 
     def __init__(self, footprints: Sequence[Footprint]) -> None:
         walls = [np.vstack([np.hstack((at[:-1], at[1:])) for at in one.outlines()]) for one in footprints]
         self._tree = shapely.STRtree([one.shape for one in footprints])
-        self._count = np.array([len(own) for own in walls])
+        self._count = np.array([len(edges) for edges in walls])
         self._first = np.cumsum(self._count) - self._count
         self._tail, self._head = np.vstack(walls).view(complex).T.copy()  # points as x + iy
         self._wall_loss = np.repeat([one.wall_loss for one in footprints], self._count)
@@ -55,50 +55,50 @@ class Shadows:
         self._depth_loss = np.repeat([one.depth_loss * one.solid for one in footprints], self._count)
 
     def losses(self, start: np.ndarray, ends: np.ndarray) -> np.ndarray:
-        """(k,) in dB, for the lines from `start` (2,) to each of `ends` (k, 2), in m; k >= 1.
+        """Return the losses (k,) in dB for the lines from `start` (2,) to each of `ends` (k, 2), in m; k >= 1.
 
         Grazing a corner or a wall from outside costs nothing, and neither does a wall on which a line ends.
         """
-        step = max(1, MOST_AT_ONCE // len(self._tail))
+        step = max(1, MAX_BATCH // len(self._tail))
         return np.concatenate([self._losses(start, ends[k : k + step]) for k in range(0, len(ends), step)])
 
     def _losses(self, start: np.ndarray, ends: np.ndarray) -> np.ndarray:
         line, wall = self._candidates(start, ends)
         source = complex(*start)
-        way = (ends[:, 0] + 1j * ends[:, 1] - source)[line]
+        ray = (ends[:, 0] + 1j * ends[:, 1] - source)[line]
         tail, head = self._tail[wall] - source, self._head[wall] - source
-        tail_side, head_side = _cross(way, tail), _cross(way, head)
+        tail_side, head_side = _cross(ray, tail), _cross(ray, head)
         totals = []
         for left in (np.greater, np.greater_equal):  # a corner exactly on the line is passed on its cheaper side
             hit = np.flatnonzero(left(tail_side, 0) != left(head_side, 0))
             turn = head_side[hit] - tail_side[hit]  # positive where the line leaves a polygon
-            share = _cross(tail[hit], head[hit]) / turn  # of the way; walls beyond its ends are included
-            depth = np.sign(turn) * share.clip(0, 1) * np.abs(way[hit])  # exits minus entries: the length inside
+            share = _cross(tail[hit], head[hit]) / turn  # of the ray; walls beyond its ends are included
+            depth = np.sign(turn) * share.clip(0, 1) * np.abs(ray[hit])  # exits minus entries: the length inside
             crossed = (share > 0) & (share < 1)
             loss = self._wall_loss[wall[hit]] * crossed + self._depth_loss[wall[hit]] * depth
             total = np.bincount(line[hit], loss, len(ends))
             if self._free[wall[hit := hit[crossed]]].any():
-                total -= self._repeated(line[hit], wall[hit], way[hit] * share[crossed], len(ends))
+                total -= self._shared_wall_loss(line[hit], wall[hit], ray[hit] * share[crossed], len(ends))
             totals.append(total)
         return np.asarray(np.minimum(*totals).round(9))  # terms that cancel leave exactly 0
 
-    def _repeated(self, line: np.ndarray, wall: np.ndarray, at: np.ndarray, lines: int) -> np.ndarray:
-        """(lines,) in dB: what was counted too much. `at`: where a line crosses a wall, from the line's start.
+    def _shared_wall_loss(self, line: np.ndarray, wall: np.ndarray, at: np.ndarray, lines: int) -> np.ndarray:
+        """Return the loss (dB) counted twice on each line. `at` has the crossings, relative to the line's start.
 
         Of walls in one place, the strongest free-standing one counts, or those of buildings together if they lose more.
         """
         angle = np.angle((self._head[wall] - self._tail[wall]) * at.conj()) % np.pi
-        parallel = _clusters(line, angle, SAME_DIRECTION)
-        same = _clusters(parallel, np.abs(at), SAME_PLACE / np.sin(angle).clip(SAME_DIRECTION))
+        parallel = _clusters(line, angle, MERGE_ANGLE)
+        same = _clusters(parallel, np.abs(at), MERGE_DISTANCE / np.sin(angle).clip(MERGE_ANGLE))
         loss, free = self._wall_loss[wall], self._free[wall]
         counts = np.bincount(same, loss * ~free)
         np.maximum.at(counts, same[free], loss[free])
-        whose = np.empty(len(counts), dtype=int)
-        whose[same] = line
-        return np.bincount(whose, np.bincount(same, loss) - counts, lines)
+        line_of_cluster = np.empty(len(counts), dtype=int)
+        line_of_cluster[same] = line
+        return np.bincount(line_of_cluster, np.bincount(same, loss) - counts, lines)
 
     def _candidates(self, start: np.ndarray, ends: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-        """Indices of lines and walls: all walls of each footprint whose bounding box meets that of a line."""
+        """Return indices of lines and walls: all walls of each footprint line_of_cluster bounding box meets that of a line."""
         line, footprint = self._tree.query(shapely.linestrings(np.stack(np.broadcast_arrays(start, ends), axis=1)))
         count = self._count[footprint]
         offset = np.repeat(self._first[footprint] - (np.cumsum(count) - count), count)
@@ -106,7 +106,7 @@ class Shadows:
 
 
 def _clusters(group: np.ndarray, value: np.ndarray, within: np.ndarray | float) -> np.ndarray:
-    """Numbers from 0, equal for the members of a group whose values follow each other closely."""
+    """Return cluster labels from 0, equal for the members of a group line_of_cluster values follow each other closely."""
     order = np.lexsort((value, group))
     apart = (np.diff(group[order]) != 0) | (np.diff(value[order]) > np.broadcast_to(within, value.shape)[order[1:]])
     numbers = np.zeros(len(order), dtype=int)
@@ -115,5 +115,5 @@ def _clusters(group: np.ndarray, value: np.ndarray, within: np.ndarray | float) 
 
 
 def _cross(a: np.ndarray, b: np.ndarray) -> np.ndarray:
-    """Positive where b points to the left of a."""
+    """Return the cross product, which is positive where b points to the left of a."""
     return np.asarray(a.real * b.imag - a.imag * b.real)

@@ -61,8 +61,9 @@ def read(path: Path) -> Iterator[Feature]:
         if shapes:
             corners = {point for shape in shapes for point in shape.exterior.coords}
             outer = {way: ways[way] for way in area.members if corners.issuperset(lines[way])}
-            if not area.class_tags():
-                area.tags |= _outline_tags(list(outer.values()))
+            if not area.class_tags() and (tags := _outline_tags(list(outer.values()))):
+                area.tags |= tags
+                parts.update(way for way in area.members if ways[way].tags == tags)
             parts.update(way for way, item in outer.items() if _is_same_feature(item, area))
         yield Feature(f"relation {number}", area.tags, shapes)
     for number, item in ways.items():

@@ -16,7 +16,7 @@ from roamcast.mobility.geo import Origin
 from roamcast.mobility.io.textfile import TraceError, open_bytes
 from roamcast.mobility.io.values import is_number
 from roamcast.mobility.obstacles import geojson, osm
-from roamcast.mobility.obstacles.attenuation import Footprint, Shadows
+from roamcast.mobility.obstacles.attenuation import Footprint, WallIndex
 from roamcast.mobility.obstacles.feature import (
     LOSS_KEYS,
     MAX_CORNERS,
@@ -49,8 +49,8 @@ class Site:
     from_osm: bool  # whether the file has OSM's format or tags
 
     @cached_property
-    def shadows(self) -> Shadows:
-        return Shadows(self.footprints)
+    def wall_index(self) -> WallIndex:
+        return WallIndex(self.footprints)
 
     def distances(self, points: np.ndarray) -> np.ndarray:
         """Return the distance (m) from each footprint to the bounding box of `points` (k, 2)."""
@@ -162,9 +162,9 @@ def _project(path: Path, footprints: list[Footprint], origin: Origin) -> list[Fo
             raise TraceError(
                 path,
                 None,
-                f"found a corner at latitude {far[0, 1]:g}, longitude {far[0, 0]:g}, over {MAX_DISTANCE / 1000:,g} km from "
-                f"the origin at latitude {origin.latitude:g}, longitude {origin.longitude:g}; check the origin, and "
-                "that latitude and longitude are not swapped",
+                f"found a corner at latitude {far[0, 1]:g}, longitude {far[0, 0]:g}, over {MAX_DISTANCE / 1000:,g} km "
+                f"from the origin at latitude {origin.latitude:g}, longitude {origin.longitude:g}; check the "
+                "origin, and that latitude and longitude are not swapped",
             )
         return points
 

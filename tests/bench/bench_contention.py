@@ -15,7 +15,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
 from tests.bench import measured  # noqa: E402
-from tests.emulation.contention import in_the_standard, on_the_medium  # noqa: E402
+from tests.support.contention import in_the_standard, on_the_medium  # noqa: E402
 
 PAGE = ROOT / "docs" / "worlds.md"
 COMMAND = "tests/bench/bench_contention.py --write"

@@ -15,7 +15,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
 from tests.bench import measured  # noqa: E402
-from tests.emulation.crowded_cell import CRASH, END, settling  # noqa: E402
+from tests.support.crowded_cell import CRASH, END, settling  # noqa: E402
 
 PAGE = ROOT / "docs" / "protocols.md"
 COMMAND = "tests/bench/bench_crowd.py --write"

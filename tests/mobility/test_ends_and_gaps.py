@@ -9,8 +9,8 @@ import pytest
 
 from roamcast import mobility, topologies
 from roamcast.mobility import Movement, Trajectory
-from tests.mobility.test_footprints import collection, feature, read
 from tests.support.command import ROOT, here
+from tests.support.maps import collection, feature, read
 
 SETDEST = ROOT / "tests" / "data" / "traces" / "ns2" / "setdest_sd1_20.txt"  # setdest -t 200
 TAIL = "stop for good"

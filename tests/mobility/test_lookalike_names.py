@@ -10,7 +10,7 @@ from roamcast import mobility
 from roamcast.mobility import TraceError
 from roamcast.mobility.geo import crs_problem
 from roamcast.mobility.io.gps.nmea import _checksum
-from tests.mobility.test_footprints import HOUSE, HUT, collection, osm, read, way
+from tests.support.maps import HOUSE, HUT, collection, osm, read, way
 
 RING = [10, 11, 12, 13, 10]
 GPX = '<gpx xmlns="g"><trk {}><trkpt lat="50" lon="7">{}<time>2020-12-18T06:15:50Z</time></trkpt></trk></gpx>'

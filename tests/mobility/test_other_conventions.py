@@ -13,7 +13,7 @@ from roamcast.mobility import TraceError
 from roamcast.mobility.geo import Origin, axes_doubt
 from roamcast.mobility.obstacles import site
 from roamcast.util.checksums import fingerprint
-from tests.mobility.test_footprints import (
+from tests.support.maps import (
     HOUSE,
     HUT,
     UNIT,

@@ -74,7 +74,7 @@ def in_time(
     def arrives(passes: Callable, transmission: Any, host: int, broadcast: bool) -> bool:
         return (broadcast or not void or world.clock.time > began + diverted) and passes(transmission, host, broadcast)
 
-    world.sim.medium._arrives = partial(arrives, world.sim.medium._arrives)
+    world.sim.medium._is_received = partial(arrives, world.sim.medium._is_received)
     for node in world.sim.brokers:
         node.datagram_received = partial(received, node.datagram_received)
     for number in range((seconds + 2) * rate * streams):

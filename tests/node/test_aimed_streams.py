@@ -27,13 +27,13 @@ class Stream(World):
 
     def flicker(self, link: tuple[int, int], share: float, period: float) -> None:
         """For this share of each period (s), unicasts in this direction go to a radio that does not exist."""
-        passes = self.sim.medium._arrives
+        passes = self.sim.medium._is_received
 
         def arrives(transmission: Any, host: int, broadcast: bool) -> bool:
             diverted = (transmission.frame.sender, host) == link and self.clock.time % period < share * period
             return (broadcast or not diverted) and passes(transmission, host, broadcast)
 
-        self.sim.medium._arrives = arrives
+        self.sim.medium._is_received = arrives
 
     def lost(self, seconds: int, rate: int = 100) -> int:
         """Of so many events of 900 bytes a second."""
@@ -87,6 +87,6 @@ def test_a_few_missing_unicasts_do_not_let_copies_fill_a_busy_cell():
 
 def test_an_honest_weak_link_makes_nobody_wary():
     world = Stream(2)
-    world.sim.medium._certain, world.sim.medium._loss_of = False, lambda sender, receiver: 0.7
+    world.sim.medium._lossless, world.sim.medium._loss_of = False, lambda sender, receiver: 0.7
     world.lost(20, rate=80)
     assert not world.kinds("link_lost") and not world.sim.brokers[0].station._deafness.is_wary

@@ -8,9 +8,9 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.trees.search import ANSWERING, CROWDED, SLOT, STAGGER
-from tests.emulation.crowded_cell import settling
 from tests.node.intruder import Intruder
 from tests.node.radio_world import RadioWorld
+from tests.support.crowded_cell import settling
 
 REQUESTS = 60
 

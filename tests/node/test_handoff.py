@@ -295,7 +295,7 @@ def test_the_stop_is_not_sent_over_a_link_that_has_not_been_told_all():
 # ---- the choice of a broker -------------------------------------------------------------------------------
 def test_it_goes_to_whom_it_hears_best_and_says_goodbye():
     world = World(4, end=300.0, delay=0.0)
-    world.sim.medium._certain = False
+    world.sim.medium._lossless = False
     world.sim.medium._link_loss[0, DEVICE] = 0.6
     world.run(5.0)
     world.hear(DEVICE, [0])
@@ -310,7 +310,7 @@ def test_it_goes_to_whom_it_hears_best_and_says_goodbye():
 def test_it_does_not_flap_between_two_lossy_brokers():
     """Ten minutes between two brokers of which three beacons in ten get lost each."""
     world = World(2, end=700.0, delay=0.0)
-    world.sim.medium._certain = False
+    world.sim.medium._lossless = False
     for broker in world.brokers:
         world.sim.medium._link_loss[broker, 2] = world.sim.medium._link_loss[2, broker] = 0.3
     world.run(5.0)
@@ -322,7 +322,7 @@ def test_it_does_not_flap_between_two_lossy_brokers():
 def test_a_broker_that_does_not_answer_is_left_alone_for_a_while():
     """A one-way link: its beacons come, nothing goes back."""
     world = World(2, end=300.0)
-    world.sim.medium._certain = False
+    world.sim.medium._lossless = False
     world.sim.medium._link_loss[2, 0] = 1.0
     world.run(5.0)
     world.hear(2, [0])
@@ -383,7 +383,7 @@ def test_a_broker_that_hears_nothing_any_more_is_left_though_it_is_heard():
     world = begun(hears=(0, 1), delay=0.0)
     at = broker_of(world)
     world.run(10.0)
-    world.sim.medium._certain = False
+    world.sim.medium._lossless = False
     world.sim.medium._link_loss[DEVICE, at] = 1.0
     cut = world.clock.time
     world.run(2 * ALIVE_BEACONS * 0.5)
@@ -400,7 +400,7 @@ def test_a_question_is_asked_so_often_at_most(monkeypatch):
     world = begun(delay=0.0)
     monkeypatch.setattr(world.sim.brokers[DEVICE]._beacons, "odds", lambda *_: 1.0)
     before = sent_by(world, DEVICE, "ALIVE")
-    world.sim.medium._certain = False
+    world.sim.medium._lossless = False
     world.sim.medium._link_loss[DEVICE, 0] = 1.0
     world.run(8.0)
     assert one(world, "moved_out")["reason"] == "unanswered"
@@ -411,7 +411,7 @@ def test_a_question_is_asked_so_often_at_most(monkeypatch):
 def test_lost_answers_are_no_reason_to_leave(loss):
     """Ten minutes with one broker, which is there all the time."""
     world = World(1, end=700.0, delay=0.0)
-    world.sim.medium._certain = False
+    world.sim.medium._lossless = False
     world.sim.medium._link_loss[0, 1] = world.sim.medium._link_loss[1, 0] = loss
     world.run(2.0)
     world.hear(1, [0])

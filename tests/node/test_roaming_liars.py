@@ -183,7 +183,7 @@ def test_only_its_broker_answers_a_device():
     world.hear(DEVICE, [0])
     world.sim.medium.neighborhood.restore(DEVICE, 5)
     nonce = world.sim.brokers[DEVICE]._at.nonce
-    world.sim.medium._certain = False
+    world.sim.medium._lossless = False
     world.sim.medium._link_loss[DEVICE, 0] = 1.0
     for _ in range(50):
         liar.say(wire.Served(nonce, ()))

@@ -1,4 +1,4 @@
-"""Obstacles from the scenario to the medium, the records and the map, on the example in docs/scenario.md."""
+"""Obstacles from the scenario to the medium, the records and the map."""
 
 from __future__ import annotations
 
@@ -13,19 +13,41 @@ from roamcast.analysis import run as analysis_run
 from roamcast.analysis import sides
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.place import place
+from roamcast.emulation import runner
 from roamcast.emulation.realtime import probe
 from roamcast.emulation.studies import study
 from roamcast.emulation.studies.measure import Measure
 from roamcast.mobility import Movement, Trajectory
 from roamcast.mobility.geo import Origin
 from roamcast.topologies.schema.obstacles import Obstacles
-from tests.emulation.air import Air, standing
 from tests.emulation.worlds.netns import test_system_limits, test_world
-from tests.mobility.test_footprints import osm, way
 from tests.support import runs
+from tests.support.air import Air, standing
 
-SECTION = (runs.ROOT / "docs" / "scenario.md").read_text(encoding="utf-8").partition("\n## Buildings and terrain")[2]
-HOUSE, SCENARIO = re.findall(r"```\w+\n(.*?)```", SECTION, re.DOTALL)[:2]
+HOUSE = """\
+{"type": "Polygon", "coordinates": [[
+  [0.0002, -0.0001], [0.0004, -0.0001], [0.0004, 0.0001], [0.0002, 0.0001], [0.0002, -0.0001]
+]]}
+"""
+SCENARIO = """\
+[run]
+duration = 30
+
+[mobility]
+model = "static"
+positions = [[0, 0], [70, 0], [35, 40]]
+
+[workload]
+kinds = 2                # every host subscribes to both
+
+[radio]
+model = "log_distance"
+shadowing = 0            # no random shadowing on top of the house
+
+[radio.obstacles]
+file = "house.geojson"
+origin = [0, 0]          # latitude first, unlike GeoJSON; x points east, y north
+"""
 AROUND = {(0, 2), (2, 0), (1, 2), (2, 1)}
 
 
@@ -147,27 +169,6 @@ def test_a_contact_trace_is_refused(example):
     assert "contact trace" in topologies.load(example).obstacles.problem(contacts)
 
 
-def test_ignored_heights_and_footprints_beside_the_hosts_are_noted(example):
-    notes = "\n".join(topologies.notes(topologies.load(example, {"mobility.positions": [[0, 0, 50], [10, 0, 50]]})))
-    assert "however high the hosts are" in notes and "12.3 m outside the hosts' area" in notes
-
-
-def test_hosts_beyond_the_map_and_the_range_in_the_open_are_noted(example):
-    notes = "\n".join(topologies.notes(topologies.load(example, {"mobility.positions": [[0, 0], [345, 0]]})))
-    assert "300 m beyond the outermost footprints" in notes and "at 196 m in the open" in notes
-    assert "outermost" not in "\n".join(topologies.notes(topologies.load(example)))
-
-
-@pytest.mark.parametrize(("east", "found"), [([0.0002], ["45"]), ([0.0005], []), ([0.0002, 0.001], [])])
-def test_hosts_beyond_the_bounds_of_an_export_are_noted(example, east, found):
-    bounds = (f'<bounds minlat="-1" minlon="0" maxlat="1" maxlon="{one}"/>' for one in east)
-    example.with_name("house.geojson").write_text(
-        osm(*bounds, way(1, [10, 11, 12, 13, 10], '<tag k="building" v="yes"/>'))
-    )
-    notes = "\n".join(topologies.notes(topologies.load(example, {"mobility.positions": [[0, 0], [67, 0]]})))
-    assert re.findall(r"(\d+) m beyond the <bounds>", notes) == found
-
-
 class TestInNamespaces:
     pytestmark = test_world.pytestmark
 
@@ -182,3 +183,22 @@ class TestInNamespaces:
 def test_the_worked_example_delivers_around_the_house(example):
     numbers = Measure().measured(topologies.load(example))["numbers"]
     assert numbers["ratio"] == 1 and numbers["hops_mean"] > 1
+
+
+@pytest.mark.parametrize(
+    ("values", "codes"),
+    [
+        ({}, []),
+        ({"mobility.positions": [[0, 0], [10, 0]]}, ["map-coverage"]),
+        ({"mobility.positions": [[0, 0], [345, 0]]}, ["map-coverage"]),
+        ({"radio.obstacles.kinds": [{"tag": "wod", "wall_loss": 1, "depth_loss": 0}]}, ["unused-key"]),
+    ],
+)
+def test_warnings(example, values, codes):
+    assert [warning.code for warning in runner.warnings(topologies.load(example, values))] == codes
+
+
+@pytest.mark.parametrize(("strong", "weak"), [(0, 1), (1, 0)])
+def test_only_a_stronger_sender_gets_through_the_house(example, tmp_path, strong, weak):
+    path = runner.run(topologies.load(example, {f"hosts.{strong}.tx_power": 40}), tmp_path / "run")
+    assert links(path) == AROUND | {(strong, weak)}

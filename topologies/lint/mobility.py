@@ -16,13 +16,14 @@ from roamcast.topologies.schema.mobility import Outside, Trace
 
 def check(scenario: Scenario) -> Iterator[Diagnostic]:
     """Yield the warnings about [mobility]. Raises mobility.TraceError."""
-    table, run, count = scenario.mobility, scenario.run, len(scenario.names)
+    table, run, count = scenario.mobility, scenario.run, max(scenario.followers, default=0) + 1
     if scenario.mininet and scenario.mininet.attached:  # the script moves the stations
         return
+    for name, group in scenario.groups.items():
+        if isinstance(group.mobility, Model):
+            yield from group.mobility.warnings(f"groups.{name}.mobility")
     if isinstance(table, Model):
-        for note in table.notes(count, run.duration):
-            key, _, message = note.partition(": ")
-            yield Diagnostic("mobility-model", f"mobility.{key}", message)
+        yield from table.warnings()
     elif isinstance(table, Outside):
         yield from table.moved(count, run.duration, run.seed).warnings
     elif isinstance(table, Trace) and (trace := scenario.trace()) is not None:

@@ -27,6 +27,8 @@ def check(scenario: Scenario) -> Iterator[Diagnostic]:
     yield from _check_isolation(scenario)
     yield from _check_loss_and_delay(scenario)
     yield from _check_rates(scenario)
+    if scenario.obstacles:
+        yield from scenario.obstacles.warnings(scenario.movement())
 
 
 def half_range(radio: LogDistanceRadio, sensitivity: float) -> float:
@@ -36,10 +38,11 @@ def half_range(radio: LogDistanceRadio, sensitivity: float) -> float:
 
 
 def max_range(scenario: Scenario) -> float:
-    """Return the distance (m) beyond which almost no frame is received."""
-    radio = scenario.radio
+    """Return the distance (m) beyond which almost no frame of any host is received."""
+    radio, overrides = scenario.radio, scenario.radio_overrides.values()
     if isinstance(radio, UnitDiskRadio):
-        return radio.range
+        return max([radio.range, *overrides])
+    radio = radio.model_copy(update={"tx_power": max([radio.tx_power, *overrides])})
     sensitivity = min(radio.sensitivity, radio.data_sensitivity)
     return half_range(radio, sensitivity - TAIL * math.hypot(radio.shadowing, radio.fading))
 

@@ -10,12 +10,12 @@ from roamcast.topologies.schema.base import AsTuple, Host, NotNegative, Section,
 from roamcast.topologies.schema.obstacles import Obstacles
 
 LINK_EXISTS = 0.1  # a radio link "exists" while a base-rate frame is received with this probability
-TAIL = 3.0  # standard deviations of shadowing and fading beyond which the medium does not look at a frame
+TAIL = 3.0  # standard deviations of shadowing and fading beyond which the medium ignores a frame
 
 
-def link_exists(chance: float) -> bool:
-    """Whether a link counts as up if a frame gets through with this probability; 1 - 0.9 is 0.1."""
-    return chance >= LINK_EXISTS - 1e-12
+def link_exists(probability: float) -> bool:
+    """Whether a link counts as up with this reception probability, allowing for rounding."""
+    return probability >= LINK_EXISTS - 1e-12
 
 
 class RadioLink(Section):

@@ -9,7 +9,7 @@ from collections import Counter
 import pytest
 
 from roamcast.emulation.realtime.frame_log import Decisions
-from tests.emulation.air import Air, line
+from tests.support.air import Air, line
 
 FRAMES = 400
 

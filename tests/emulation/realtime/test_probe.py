@@ -8,7 +8,7 @@ import pytest
 from roamcast.emulation.radio.medium import propagation_of
 from roamcast.emulation.realtime import probe
 from roamcast.topologies.scenario import LogDistanceRadio, RadioLink, UnitDiskRadio
-from tests.emulation.air import line, standing
+from tests.support.air import line, standing
 
 
 def test_expected_reception_of_a_row():

@@ -20,7 +20,7 @@ from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.hwsim import frames, radio
 from roamcast.emulation.worlds.hwsim.ends import RadioFrame
 from roamcast.topologies.scenario import LogDistanceRadio, RadioLink, UnitDiskRadio
-from tests.emulation.air import line, standing
+from tests.support.air import line, standing
 
 FAMILY = 30
 

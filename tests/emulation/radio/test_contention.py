@@ -8,8 +8,8 @@ import pytest
 
 from roamcast.emulation.radio.airtime import frame_time
 from roamcast.node.schema.air import DIFS, OVERHEAD_BYTES, SLOT
-from tests.emulation.air import Air, line
-from tests.emulation.contention import in_the_standard, on_the_medium
+from tests.support.air import Air, line
+from tests.support.contention import in_the_standard, on_the_medium
 
 NANOSECOND = 1e-9
 

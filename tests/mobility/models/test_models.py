@@ -27,7 +27,7 @@ from roamcast.mobility.models import (
     StaticRandom,
 )
 
-TRACES = Path(__file__).resolve().parents[1] / "data" / "traces"
+TRACES = Path(__file__).resolve().parents[2] / "data" / "traces"
 AREA, SPEED = (600.0, 400.0), (1.0, 5.0)
 UNIFORM, ONE_OVER_V = stats.uniform(1, 4).cdf, stats.loguniform(1, 5).cdf
 LEVEL = 0.002  # of one test, out of about fifty
@@ -231,8 +231,8 @@ def test_more_hosts_move_nobody(model):
 
 @pytest.mark.parametrize("kind", MODELS.values())
 def test_extreme_parameters_are_refused_or_give_a_bounded_movement(kind, monkeypatch):
-    monkeypatch.setattr("roamcast.mobility.models.model.MOST_STEPS", 5000)
-    monkeypatch.setattr("roamcast.mobility.models.waypoint.MOST_WAYPOINTS", 5000)
+    monkeypatch.setattr("roamcast.mobility.models.model.MAX_STEPS", 5000)
+    monkeypatch.setattr("roamcast.mobility.models.waypoint.MAX_WAYPOINTS", 5000)
     numbers = [0, 5e-324, 1e-6, 1e-3, 1, 50, 100_000, 1e6, 1e9]
     values = [*numbers, *((a, b) for a in numbers for b in numbers), True, False, "s", "t"]
     allowed = {}
@@ -249,84 +249,59 @@ def test_extreme_parameters_are_refused_or_give_a_bounded_movement(kind, monkeyp
         with suppress(ParameterError):
             movement = model.movement(3, draw.choice([1e-3, 60, 1e7]), seed=1)
             assert sum(len(path.times) for path in movement.trajectories) < 50_000, model
-            assert all(note.split(":")[0] in kind.model_fields for note in model.notes(10, 60))
+            assert all(warning.key.split(".")[1] in kind.model_fields for warning in model.warnings())
             generated += 1
     assert generated > 10
 
 
-@pytest.mark.parametrize(("key", "value"), [("maxPause", 30), ("speedChangeProb", 0)])
-def test_manhattan_parameters_without_effect_are_noted(key, value):
-    grid = MODELS["manhattan_grid"]
-    [note] = grid(area=AREA, **{key: value}).notes(10, 600)
-    assert note.startswith(key) and "no effect" in note
-    assert not list(grid(area=AREA, pauseProb=0.1, **{key: value}).notes(10, 600))
+@pytest.mark.parametrize(
+    ("kind", "change"),
+    [
+        *(
+            (GaussMarkov, {key: value})
+            for key, value in {
+                "updateFrequency": 7,
+                "angleStdDev": 1,
+                "speedStdDev": 2,
+                "bounce": False,
+                "uniformSpeed": True,
+            }.items()
+        ),
+        *(
+            (ManhattanGrid, {key: value})
+            for key, value in {
+                "turnProb": 0.1,
+                "updateDist": 11,
+                "speedChangeProb": 0.6,
+                "speedStdDev": 0.6,
+                "minSpeed": 0.95,
+                "maxPause": 9,
+            }.items()
+        ),
+    ],
+)
+def test_each_parameter_changes_the_movement(kind, change):
+    common = {"area": (60, 60), **({"ignore": 150} if kind is GaussMarkov else {"pauseProb": 0.1})}
+    before, after = (kind(**common, **extra).movement(4, 90, 1).positions(90) for extra in ({}, change))
+    assert not np.allclose(before, after)
 
 
-OTHERWISE = {  # values with which a parameter changes the movement, if anything does
-    "gauss_markov": {"updateFrequency": 7, "angleStdDev": 1, "speedStdDev": 2, "bounce": False, "uniformSpeed": True},
-    "manhattan_grid": {
-        "turnProb": 0.1,
-        "updateDist": 11,
-        "speedChangeProb": 0.6,
-        "speedStdDev": 0.6,
-        "minSpeed": 0.95,
-        "maxPause": 9,
-    },
-}
+@pytest.mark.parametrize("kind", [kind for kind in MODELS.values() if "speed" in kind.model_fields])
+def test_one_number_is_a_constant(kind):
+    model = kind(area=AREA, speed=3, **({"pause": 0} if "pause" in kind.model_fields else {}))
+    assert speeds(model.movement(4, 60, seed=1), 30).tolist() == [3] * 4
 
 
 @pytest.mark.parametrize(
-    ("name", "given", "idle"),
+    ("model", "expected"),
     [
-        ("gauss_markov", {}, ""),
-        ("gauss_markov", {"angleStdDev": 0}, ""),
-        ("gauss_markov", {"speed": (2, 2)}, "speedStdDev uniformSpeed"),
-        ("gauss_markov", {"speedStdDev": 0}, "uniformSpeed"),
-        ("gauss_markov", {"speed": (2, 2), "angleStdDev": 0}, "speedStdDev uniformSpeed updateFrequency"),
-        ("gauss_markov", {"speedStdDev": 0, "angleStdDev": 0}, "uniformSpeed updateFrequency"),
-        ("gauss_markov", {"speedStdDev": 0, "angleStdDev": 0, "bounce": False}, "uniformSpeed"),
-        ("manhattan_grid", {}, "maxPause"),
-        ("manhattan_grid", {"pauseProb": 0.1}, ""),
-        ("manhattan_grid", {"pauseProb": 0.1, "xblocks": 1, "yblocks": 1}, "turnProb"),
-        ("manhattan_grid", {"pauseProb": 0.1, "speedChangeProb": 0}, ""),
-        ("manhattan_grid", {"speedChangeProb": 0}, "maxPause minSpeed speedStdDev updateDist"),
-        ("manhattan_grid", {"speedStdDev": 0}, "maxPause minSpeed speedChangeProb updateDist"),
-        ("manhattan_grid", {"speedStdDev": 0, "pauseProb": 0.1}, "minSpeed speedChangeProb"),
+        (ManhattanGrid(area=AREA, maxPause=30), [("unused-key", "mobility.maxPause")]),
+        (ManhattanGrid(area=AREA, maxPause=30, pauseProb=0.1), []),
+        (GaussMarkov(area=AREA, ignore=0), [("mobility-model", "mobility.ignore")]),
+        (GaussMarkov(area=AREA, ignore=0, uniformSpeed=True), []),
+        (RandomDirection(area=AREA, ignore=10), [("mobility-model", "mobility.ignore")]),
+        *((kind(area=AREA), []) for kind in MODELS.values()),
     ],
 )
-def test_a_parameter_changes_the_movement_or_is_noted(name, given, idle):
-    given = {"area": (60, 60), **({"ignore": 150} if name == "gauss_markov" else {}), **given}
-
-    def places(model):
-        return [path.window(t, 0.0).points[0] for path in model.movement(4, 90, 1).trajectories for t in (30, 60, 90)]
-
-    usual, noted = places(MODELS[name](**given)), set()
-    for key in OTHERWISE[name].keys() - given.keys():
-        model = MODELS[name](**given, **{key: OTHERWISE[name][key]})
-        if any(key in note and "no effect" in note for note in model.notes(10, 90)):
-            noted.add(key)
-        else:
-            assert not np.allclose(places(model), usual), key
-    assert noted == set(idle.split())
-
-
-def test_a_default_without_effect_is_noted_unless_all_are_listed():
-    model = ManhattanGrid(area=AREA, maxPause=120)
-    assert [note[:8] for note in model.notes(10, 600)] == ["maxPause"]
-    assert not list(ManhattanGrid(**model.model_dump()).notes(10, 600))
-
-
-@pytest.mark.parametrize(
-    ("given", "keys"),
-    [
-        ({"groupsize_E": 11}, ["groupsize_E"]),
-        ({"groupsize_E": 2, "groupsize_S": 9}, ["groupsize_S"]),
-        ({"groupsize_E": 2.5, "groupsize_S": 0}, ["groupsize_E"]),
-        ({"groupsize_E": 10, "groupsize_S": 0, "pGroupChange": 0.5}, ["pGroupChange"]),
-        ({"groupsize_E": 10, "groupsize_S": 0}, []),
-        ({"groupsize_E": 2.5}, []),
-        ({}, []),
-    ],
-)
-def test_group_sizes_that_are_not_as_given_get_a_note(given, keys):
-    assert [note.partition(":")[0] for note in MODELS["rpgm"](area=AREA, **given).notes(10, 600)] == keys
+def test_warnings(model, expected):
+    assert [(warning.code, warning.key) for warning in model.warnings()] == expected

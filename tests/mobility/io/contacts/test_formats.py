@@ -11,9 +11,9 @@ import pytest
 
 from roamcast import mobility
 from roamcast.mobility import CONTACT, Movement, TraceError, Trajectory
-from roamcast.mobility.io.contacts.common import named
+from roamcast.mobility.io.contacts.common import named_contacts
 
-TRACES = Path(__file__).resolve().parents[1] / "data" / "traces"
+TRACES = Path(__file__).resolve().parents[3] / "data" / "traces"
 ONE, DTNSIM2 = "contacts/one_s_connectivity.txt", "contacts/one_s_dtnsim2.txt"
 
 
@@ -26,11 +26,11 @@ def read(folder: Path, text: str, format: str | None = None, **options) -> Movem
 def test_real_files_agree_with_their_facts(path):
     facts, trace = json.loads((TRACES / "expected.json").read_text())[path], mobility.read(TRACES / path)
     links = trace.links
-    assert [*trace.names[:2], "...", trace.names[-1]] == facts["node_ids"] and not trace.trouble
+    assert [*trace.names[:2], "...", trace.names[-1]] == facts["node_ids"] and not trace.warnings
     assert (links.up[0], trace.duration, len(links)) == (facts["t_first"], facts["t_last"], facts["merged_contacts"])
     assert len(set(zip(links.i, links.j))) == facts["pairs_that_ever_meet"]
     assert (links.down - links.up).sum() == facts["total_contact_seconds"]
-    assert f"last to the end ({facts['open_at_end']}," in str(trace.notes)
+    assert f"last to the end ({facts['open_at_end']})" in trace.summary()
 
 
 def test_the_haggle_file_has_the_closed_contacts_of_its_source():
@@ -47,23 +47,23 @@ def test_a_link_dump_has_the_contacts_of_its_movement_and_is_written_as_bonnmoti
 
 
 @pytest.mark.parametrize(
-    ("text", "options", "spans", "note"),
+    ("text", "options", "spans", "summary"),
     [
-        ("1 CONN 3 7 up\n2\tCONN\t7\t3\tup\n3 CONN 3 7 down\n4 CONN 7 3 DOWN\n", {}, [(1, 4)], "already up"),
-        ("1 CONN 3 7 down\n2 CONN 3 7 up\n4 CONN 3 7 down\n", {}, [(2, 4)], "not up is skipped (1, the first: line 1)"),
+        ("1 CONN 3 7 up\n2\tCONN\t7\t3\tup\n3 CONN 3 7 down\n4 CONN 7 3 DOWN\n", {}, [(1, 4)], ""),
+        ("1 CONN 3 7 down\n2 CONN 3 7 up\n4 CONN 3 7 down\n", {}, [(2, 4)], "down events skipped (1)"),
         ("0 C M1 3 7 100\n1 CONN 3 7 up\n1 CONN 3 7 down\n", {}, [(1, 1)], "zero length"),
         ("# roamcast duration 9\n1 CONN 3 7 up wlan\n", {}, [(1, 9)], "interface names"),
-        ("@4 3 <-> 7 down\n@1 3 <-> 7 up\n", {"unsorted": "sort"}, [(1, 4)], "are sorted"),
-        ("a,b,start,end\n7,3,1,9\n3,7,2,3\n3,7,5,6\n", {}, [(1, 9)], "3 become 1"),
-        ("a b up down\n3 7 1 2\n3 3 1 2\n", {"time_unit": "min"}, [(60, 120)], "with itself"),
-        ("id1 id2 s e n gap\r\n3 7 1 1 1 0\r\n3 7 5 6 2 4\r\n", {"step": 2}, [(1, 3), (5, 6)], "hosts.count = 1"),
+        ("@4 3 <-> 7 down\n@1 3 <-> 7 up\n", {}, [(1, 4)], "events sorted"),
+        ("a,b,start,end\n7,3,1,9\n3,7,2,3\n3,7,5,6\n", {}, [(1, 9)], ""),
+        ("a b up down\n3 7 1 2\n3 3 1 2\n", {"time_unit": "min"}, [(60, 120)], "self-contacts"),
+        ("id1 id2 s e n gap\r\n3 7 1 1 1 0\r\n3 7 5 6 2 4\r\n", {"step": 2}, [(1, 3), (5, 6)], ""),
         ("9020 3 7 5A 5B\n9040 7 3 5B 5A\n9080 3 7 5A 5B\n", {"time_zero": "first"}, [(0, 40), (60, 80)], "20 s"),
-        ("BonnMotion 3.0.2\n3 7 1.5E-4-2.5E-4 3.0-4.0\nLinkDump done.\n", {}, [(1.5e-4, 2.5e-4), (3, 4)], "messages"),
+        ("BonnMotion 3.0.2\n3 7 1.5E-4-2.5E-4 3.0-4.0\nLinkDump done.\n", {}, [(1.5e-4, 2.5e-4), (3, 4)], ""),
     ],
 )
-def test_oddities_are_recognized_read_and_noted(tmp_path, text, options, spans, note):
+def test_variants_are_recognized_read_and_summarized(tmp_path, text, options, spans, summary):
     trace = read(tmp_path, text, **options)
-    assert named(trace) == [("3", "7", *span) for span in spans] and note in str(trace.notes)
+    assert named_contacts(trace) == [("3", "7", *span) for span in spans] and summary in trace.summary()
     for format in ("bonnmotion", "ns2"):
         with pytest.raises(TraceError, match="looks like .*; give format"):
             read(tmp_path, text, format)
@@ -72,7 +72,6 @@ def test_oddities_are_recognized_read_and_noted(tmp_path, text, options, spans, 
 @pytest.mark.parametrize(
     ("format", "text", "problem"),
     [
-        ("conn", "4 CONN 3 7 up\n1 CONN 3 7 down\n", 'unsorted = "sort"'),
         ("conn", "1 CONN 3 7 up\n2 CONN 3 7 dow\n", "another kind of line"),
         ("dtnsim2", "@1 a <-> b up\n@2 a -> b down\n", "another kind of line"),
         ("contacts", "3 7 1 2\n3 7 50 4\n", "from 50 s to 4 s"),
@@ -104,7 +103,7 @@ def test_hosts_without_contacts_are_kept_or_stated_as_lost(tmp_path):
         "duration",
         "sampling",
     }
-    assert named(mobility.read(tmp_path / "x.tij")) == [("0", "2", 0, 60)]
+    assert named_contacts(mobility.read(tmp_path / "x.tij")) == [("0", "2", 0, 60)]
 
 
 def test_merged_contacts_cover_the_same_instants_once():
@@ -123,38 +122,32 @@ def test_declarations_set_the_order_of_hosts_only_if_they_name_all(tmp_path, for
     assert read(tmp_path, text, format).names == list(names)
 
 
-def in_order_but(line: str, place: int, time: int) -> str:
-    """A hundred lines 20 s apart from 1000 s on, one of them with another time."""
-    times = [time if k == place else 1000 + 20 * k for k in range(100)]
-    return "".join(line.format(t=t, end=t + 5, b=1 + k % 7) for k, t in enumerate(times))
+def test_haggle_drops_devices_that_never_scan(tmp_path):
+    text = "1 2 10 20 1 0\n1 9 15 30 1 0\n1 2 50 50 2 30\n2 1 15 25 1 0\n"
+    trace = read(tmp_path, text, time_zero="file")
+    assert named_contacts(trace) == [("1", "2", 10, 25), ("1", "2", 50, 50)] and trace.names == ["1", "2"]
+    assert "external devices dropped (1)" in trace.summary() and not trace.warnings
+    assert read(tmp_path, text, "contacts").names == ["1", "2", "9"]
 
 
-@pytest.mark.parametrize(("format", "line"), [("sociopatterns", "{t} 0 {b}\n"), ("contacts", "0 {b} {t} {end}\n")])
+def test_haggle_is_recognized_by_first_contacts_alone(tmp_path):
+    assert len(read(tmp_path, "".join(f"1 {k} {k} 99 1 0\n" for k in range(2, 60))).links) == 58
+
+
 @pytest.mark.parametrize(
-    ("place", "time", "noted"),
+    ("header", "problem"),
     [
-        *((place, 161660, True) for place in (0, 50, 98)),
-        *((place, 640, True) for place in (1, 50, 99)),
-        (50, 2000, False),
-        (50, 1940, False),  # a logger may write a line a little late
+        ("a,b,start,duration", "place of END"),
+        ("start,end,a,b", "place of HOST"),
+        ("a,b,startMs,endMs", 'time_unit = "ms"'),
     ],
 )
-def test_a_time_far_out_of_the_order_that_all_others_keep_gets_a_note(tmp_path, format, line, place, time, noted):
-    notes = str(read(tmp_path, in_order_but(line, place, time), format).notes)
-    assert ("out of the order" in notes) == (f"(1, the first: line {place + 1})" in notes) == noted
+def test_a_header_that_contradicts_the_columns_is_refused(tmp_path, header, problem):
+    with pytest.raises(TraceError, match=f"x.dat:1: .*{problem}"):
+        read(tmp_path, f"{header}\n1,2,3,4\n", "contacts")
 
 
-def test_a_time_between_the_slots_gets_a_note_but_a_new_day_with_other_slots_none(tmp_path):
-    def notes(text: str) -> str:
-        return str(read(tmp_path, text, "sociopatterns").notes)
-
-    assert "all others keep (1, the first: 2007 s)" in notes(in_order_but("{t} 0 {b}\n", 50, 2007))
-    assert "all others keep" not in notes("".join(f"{20 * k + 7 * (k > 50)} 0 {1 + k % 7}\n" for k in range(1, 99)))
-
-
-@pytest.mark.parametrize(
-    ("pairs", "line"), [("0 5,1 3,1 40,2 9,10 11", 0), ("0 5,11 3", 2), ("0 5,11 30,1 40", 3), ("0 5,1 30,1 4", 3)]
-)
-def test_a_pair_out_of_the_order_of_a_link_dump_gets_a_note(tmp_path, pairs, line):
-    notes = str(read(tmp_path, "".join(f"{pair} 1.0-2.0\n" for pair in pairs.split(",")), "linkdump").notes)
-    assert ("rising order" in notes) == (f"(1, the first: line {line})" in notes) == bool(line)
+def test_hosts_that_wait_for_their_first_waypoint_are_in_contact(tmp_path):
+    movement = read(tmp_path, "100 10 10 150 10 10\n100 20 10 150 20 10\n", "bonnmotion", time_zero="file")
+    mobility.write(movement, tmp_path / "late.contacts", radius=50)
+    assert named_contacts(mobility.read(tmp_path / "late.contacts")) == [("0", "1", 0, 150)]

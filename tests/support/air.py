@@ -1,4 +1,4 @@
-"""A medium over a few hosts, and what came out of it, for the tests of this room."""
+"""A medium over a few hosts that keeps all receptions and records."""
 
 from __future__ import annotations
 
@@ -30,6 +30,7 @@ class Air:
         end: float | None = None,
         tried=None,
         done=None,
+        overrides=(),
         **radio,
     ) -> None:
         self.clock = Clock()
@@ -44,6 +45,7 @@ class Air:
             seed,
             self._deliver,
             self._record,
+            overrides=dict(overrides),
             end=end,
             capture=capture,
             tried=tried,

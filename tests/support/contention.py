@@ -10,7 +10,7 @@ import random
 from typing import NamedTuple
 
 from roamcast.emulation.radio.medium import Frame
-from tests.emulation.air import Air, standing
+from tests.support.air import Air, standing
 
 PAYLOAD = bytes(1000)
 EXCHANGE = 376 + 16 + 44 + 34  # us: 1,064 bytes at 24 Mbit/s, SIFS, the acknowledgement at 6 Mbit/s, DIFS

@@ -5,16 +5,18 @@ from __future__ import annotations
 import itertools
 import math
 
+import numpy as np
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from roamcast import mobility
 from roamcast.emulation.radio import airtime, keyed_random
 from roamcast.emulation.radio.neighborhood import contact_changes
 from roamcast.mobility import random_waypoint
 from roamcast.node.schema import air as standard
 from roamcast.topologies.schema.radio import LINK_EXISTS
-from tests.emulation.air import Air, line, standing
+from tests.support.air import Air, line, standing
 
 
 def test_a_broadcast_reaches_all_in_range_and_nobody_else():
@@ -294,3 +296,32 @@ def test_keyed_draws_are_uniform_and_independent_of_neighboring_keys():
     pairs = [(draws[i] - 0.5) * (draws[i + 200] - 0.5) for i in range(9800)]
     assert abs(sum(pairs) / len(pairs)) < 0.004
     assert keyed_random.key(1, "a" * 20, 0) != keyed_random.key(1, "a" * 21, 0) != keyed_random.key(2, "a" * 21, 0)
+
+
+def test_a_longer_range_makes_a_one_way_link_without_acknowledgements():
+    finished = []
+    air = Air(line(2, 200), overrides={0: 250}, done=finished.append)
+    air.at(1, 0, 1)
+    air.at(2, 1, None)
+    assert [row[1:3] for row in air.run().got] == [(1, 0)] and air.links() == {(0, 1)}
+    assert (finished[0].acknowledged, finished[0].tries) == (False, 8)
+    air.medium.host_down(1)
+    assert air.links() == set()
+    air.medium.host_up(1)
+    assert air.links() == {(0, 1)}
+
+
+def test_links_follow_the_range_of_each_sender():
+    movement = mobility.random_waypoint(10, (500, 500), (5, 20), (0, 0), 60, seed=1)
+    ranges = np.array([60, 300, 150, 60, 220, 150, 150, 300, 150, 90])
+    air = Air(movement, overrides=enumerate(ranges.tolist()))
+    for time in np.arange(0.25, 60, 0.5):
+        points = movement.positions(time)
+        in_range = np.linalg.norm(points[:, None] - points, axis=2) <= ranges[:, None]
+        assert air.run(time).links() == {(a, b) for a, b in np.argwhere(in_range).tolist() if a != b}
+
+
+def test_more_power_strengthens_only_the_senders_own_frames():
+    air = Air(line(2, 300), model="log_distance", shadowing=0, fading=0, overrides={1: 26})
+    assert air.medium.power(1, 0) - air.medium.power(0, 1) == pytest.approx(10)
+    assert air.links() == {(1, 0)}

@@ -1,0 +1,59 @@
+"""Static topologies as NetJSON and node-link JSON."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from roamcast import mobility
+
+
+def nodes(key, *ids):
+    return [{key: name} for name in ids]
+
+
+def links(*pairs):
+    return [{"source": a, "target": b, "cost": 1.5} for a, b in pairs]
+
+
+def read(folder, graph):
+    (folder / "net.json").write_text(graph if isinstance(graph, str) else json.dumps(graph, indent=1))
+    return mobility.read(folder / "net.json")
+
+
+NETJSON = {"type": "NetworkGraph", "protocol": "olsr", "nodes": nodes("id", *"abc"), "links": links("ab", "ba", "bc")}
+CHAINS = {
+    "NetJSON": (NETJSON, "a b c"),
+    "collection": ({"type": "NetworkCollection", "collection": [NETJSON]}, "a b c"),
+    "NetworkX": ({"nodes": nodes("id", 2, 0, 1, 3), "edges": links((0, 1), (1, 2), (2, 2))}, "0 1 2 3"),
+    "tuples": ({"edges": links(([0, 0], [0, 1]), ([0, 1], [1, 1]))}, "0_0 0_1 1_1"),
+    "d3": ({"nodes": nodes("name", *"xyz"), "links": links((0, 1), (2, 1))}, "x y z"),
+    "anonymous": ({"nodes": [{}, {}, {}], "links": links((0, 1), (2, 1))}, "0 1 2"),
+    "meshnet-lab": ({"links": links(("0009", "000a"), ("000a", "000b"))}, "0009 000a 000b"),
+    "Meshviewer": ({"nodes": nodes("node_id", "0a:01", "b"), "links": links(("0a:01", "b"), "bc")}, "0a-01 b c"),
+}
+
+
+@pytest.mark.parametrize(("graph", "names"), CHAINS.values(), ids=CHAINS)
+def test_variants_give_links_that_last_for_any_duration(tmp_path, graph, names):
+    movement = read(tmp_path, graph)
+    assert movement.names == names.split() and not movement.warnings
+    assert movement.window(50, 1e7).contacts(1).tolist() == [(0, 1, 0, 1e7), (1, 2, 0, 1e7)]
+
+
+@pytest.mark.parametrize(
+    ("graph", "message"),
+    [
+        ('{"nodes": [],\n"links": [', "net.json:2: found invalid or truncated JSON"),
+        ({"nodes": nodes("id", 1)}, 'expected lists of "nodes" and "links"'),
+        ({"type": "NetworkCollection", "collection": [NETJSON] * 2}, "no single graph"),
+        ({"links": []}, "without nodes"),
+        ({"nodes": nodes("id", 1, 1), "links": []}, r"nodes\[1\]: found '1' twice"),
+        ({"links": [{"source": 1}]}, r'links\[0\]: .* a "target"'),
+        ({"links": links("ab", ("a", None))}, r"links\[1\]: found the id None"),
+    ],
+)
+def test_malformed_graphs_are_refused(tmp_path, graph, message):
+    with pytest.raises(mobility.TraceError, match=message):
+        read(tmp_path, graph)
