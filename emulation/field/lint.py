@@ -1,157 +1,152 @@
-"""The sentences of `collect` on what is wrong with the files of one node."""
+"""Warnings about collected logs: missing data, uncertain clocks and mismatched settings."""
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+import math
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from datetime import UTC, datetime
+from pathlib import Path
 
-from roamcast.emulation.field.clocks.alignment import Clock, LifeId
-from roamcast.emulation.field.clocks.suspend import Sleeps
-from roamcast.emulation.field.logs import Life, Survey
+from roamcast.emulation.field.clocks.alignment import Alignment, Clocks, Walk
+from roamcast.emulation.field.clocks.bounds import IncarnationId
+from roamcast.emulation.field.clocks.suspend import Suspensions
+from roamcast.emulation.field.logs import NodeLog
+from roamcast.node.config import NodeConfig
 from roamcast.node.ids import NodeId
+from roamcast.node.schema.config import as_text, keys
+from roamcast.node.shell.locks import LOCK
+from roamcast.node.shell.logs import pieces
 
-NAMED = 6  # kinds, lives or files that a sentence names
-UNKNOWN = "its activity in that time is unknown, and counts as lost or as never sent"
+MAX_LISTED = 6  # items in one warning
 
-
-def file_notes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock]) -> Iterator[str]:
-    """Notes on pieces and lines that are missing, repeated or unknown."""
-    if found.begun_late:
-        yield (
-            f"node {node}: its oldest records were removed to keep within its disk limit, or were not copied; {UNKNOWN}"
-        )
-    if found.missing:
-        yield (
-            f"node {node}: {several([f'{found.path.name}.{k}' for k in found.missing])} missing among the pieces of "
-            f"its records; {UNKNOWN}"
-        )
-    if found.misplaced:
-        yield (
-            f"node {node}: the first line of {several(found.misplaced)} does not fit its place among the pieces: "
-            f"records before it are missing, or the pieces are of different times; {UNKNOWN}"
-        )
-    if found.covered:
-        yield (
-            f"node {node}: {several(found.covered)} not read: a joined piece has the same number, but other records; "
-            "if they are of another walk, collect them apart"
-        )
-    yield from _damage_notes(node, found, [life for life in found.lives if life.name in clocks])
-    if found.doubtful:
-        yield (
-            f"node {node}: lines stand twice at one instant ({_kinds(found.doubtful)}): all count, because a node "
-            "can write the same lines as a bad copy"
-        )
-    if found.lost:
-        yield f"node {node}: {counted(found.lost, 'record')} could not be written; their content is unknown"
-    for twin in sorted(found.twins):
-        yield f"node {twin}: node {node} found two running nodes with this id; records about them are mixed up"
-    if found.unknown:
-        yield (
-            f"node {node}: {counted(found.unknown.total(), 'record')} from another version of Roamcast "
-            f"({several(sorted(found.unknown))}): anything unknown to this version is ignored"
-        )
+Peer = tuple[NodeId, int | None]  # node, and its epoch if known
 
 
-def _damage_notes(node: NodeId, found: Survey, lives: list[Life]) -> Iterator[str]:
-    """Notes on records that are kept, though no node writes them so."""
-    if inconsistent := sum((life.inconsistent for life in lives), Counter[str]()):
-        yield (
-            f"node {node}: records contradict themselves ({_kinds(inconsistent)}), so the file is damaged: a filter "
-            "counts by its constraints and its hash, and traffic and links as written"
-        )
-    if words := sum((life.words for life in lives), Counter[str]()):
-        yield (
-            f"node {node}: records have unknown words ({_kinds(words)}), so they are damaged or of another version: "
-            "what depends on these words may be counted wrongly"
-        )
-    if found.missing or found.misplaced or found.lost:  # that is said, and explains the rest
-        return
-    if unpaired := sum((life.mispaired for life in lives), Counter[str]()):
-        yield (
-            f"node {node}: records end what has not begun, begin it twice or lack its end ({_kinds(unpaired)}): lines "
-            "are missing or repeated, so the times of its subscriptions, links, repairs, exchanges or moves may be "
-            "wrong"
-        )
-    plain = (life for life in lives if not (life.thinned or life.late or life.made & {"session_opened", "moved_in"}))
-    if hopless := sum(life.hopless for life in plain):
-        yield (
-            f"node {node}: {counted(hopless, 'delivery', 'deliveries')} of other nodes' events after 0 hops: the lines "
-            "are damaged or the events forged, and the hops count as written"
-        )
-    if mistimed := sum((life.mistimed for life in lives if not (life.thinned or life.late)), Counter[str]()):
-        yield (
-            f"node {node}: the seconds of records are not the time since their beginning ({_kinds(mistimed)}): lines "
-            "are damaged or missing, and the seconds count as written"
-        )
+def check_selection(aligned: Alignment, excluded: Mapping[IncarnationId, str]) -> Iterator[str]:
+    """Report the walks and incarnations that are not part of the run."""
+    if others := [walk for walk in aligned.walks if aligned.clocks.keys().isdisjoint(walk.members)]:
+        yield f"this is walk {aligned.walk} of {len(aligned.walks)}; --walk selects another: {format_walks(others)}"
+    for (node, epoch), reason in excluded.items():
+        yield f"node {node}, epoch {epoch} is left out: {reason}"
 
 
-def hop_notes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock], lives: int) -> Iterator[str]:
-    """A note on events that came a longer way than there is among so many `lives`. Each life passes an event on once,
-    and recovery adds a route that is no longer."""
-    counts = sum((life.hops for life in found.lives if life.name in clocks), Counter[tuple[int, bool]]())
-    if far := {key: count for key, count in counts.items() if key[0] > lives * (1 + key[1])}:
-        yield (
-            f"node {node}: {counted(sum(far.values()), 'delivery', 'deliveries')} after up to {max(far)[0]} hops, but "
-            f"the records know only {counted(lives, 'life', 'lives')} of nodes: files are missing, the lines are "
-            "damaged or the events forged, and the hops count as written"
-        )
+def check_peers(logs: Sequence[NodeLog], peers: Mapping[IncarnationId, set[Peer]]) -> Iterator[str]:
+    """Report nodes that took part in the walk but have no log of it."""
+    known: set[Peer] = {incarnation.id for log in logs for incarnation in log.incarnations}
+    known.update((log.node, None) for log in logs)
+    witnesses = defaultdict(set)
+    for (witness, _), heard in peers.items():
+        for node, _ in heard - known:
+            witnesses[node].add(witness)
+    for node, heard_by in sorted(witnesses.items()):
+        yield f"node {node}: heard by {format_nodes(heard_by)}, but its records of that time are missing; add its log"
 
 
-def hole_notes(node: NodeId, found: Survey, clocks: dict[LifeId, Clock], sleeps: Sleeps, usual: float) -> Iterator[str]:
-    """Notes on altered lines, on times without any record, and on missing reports on traffic."""
-    lives = [life for life in found.lives if life.name in clocks]
+def check_clocks(aligned: Alignment, suspensions: Suspensions) -> Iterator[str]:
+    """Report suspensions, and clocks whose error is large or unknown."""
+    for name, clock in sorted(aligned.clocks.items()):
+        node, epoch = name
+        for at, step in suspensions.confirmed.get(name, ())[:MAX_LISTED]:
+            woke = clock.run_time(suspensions.time(name, at))
+            yield f"node {node} slept from {woke - step:.1f} to {woke:.1f} s, and events that it missed count as lost"
+        for at, step in suspensions.undecided.get(name, ())[:MAX_LISTED]:
+            yield (
+                f"node {node}: its wall clock jumped ahead by {step:.1f} s at "
+                f"{clock.run_time(suspensions.time(name, at)):.1f} s; if the host slept, its times are off by as much"
+            )
+        if math.isinf(clock.error):
+            yield f"node {node}, epoch {epoch}: aligned by events alone, so its times are off by their unknown delay"
+    for (a, b), error in aligned.conflicts.items():
+        if a in aligned.clocks and b in aligned.clocks:
+            yield f"nodes {a[0]} and {b[0]}: contradictory timestamps; their clocks may be off by {error:,.2f} s"
 
-    def spans(of: Callable[[Life, float], list[tuple[float, float]]]) -> str:
-        holes = [
-            [clocks[life.name].run_time(sleeps.time(life.name, t)) for t in hole]
-            for life in lives
-            for hole in of(life, usual)
+
+def check_logs(logs: Sequence[NodeLog], clocks: Clocks, suspensions: Suspensions) -> Iterator[str]:
+    """Report skipped, damaged and missing records."""
+    for log in logs:
+        for reason, count in Counter(filter(None, log.skipped.values())).items():
+            yield f"node {log.node}: {count:,} {'line' if count == 1 else 'lines'} left out: {reason}"
+        if gaps := [f".{gap[0]}" if len(gap) == 1 else f".{gap[0]} to .{gap[-1]}" for gap in log.missing_segments]:
+            yield (
+                f"node {log.node}: segments of {log.path.name} are missing ({abbreviate(gaps)}), so its deliveries of "
+                "that time count as lost; copy them too, unless the node deleted them to stay within its disk limit"
+            )
+        failures = [
+            f"{clocks[incarnation.id].run_time(suspensions.time(incarnation.id, t)):.1f} s"
+            for incarnation in log.incarnations
+            if incarnation.id in clocks
+            for t in incarnation.checksum_failures
         ]
-        some = ", ".join(f"{a:.1f} to {b:.1f} s" for a, b in holes[:NAMED])
-        return some + (f" and {len(holes) - NAMED} more times" if len(holes) > NAMED else "")
-
-    if altered := spans(lambda life, _: life.altered):
-        yield (
-            f"node {node}: its checksums do not fit from {altered}: lines there were lost, changed or added, so what "
-            "depends on them may be wrong; copy the file again"
-        )
-    if paused := spans(found.pauses):
-        yield f"node {node}: no records from {paused}: it stalled, or records are missing, and {UNKNOWN}"
-    if skipped := spans(found.skipped):
-        yield (
-            f"node {node}: no report on traffic from {skipped}: it stalled, or lines are missing and its traffic is "
-            "counted too low"
-        )
-    unreported = sum(life.unreported for life in lives if not (life.thinned or life.late))
-    if unreported and not (paused or skipped or found.missing):
-        yield (
-            f"node {node}: by its counter it sent at least {counted(unreported, 'datagram')} more than it reported: "
-            "lines are missing or damaged, and its traffic is counted too low"
-        )
+        if failures:
+            yield f"node {log.node}: checksum mismatch at {abbreviate(failures)}; copy {log.path.name} again"
+        if log.lost_records:
+            yield f"node {log.node}: {log.lost_records:,} of its records could not be written"
+        for other in sorted(log.conflicting_ids):
+            yield f"node {other}: node {log.node} found two running nodes with this id; give each node its own"
 
 
-def checksum_notes(surveys: dict[NodeId, Survey], clocks: dict[LifeId, Clock]) -> Iterator[str]:
-    """A note on records that no checksum covers."""
-    lives = (life for found in surveys.values() for life in found.lives if life.name in clocks)
-    if nodes := sorted({life.name[0] for life in lives if life.lacks_checksums}):
-        yield (
-            f"{of_nodes(nodes)}: records lack checksums, because an older version wrote them or they were cut or "
-            "edited; lost and changed lines may go unnoticed"
-        )
+def check_folders(sources: Sequence[Path], logs: Sequence[NodeLog]) -> Iterator[str]:
+    """Report files in the source folders that look like logs but were not read."""
+    read = {path for log in logs for path in (log.path, *pieces(log.path))}
+    for source in filter(Path.is_dir, sources):
+        unread = [path.relative_to(source) for path in set(source.rglob("*.jsonl*")) - read if path.suffix != LOCK]
+        if unread:
+            yield f"{source}: not read: {abbreviate(sorted(unread))}; give them too if they belong to this walk"
 
 
-def _kinds(counts: Counter[str]) -> str:
-    return several([f"{kind[:60]} {count:,}" for kind, count in sorted(counts.items())])
+def check_ends(logs: Sequence[NodeLog], ends: Mapping[IncarnationId, float], config: NodeConfig) -> Iterator[str]:
+    """Report logs that end early without a clean shutdown. `ends` holds the run time (s) of each last record."""
+    duration = max(ends.values())
+    max_silence = 2 * max(config.traffic_interval, config.hello_interval)
+    for log in logs:
+        last = next((incarnation for incarnation in reversed(log.incarnations) if incarnation.id in ends), None)
+        if last and not last.stopped and ends[last.id] < duration - max_silence:
+            yield f"host {log.node}'s records end at {ends[last.id]:.1f} s of {duration:.1f} s, so it counts as down"
 
 
-def counted(number: int, one: str, more: str = "") -> str:
-    return f"1 {one}" if number == 1 else f"{number:,} {more or one + 's'}"
+def check_settings(logs: Sequence[NodeLog], clocks: Clocks, config: NodeConfig | None) -> Iterator[str]:
+    """Compare the settings that the nodes recorded with each other and with `config`."""
+    members = [incarnation for log in logs for incarnation in log.incarnations if incarnation.id in clocks]
+    for key in (key.name for key in keys().values() if key.shared):
+        nodes_by_value = defaultdict(set)
+        for member in members:
+            if key in member.settings:
+                nodes_by_value[member.settings[key]].add(member.id[0])
+        values = ", but ".join(f"{value} at {format_nodes(nodes)}" for value, nodes in nodes_by_value.items())
+        if len(nodes_by_value) > 1:
+            yield f"node.{key} was {values}, so events may have been lost; give all nodes the same value"
+        elif values and config and (given := as_text(getattr(config, key))) not in nodes_by_value:
+            yield f"node.{key} was {values}, but --config says {given}; pass the node.toml of this walk"
+        if key == "root":
+            for root in sorted(nodes_by_value.keys() - {str(node) for node, _ in clocks}):
+                yield f"node.root was {root}, but that node has no records; a colored tree cannot form without it"
+    if config is None:
+        yield "the nodes' settings were not given, so the analysis assumes the defaults; pass --config node.toml"
 
 
-def of_nodes(nodes: Sequence[NodeId]) -> str:
-    return f"node {nodes[0]}" if len(nodes) == 1 else "nodes " + several(nodes)
+def format_walks(walks: Sequence[Walk]) -> str:
+    """List walks with their numbers, periods and nodes."""
+    return abbreviate(
+        [f"{walk.number} ({format_period(walk)}; {format_nodes({node for node, _ in walk.members})})" for walk in walks]
+    )
 
 
-def several(names: Sequence[object]) -> str:
-    some = [f"node {name[0]}, life {name[1]}" if isinstance(name, tuple) else str(name) for name in names[:NAMED]]
-    return ", ".join(some) + (f" and {len(names) - NAMED} more" if len(names) > NAMED else "")
+def format_period(walk: Walk) -> str:
+    """Return the start and end of a walk in UTC, or only its duration if no wall clock is plausible."""
+    if walk.start is None:
+        return f"{walk.seconds:,.0f} s at an unknown time (no wall clock can be trusted)"
+    start, end = (datetime.fromtimestamp(t, UTC) for t in (walk.start, walk.start + walk.seconds))
+    return f"{start:%F %T} to {end:{'%T' if start.date() == end.date() else '%F %T'}} UTC"
+
+
+def format_nodes(nodes: Iterable[NodeId]) -> str:
+    """Return a phrase such as "node 3" or "nodes 1, 2"."""
+    ordered = sorted(nodes)
+    return f"{'node' if len(ordered) == 1 else 'nodes'} {abbreviate(ordered)}"
+
+
+def abbreviate(items: Sequence[object]) -> str:
+    """Join the first few items with commas, and count the rest."""
+    rest = len(items) - MAX_LISTED
+    return ", ".join(map(str, items[:MAX_LISTED])) + (f" and {rest} more" if rest > 0 else "")

@@ -1,10 +1,8 @@
-"""How far two aligned clocks can be apart, proved from the datagrams, however the clocks were estimated.
+"""Guaranteed error bounds for aligned clocks, independent of how the clocks were estimated.
 
-Each datagram bounds the offset of two clocks from one side (alignment.py). Away from it the bound loosens, as fast as
-the clocks can part. Bounds add up along a chain of hosts, so the shortest path gives the best one for any two
-(Patt-Shamir and Rajsbaum, A theory of clock synchronization, 1994).
-
-The proof assumes that two clocks part by at most DRIFT, and that this rate changes by at most WANDER during a walk.
+Each datagram bounds the offset of two clocks from one side, and the bound loosens with the time since. Bounds add up
+along a chain of hosts, so the shortest path gives the tightest (Patt-Shamir and Rajsbaum, A theory of clock
+synchronization, 1994). The bounds hold as long as MAX_DRIFT and MAX_WANDER do.
 """
 
 from __future__ import annotations
@@ -14,34 +12,34 @@ from typing import NamedTuple
 
 import numpy as np
 
-DRIFT = 1e-4  # by which two clocks part at most; crystals do by a fifth of that
-WANDER = 5e-6  # by which that rate changes, with the temperature of the crystals
-STEP = 2.0  # s between the times at which chains are searched
-MOST_COMPARED = 64  # bounds of each side from which a rate is found
-MOST_CELLS = 1 << 21  # of the matrices that are searched at once
+MAX_DRIFT = 1e-4  # relative rate of two clocks; 20 ppm is typical of crystals
+MAX_WANDER = 5e-6  # change of that rate during a walk, due to temperature
+GRID_STEP = 2.0  # s between the times at which chains are searched
+MAX_RATE_SAMPLES = 64  # bounds of each side from which a rate is found
+MAX_CELLS = 1 << 21  # limits the memory of one search
 
-LifeId = tuple[int, int]  # node, boot epoch
-Pair = tuple[LifeId, LifeId]
-Bound = tuple[float, float]  # when, and of what the offset is at most, or at least
+IncarnationId = tuple[int, int]  # node, boot epoch
+Pair = tuple[IncarnationId, IncarnationId]
+Bound = tuple[float, float]  # (local time, upper or lower bound on the offset)
 
 
 class Timeline(NamedTuple):
-    """An aligned clock: its `offsets` (s) to the run's time at its own times `at`, and its life in the run's time."""
+    """An aligned clock: `offsets` (s) to run time at the local times `at`, and its uptime interval in run time."""
 
     at: np.ndarray
     offsets: np.ndarray
     begins: float
     ends: float
 
-    def of_own(self, t: np.ndarray) -> np.ndarray:
+    def offset_at_local(self, t: np.ndarray) -> np.ndarray:
         return np.asarray(np.interp(t, self.at, self.offsets))
 
-    def of_run(self, t: np.ndarray) -> np.ndarray:
+    def offset_at_run(self, t: np.ndarray) -> np.ndarray:
         return np.asarray(np.interp(t, self.at + self.offsets, self.offsets))
 
 
-class _Ceiling:
-    """The most that an offset can be at any time, by upper bounds on it and the least and the most of its rate."""
+class _Envelope:
+    """The upper envelope of an offset, given upper bounds and the range of its drift rate."""
 
     def __init__(self, bounds: np.ndarray, slowest: float, fastest: float) -> None:
         self._times, values = bounds.T
@@ -54,79 +52,92 @@ class _Ceiling:
         return np.asarray(np.minimum(self._before[k] + self._fastest * t, self._after[k] + self._slowest * t))
 
 
-class Corridor:
-    """Where the offset of a second clock against a first can be, at times of the first. Needs bounds from both sides;
-    `fixed`: the two are one machine's clock."""
+class OffsetRange:
+    """The feasible offsets of a second clock against a first. `fixed` means that both are one machine's clock."""
 
-    def __init__(self, highest: Sequence[Bound], lowest: Sequence[Bound], fixed: bool = False) -> None:
-        above, below = np.array(sorted(highest)), np.array(sorted(lowest)) * (1, -1)
-        slowest, fastest = (0.0, 0.0) if fixed else _rates(_best(above), _best(below))
-        self.above, self.below = _Ceiling(above, slowest, fastest), _Ceiling(below, -fastest, -slowest)
+    def __init__(self, upper: Sequence[Bound], lower: Sequence[Bound], fixed: bool = False) -> None:
+        above, below = np.array(sorted(upper)), np.array(sorted(lower)) * (1, -1)
+        slowest, fastest = (0.0, 0.0) if fixed else _rates(_tightest(above), _tightest(below))
+        self.above, self.below = _Envelope(above, slowest, fastest), _Envelope(below, -fastest, -slowest)
 
 
-def _best(bounds: np.ndarray) -> np.ndarray:
-    """The lowest of each stretch of upper bounds."""
-    return np.array([part[part[:, 1].argmin()] for part in np.array_split(bounds, min(len(bounds), MOST_COMPARED))])
+def _tightest(bounds: np.ndarray) -> np.ndarray:
+    """Subsample (n, 2) upper bounds, keeping the tightest of each stretch."""
+    return np.array([part[part[:, 1].argmin()] for part in np.array_split(bounds, min(len(bounds), MAX_RATE_SAMPLES))])
 
 
 def _rates(above: np.ndarray, below: np.ndarray) -> tuple[float, float]:
-    """The least and the most by which the offset grows in a second. `below` holds the lower bounds, negated."""
+    """Return the minimum and maximum drift rate. `below` holds the negated lower bounds."""
     later, gap = above[:, :1] - below[:, 0], above[:, 1:] + below[:, 1]
-    fastest = float((gap[later > STEP] / later[later > STEP] + WANDER).min(initial=DRIFT))
-    slowest = float((gap[later < -STEP] / later[later < -STEP] - WANDER).max(initial=-DRIFT))
+    fastest = float((gap[later > GRID_STEP] / later[later > GRID_STEP] + MAX_WANDER).min(initial=MAX_DRIFT))
+    slowest = float((gap[later < -GRID_STEP] / later[later < -GRID_STEP] - MAX_WANDER).max(initial=-MAX_DRIFT))
     if slowest > fastest:  # no crystal does that: the clock is being slewed
-        most = max(DRIFT, abs(slowest), abs(fastest))
-        return -most, most
+        limit = max(MAX_DRIFT, abs(slowest), abs(fastest))
+        return -limit, limit
     return slowest, fastest
 
 
 def errors(
-    timelines: Mapping[LifeId, Timeline], corridors: Mapping[Pair, Corridor], spans: Mapping[Pair, np.ndarray]
+    timelines: Mapping[IncarnationId, Timeline], ranges: Mapping[Pair, OffsetRange], spans: Mapping[Pair, np.ndarray]
 ) -> dict[Pair, float]:
-    """For each pair of `spans`, the most (s) by which one of its delays can be wrong; inf if no chain joins the two.
+    """Return the maximum latency error (s) for each pair in `spans`; inf if no chain joins the pair.
 
-    A span is a row (start by the first life's clock, end by the second's), as from a publication to its delivery.
+    `spans` holds (n, 2) arrays of (start by the first clock, end by the second), such as publication and delivery.
     """
     if not spans:
         return {}
-    ends = {(a, b): rows[:, 1] + timelines[b].of_own(rows[:, 1]) for (a, b), rows in spans.items()}
-    steps = {pair: np.round(times / STEP) * STEP for pair, times in ends.items()}
+    ends = {(a, b): rows[:, 1] + timelines[b].offset_at_local(rows[:, 1]) for (a, b), rows in spans.items()}
+    steps = {pair: np.round(times / GRID_STEP) * GRID_STEP for pair, times in ends.items()}
     grid = np.unique(np.concatenate(list(steps.values())))
     worst = dict.fromkeys(spans, 0.0)
-    for part in np.array_split(grid, min(len(grid), 1 + len(grid) * len(timelines) ** 2 // MOST_CELLS)):
-        due = {pair: rows for pair, times in steps.items() if (rows := (part[0] <= times) & (times <= part[-1])).any()}
-        place, most = _chains(timelines, corridors, part, list(due))
-        for (a, b), rows in due.items():
+    for part in np.array_split(grid, min(len(grid), 1 + len(grid) * len(timelines) ** 2 // MAX_CELLS)):
+        pairs = {
+            pair: rows for pair, times in steps.items() if (rows := (part[0] <= times) & (times <= part[-1])).any()
+        }
+        index, lead = _shortest_paths(timelines, ranges, part, list(pairs))
+        for (a, b), rows in pairs.items():
             first, second, step, (start, end) = timelines[a], timelines[b], steps[a, b][rows], spans[a, b][rows].T
             k = np.searchsorted(part, step)
-            # what the clocks were corrected by at the span's ends, beyond the corrections at the step
-            moved = second.of_own(end) - second.of_run(step) - first.of_own(start) + first.of_run(step)
-            off = np.maximum(most[place[a], place[b], k] + moved, most[place[b], place[a], k] - moved)
-            worst[a, b] = max(worst[a, b], float((off + DRIFT * np.abs(ends[a, b][rows] - step)).max()))
+            # change of the corrections between the grid point and the span's ends
+            moved = (
+                second.offset_at_local(end)
+                - second.offset_at_run(step)
+                - first.offset_at_local(start)
+                + first.offset_at_run(step)
+            )
+            error = np.maximum(lead[index[a], index[b], k] + moved, lead[index[b], index[a], k] - moved)
+            worst[a, b] = max(worst[a, b], float((error + MAX_DRIFT * np.abs(ends[a, b][rows] - step)).max()))
     return worst
 
 
-def _chains(
-    timelines: Mapping[LifeId, Timeline], corridors: Mapping[Pair, Corridor], times: np.ndarray, due: Sequence[Pair]
-) -> tuple[dict[LifeId, int], np.ndarray]:
-    """The places of lives, and [x, y, k]: the most (s) that y's aligned clock can be ahead of x's at `times`[k].
+def _shortest_paths(
+    timelines: Mapping[IncarnationId, Timeline],
+    ranges: Mapping[Pair, OffsetRange],
+    times: np.ndarray,
+    pairs: Sequence[Pair],
+) -> tuple[dict[IncarnationId, int], np.ndarray]:
+    """Return an index of incarnations and an array [x, y, k]: how far (s) y can be ahead of x at `times[k]`.
 
-    The lives of that time usually join the pairs that are `due`; only if they do not are all searched.
+    Uses Floyd-Warshall, first on the incarnations running at those times, and on all only if that leaves a pair apart.
     """
-    named = {name for pair in due for name in pair}
-    living = [n for n, one in timelines.items() if n in named or one.begins <= times[-1] and times[0] <= one.ends]
-    for names in (living, timelines):
-        place = {name: k for k, name in enumerate(names)}
-        most = np.full((len(place), len(place), len(times)), np.inf)
-        offsets = {name: timelines[name].of_run(times) for name in place}
-        for (a, b), corridor in corridors.items():
-            if a in place and b in place:
-                own, estimate = times - offsets[a], offsets[a] - offsets[b]
-                most[place[a], place[b]] = corridor.above.at(own) - estimate
-                most[place[b], place[a]] = corridor.below.at(own) + estimate
-        np.maximum(most, 0.0, out=most)  # bounds that contradict each other must not shorten a chain
-        for k in place.values():
-            np.minimum(most, most[:, k : k + 1] + most[k : k + 1], out=most)
-        if all(np.isfinite(most[place[a], place[b], 0]) for a, b in due):
+    required = {name for pair in pairs for name in pair}
+    running = [
+        n
+        for n, timeline in timelines.items()
+        if n in required or timeline.begins <= times[-1] and times[0] <= timeline.ends
+    ]
+    for names in (running, timelines):
+        index = {name: k for k, name in enumerate(names)}
+        lead = np.full((len(index), len(index), len(times)), np.inf)
+        offsets = {name: timelines[name].offset_at_run(times) for name in index}
+        for (a, b), offset_range in ranges.items():
+            if a in index and b in index:
+                local, estimate = times - offsets[a], offsets[a] - offsets[b]
+                lead[index[a], index[b]] = offset_range.above.at(local) - estimate
+                lead[index[b], index[a]] = offset_range.below.at(local) + estimate
+        np.maximum(lead, 0.0, out=lead)  # bounds that contradict each other must not shorten a chain
+        for k in index.values():
+            np.minimum(lead, lead[:, k : k + 1] + lead[k : k + 1], out=lead)
+        if all(np.isfinite(lead[index[a], index[b], 0]) for a, b in pairs):
             break
-    return place, most
+    return index, lead

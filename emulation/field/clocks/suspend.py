@@ -1,8 +1,7 @@
-"""Hosts that slept during a walk, as a laptop does when its lid is closed.
+"""Detect and measure system suspend, as when a laptop's lid is closed.
 
-The clock of a node's records stands still meanwhile, and its wall clock jumps ahead when it wakes. A wall clock also
-jumps when it is set. The datagrams of others tell the two apart: after a sleep, they seem to come that much earlier.
-They also measure the sleep, whose length a wall clock often knows only to a second.
+The monotonic clock of the records stops during suspend, so the wall clock appears to jump. Setting the wall clock looks
+the same locally, but only a suspension changes the offset to other nodes.
 """
 
 from __future__ import annotations
@@ -15,167 +14,172 @@ from statistics import median_low
 from typing import NamedTuple
 
 from roamcast.emulation.field.clocks.alignment import (
-    BORN,
     DATAGRAMS,
-    DRIFT,
+    MIN_WALL_TIME,
     MINUTE,
     ONE_WAY,
     Clock,
-    Life,
-    LifeId,
+    Network,
+    Observations,
     delays,
 )
-from roamcast.emulation.field.clocks.bounds import Bound
+from roamcast.emulation.field.clocks.bounds import MAX_DRIFT, Bound, IncarnationId
 
-STEP = 0.1  # s by which a wall clock jumps ahead; no sleep is shorter
+MIN_JUMP = 0.1  # s; smaller steps of a wall clock are ignored
 SLACK = 2.0  # s by which the delays on the two sides of a jump may differ
-NEAR = 5  # datagrams on each side of a jump that are compared
-MOST = 8  # further jumps between those datagrams that are tried as sleeps
-BOOTING = 180.0  # s of a machine's monotonic clock within which a node starts at boot
+SAMPLES_PER_SIDE = 5  # datagrams on each side of a jump that are compared
+MAX_OTHER_JUMPS = 8  # further jumps between those datagrams that are tried as sleeps
+MAX_BOOT_TIME = 180.0  # s of a machine's monotonic clock within which a node starts at boot
 
 
 class Jump(NamedTuple):
-    """Of a wall clock, ahead."""
+    """A forward step of a wall clock."""
 
-    at: float  # s by the life's own clock
+    at: float  # local time (s)
     step: float  # s
 
 
-class Sleeps:
-    """What the jumps of all lives were. `slept`: by life, in order. `unknown`: those of which no datagram tells,
-    except where a life that has met nobody yet has just booted (`_is_boot`). `published`: who did, and when."""
+class Suspensions:
+    """Classification of wall-clock jumps. `published` holds (publisher, local time) for each event.
+
+    `confirmed` lists each incarnation's suspensions, and `undecided` the jumps that no datagram explains.
+    """
 
     def __init__(
         self,
-        lives: Mapping[LifeId, Life],
-        jumps: Mapping[LifeId, Sequence[Jump]],
-        published: Iterable[tuple[LifeId, float]] = (),
+        network: Network,
+        jumps: Mapping[IncarnationId, Sequence[Jump]],
+        published: Iterable[tuple[IncarnationId, float]] = (),
     ) -> None:
-        self.slept: dict[LifeId, list[Jump]] = defaultdict(list)
-        self.unknown: dict[LifeId, list[Jump]] = defaultdict(list)
-        began = dict(sorted((one for one in published if one[0] in jumps), reverse=True))  # the first of each life
-        for name, own in jumps.items():
+        self.confirmed: dict[IncarnationId, list[Jump]] = defaultdict(list)
+        self.undecided: dict[IncarnationId, list[Jump]] = defaultdict(list)
+        first_event = dict(sorted((item for item in published if item[0] in jumps), reverse=True))  # earliest wins
+        for name, local in jumps.items():
             sampled, offsets = (
                 [
                     (series, jumps.get(other, ()))
-                    for other in lives
-                    for way in (True, False)
-                    if other != name and (series := _offsets(name, other, lives, way, with_events))
+                    for other in network
+                    for sent in (True, False)
+                    if other != name and (series := _offsets(name, other, network, sent, with_events))
                 ]
                 for with_events in (False, True)
             )
-            for jump in own:
-                found = {_was_sleep(jump, series, own, its) for series, its in sampled} - {None}
-                # Events wait for a host that sleeps, and then look as if no time had passed. So they rule out no sleep.
-                found = found or {_was_sleep(jump, series, own, its) for series, its in offsets} - {False}
+            for jump in local:
+                verdicts = {_classify(jump, series, local, remote) for series, remote in sampled} - {None}
+                # Events queue up for a suspended host, so they can confirm a suspension but not refute it.
+                verdicts = verdicts or {_classify(jump, series, local, remote) for series, remote in offsets} - {False}
                 has_met = any(series[0][0] < jump.at for series, _ in offsets)
-                if True in found:
-                    self.slept[name].append(jump)
-                elif False not in found and (
-                    has_met or not _is_boot(jump, lives[name], own, began.get(name, math.inf))
+                if True in verdicts:
+                    self.confirmed[name].append(jump)
+                elif False not in verdicts and (
+                    has_met or not _is_boot(jump, network[name], local, first_event.get(name, math.inf))
                 ):
-                    self.unknown[name].append(jump)
-        self.wrong: dict[tuple[LifeId, float], float] = {}  # s by which each sleep's length may be off, by its `at`
-        self.assumed: set[tuple[LifeId, float]] = set()  # those of them that no datagram measured
-        for name, slept in self.slept.items():
+                    self.undecided[name].append(jump)
+        self._errors: dict[
+            tuple[IncarnationId, float], float
+        ] = {}  # (incarnation, jump time) -> error of the duration (s)
+        for name, slept in self.confirmed.items():
             for k, jump in enumerate(slept):
-                lengths = (self._length(name, jump, other, lives) for other in lives if other != name)
-                if not (measured := list(filter(None, lengths))):
-                    self.assumed.add((name, jump.at))
-                wrong, length = min(measured, default=(SLACK, jump.step))
-                if abs(length - jump.step) > wrong:
+                lengths = (self._measure(name, jump, other, network) for other in network if other != name)
+                error, length = min(filter(None, lengths), default=(SLACK, jump.step))
+                if abs(length - jump.step) > error:
                     slept[k] = Jump(jump.at, length)
-                self.wrong[name, jump.at] = wrong + abs(length - slept[k].step)
+                self._errors[name, jump.at] = error + abs(length - slept[k].step)
 
-    def _length(
-        self, name: LifeId, jump: Jump, other: LifeId, lives: Mapping[LifeId, Life]
+    def _measure(
+        self, name: IncarnationId, jump: Jump, other: IncarnationId, network: Network
     ) -> tuple[float, float] | None:
-        """The error and the length (s) of a sleep by another life's clock. It takes datagrams in both directions,
-        before and after, without a further sleep of either in between."""
-        own, its = ([one.at for one in (*self.slept.get(n, ()), *self.unknown.get(n, ()))] for n in (name, other))
-        ways = [_offsets(name, other, lives, sent, False) for sent in (True, False)]
-        bounds = []  # of the offset at the jump: the most before and after, then the least
-        for series, sign in zip(ways, (1, -1), strict=True):
+        """Return (error, duration) of a suspension in s, or None without two-way traffic before and after it."""
+        local, remote = (
+            [item.at for item in (*self.confirmed.get(n, ()), *self.undecided.get(n, ()))] for n in (name, other)
+        )
+        directions = [_offsets(name, other, network, sent, False) for sent in (True, False)]
+        bounds = []  # on the offset: upper before, upper after, lower before, lower after
+        for series, sign in zip(directions, (1, -1), strict=True):
             before, after = _around(jump, series)
             for side in (before, after) if before else ():
                 near = [
-                    sign * offset + DRIFT * abs(t - jump.at)
+                    sign * offset + MAX_DRIFT * abs(t - jump.at)
                     for t, offset in side
-                    if not any(at != jump.at and (t < at) != (jump.at < at) for at in own)
-                    and not any((t + offset < at) != (sum(before[-1]) < at) for at in its)
+                    if not any(at != jump.at and (t < at) != (jump.at < at) for at in local)
+                    and not any((t + offset < at) != (sum(before[-1]) < at) for at in remote)
                 ]
                 bounds += [sign * min(near)] if near else []
         if len(bounds) < 4 or bounds[0] < bounds[2] or bounds[1] < bounds[3]:  # one of them is false
             return None
-        least, most = bounds[3] - bounds[0], bounds[1] - bounds[2]
-        return ((most - least) / 2, (most + least) / 2) if most - least < SLACK else None
+        shortest, longest = bounds[3] - bounds[0], bounds[1] - bounds[2]
+        return ((longest - shortest) / 2, (longest + shortest) / 2) if longest - shortest < SLACK else None
 
-    def widened(self, clocks: Mapping[LifeId, Clock]) -> dict[LifeId, Clock]:
-        """The clocks, with the errors of the sleeps. Any clock may have been aligned by way of a sleeper's."""
-        wrong = sum(error for (name, _), error in self.wrong.items() if name in clocks)
+    def widen_errors(self, clocks: Mapping[IncarnationId, Clock]) -> dict[IncarnationId, Clock]:
+        """Add the errors of all suspensions to the clocks, since any path may lead through a suspended host."""
+        error = sum(bound for (name, _), bound in self._errors.items() if name in clocks)
         return {
-            name: clock._replace(wrong=clock.wrong + wrong * (clock.by in (DATAGRAMS, ONE_WAY)))
+            name: clock._replace(error=clock.error + error * (clock.method in (DATAGRAMS, ONE_WAY)))
             for name, clock in clocks.items()
         }
 
-    def time(self, name: LifeId, t: float) -> float:
-        """A time of a life's clock, had it kept running."""
-        return t + sum(jump.step for jump in self.slept.get(name, ()) if t >= jump.at)
+    def time(self, name: IncarnationId, t: float) -> float:
+        """Return local time `t` (s) as if the clock had kept running."""
+        return t + sum(jump.step for jump in self.confirmed.get(name, ()) if t >= jump.at)
 
-    def mend(self, name: LifeId, life: Life) -> None:
-        """Change the times of a life to those of clocks that kept running."""
-        if not self.slept:
+    def correct(self, name: IncarnationId, observed: Observations) -> None:
+        """Add the time spent in suspend to an incarnation's observations, in place."""
+        if not self.confirmed:
             return
-        life.first, life.last = self.time(name, life.first), self.time(name, life.last)
-        life.sent = {counter: self.time(name, t) for counter, t in life.sent.items()}
-        for heard in life.heard.values():
+        observed.first, observed.last = self.time(name, observed.first), self.time(name, observed.last)
+        observed.sent = {counter: self.time(name, t) for counter, t in observed.sent.items()}
+        for heard in observed.heard.values():
             heard[:] = [(counter, self.time(name, t)) for counter, t in heard]
-        for other, events in life.followed.items():
+        for other, events in observed.deliveries.items():
             events[:] = [(self.time(other, published), self.time(name, t)) for published, t in events]
-        if name in self.slept:  # the wall clock as it stands at the end
-            life.walls = [wall - sum(jump.step for jump in self.slept[name]) for wall in life.walls[-1:]]
+        if name in self.confirmed:  # the wall clock as it stands at the end
+            observed.wall_offsets = [
+                wall - sum(jump.step for jump in self.confirmed[name]) for wall in observed.wall_offsets[-1:]
+            ]
 
 
 def _offsets(
-    name: LifeId, other: LifeId, lives: Mapping[LifeId, Life], sent: bool, with_events: bool
+    name: IncarnationId, other: IncarnationId, network: Network, sent: bool, with_events: bool
 ) -> list[tuple[float, float]]:
-    """(own time, the other's time less that) of what a life sent to another, or else heard of it; by time."""
-    if sent:
-        return sorted(delays(lives[name], name, lives[other], with_events=with_events))
-    return sorted(
-        (t, -late) for t, late in delays(lives[other], other, lives[name], there=True, with_events=with_events)
-    )
+    """Return sorted (local time, offset of `other`) samples from traffic sent to `other`, or received from it."""
+    sender, receiver = (name, other) if sent else (other, name)
+    datagrams, events = delays(network[sender], sender, network[receiver], at_receiver=not sent)
+    samples = datagrams + events if with_events else datagrams
+    return sorted((t, delay if sent else -delay) for t, delay in samples)
 
 
 def _around(jump: Jump, offsets: Sequence[Bound]) -> tuple[list[Bound], list[Bound]]:
-    """The nearest before a jump, and after it."""
-    return [one for one in offsets if one[0] < jump.at][-NEAR:], [one for one in offsets if one[0] >= jump.at][:NEAR]
+    """Return the nearest samples before and after a jump."""
+    return [item for item in offsets if item[0] < jump.at][-SAMPLES_PER_SIDE:], [
+        item for item in offsets if item[0] >= jump.at
+    ][:SAMPLES_PER_SIDE]
 
 
-def _is_boot(jump: Jump, life: Life, own: Sequence[Jump], published: float) -> bool:
-    """Whether a jump may pass as a clock that is set after booting. `published`: when the life first did (s). Had it
-    slept after that, those events would be counted against the hosts that it meets later."""
-    if jump.at > MINUTE or life.zero > BOOTING:
+def _is_boot(jump: Jump, observed: Observations, local: Sequence[Jump], published: float) -> bool:
+    """Return whether a jump looks like the clock being set at boot. `published` is the first publication (s)."""
+    if jump.at > MINUTE or observed.zero > MAX_BOOT_TIME:
         return False
-    was = life.walls[-1] + jump.at - sum(one.step for one in own if one.at >= jump.at)
-    return published >= jump.at or was < BORN
+    wall_before = observed.wall_offsets[-1] + jump.at - sum(item.step for item in local if item.at >= jump.at)
+    return published >= jump.at or wall_before < MIN_WALL_TIME
 
 
-def _was_sleep(
-    jump: Jump, offsets: Sequence[tuple[float, float]], own: Sequence[Jump], its: Sequence[Jump]
+def _classify(
+    jump: Jump, offsets: Sequence[tuple[float, float]], local: Sequence[Jump], remote: Sequence[Jump]
 ) -> bool | None:
-    """True if only a sleep explains what the other clock gained, False if only a clock that was set does, else None.
-    Each further jump between the datagrams, `own` or `its`, may be a sleep too: two equal sleeps gain nothing."""
+    """Return True for a suspension, False for a clock that was set, and None if both or neither fit.
+
+    Other jumps of either host between the samples may be suspensions too, and can cancel this one.
+    """
     before, after = _around(jump, offsets)
     if not before or not after:
         return None
     gained = median_low(offset for _, offset in after) - median_low(offset for _, offset in before)
     first, last = before[(len(before) - 1) // 2], after[len(after) // 2]  # as far as the medians reach
-    steps = [one.step for one in own if one != jump and first[0] < one.at <= last[0]]
-    steps += [-one.step for one in its if sum(first) < one.at <= sum(last)]
-    if len(steps) > MOST or DRIFT * (last[0] - first[0]) > jump.step / 2:
+    steps = [item.step for item in local if item != jump and first[0] < item.at <= last[0]]
+    steps += [-item.step for item in remote if sum(first) < item.at <= sum(last)]
+    if len(steps) > MAX_OTHER_JUMPS or MAX_DRIFT * (last[0] - first[0]) > jump.step / 2:
         return None
-    rests = [gained - sum(slept) for count in range(len(steps) + 1) for slept in combinations(steps, count)]
-    slack = min(SLACK + DRIFT * (after[-1][0] - before[0][0] + jump.step), jump.step / 2)
-    is_sleep, is_set = (any(abs(rest - step) < slack for rest in rests) for step in (jump.step, 0.0))
+    residuals = [gained - sum(slept) for count in range(len(steps) + 1) for slept in combinations(steps, count)]
+    slack = min(SLACK + MAX_DRIFT * (after[-1][0] - before[0][0] + jump.step), jump.step / 2)
+    is_sleep, is_set = (any(abs(rest - step) < slack for rest in residuals) for step in (jump.step, 0.0))
     return None if is_sleep == is_set else is_sleep
