@@ -1,1 +1,1 @@
-"""The worlds in which nodes run, the radio medium that they share, the runner and the captures."""
+"""Running scenarios: worlds, the radio medium, workloads, captures and run directories."""

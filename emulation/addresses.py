@@ -1,4 +1,4 @@
-"""The address plan: what host h is called on layers 2 and 3. The same in every world that has frames.
+"""The link-layer and IP addresses of host h, which are the same in every world.
 
 Ethernet  02:00 and h in four bytes (locally administered)
 IPv4      10.0.0.1 + h in 10.0.0.0/8, broadcast 10.255.255.255
@@ -17,18 +17,18 @@ IPV4_PREFIX = 8
 IPV4_BROADCAST = IPv4Address("10.255.255.255")
 IPV6_PREFIX = 64
 _UNIQUE_LOCAL = int(IPv6Address("fd72:6f61:6d63::1"))
-_MAC_HEAD = b"\x02\x00"
-NOBODY = -1  # the host of an address that is none of the plan's
+_MAC_PREFIX = b"\x02\x00"
+NOBODY = -1  # host id for addresses outside the plan
 
-_FIRST = int(IPv4Address("10.0.0.1"))
+_FIRST_IPV4 = int(IPv4Address("10.0.0.1"))
 
 
 def ipv4(host: int) -> IPv4Address:
-    return IPv4Address(_FIRST + host)
+    return IPv4Address(_FIRST_IPV4 + host)
 
 
 def mac(host: int) -> bytes:
-    return _MAC_HEAD + host.to_bytes(4, "big")
+    return _MAC_PREFIX + host.to_bytes(4, "big")
 
 
 def link_local(host: int) -> IPv6Address:
@@ -42,15 +42,15 @@ def ipv6(host: int) -> IPv6Address:
 
 
 def host_of(frame: bytes, hosts: int) -> int | None:
-    """Whom an Ethernet frame is for: a host's id, None for a group address, NOBODY for a stranger's."""
+    """Return the host that an Ethernet frame is addressed to: None for multicast, NOBODY for an unknown address."""
     if frame[0] & 1:
         return None
     host = int.from_bytes(frame[2:6], "big")
-    return host if frame[:2] == _MAC_HEAD and host < hosts else NOBODY
+    return host if frame[:2] == _MAC_PREFIX and host < hosts else NOBODY
 
 
 def owner(address: bytes, hosts: int) -> int | None:
-    """The host to which the plan gives a packed IPv4 or IPv6 address; None for nobody's."""
+    """Return the host that owns a packed IPv4 or IPv6 address, or None."""
     if len(address) == 4:
         host = int.from_bytes(address, "big") - int(ipv4(0))
     elif address[:2] == b"\xfe\x80":

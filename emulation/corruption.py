@@ -1,6 +1,6 @@
-"""Carries out a scenario's corruptions and restarts with old state. Every world uses this code.
+"""Fault injection for all worlds: state corruption, and restarts from stale state.
 
-`sim` has one `Corrupter` for all hosts. In real time, each node's process has one for its own host.
+The simulator has one `Corrupter` for all hosts. In real time, each node's process has its own.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from roamcast.topologies import Scenario
 from roamcast.topologies.churn import is_down
 from roamcast.topologies.schema.faults import Corruption, HostFault, damaging
 
-LEAD = 1.0  # s before the first fault at which brokers start recording their tables
+WATCH_LEAD_TIME = 1.0  # s before the first fault at which brokers start recording their tables
 
 
 def _hit(seed: int, number: int, fault: Corruption, host: int) -> random.Random | None:
@@ -57,7 +57,7 @@ class Corrupter:
         self._saved: dict[int, Saved] = {}  # by fault
         self._watching = False
         if self._faults:
-            clock.call_at(max(min(fault.at for fault in self._faults.values()) - LEAD, 0.0), self._watch)
+            clock.call_at(max(min(fault.at for fault in self._faults.values()) - WATCH_LEAD_TIME, 0.0), self._watch)
         for number, fault in self._faults.items():
             if isinstance(fault, Corruption):
                 clock.call_at(fault.at, partial(self._corrupt, number, fault))
@@ -65,17 +65,17 @@ class Corrupter:
                 clock.call_at(fault.state_from, partial(self._save, number, fault.host))
 
     def started(self, host: int, now: float) -> None:
-        """The host's node has started at `now` (s), and its client has subscribed."""
+        """Handle the start of a host's node at `now` (s), after its client has subscribed."""
         if self._watching:
             self._inject(host, Injection("watch"))
         for number, fault in self._faults.items():
             if isinstance(fault, HostFault) and fault.host == host and fault.at <= now:
-                if (saved := self._take(number)) is not None:
+                if (saved := self._pop_saved(number)) is not None:
                     self._inject(host, Injection("restart", number, saved=saved))
 
-    def _inject(self, host: int, order: Injection) -> None:
+    def _inject(self, host: int, injection: Injection) -> None:
         if isinstance(node := self._node_of(host), Broker):
-            node.inject(order)
+            node.inject(injection)
 
     def _watch(self) -> None:
         self._watching = True
@@ -94,12 +94,12 @@ class Corrupter:
         self._saved[number] = save(node.routing, host)
         if self._folder is not None:
             self._folder.mkdir(exist_ok=True)
-            scratch = self._folder / f"{number}.new"  # the host may crash while it writes
-            scratch.write_text(json.dumps(self._saved[number]))
-            scratch.replace(scratch.with_suffix(".json"))
+            temporary = self._folder / f"{number}.new"  # the host may crash while it writes
+            temporary.write_text(json.dumps(self._saved[number]))
+            temporary.replace(temporary.with_suffix(".json"))
 
-    def _take(self, number: int) -> Saved | None:
-        """The table saved for this fault. Only one life gets it."""
+    def _pop_saved(self, number: int) -> Saved | None:
+        """Remove and return the routing table saved for this fault, so that only one restart uses it."""
         if self._folder is not None and (path := self._folder / f"{number}.json").exists():
             self._saved[number] = json.loads(path.read_text())
             path.unlink()

@@ -1,4 +1,4 @@
-"""Hosts that are clients only: which of a scenario's they are, and the node that they run in place of a broker."""
+"""Node construction for scenarios with roaming devices, which run a client instead of a broker."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ from roamcast.node.station import Decode
 
 
 def device_key(seed: int, host: int) -> bytes:
-    """What the device derives its keys for brokers from, the same in all lives of the host."""
+    """Return the 16-byte master key of a device, which is stable across restarts."""
     return keyed_random.stream(seed, "device", host).randbytes(16)
 
 
 def node_factory(
     seed: int, roaming: frozenset[int], make_broker: Callable[..., Broker] = Broker
 ) -> Callable[..., object]:
-    """`make_broker(host, epoch, config, environment, decode)`, and a device for the hosts that roam."""
+    """Wrap `make_broker(host, epoch, config, environment, decode)` so that roaming hosts get a Device."""
 
     def make(
         host: int,

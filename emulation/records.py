@@ -1,8 +1,7 @@
-"""Records of a run as JSON Lines, append-only, written in large pieces.
+"""Buffered, append-only writers for a run's files, and its records as JSON Lines.
 
-A file is opened only while a piece is written, so that a run may have more hosts than a process
-may have open files. When the disk is full the writer says so once and for all: what was written
-stays, and a torn last line is what readers of these files tolerate.
+A file is open only during a flush, so that the number of hosts is not limited by file descriptors. A full disk may
+leave a truncated last line, which readers tolerate.
 """
 
 from __future__ import annotations
@@ -15,7 +14,7 @@ from json.encoder import c_make_encoder, encode_basestring  # type: ignore[attr-
 from pathlib import Path
 from typing import Any, Protocol
 
-PIECE = 1 << 16  # bytes held back per file
+BUFFER_BYTES = 1 << 16  # per file
 
 _FULL = {errno.ENOSPC, errno.EDQUOT, errno.EFBIG}
 
@@ -25,52 +24,50 @@ class DiskFull(Exception):
 
 
 def is_disk_full(error: OSError) -> bool:
-    """Whether an error means that no more fits: the disk, the quota, the file size limit."""
+    """Return whether the error means that the disk, the quota or the file size limit is exhausted."""
     return error.errno in _FULL
 
 
 class Flushable(Protocol):
-    """What holds back what is to be written."""
+    """A buffered writer."""
 
     def flush(self) -> None:
-        """Write it out. Raises DiskFull."""
+        """Write the buffer. Raises DiskFull."""
 
 
-# in a run directory, while the run goes on: names of the captures that reached their cap, a line each
-CUT = "captures.cut"
+# Temporary file in the run directory that lists the captures that reached their size limit.
+TRUNCATED_CAPTURES = "captures.cut"
 
 
 class AppendOnlyFile:
-    """A file that only grows; `append` collects, `flush` writes. Raises DiskFull."""
+    """A new, buffered, append-only file. Methods raise DiskFull."""
 
-    def __init__(self, path: Path, head: bytes = b"", most: int | None = None) -> None:
-        """`most`: bytes, past which nothing more is written; the folder's parent then has a file CUT that names this
-        one."""
+    def __init__(self, path: Path, header: bytes = b"", max_bytes: int | None = None) -> None:
+        """Create the file. If it would exceed `max_bytes`, it ends there and is listed in TRUNCATED_CAPTURES."""
         self.path = path
-        self._left = most
-        self.pieces: list[bytes] = [head] if head else []  # not written yet
+        self._remaining = max_bytes
+        self.buffer: list[bytes] = [header] if header else []  # not written yet
         self._size = 0
         self._full = False
         try:
-            os.close(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o666))  # no link either
+            os.close(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o666))
         except OSError as error:
             if is_disk_full(error):
                 raise DiskFull(f"{path.name}: {error.strerror}") from None
             raise
 
-    def append(self, piece: bytes) -> None:
-        self.pieces.append(piece)
-        self._size += len(piece)
-        if self._size >= PIECE:
+    def append(self, chunk: bytes) -> None:
+        self.buffer.append(chunk)
+        self._size += len(chunk)
+        if self._size >= BUFFER_BYTES:
             self.flush()
 
     def write(self, text: str) -> None:
-        """Append text, for what writes lines to a stream."""
+        """Append text, like a text stream."""
         self.append(text.encode())
 
-    def _again(self) -> int:
-        """The file, opened once more. What took its place meanwhile, a symbolic link to another for instance, is not
-        written."""
+    def _reopen(self) -> int:
+        """Open the file for appending, without following a symbolic link that has replaced it."""
         try:
             return os.open(self.path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o666)
         except OSError as error:
@@ -79,16 +76,16 @@ class AppendOnlyFile:
             raise OSError(errno.ELOOP, "replaced by a symbolic link, which is not followed", str(self.path)) from None
 
     def flush(self) -> None:
-        """Write what was collected. After DiskFull nothing more is ever written."""
-        if self._left is not None:
-            self._cap()
-        data = memoryview(b"".join(self.pieces))
-        self.pieces.clear()
+        """Write the buffer. After DiskFull has been raised once, data is discarded."""
+        if self._remaining is not None:
+            self._enforce_limit()
+        data = memoryview(b"".join(self.buffer))
+        self.buffer.clear()
         self._size = 0
         if self._full or not data:
             return
         try:
-            with open(self._again(), "ab", buffering=0) as file:
+            with open(self._reopen(), "ab", buffering=0) as file:
                 while data:
                     data = data[file.write(data) :]
         except OSError as error:
@@ -97,22 +94,22 @@ class AppendOnlyFile:
             self._full = True
             raise DiskFull(f"{self.path.name}: {error.strerror}") from None
 
-    def _cap(self) -> None:
-        """Leave out the first piece that finds no room, and all later ones: a piece is a whole frame."""
-        assert self._left is not None
-        for k, piece in enumerate(self.pieces):
-            if len(piece) > self._left:
-                del self.pieces[k:]
-                if self._left >= 0:
-                    with open(self.path.parent.parent / CUT, "a") as file:
+    def _enforce_limit(self) -> None:
+        """Drop the first chunk that exceeds the size limit and all later ones, so that no frame is split."""
+        assert self._remaining is not None
+        for k, chunk in enumerate(self.buffer):
+            if len(chunk) > self._remaining:
+                del self.buffer[k:]
+                if self._remaining >= 0:
+                    with open(self.path.parent.parent / TRUNCATED_CAPTURES, "a") as file:
                         file.write(f"{self.path.name}\n")
-                self._left = -1
+                self._remaining = -1
                 return
-            self._left -= len(piece)
+            self._remaining -= len(chunk)
 
 
 def flush_all(files: Iterable[Flushable]) -> None:
-    """Flush all of these; the first DiskFull is raised when every one has had its turn."""
+    """Flush every file, then raise the first DiskFull, if any."""
     full = None
     for file in files:
         try:
@@ -124,7 +121,7 @@ def flush_all(files: Iterable[Flushable]) -> None:
 
 
 def _encoder() -> Callable[[object], str]:
-    """json.dumps with compact separators, its C encoder made once instead of once a call."""
+    """Return a compact json.dumps that reuses its C encoder, for speed."""
     if c_make_encoder is None:
         return json.JSONEncoder(separators=(",", ":"), ensure_ascii=False, check_circular=False).encode
     encode = c_make_encoder(None, _refuse, encode_basestring, None, ":", ",", False, False, False)
@@ -136,7 +133,7 @@ def _refuse(value: object) -> object:
 
 
 class RecordWriter:
-    """The records of one node (or of the world, node -1), kinds as in node/schema/records.toml."""
+    """Writer for the records of one node, or of the world (node -1). See node/schema/records.toml."""
 
     def __init__(self, path: Path, node: int, now: Callable[[], float]) -> None:
         self._file = AppendOnlyFile(path)
@@ -154,7 +151,7 @@ class RecordWriter:
 
 
 def read(path: Path) -> Iterator[dict[str, Any]]:
-    """The records of a file in order; a last line that was torn is left out."""
+    """Yield the records of a file, skipping a truncated last line."""
     with path.open("rb") as file:
         for line in file:
             if line.endswith(b"\n"):

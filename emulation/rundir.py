@@ -1,12 +1,12 @@
-"""The run directory: all that a run leaves behind, in one folder (docs: the run directory).
+"""The run directory: the inputs and outputs of one run.
 
-scenario.toml   resolved, with the seed        world.jsonl      what the world did, the radio's truth
+scenario.toml   resolved, with the seed        world.jsonl      ground truth of hosts and links
 manifest.json   versions, machine, outcome     nodes/N.jsonl    the records of node N
-trace.movements.gz  the movement of all hosts  captures/N.pcap  what node N's radio saw
+trace.movements.gz  the movement of all hosts  captures/N.pcap  the frames at node N
 trace.contacts.gz   in its place, for a contact trace
 publications.csv    the log as replayed, if the scenario names one
 footprints      the map file of radio.obstacles, if the scenario names one
-parts/*.py      the text of parts from outside the checkout
+parts/*.py      the source of plug-ins
 """
 
 from __future__ import annotations
@@ -24,28 +24,35 @@ from importlib import metadata
 from pathlib import Path
 
 from roamcast.emulation.capture.pcap import Captures, datagrams
-from roamcast.emulation.records import CUT, AppendOnlyFile, DiskFull, RecordWriter, flush_all, is_disk_full
+from roamcast.emulation.records import (
+    TRUNCATED_CAPTURES,
+    AppendOnlyFile,
+    DiskFull,
+    RecordWriter,
+    flush_all,
+    is_disk_full,
+)
 from roamcast.node import __version__
 from roamcast.util.checksums import fingerprint, with_checksum
 
-MANIFEST_BYTES = 1 << 14  # reserved when the run starts, so that a full disk cannot hinder the last word
+MANIFEST_BYTES = 1 << 14  # reserved at the start, so that the outcome can be written to a full disk
 MAX_LISTED_CAPTURES = 20
-MOST_NAME = 128  # bytes: file systems take 255
-# what an analysis reads, and the manifest has fingerprints of
-READ_AGAIN = ("scenario.toml", "trace.*.gz", "footprints", "world.jsonl", "nodes/*.jsonl", "captures/*.pcap")
+MAX_NAME_BYTES = 128  # bytes: file systems take 255
+# The inputs of the analysis. The manifest holds their fingerprints.
+FINGERPRINTED = ("scenario.toml", "trace.*.gz", "footprints", "world.jsonl", "nodes/*.jsonl", "captures/*.pcap")
 PACKAGES = ("numpy", "scipy", "cbor2", "trio", "pydantic")
 
 RUNNING, COMPLETE, INTERRUPTED, DISK_FULL, FAILED = "running", "complete", "interrupted", "disk_full", "failed"
 
 
 class RunDirError(Exception):
-    """The run directory cannot be created; str() is one line with the cure."""
+    """The run directory cannot be created. The message is one line and ends with a hint."""
 
 
 def default_path(name: str, seed: int) -> Path:
-    """runs/<name>-s<seed>-<yyyymmdd-hhmmss>, in the current folder, whatever the name is made of."""
-    plain = re.sub(r"[^\w.-]+", "-", name).strip(".-").encode()[:MOST_NAME].decode(errors="ignore") or "run"
-    return Path("runs") / f"{plain}-s{seed}-{datetime.now():%Y%m%d-%H%M%S}"
+    """Return runs/<name>-s<seed>-<yyyymmdd-hhmmss>, with the name made safe for a file system."""
+    slug = re.sub(r"[^\w.-]+", "-", name).strip(".-").encode()[:MAX_NAME_BYTES].decode(errors="ignore") or "run"
+    return Path("runs") / f"{slug}-s{seed}-{datetime.now():%Y%m%d-%H%M%S}"
 
 
 class RunDirectory:
@@ -58,10 +65,9 @@ class RunDirectory:
         *,
         world: str,
         now: Callable[[], float],
-        **more: object,
+        **extra: object,
     ) -> None:
-        """Makes the folder; `more` goes into the
-        manifest. Raises RunDirError when it exists, or cannot be created."""
+        """Create the directory. `notes` and `extra` go into the manifest. Raises RunDirError."""
         try:
             str(path.absolute()).encode()
         except UnicodeEncodeError:
@@ -77,7 +83,7 @@ class RunDirectory:
         except OSError as error:
             if path.exists() or path.is_symlink():
                 raise RunDirError(f"{path}: exists already; choose another with --out, or remove it") from None
-            raise _cannot_be_made(path, error) from None
+            raise _creation_error(path, error) from None
         self.manifest: dict[str, object] = {
             "roamcast": __version__,
             "commit": _commit(Path(__file__).resolve().parent.parent / ".git"),
@@ -85,17 +91,17 @@ class RunDirectory:
             "outcome": RUNNING,
             "reason": None,
             "ended": 0.0,
-            "started": _wall(),
+            "started": _utc_now(),
             "stopped": None,
             "seconds": None,
             "machine": _machine(),
             "packages": _versions(),
             "fidelity": {},
             "notes": [],
-            **more,
+            **extra,
         }
-        self._reserved = MANIFEST_BYTES + (len(json.dumps(more, indent=1)) if more else 0)
-        self._began = time.monotonic()
+        self._reserved = MANIFEST_BYTES + (len(json.dumps(extra, indent=1)) if extra else 0)
+        self._start = time.monotonic()
         try:
             for folder in ("nodes", "captures", "journals"):
                 (path / folder).mkdir()
@@ -103,25 +109,24 @@ class RunDirectory:
             self._write("scenario.toml", scenario_toml.encode())
         except (OSError, DiskFull) as error:
             self.discard()
-            raise _cannot_be_made(path, error) from None
+            raise _creation_error(path, error) from None
 
     def world_records(self) -> Callable[..., None]:
-        """record(kind, **fields) of the world itself."""
+        """Return the world's `record(kind, **fields)` function."""
         return self._records(self.path / "world.jsonl", -1)
 
     def node_records(self, node: int) -> Callable[..., None]:
-        """record(kind, **fields) of one node."""
+        """Return a node's `record(kind, **fields)` function."""
         return self._records(self.path / "nodes" / f"{node}.jsonl", node)
 
-    def captures(self, hosts: int, port: int, epoch: float, most: int | None = None) -> Captures:
-        """The pcap files of all hosts; `epoch` is the wall clock at time 0, `most` the bytes of one file, at which it
-        ends."""
-        captures = Captures(self.path / "captures", hosts, epoch, datagrams(port), most=most)
+    def captures(self, hosts: int, port: int, epoch: float, max_bytes: int | None = None) -> Captures:
+        """Create the hosts' pcap files. `epoch` is the Unix time of run time 0, and `max_bytes` limits each file."""
+        captures = Captures(self.path / "captures", hosts, epoch, datagrams(port), max_bytes=max_bytes)
         self._files.append(captures)
         return captures
 
     def journal(self, node: int) -> AppendOnlyFile:
-        """The journal of one node's inputs, all its lives."""
+        """Create the journal of a node's inputs, which spans its restarts."""
         file = AppendOnlyFile(self.path / "journals" / f"{node}.journal")
         self._files.append(file)
         return file
@@ -130,17 +135,17 @@ class RunDirectory:
         """Write out all records and captures. Raises DiskFull after trying every file."""
         flush_all(self._files)
 
-    def finish(self, outcome: str, ended: float, reason: str | None = None, **more: object) -> str:
-        """Write out everything and the manifest's last word; returns the outcome, which a full disk changes.
+    def finish(self, outcome: str, ended: float, reason: str | None = None, **extra: object) -> str:
+        """Flush all files and write the final manifest. Return the outcome, which may have become DISK_FULL.
 
-        `ended` is the run's time that was reached, `more` goes into the manifest.
+        `ended` is the run time reached (s), and `extra` goes into the manifest.
         """
         try:
             self.flush()
         except DiskFull as error:
             if outcome != DISK_FULL:
                 outcome, reason = DISK_FULL, str(error)
-        self._tell_cut()
+        self._record_truncation()
         for folder in ("captures", "journals"):
             if not any((self.path / folder).iterdir()):
                 (self.path / folder).rmdir()
@@ -148,25 +153,25 @@ class RunDirectory:
             outcome=outcome,
             reason=reason,
             ended=round(ended, 6),
-            stopped=_wall(),
-            seconds=round(time.monotonic() - self._began, 3),
-            **more,
+            stopped=_utc_now(),
+            seconds=round(time.monotonic() - self._start, 3),
+            **extra,
         )
         try:
-            self._write_manifest(last=True, files=self._fingerprints())
-        except DiskFull:  # no room was reserved for them
-            self._write_manifest(last=True)
+            self._write_manifest(final=True, files=self._fingerprints())
+        except DiskFull:  # the reserved space does not cover fingerprints
+            self._write_manifest(final=True)
         return outcome
 
     def _fingerprints(self) -> dict[str, str | None]:
-        files = (file for pattern in READ_AGAIN for file in sorted(self.path.glob(pattern)))
+        files = (file for pattern in FINGERPRINTED for file in sorted(self.path.glob(pattern)))
         return {file.relative_to(self.path).as_posix(): fingerprint(file) for file in files}
 
-    def _tell_cut(self) -> None:
-        """Say in the manifest which captures reached their cap."""
+    def _record_truncation(self) -> None:
+        """Record in the manifest which captures reached their size limit."""
         try:
-            names = sorted((self.path / CUT).read_text().split(), key=lambda name: (len(name), name))
-            (self.path / CUT).unlink()
+            names = sorted((self.path / TRUNCATED_CAPTURES).read_text().split(), key=lambda name: (len(name), name))
+            (self.path / TRUNCATED_CAPTURES).unlink()
         except OSError:
             return
         shown = ", ".join(names[:MAX_LISTED_CAPTURES]) + (
@@ -181,16 +186,16 @@ class RunDirectory:
         )
 
     def copy(self, file: Path, name: str) -> None:
-        """A file that the scenario names, into the folder. Raises DiskFull."""
+        """Copy an input file into the directory. Raises DiskFull."""
         self._write(name, file.read_bytes())
 
     def keep(self, name: str, content: bytes) -> None:
-        """A file of this content in a folder of the run's. Raises DiskFull."""
+        """Store a file, creating its subfolder if needed. Raises DiskFull."""
         (self.path / name).parent.mkdir(exist_ok=True)
         self._write(name, content)
 
     def discard(self) -> None:
-        """Remove the folder, which this made, with all that is in it."""
+        """Delete the directory and its contents."""
         shutil.rmtree(self.path, ignore_errors=True)
 
     def _records(self, path: Path, node: int) -> Callable[..., None]:
@@ -203,20 +208,23 @@ class RunDirectory:
         file.append(content)
         file.flush()
 
-    def _write_manifest(self, last: bool = False, **more: object) -> None:
-        """In place: the bytes were reserved (as blanks, which JSON allows) while there was room. Only the last is
-        sealed, because killed.py changes an earlier one."""
+    def _write_manifest(self, final: bool = False, **extra: object) -> None:
+        """Overwrite the manifest in place, in space reserved with blanks, so that this works on a full disk.
+
+        Only the final version has a checksum, because the watchdog may edit an earlier one.
+        """
         text = (
-            json.dumps(with_checksum(self.manifest | more) if last else self.manifest | more, indent=1).encode() + b"\n"
+            json.dumps(with_checksum(self.manifest | extra) if final else self.manifest | extra, indent=1).encode()
+            + b"\n"
         )
         path = self.path / "manifest.json"
         try:
             descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, 0o666)
             with open(descriptor, "wb", buffering=0) as file:
                 data = memoryview(text.ljust(self._reserved))
-                while data:  # what fits is written without a complaint
+                while data:  # a nearly full disk gives a short write, not an error
                     data = data[file.write(data) :]
-                if last:
+                if final:
                     os.ftruncate(file.fileno(), len(text))
         except OSError as error:
             if is_disk_full(error):
@@ -224,12 +232,12 @@ class RunDirectory:
             raise
 
 
-def _cannot_be_made(path: Path, error: Exception) -> RunDirError:
-    why = getattr(error, "strerror", None) or error
-    return RunDirError(f"{path}: cannot be created: {why}; choose a folder you may write to with --out")
+def _creation_error(path: Path, error: Exception) -> RunDirError:
+    reason = getattr(error, "strerror", None) or error
+    return RunDirError(f"{path}: cannot be created: {reason}; choose a folder you may write to with --out")
 
 
-def _wall() -> str:
+def _utc_now() -> str:
     return datetime.now(UTC).isoformat(timespec="seconds")
 
 
@@ -244,7 +252,7 @@ def _machine() -> dict[str, object]:
 
 
 def _commit(git: Path) -> str | None:
-    """The commit that a checkout's .git names; None for what is not one (a package, a linked worktree)."""
+    """Return the commit of a .git folder, or None for an installed package or a linked worktree."""
     try:
         head = (git / "HEAD").read_text().strip()
         if not head.startswith("ref: "):
@@ -254,7 +262,7 @@ def _commit(git: Path) -> str | None:
             return _hash((git / name).read_text().strip())
         packed = (line.split() for line in (git / "packed-refs").read_text().splitlines())
         return next((_hash(words[0]) for words in packed if words[1:] == [name]), None)
-    except (OSError, ValueError):  # of UTF-8, too
+    except (OSError, ValueError):  # includes UnicodeDecodeError
         return None
 
 
@@ -263,10 +271,10 @@ def _hash(text: str) -> str | None:
 
 
 def _versions() -> dict[str, str]:
-    found = {}
+    versions = {}
     for name in PACKAGES:
         try:
-            found[name] = metadata.version(name)
+            versions[name] = metadata.version(name)
         except metadata.PackageNotFoundError:
             continue  # a world that does not need it
-    return found
+    return versions

@@ -1,7 +1,6 @@
-"""Runs a scenario in the world it names and leaves a run directory behind.
+"""Run a scenario in its world and write a run directory.
 
-Ctrl-C stops a run in order: what was recorded is kept. So does a full disk. The second Ctrl-C
-does not wait.
+Ctrl-C and a full disk stop a run cleanly and keep its records. A second Ctrl-C aborts at once.
 """
 
 from __future__ import annotations
@@ -41,8 +40,7 @@ LOG = "publications.csv"  # in a run directory: the log that is replayed
 
 
 def check(scenario: Scenario) -> None:
-    """Check what topologies cannot without the node. Raises WorkloadError, and OutsideError for parts from outside that
-    do not fit."""
+    """Run the validation that needs the node package. Raises WorkloadError, or OutsideError for a bad plug-in."""
     trial.check(NodeConfig(**scenario.node.model_dump()))
     validation.check(scenario)
 
@@ -60,13 +58,11 @@ def run(
     say: Say = lambda sentence: None,
     world: World | None = None,
 ) -> Path:
-    """Run a scenario to its end, Ctrl-C or a full disk; returns the run directory.
+    """Run a scenario and return its run directory, whose manifest holds the outcome.
 
-    `manifest.json` there says which of them it was. `progress` hears of every second of the run, `say`
-    what a person should know before a run in real time begins. The records of a run that failed midway are kept,
-    and the manifest says why it failed. Raises WorkloadError, mobility.TraceError and rundir.RunDirError before
-    anything has started, and WorldError for a run that did not even begin. `world` replaces the one that the
-    scenario names, for example to run it in a guest.
+    `progress` is called for each second of the run, and `say` with messages for the user. `world` overrides the
+    scenario's, for example with a guest. Raises WorkloadError, TraceError, RunDirError or WorldError if the run cannot
+    start. A run that fails later keeps its records.
     """
     check(scenario)
     world = world or worlds.named(scenario.run.world)
@@ -82,13 +78,13 @@ def run(
         world=scenario.run.world,
         now=run.now,
         warnings=[asdict(warning) for warning in warnings(scenario)],
-        **_about(scenario, movement),
+        **_movement_manifest(scenario, movement),
     )
     outcome, reason, refused = rundir.FAILED, None, False
-    watch = ExitStack()
+    stack = ExitStack()
     try:
-        watch.enter_context(watchdog.watched(path))
-        _keep_parts(scenario, directory)
+        stack.enter_context(watchdog.watch(path))
+        _archive_plugins(scenario, directory)
         _write_trace(movement, path / trace)
         if scenario.workload.log is not None:
             directory.copy(Path(scenario.workload.log), LOG)
@@ -112,7 +108,7 @@ def run(
         reason = f"{type(error).__name__}: {error}"
         raise
     finally:
-        with watch:
+        with stack:
             truth = {"link_exists": LINK_EXISTS, "looked_every": TRUTH_INTERVAL}
             directory.finish(outcome, run.now(), reason, **run.told(), truth=truth)
         if refused:
@@ -120,43 +116,44 @@ def run(
     return path
 
 
-def _about(scenario: Scenario, movement: mobility.Movement) -> dict[str, object]:
-    """The manifest's entries about the movement, if they apply."""
-    found: dict[str, object] = {}
+def _movement_manifest(scenario: Scenario, movement: mobility.Movement) -> dict[str, object]:
+    """Return the manifest's entries about the movement."""
+    entries: dict[str, object] = {}
     if isinstance(scenario.mobility, Trace):
-        found["trace"] = Path(scenario.mobility.trace).name
+        entries["trace"] = Path(scenario.mobility.trace).name
     if (trace := scenario.trace()) is not None and trace.units:
-        found["trace_units"] = trace.units
+        entries["trace_units"] = trace.units
     if movement.origin is not None:
-        found["origin"] = movement.origin._asdict()
+        entries["origin"] = movement.origin._asdict()
     if never_up := churn(scenario.faults, movement).never_up():
-        found["never_up"] = never_up
-    return found
+        entries["never_up"] = never_up
+    return entries
 
 
-def _keep_parts(scenario: Scenario, directory: RunDirectory) -> None:
-    """What came from outside the checkout: its name and SHA-256 in the manifest, its text in the folder `parts`. Raises
-    DiskFull, and OutsideError for a file that is not what was loaded any more."""
-    found = {f"node.{key}": part for key, part in config.from_outside(scenario.node.model_dump()).items()}
-    given: dict[str, dict[str, object]] = {}  # by key: what only the manifest has
+def _archive_plugins(scenario: Scenario, directory: RunDirectory) -> None:
+    """Store the plug-ins' source and hashes. Raises DiskFull, or OutsideError if a file changed since loading."""
+    loaded = {f"node.{key}": plugin for key, plugin in config.from_outside(scenario.node.model_dump()).items()}
+    extra: dict[str, dict[str, object]] = {}  # further manifest fields, by key
     if isinstance(scenario.mobility, Outside):
-        found["mobility.name"] = plugins.models()[scenario.mobility.name]
-        parameters = json.loads(json.dumps(scenario.mobility.parameters, default=str))  # a date of TOML is none of JSON
-        given["mobility.name"] = {"parameters": parameters}
-    for key, part in found.items():
-        if (code := plugins.code(part)) != part.sha256:
-            given.setdefault(key, {})["code"] = code
-    if found:
-        directory.manifest["parts"] = [{"key": key, **given.get(key, {}), **part.told()} for key, part in found.items()]
-    for part in found.values():
-        name, text = part.file.name, part.text()
-        if any(other.file.name == name and other.sha256 != part.sha256 for other in found.values()):
-            name = f"{part.file.stem}-{part.sha256[:8]}{part.file.suffix}"
+        loaded["mobility.name"] = plugins.models()[scenario.mobility.name]
+        parameters = json.loads(json.dumps(scenario.mobility.parameters, default=str))  # JSON has no dates
+        extra["mobility.name"] = {"parameters": parameters}
+    for key, plugin in loaded.items():
+        if (code := plugins.code(plugin)) != plugin.sha256:
+            extra.setdefault(key, {})["code"] = code
+    if loaded:
+        directory.manifest["parts"] = [
+            {"key": key, **extra.get(key, {}), **plugin.told()} for key, plugin in loaded.items()
+        ]
+    for plugin in loaded.values():
+        name, text = plugin.file.name, plugin.text()
+        if any(other.file.name == name and other.sha256 != plugin.sha256 for other in loaded.values()):
+            name = f"{plugin.file.stem}-{plugin.sha256[:8]}{plugin.file.suffix}"
         directory.keep(f"parts/{name}", text)
 
 
 def _write_trace(movement: mobility.Movement, path: Path) -> None:
-    """The movement that hosts follow, into the run directory. Raises DiskFull."""
+    """Write the hosts' movement into the run directory. Raises DiskFull."""
     try:
         mobility.write(movement.replace(names=list(map(str, range(len(movement))))), path)  # the scenario has the names
     except mobility.TraceError as error:
@@ -168,21 +165,21 @@ def _write_trace(movement: mobility.Movement, path: Path) -> None:
 
 @contextmanager
 def _stop_on_interrupt(run: Run) -> Iterator[None]:
-    """Ctrl-C or SIGTERM sets `run.stopping`, which ends the run in order; a second one does what it always does."""
+    """Make the first SIGINT or SIGTERM set `run.stopping`. A second signal has its default effect."""
     if threading.current_thread() is not threading.main_thread():
         yield
         return
-    usual: dict[int, Callable[..., Any] | signal.Handlers] = {
+    defaults: dict[int, Callable[..., Any] | signal.Handlers] = {
         signal.SIGINT: signal.default_int_handler,
         signal.SIGTERM: signal.SIG_DFL,
     }
 
     def stop(*_: object) -> None:
         run.stopping = True
-        for number, handler in usual.items():
+        for number, handler in defaults.items():
             signal.signal(number, handler)
 
-    before = {number: signal.signal(number, stop) for number in usual}
+    before = {number: signal.signal(number, stop) for number in defaults}
     try:
         yield
     finally:

@@ -1,7 +1,6 @@
-"""Virtual time: a heap of timed actions.
+"""The scheduler interface and its discrete-event implementation.
 
-Actions of one instant run in the order in which they were asked for, so that a run depends on
-nothing but its input.
+Actions that are due at the same time run in the order in which they were scheduled, which keeps runs deterministic.
 """
 
 from __future__ import annotations
@@ -10,55 +9,55 @@ from collections.abc import Callable
 from heapq import heapify, heappop, heappush
 from typing import Protocol
 
-_SWEEP = 4096  # cancelled timers that may lie in the heap whatever its size
+_SWEEP_THRESHOLD = 4096  # cancelled timers below which the heap is never compacted
 
 
 class Scheduler(Protocol):
-    """All times in s since the run started."""
+    """A virtual or real clock that runs actions. Times are in s since the start of the run."""
 
     def now(self) -> float: ...
 
     def call_at(self, time: float, action: Callable[[], None]) -> object:
-        """Run `action` once at `time`, not before what was asked for earlier times."""
+        """Run `action` once at `time`, after all actions scheduled for earlier times."""
 
 
-class Lives(Protocol):
-    """Whose timers do nothing once it is dead."""
+class TimerOwner(Protocol):
+    """An object whose timers fire only while it is alive."""
 
     alive: bool
 
 
 class Clock:
-    """A scheduler whose time jumps from action to action."""
+    """A discrete-event scheduler in virtual time."""
 
     def __init__(self) -> None:
         self.time = 0.0
         self.stopping = False
         self._heap: list[tuple[float, int, Callable[[], None] | Timer]] = []
-        self._order = 0  # of what was asked for, and how much
-        self._cancelled = 0  # timers in the heap that will do nothing
-        self._swept = 0  # timers taken out of it
+        self._order = 0  # tie-breaker, and count of scheduled actions
+        self._cancelled = 0  # cancelled timers still in the heap
+        self._swept = 0  # cancelled timers removed by `sweep`
 
     @property
     def actions(self) -> int:
-        """How many have come up so far, cancelled ones included."""
+        """The number of actions dequeued so far, including cancelled timers."""
         return self._order - self._swept - len(self._heap)
 
     def now(self) -> float:
         return self.time
 
     def call_at(self, time: float, action: Callable[[], None]) -> None:
-        """Run `action` at `time`, or at once after what is due now when `time` has passed."""
+        """Schedule `action` at `time`. A time in the past means now."""
         self._order = order = self._order + 1
         if time < self.time:
             time = self.time
         heappush(self._heap, (time, order, action))
 
     def due(self) -> float | None:
-        """When the next action is due; None when there is none."""
+        """Return the time of the next action, or None."""
         return self._heap[0][0] if self._heap else None
 
-    def timer(self, owner: Lives, delay: float, action: Callable[[], None]) -> Timer:
+    def timer(self, owner: TimerOwner, delay: float, action: Callable[[], None]) -> Timer:
         """Run `action` in `delay` s if `owner.alive` then; the timer can be cancelled."""
         timer = Timer(self, owner, action)
         self._order = order = self._order + 1
@@ -76,16 +75,16 @@ class Clock:
                 break
             self.time = time
             if isinstance(action, Timer):
-                wanted = action.take()
-                if wanted is not None:
-                    wanted()
+                callback = action.take()
+                if callback is not None:
+                    callback()
             else:
                 action()
         if not self.stopping:
             self.time = until
 
     def sweep(self) -> None:
-        """Take the cancelled timers out, so that they cost no more memory than those that live."""
+        """Remove cancelled timers from the heap, to bound its size."""
         before = len(self._heap)
         self._heap[:] = [item for item in self._heap if type(item[2]) is not Timer or item[2].action is not None]
         heapify(self._heap)
@@ -94,11 +93,11 @@ class Clock:
 
 
 class Timer:
-    """An action that has not run yet; one that was cancelled, or whose owner died, does nothing."""
+    """A cancellable scheduled action."""
 
     __slots__ = ("_clock", "_owner", "action")
 
-    def __init__(self, clock: Clock, owner: Lives, action: Callable[[], None]) -> None:
+    def __init__(self, clock: Clock, owner: TimerOwner, action: Callable[[], None]) -> None:
         self._clock = clock
         self._owner = owner
         self.action: Callable[[], None] | None = action
@@ -108,11 +107,11 @@ class Timer:
             self.action = None
             clock = self._clock
             clock._cancelled += 1
-            if clock._cancelled > _SWEEP and 2 * clock._cancelled > len(clock._heap):
+            if clock._cancelled > _SWEEP_THRESHOLD and 2 * clock._cancelled > len(clock._heap):
                 clock.sweep()
 
     def take(self) -> Callable[[], None] | None:
-        """What is to be done now that the time has come; None if that is nothing."""
+        """Consume the timer and return its action, or None if it was cancelled or its owner is dead."""
         action = self.action
         if action is None:
             self._clock._cancelled -= 1

@@ -19,7 +19,7 @@ WATCHER = 'trap "" HUP INT TERM; read -r line || exec "$@"'  # a logout or pkill
 
 
 @contextmanager
-def watched(run: Path) -> Iterator[None]:
+def watch(run: Path) -> Iterator[None]:
     """Mark the run directory as killed if this process dies inside the context."""
     watcher = subprocess.Popen(
         ["/bin/sh", "-c", WATCHER, "sh", sys.executable, "-I", "-S", __file__, run.absolute()],
@@ -34,7 +34,7 @@ def watched(run: Path) -> Iterator[None]:
         watcher.communicate(b"\n")
 
 
-def mark(run: Path) -> None:
+def mark_killed(run: Path) -> None:
     """Change the outcome `running` to `killed`. Any other manifest, or a missing one, is left alone."""
     with suppress(OSError, ValueError), open(os.open(run / "manifest.json", os.O_RDWR | os.O_NOFOLLOW), "r+b") as file:
         before = file.read()
@@ -50,4 +50,4 @@ def mark(run: Path) -> None:
 
 
 if __name__ == "__main__":
-    mark(Path(sys.argv[1]))
+    mark_killed(Path(sys.argv[1]))

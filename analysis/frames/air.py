@@ -11,6 +11,7 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
+from roamcast.analysis.frames.layers import LOOPBACK, MONITOR, TO_GROUP
 from roamcast.node.schema.air import AROUND, DSSS, DSSS_PREAMBLE, HT_PREAMBLE, OFDM, PREAMBLE, SERVICE_AND_TAIL, SYMBOL
 
 BASE_RATE, DATA_RATE = 6e6, 24e6  # bit/s, of broadcasts and unicasts where neither the capture nor a scenario tells
@@ -18,7 +19,7 @@ BASE_RATE, DATA_RATE = 6e6, 24e6  # bit/s, of broadcasts and unicasts where neit
 
 def to_all(frames: pa.RecordBatch) -> np.ndarray:
     """Which frames are not for one station: broadcasts, and multicasts, which take their place in IPv6."""
-    group = pc.match_substring_regex(frames["target"], "^.[13579bdf]")
+    group = pc.match_substring_regex(frames["target"], f"^(.[13579bdf]|{TO_GROUP})")
     found: np.ndarray = pc.fill_null(group, True).to_numpy(zero_copy_only=False)
     return found
 
@@ -30,9 +31,10 @@ def airtimes(frames: pa.RecordBatch, rates: tuple[float, float], medium: bool = 
     size = _numbers(pc.coalesce(frames["air"], pc.add(wired, AROUND)))
     told, rate = _numbers(frames["airtime"]), np.where(to_all(frames), *rates)
     symbols = np.ceil((SERVICE_AND_TAIL + 8 * size) / (rate * SYMBOL) - 1e-9)
+    off_air = pc.is_in(frames["kind"], pa.array([LOOPBACK, MONITOR])).to_numpy(zero_copy_only=False)
     return np.select(
-        [~np.isnan(told), medium | np.isin(rate, OFDM), np.isin(rate, DSSS)],
-        [told, PREAMBLE + symbols * SYMBOL, DSSS_PREAMBLE + 8 * size / rate],
+        [off_air, ~np.isnan(told), medium | np.isin(rate, OFDM), np.isin(rate, DSSS)],
+        [0.0, told, PREAMBLE + symbols * SYMBOL, DSSS_PREAMBLE + 8 * size / rate],
         HT_PREAMBLE + symbols * SYMBOL,
     )
 

@@ -17,6 +17,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from roamcast.analysis.frames.air import airtimes, to_all
+from roamcast.analysis.frames.layers import COOKED_OUT, TO_HOST
 from roamcast.node import schema
 
 BEACON, HEARD, SEQUENCE, ACK, EXPECTED = "HELLO", "heard", "sequence", "ACK", "expected"
@@ -355,7 +356,8 @@ def _ours(
     host, sender = asked.hosts[capture], frames["sender"].to_numpy()
     own = sender == host if host is not None else np.zeros(len(sender), dtype=bool)
     heard = ~own if asked.of_hosts else np.ones(len(sender), dtype=bool)
-    whole = pc.not_equal(frames["link"], "ethernet")
+    heard &= pc.not_equal(frames["link"], COOKED_OUT).to_numpy(zero_copy_only=False)
+    whole = pc.is_in(frames["link"], pa.array(["radiotap", "802.11"]))
     yield (
         "datagrams",
         _table(
@@ -414,7 +416,8 @@ def _overheard(frames: pa.RecordBatch, own: np.ndarray) -> np.ndarray:
     """Which frames are unicasts to another radio than the one from which the host's `own` frames among them came."""
     direct = own & pc.equal(frames["kind"], "data").to_numpy(zero_copy_only=False)
     stations = frames["station"].filter(pa.array(direct))
-    found: np.ndarray = ~to_all(frames) & ~pc.is_in(frames["target"], stations).to_numpy(zero_copy_only=False)
+    targets = pa.concat_arrays([stations, pa.array([TO_HOST])])
+    found: np.ndarray = ~to_all(frames) & ~pc.is_in(frames["target"], targets).to_numpy(zero_copy_only=False)
     return found & bool(len(stations))
 
 

@@ -1,4 +1,4 @@
-"""What is around a datagram in a captured frame: Ethernet or radiotap and 802.11, then IPv4 or IPv6, and UDP.
+"""What is around a datagram in a captured frame: Ethernet, Linux cooked or radiotap and 802.11, then IP and UDP.
 
 Sources: radiotap.org for the fields of radiotap; IEEE 802.11-2020, section 9.2 for the frames; RFC 791, 8200 and 768.
 Nothing is believed: a length that leads out of the frame is a `fault`, unless the capture kept only a part of the
@@ -11,12 +11,20 @@ import struct
 import zlib
 from collections.abc import Iterator
 from dataclasses import dataclass
-from ipaddress import IPv6Address
+from ipaddress import IPv6Address, ip_address
+from typing import NamedTuple
 
 from roamcast.analysis.frames import modulation
+from roamcast.analysis.frames.reassembly import Reassembler
 
-ETHERNET, IEEE802_11, RADIOTAP = 1, 105, 127
-LINKS = {ETHERNET: "ethernet", IEEE802_11: "802.11", RADIOTAP: "radiotap"}
+ETHERNET, IEEE802_11, RADIOTAP, SLL, SLL2 = 1, 105, 127, 113, 276
+COOKED, COOKED_OUT = "cooked", "cooked outgoing"
+LINKS = {ETHERNET: "ethernet", IEEE802_11: "802.11", RADIOTAP: "radiotap", SLL: COOKED, SLL2: COOKED}
+PACKET_HOST, PACKET_BROADCAST, PACKET_MULTICAST, PACKET_OUTGOING = 0, 1, 2, 4  # packet(7)
+TO_GROUP, TO_HOST, TO_OTHER = "group", "host", "other"  # targets of cooked frames, which lack the address
+LOOPBACK, MONITOR = "loopback", "monitor"  # kinds of cooked frames that take no airtime
+COOKED_KINDS = {772: LOOPBACK, 801: MONITOR, 802: MONITOR, 803: MONITOR, 824: MONITOR}  # by ARPHRD_ type
+IPV6_FRAGMENT = 44
 IPV4, IPV6, VLANS, UDP = 0x0800, 0x86DD, (0x8100, 0x88A8), 17
 QUOTING = (1, 6, 58)  # ICMP, TCP and ICMPv6: a datagram in them is an error's quote, or a part of a file
 ENCRYPTED, RELAYED, PREAMBLE = "encrypted data", "relayed data", "802.11 preamble"  # kinds
@@ -83,6 +91,16 @@ CONTROL = {8: "block ack", 9: "block ack", 10: "ps-poll", 11: "rts", 12: "cts", 
 SHORT_CONTROL = (12, 13)  # they have one address
 
 
+class Fragment(NamedTuple):
+    """An IP fragment of a UDP datagram."""
+
+    addresses: bytes  # source and destination
+    identification: bytes
+    offset: int  # bytes
+    more: bool
+    data: bytes
+
+
 @dataclass(slots=True)
 class Layers:
     """What was found, from the outside inward; None for what the frame does not have."""
@@ -107,7 +125,10 @@ class Layers:
     destination: str | None = None
     ports: tuple[int, int] | None = None
     payload: bytes | None = None  # of UDP
-    unread: bytes = b""  # what may hold UDP in a form that is not read: aggregated frames, fragments, tunnels
+    unread: bytes = b""  # what may hold UDP in a form that is not read: aggregated frames, tunnels
+    outgoing: bool = False  # by the cooked header
+    interface: int | None = None  # the kernel's index, in SLL2
+    fragment: Fragment | None = None
 
     @property
     def rate(self) -> float | None:
@@ -117,16 +138,19 @@ class Layers:
     @property
     def own(self) -> bool:
         """Whether the capturing radio sent it. Its hardware may add checksums afterwards."""
-        return self.failed is not None or self.retries is not None
+        return self.outgoing or self.failed is not None or self.retries is not None
 
 
 class _Short(Exception):
     """A length leads out of the frame, a header is cut, or a checksum is wrong; str() says where."""
 
 
-def read(link: int | None, length: int, data: bytes, checked: bool = False) -> Layers:
+def read(
+    link: int | None, length: int, data: bytes, checked: bool = False, reassembler: Reassembler | None = None
+) -> Layers:
     """The layers of a frame of `length` bytes, of which `data` were kept. `checked`: its file says that it ends in its
-    check sequence; radiotap says that itself."""
+    check sequence; radiotap says that itself. With a `reassembler`, the fragment that completes a UDP datagram
+    carries all of it."""
     found = Layers()
     try:
         if link == RADIOTAP:
@@ -144,8 +168,18 @@ def read(link: int | None, length: int, data: bytes, checked: bool = False) -> L
                 raise _Short("ethernet: its check sequence is wrong")
             found.trailer = FCS_BYTES * checked
             _ethernet(found, length - found.trailer, data)
+        elif link in (SLL, SLL2):
+            _cooked(found, link, length, data)
         else:
-            found.fault = f"link: type {link} is not read; capture Ethernet, radiotap or 802.11"
+            found.fault = f"link: type {link} is not read; capture Ethernet, Linux cooked, radiotap or 802.11"
+        if found.fragment and reassembler:
+            addresses, identification, offset, more, part = found.fragment
+            key = addresses, identification, found.station, found.interface, found.outgoing
+            if udp := reassembler.add(key, offset, more, part):
+                _datagram(found, len(udp), udp)
+                _check_sum(found, addresses, udp)
+            else:
+                found.kind = "ip fragment" if found.kind == "data" else found.kind
     except _Short as error:
         found.fault = found.fault or str(error)
     return found
@@ -334,19 +368,52 @@ def _ethernet(found: Layers, length: int, data: bytes) -> None:
     _network(found, kind, length - at - 2, data[at + 2 :])
 
 
+def _cooked(found: Layers, link: int, length: int, data: bytes) -> None:
+    """Decode a frame of `tcpdump -i any` (tcpdump.org, LINKTYPE_LINUX_SLL and LINKTYPE_LINUX_SLL2)."""
+    at = 16 if link == SLL else 20
+    _need(data, at, "cooked")
+    _need_content(data, "cooked")
+    if link == SLL:
+        direction, hardware, size, address, protocol = struct.unpack_from("!HHH8sH", data)
+    else:
+        protocol, found.interface, hardware, direction, size, address = struct.unpack_from("!H2xIHBB8s", data)
+    found.kind = COOKED_KINDS.get(hardware, "data")
+    found.outgoing = direction == PACKET_OUTGOING
+    found.station = _mac(address[:size]) or None
+    found.target = {PACKET_HOST: TO_HOST, PACKET_BROADCAST: TO_GROUP, PACKET_MULTICAST: TO_GROUP}.get(
+        direction, TO_OTHER
+    )
+    found.trailer = at - 14  # so that airtime is that of the Ethernet frame
+    if found.kind == MONITOR:  # the data interface shows the host's traffic too
+        return
+    while protocol in VLANS:
+        at += 4
+        _need(data, at, "cooked")
+        protocol = int.from_bytes(data[at - 2 : at], "big")
+    _network(found, protocol, length - at, data[at:])
+    # The header does not mark outgoing broadcasts, and the netmask is unknown.
+    if found.outgoing and (to := found.destination) and (to.endswith(".255") or ip_address(to).is_multicast):
+        found.target = TO_GROUP
+
+
 def _network(found: Layers, kind: int, length: int, data: bytes) -> None:
     """`length`: bytes that the packet may have, of which `data` were kept."""
     if kind == IPV4:
         _need(data, 20, "ip")
         _need_content(data[9:], "ip")
         head, whole = 4 * (data[0] & 15), int.from_bytes(data[2:4], "big")
-        protocol, later = data[9], int.from_bytes(data[6:8], "big") & 0x3FFF  # a fragment
+        protocol, addresses, identification = data[9], data[12:20], data[4:6]
+        offset, more = 8 * (int.from_bytes(data[6:8], "big") & 0x1FFF), bool(data[6] & 0x20)
         found.source = f"{data[12]}.{data[13]}.{data[14]}.{data[15]}"
         found.destination = f"{data[16]}.{data[17]}.{data[18]}.{data[19]}"
         good = data[0] >> 4 == 4 and 20 <= head <= whole
     elif kind == IPV6:
         _need(data, 40, "ip")
-        head, whole, protocol, later = 40, 40 + int.from_bytes(data[4:6], "big"), data[6], 0
+        head, whole, protocol, addresses = 40, 40 + int.from_bytes(data[4:6], "big"), data[6], data[8:40]
+        offset, more, identification = 0, False, b""
+        if protocol == IPV6_FRAGMENT and min(whole, len(data)) >= 48:
+            head, protocol, identification = 48, data[40], data[44:48]
+            offset, more = int.from_bytes(data[42:44], "big") & 0xFFF8, bool(data[43] & 1)
         found.source, found.destination = str(IPv6Address(data[8:24])), str(IPv6Address(data[24:40]))
         good = data[0] >> 4 == 6
     else:
@@ -363,10 +430,14 @@ def _network(found: Layers, kind: int, length: int, data: bytes) -> None:
         raise _Short("ip: the checksum of its header is wrong")
     if found.trailer is not None:
         found.trailer += length - whole
-    if protocol == UDP and not later:
+    if protocol == UDP and (offset or more):
+        if len(data) < whole:
+            raise _Short(f"cut: the capture kept {len(data)} of the {whole} bytes of an IP fragment")
+        found.fragment = Fragment(addresses, identification, offset, more, data[head:whole])
+    elif protocol == UDP:
         _datagram(found, whole - head, data[head:whole])
         if not found.own and not found.fault:
-            _check_sum(found, data[12:20] if kind == IPV4 else data[8:40], data[head:whole])
+            _check_sum(found, addresses, data[head:whole])
     elif protocol not in QUOTING:
         found.unread = data[head:whole]
 

@@ -15,6 +15,7 @@ import pyarrow as pa
 from roamcast.analysis.frames import datagrams, layers, modulation
 from roamcast.analysis.frames.capture import packets
 from roamcast.analysis.frames.packet import Packet, Part
+from roamcast.analysis.frames.reassembly import Reassembler
 
 BATCH = 5000  # rows
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "captures.md"
@@ -60,15 +61,25 @@ COLUMNS = (
     Column("length", pa.int64(), "B", "frame length according to the capture"),
     Column("captured", pa.int64(), "B", "how much of the frame was captured"),
     Column(
-        "interface", pa.int64(), "", "number of the capturing interface in a pcapng file, over all sections; 0 in pcap"
+        "interface",
+        pa.int64(),
+        "",
+        "number of the capturing interface in a pcapng file, over all sections; 0 in pcap; "
+        "the kernel's index in cooked v2",
     ),
-    Column("link", pa.string(), "", "`ethernet`, `radiotap`, `802.11`, or the number of another type"),
+    Column(
+        "link",
+        pa.string(),
+        "",
+        "`ethernet`, `radiotap`, `802.11`, `cooked`, `cooked outgoing`, or the number of another type",
+    ),
     Column(
         "kind",
         pa.string(),
         "",
         "`data`; for 802.11 also `encrypted data`, `relayed data` (by an access point or a mesh point), "
-        "`802.11 beacon`, `802.11 ack`, `rts`, `cts`, `probe` and others",
+        "`802.11 beacon`, `802.11 ack`, `rts`, `cts`, `probe` and others; `ip fragment`; in cooked frames also "
+        "`loopback` and `monitor`",
     ),
     Column(
         "signal",
@@ -79,13 +90,19 @@ COLUMNS = (
     Column("rate", pa.float64(), "bit/s", "data rate; null if not recorded"),
     Column("frequency", pa.int64(), "MHz", "channel frequency; null if not recorded"),
     Column("air", pa.int64(), "B", "size of the 802.11 frame, including its check sequence; null for Ethernet"),
-    Column("trailer", pa.int64(), "B", "what follows the packet in an Ethernet frame, such as a check sequence"),
+    Column(
+        "trailer",
+        pa.int64(),
+        "B",
+        "what follows the packet in an Ethernet frame, such as a check sequence; "
+        "plus the extra length of a cooked header",
+    ),
     Column("airtime", pa.float64(), "s", "how long the frame took on the air; null if its rate is not recorded"),
     Column("retry", pa.bool_(), "", "the frame is a retransmission; null for Ethernet"),
     Column("retries", pa.int64(), "", "how often the capturing radio repeated this frame of its own; otherwise null"),
     Column("failed", pa.bool_(), "", "this frame of the capturing radio was never acknowledged; null for other frames"),
     Column("station", pa.string(), "", "the transmitter's Ethernet address; null if the frame has none"),
-    Column("target", pa.string(), "", "the recipient's Ethernet address"),
+    Column("target", pa.string(), "", "the recipient's Ethernet address; in cooked frames `host`, `group` or `other`"),
     Column("cell", pa.string(), "", "the BSSID of an ad hoc data frame; null for other frames"),
     Column("source", pa.string(), "", "IP address"),
     Column("destination", pa.string(), "", "IP address"),
@@ -116,15 +133,15 @@ def batches(part: Part, capture: str) -> Iterator[pa.RecordBatch]:
 
 
 def _rows(part: Part, capture: str) -> Iterator[tuple[Any, ...]]:
-    before = layers.Layers()
+    before, reassembler = layers.Layers(), Reassembler()
     for packet in packets(part):
         head = (capture, packet.offset, packet.size, packet.time, packet.length, len(packet.data))
         if packet.link is None:
             yield (*head, *[None] * (len(COLUMNS) - len(head) - 1), packet.fault)
             continue
-        found = layers.read(packet.link, packet.length or 0, packet.data, packet.checked)
-        link = layers.LINKS.get(packet.link, str(packet.link))
-        yield (*head, packet.interface, link, *_contents(packet, found, before))
+        found = layers.read(packet.link, packet.length or 0, packet.data, packet.checked, reassembler)
+        link = layers.COOKED_OUT if found.outgoing else layers.LINKS.get(packet.link, str(packet.link))
+        yield (*head, found.interface or packet.interface, link, *_contents(packet, found, before))
         before = found
 
 
@@ -194,7 +211,7 @@ def _unread(found: layers.Layers) -> str | None:
     """Why a datagram of ours in this frame is not read, so that it does not pass for other people's traffic."""
     foreign = found.payload if found.ports and datagrams.PORT not in found.ports else None
     if _UDP.search(found.unread or foreign or b""):
-        return "unread: a datagram in an aggregate, fragments or a tunnel, or behind an extension or damaged header"
+        return "unread: a datagram in an aggregate or a tunnel, or behind an extension or damaged header"
     if found.ports and foreign and foreign.startswith(_OURS):
         return f"unread: a datagram on UDP port {found.ports[1]}; only port {datagrams.PORT} is read"
     return None

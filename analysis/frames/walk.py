@@ -21,7 +21,16 @@ import pyarrow.compute as pc
 
 from roamcast.analysis.frames import gaps, job
 from roamcast.analysis.frames.flat import BEACON, HEARD, SEQUENCE, Asked, has
-from roamcast.analysis.frames.layers import ENCRYPTED, PLACEHOLDER, RELAYED, is_placeholder
+from roamcast.analysis.frames.layers import (
+    COOKED,
+    COOKED_OUT,
+    ENCRYPTED,
+    LOOPBACK,
+    MONITOR,
+    PLACEHOLDER,
+    RELAYED,
+    is_placeholder,
+)
 from roamcast.analysis.frames.reached import seconds
 from roamcast.analysis.frames.senders import APART
 from roamcast.analysis.run import some
@@ -214,6 +223,9 @@ def doubts(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
 def _interfaces(name: str, kinds: list[dict[str, Any]]) -> Iterator[str]:
     """Notes on a capture of several interfaces."""
     split = "give each a file of its own (`tshark -Y 'frame.interface_id == 0' -w`)"
+    if any(row["link"] in (COOKED, COOKED_OUT) for row in kinds):
+        split = "keep only the radio's (`tshark -Y 'sll.ifindex == 3' -w`)"
+    kinds = [row for row in kinds if row["kind"] not in (LOOPBACK, MONITOR)]
     if len(ours := {row["interface"] for row in kinds if row["ours"]}) > 1:
         yield f"{name} has datagrams from {len(ours)} interfaces: they count as one receiver; if they are not, {split}"
     if ours and (count := sum(row["frames"] for row in kinds if row["interface"] not in ours)):

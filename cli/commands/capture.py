@@ -1,5 +1,4 @@
-"""`roamcast capture`: what an interface sees, into a pcap file, until Ctrl-C; with --monitor all that its radio
-hears."""
+"""`roamcast capture`: write an interface's traffic to a pcap file."""
 
 from __future__ import annotations
 
@@ -36,19 +35,21 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     import signal
+    import time
     from contextlib import nullcontext
 
     from roamcast.cli.errors import FAILED, UserError
-    from roamcast.emulation.capture.sniffer import Monitor, Sniffer, SnifferError, going_until
+    from roamcast.emulation.capture.sniffer import Monitor, Sniffer, SnifferError
     from roamcast.emulation.records import DiskFull
 
     stop: list[object] = []
-    for sign in (signal.SIGINT, signal.SIGTERM):
-        signal.signal(sign, lambda number, _: stop.append(number))
+    for signum in (signal.SIGINT, signal.SIGTERM):
+        signal.signal(signum, lambda number, _: stop.append(number))
     try:
         with Monitor(args.interface) if args.monitor else nullcontext(args.interface) as name:
             sniffer = Sniffer(name, args.out)
-            sniffer.run(going_until(stop, args.seconds))
+            deadline = time.monotonic() + (args.seconds or float("inf"))
+            sniffer.run(lambda: not stop and time.monotonic() < deadline)
     except SnifferError as error:
         raise UserError(str(error)) from None
     except FileExistsError:
@@ -59,10 +60,10 @@ def run(args: Arguments) -> int:
     except OSError as error:
         raise UserError(f"{args.out}: {error.strerror}; choose another with --out") from None
     times = "once" if sniffer.interruptions == 1 else f"{sniffer.interruptions:,} times"
-    away = (
+    outage = (
         f"; {name} was down or missing {times}, and the capture lacks the frames from that time"
         if sniffer.interruptions
         else ""
     )
-    print(f"{args.out}: {sniffer.frames:,} frames of {name}; {sniffer.dropped:,} dropped by the kernel{away}")
+    print(f"{args.out}: {sniffer.frames:,} frames of {name}; {sniffer.dropped:,} dropped by the kernel{outage}")
     return 0

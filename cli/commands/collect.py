@@ -1,4 +1,4 @@
-"""`roamcast collect`: from the records of field nodes to a run directory that `roamcast analyse` reads."""
+"""`roamcast collect`: merge the logs of field nodes into a run directory."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from roamcast.cli.arguments import add_verbosity
-from roamcast.cli.console import hint, warn
+from roamcast.cli.console import hint
 
 if TYPE_CHECKING:
-    from roamcast.emulation.field.collect import Collected
+    from roamcast.emulation.field.collect import CollectResult
 
 HELP = "merge the records of field nodes into a run directory"
 
@@ -30,7 +30,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "source",
         type=Path,
         nargs="+",
-        help="nodes' record files, or folders that hold them; rotated pieces (NAME.1, ...) next to them are read too",
+        help="nodes' record files, or folders that hold them; rotated segments (NAME.1, ...) are read too",
     )
     parser.add_argument("--out", type=Path, required=True, metavar="DIR", help="run directory to create")
     parser.add_argument(
@@ -59,41 +59,38 @@ def run(args: Arguments) -> int:
 
     try:
         file = None if args.config is None else read(args.config)
-        if file is not None and file.scenario:
-            warn(f"{args.config}: this is a scenario; only its table [node] and its radio's rates count, not [run]")
         config = None if file is None else file.config
         if file is not None and "keys" in file.keys:  # the report must say that the nodes had a group key
             config = replace(file.config, secret=STAND_IN)
-        found = collect(args.source, args.out, config, args.walk)
+        result = collect(args.source, args.out, config, args.walk)
     except (CollectError, RunDirError, SettingsError) as error:
         raise UserError(str(error)) from None
     except DiskFull as error:
         raise UserError(f"{args.out}: the disk is full ({error}); free some space and start again") from None
-    except OSError as error:  # a card that can be read in part, say
+    except OSError as error:  # such as a partly unreadable SD card
         raise UserError(
             f"{error.filename or args.out}: {error.strerror}; copy the records again, and retry with another --out"
         ) from None
-    _tell(found)
+    _print_summary(result)
     return 0
 
 
-def _tell(found: Collected) -> None:
+def _print_summary(result: CollectResult) -> None:
     print(
-        f"{found.path}: {len(found.nodes)} node{'' if len(found.nodes) == 1 else 's'} "
-        f"({', '.join(map(str, found.nodes))}), {found.duration:.1f} s; {found.when}"
+        f"{result.path}: {len(result.nodes)} node{'' if len(result.nodes) == 1 else 's'} "
+        f"({', '.join(map(str, result.nodes))}), {result.duration:.1f} s; {result.period}"
     )
-    for (node, epoch), clock in sorted(found.clocks.items()):
-        print(f"  node {node}, life {epoch}: its clock {_HOW[clock.by].format(wrong=1000 * clock.wrong)}")
-    for sentence in [*found.early, *found.notes]:
-        print(f"  {sentence}")
-    hint(f"roamcast analyse {found.path}")
+    for (node, epoch), clock in sorted(result.clocks.items()):
+        print(f"  node {node}, epoch {epoch}: its clock {_METHODS[clock.method].format(error=1000 * clock.error)}")
+    for warning in [*result.early_ends, *result.notes]:
+        print(f"  {warning}")
+    hint(f"roamcast analyse {result.path}")
 
 
-_HOW = {
+_METHODS = {
     "reference": "is the reference",
-    "machine": "is the same as the reference: they ran on one machine",
-    "datagrams": "is aligned by datagrams, {wrong:.1f} ms off at most",
-    "one way": "is aligned by datagrams that came one way only: it is off by their shortest delay and by its drift",
-    "wall clock": "is aligned by its wall clock, and only as accurate as that clock: it exchanged no datagram with "
-    "the others",
+    "machine": "is the reference machine's",
+    "datagrams": "is aligned by datagrams, {error:.1f} ms off at most",
+    "one way": "is aligned by one-way traffic, and is off by the shortest delay plus drift",
+    "wall clock": "is aligned by its wall clock, because it exchanged no datagram with the others",
 }

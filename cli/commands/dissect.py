@@ -1,11 +1,19 @@
-"""`roamcast dissect`: a capture on the screen, a line a frame, or the dissector that Wireshark and tshark load."""
+"""`roamcast dissect`: print a capture with one line per frame, or write the Wireshark dissector."""
 
 from __future__ import annotations
 
 import argparse
+import sys
+from collections.abc import Iterator
+from datetime import UTC, datetime
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from roamcast.cli.console import info
+
+if TYPE_CHECKING:
+    from roamcast.analysis.frames.packet import Packet
+    from roamcast.analysis.frames.reassembly import Reassembler
 
 HELP = "print a capture, or write the dissector for Wireshark"
 
@@ -16,9 +24,9 @@ class Arguments(argparse.Namespace):
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    what = parser.add_mutually_exclusive_group(required=True)
-    what.add_argument("capture", type=Path, nargs="?", help="capture to print, such as captures/N.pcap of a run")
-    what.add_argument(
+    group = parser.add_mutually_exclusive_group(required=True)
+    group.add_argument("capture", type=Path, nargs="?", help="capture to print, such as captures/N.pcap of a run")
+    group.add_argument(
         "--out",
         type=Path,
         metavar="FILE",
@@ -28,7 +36,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     from roamcast.cli.console import print_lines
-    from roamcast.cli.dissecttext import lines
     from roamcast.cli.errors import UserError
     from roamcast.cli.hosts import whose
     from roamcast.emulation.capture import dissect
@@ -39,14 +46,74 @@ def run(args: Arguments) -> int:
             write_atomic(args.out, dissect.wireshark_lua())
             print(f"{args.out}: written; for example: tshark -X lua_script:{args.out} -r captures/0.pcap")
         elif args.capture is not None:  # one of the two is required
-            if told := whose(args.capture):
-                info(told)
+            if owner := whose(args.capture):
+                info(owner)
             print_lines(lines(args.capture))
     except OSError as error:
-        cure = (
+        hint = (
             "choose another with --out" if args.out is not None else "give captures/N.pcap of a run, or another capture"
         )
-        raise UserError(f"{error.filename}: {error.strerror}; {cure}") from None
+        raise UserError(f"{error.filename}: {error.strerror}; {hint}") from None
     except ValueError as error:
         raise UserError(str(error)) from None
     return 0
+
+
+def lines(path: Path) -> Iterator[str]:
+    """Yield one line per frame: UTC time of day, addresses, messages, and the signal or retries if recorded.
+
+    Raises OSError. Raises ValueError for an empty, truncated or damaged capture, after yielding the readable frames.
+    """
+    from roamcast.analysis.frames import capture, pcapng
+    from roamcast.analysis.frames.reassembly import Reassembler
+
+    part = capture.parts(path, sys.maxsize)[0]
+    if part.form not in ("pcap", "pcapng"):
+        raise ValueError(f"{path}: not a capture; give a pcap file, such as captures/0.pcap of a run")
+    empty, reassembler = True, Reassembler()
+    for packet in capture.packets(part):
+        fault = packet.fault or ""
+        if packet.link is not None:
+            empty = False
+            yield _format_frame(packet, packet.link, reassembler)
+        if fault.startswith(("cut:", "gzip:")):
+            raise ValueError(
+                f"{path}: ends within a frame; the last one shown may be incomplete, and the rest is missing"
+            )
+        if fault.startswith(("dropped:", pcapng.FILTERED, pcapng.UNKNOWN, f"block: {pcapng.MISCOUNTED}")):
+            yield f"({fault})"
+        elif packet.link is None:
+            raise ValueError(f"{path}: damaged here, and the rest is missing; `roamcast frames` reads past damage")
+    if empty:
+        raise ValueError(f"{path}: a capture without frames")
+
+
+def _format_frame(packet: Packet, link: int, reassembler: Reassembler) -> str:
+    from roamcast.analysis.frames import datagrams, layers
+    from roamcast.analysis.frames.table import datagram_of
+    from roamcast.emulation.capture import dissect
+    from roamcast.topologies.errors import one_line
+
+    timestamp = "(no time)"
+    if packet.time is not None:
+        timestamp = datetime.fromtimestamp(packet.time / 10**9, UTC).time().isoformat("microseconds")
+    frame = layers.read(link, packet.length or 0, packet.data, packet.checked, reassembler)
+    # scapy misses datagrams behind some headers of 802.11, and takes one that ICMP quotes for a frame's own
+    datagram = frame.payload and datagrams.PORT in (frame.ports or ()) and dissect.datagram_summary(frame.payload)
+    summary = f"{frame.source} > {frame.destination} {datagram}" if datagram else dissect.summary(link, packet.data)
+    if frame.fragment and not datagram:
+        summary = f"{frame.source} > {frame.destination} UDP fragment at offset {frame.fragment.offset}"
+    line = f"{timestamp} {summary}"
+    if frame.signal is not None:
+        line += f" {frame.signal} dBm"
+    if frame.retries:
+        line += f" (sent {frame.retries + 1} times)"
+    if frame.failed:
+        line += " (not acknowledged)"
+    if packet.fault:
+        line += f" ({packet.fault})"
+    elif len(packet.data) < (packet.length or 0):
+        line += f" (only {len(packet.data)} of {packet.length} bytes were captured)"
+    if fault := frame.fault or datagram_of(frame, packet.fault)[1]:  # scapy validates less than a node
+        line += f" (malformed: {fault})"
+    return one_line(line)

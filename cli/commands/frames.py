@@ -1,4 +1,4 @@
-"""`roamcast frames`: what captures tell without any records, and where they contradict those of their run."""
+"""`roamcast frames`: analyse captures, and compare them with their run's records."""
 
 from __future__ import annotations
 
@@ -35,14 +35,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    """0: done; 2: nothing to read."""
-    from roamcast.analysis import AnalysisError
-    from roamcast.analysis import frames as captured
+    from roamcast.analysis import AnalysisError, frames
     from roamcast.cli.errors import UserError
     from roamcast.node import __version__
 
     try:
-        for text in captured.tell(args.what, __version__, args.out, args.master, info):
+        for text in frames.tell(args.what, __version__, args.out, args.master, info):
             print(text)
     except AnalysisError as error:
         raise UserError(str(error)) from None

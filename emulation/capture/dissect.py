@@ -1,13 +1,7 @@
-"""Reads our datagrams in captures: a scapy layer and a Wireshark dissector, both made from node/schema/.
+"""A scapy layer and a Wireshark dissector for Roamcast datagrams, both generated from node/schema/.
 
-Importing this module binds the layer `Roamcast` to the UDP port of header.toml, so that scapy's own `rdpcap`
-and `sniff` show datagrams message by message; `ROAMCAST[code]` is the packet class of a message. What is no
-datagram of ours stays Raw. The layer believes more than node/wire.py does (it checks no bounds): it is for
-looking.
-
-`wireshark_lua()` is the text of a dissector for Wireshark and tshark (`roamcast dissect --out roamcast.lua`):
-
-    tshark -X lua_script:roamcast.lua -r captures/0.pcap -Y 'roamcast.type == "EVENT"'
+Importing this module binds the layer `Roamcast` to its UDP port, so that `rdpcap` and `sniff` decode messages.
+`ROAMCAST[code]` is a message's packet class. The layer is meant for inspection and checks no bounds.
 """
 
 from __future__ import annotations
@@ -32,7 +26,7 @@ from scapy.fields import (
     StrFixedLenField,
     XStrFixedLenField,
 )
-from scapy.layers import dot11  # noqa: F401  # registers the link types of 802.11
+from scapy.layers import dot11, inet6  # noqa: F401  # importing registers their layers
 from scapy.layers.inet import UDP
 from scapy.packet import Packet, bind_layers
 
@@ -57,41 +51,38 @@ _DEFAULTS = {
 }
 
 
-def _take(data: bytes) -> tuple[Any, bytes]:
-    """The CBOR item at the start of `data`, and what follows it."""
+def _decode_item(data: bytes) -> tuple[Any, bytes]:
+    """Return the first CBOR item in `data` and the remaining bytes."""
     stream = BytesIO(data)
     value = cbor2.CBORDecoder(stream, max_depth=_HEADER.max_depth, allow_indefinite=False).decode()
     return value, data[stream.tell() :]
 
 
-def shown(kind: schema.Type, value: Any) -> str:
-    """A field's value for people, on one line: filters and event attributes as the filter language writes them.
-
-    It came from the air: nothing in it is left for a terminal to obey.
-    """
-    return one_line(_shown(kind, value))
+def format_value(kind: schema.Type, value: Any) -> str:
+    """Format a field's value on one line, with control characters escaped because the input is untrusted."""
+    return one_line(_format_value(kind, value))
 
 
-def _shown(kind: schema.Type, value: Any) -> str:
+def _format_value(kind: schema.Type, value: Any) -> str:
     try:
         if kind.kind == "filter":
             return str(Filter.from_wire(value))
         if kind.kind == "attributes":
-            return ", ".join(f"{name} = {value_text(one)}" for name, one in value.items())
+            return ", ".join(f"{name} = {value_text(item)}" for name, item in value.items())
         if kind.kind == "optional":
-            return "none" if value is None else _shown(kind.items[0], value)
+            return "none" if value is None else _format_value(kind.items[0], value)
         if kind.kind == "list":
-            return "[" + ", ".join(_shown(kind.items[0], one) for one in value) + "]"
+            return "[" + ", ".join(_format_value(kind.items[0], item) for item in value) + "]"
         if kind.kind == "tuple":
             pairs = zip(kind.items, value, strict=True)
-            return "(" + ", ".join(_shown(item, one) for item, one in pairs) + ")"
+            return "(" + ", ".join(_format_value(item_type, item) for item_type, item in pairs) + ")"
     except (FilterError, AttributeError, KeyError, TypeError, ValueError):
-        pass  # not of its type: shown as it is
+        pass  # wrong type: show the raw value
     return value.hex() if isinstance(value, bytes) else str(value)
 
 
-def _free_name(name: str) -> str:
-    """A name that is no attribute of every scapy packet: an event's `payload` is `payload_` there."""
+def _field_name(name: str) -> str:
+    """Avoid clashes with scapy's own attributes: `payload` becomes `payload_`."""
     return f"{name}_" if hasattr(Packet, name) or name == "code" else name
 
 
@@ -102,22 +93,22 @@ class _Value(Field[Any, Any]):
     islist = 1  # scapy would take a list for alternatives, and make a packet for each
 
     def __init__(self, field: schema.Field) -> None:
-        super().__init__(_free_name(field.name), _DEFAULTS.get(field.type.kind, 0))
+        super().__init__(_field_name(field.name), _DEFAULTS.get(field.type.kind, 0))
         self._schema = field
 
     def getfield(self, pkt: Packet, s: bytes) -> tuple[bytes, Any]:
-        value, rest = _take(s)
+        value, rest = _decode_item(s)
         return rest, value
 
     def addfield(self, pkt: Packet, s: bytes, val: Any) -> bytes:
         return s + cbor2.dumps(val)
 
     def i2repr(self, pkt: Packet | None, x: Any) -> str:
-        return f"{shown(self._schema.type, x)} {self._schema.unit}".rstrip()
+        return f"{format_value(self._schema.type, x)} {self._schema.unit}".rstrip()
 
 
 class _Head(Field[int, int]):
-    """The first bytes of a message: the head of its array and its code, which is the value."""
+    """A message's CBOR array header and type code. The field's value is the code."""
 
     __slots__ = ["_code", "_head"]
 
@@ -133,7 +124,7 @@ class _Head(Field[int, int]):
 
 
 class _Count(Field[int | None, int | None]):
-    """The head of the array of messages: how many there are; None counts them."""
+    """The CBOR array header that holds the number of messages. None means computed."""
 
     def getfield(self, pkt: Packet, s: bytes) -> tuple[bytes, int]:
         size = {24: 1, 25: 2}.get(s[0] & 31, 0)
@@ -152,10 +143,10 @@ def _array_head(size: int) -> bytes:
 
 
 class Message(Packet):
-    """What the packet classes of all messages have in common."""
+    """Base class of the generated message classes."""
 
     def extract_padding(self, s: bytes) -> tuple[bytes, bytes]:
-        return b"", s  # the next message follows; nothing is inside but by a field
+        return b"", s  # the rest is the next message, not a payload
 
 
 def _message_class(table: schema.MessageSchema) -> type[Message]:
@@ -164,10 +155,10 @@ def _message_class(table: schema.MessageSchema) -> type[Message]:
         _message_class(table._replace(fields=table.fields[:-1]))
     head = _array_head(len(table.fields) + 1) + cbor2.dumps(table.code)
     fields = [
-        PacketField(_free_name(field.name), None, _message) if field.type.kind == "message" else _Value(field)
+        PacketField(_field_name(field.name), None, _message) if field.type.kind == "message" else _Value(field)
         for field in table.fields
     ]
-    found = type(
+    cls = type(
         f"Roamcast{table.class_name}",
         (Message,),
         {
@@ -177,12 +168,12 @@ def _message_class(table: schema.MessageSchema) -> type[Message]:
             "fields_desc": [_Head(table.code, head), *fields],
         },
     )
-    _BY_HEAD[head] = found
-    return found
+    _BY_HEAD[head] = cls
+    return cls
 
 
 def _class_of(data: bytes) -> type[Packet]:
-    """The class of the message that begins here: by the head of its array and its code, of 2 or 3 bytes."""
+    """Return the class of the message at the start of `data`."""
     return _BY_HEAD.get(data[:2]) or _BY_HEAD.get(data[:3]) or conf.raw_layer
 
 
@@ -224,19 +215,19 @@ class Roamcast(Packet):
     @classmethod
     def dispatch_hook(cls, _pkt: bytes | None = None, *_: Any, **__: Any) -> type[Packet]:
         """Other programs use our port too, and other versions other layouts."""
-        ours = _HEADER.magic + bytes([_HEADER.version])
-        return cls if _pkt is None or _pkt.startswith(ours) else conf.raw_layer
+        prefix = _HEADER.magic + bytes([_HEADER.version])
+        return cls if _pkt is None or _pkt.startswith(prefix) else conf.raw_layer
 
     def mysummary(self) -> str:
-        names = ", ".join(map(_with_inner, self.messages))
+        names = ", ".join(map(_nested_name, self.messages))
         return f"Roamcast {self.sender}.{self.epoch} #{self.counter} {names}"
 
 
-def _with_inner(message: Packet) -> str:
-    """The name of a message, and of the one that it carries: DATA(EVENT)."""
+def _nested_name(message: Packet) -> str:
+    """Return a message's name with that of the message it encapsulates, as in DATA(EVENT)."""
     inner = getattr(message, "message", None)
     name = str(message.name)
-    return f"{name}({_with_inner(inner)})" if isinstance(inner, Message) else name
+    return f"{name}({_nested_name(inner)})" if isinstance(inner, Message) else name
 
 
 bind_layers(UDP, Roamcast, dport=_HEADER.port)
@@ -244,7 +235,7 @@ bind_layers(UDP, Roamcast, sport=_HEADER.port)
 
 
 def summary(link: int, data: bytes) -> str:
-    """A frame of this pcap link type in one line, as scapy names its layers."""
+    """Return scapy's one-line summary of a frame with this pcap link type."""
     try:
         frame = conf.l2types.num2layer[link](data)
     except Exception:  # an unknown link type, or whatever a layer of scapy raises for bytes that it cannot read
@@ -253,19 +244,19 @@ def summary(link: int, data: bytes) -> str:
 
 
 def datagram_summary(payload: bytes) -> str | None:
-    """A payload of UDP in one line; None for what is no datagram of ours, or cannot be read."""
+    """Return a one-line summary of a UDP payload, or None unless it is a Roamcast datagram."""
     try:
-        found = Roamcast(payload)
+        packet = Roamcast(payload)
     except Exception:  # as in `summary`
         return None
-    return found.mysummary() if isinstance(found, Roamcast) else None
+    return packet.mysummary() if isinstance(packet, Roamcast) else None
 
 
 # ---- Wireshark -----------------------------------------------------------------------------------------
 
 
 def wireshark_lua() -> str:
-    """A Wireshark dissector in Lua: the tables of the schema, then dissect.lua, which reads by them."""
+    """Return the Lua source of the dissector, for `tshark -X lua_script:FILE` or Wireshark's plug-in folder."""
     offset, header = 0, []
     for name, form, doc in _HEADER.fields:
         size = int(form[:-1]) if form.endswith("s") else {"B": 1, "H": 2, "I": 4, "Q": 8}[form]

@@ -1,7 +1,4 @@
-"""The header that stands before 802.11 frames in captures: what the radio knew of each (radiotap.org).
-
-A little-endian header of 8 bytes says which fields follow, each aligned to its size.
-"""
+"""Radiotap headers, which carry the rate, channel and signal of captured 802.11 frames (radiotap.org)."""
 
 from __future__ import annotations
 
@@ -11,11 +8,11 @@ RATE, CHANNEL, SIGNAL, TX_FLAGS, RETRIES = 2, 3, 5, 15, 17  # bits of the fields
 OFDM, GHZ_2, GHZ_5 = 0x0040, 0x0080, 0x0100  # flags of a channel
 _HEAD = struct.Struct("<BBHIBxHH")
 _SIGNAL = struct.Struct("<b")
-_OUTCOME = struct.Struct("<HB")  # flags, whose lowest bit means failure; retries
+_TX_STATUS = struct.Struct("<HB")  # flags, whose lowest bit means failure; retries
 
 
 def header(rate: int, frequency: int, signal: int | None = None) -> bytes:
-    """`rate` in bit/s, `frequency` in MHz, `signal` in dBm where the frame was received."""
+    """Return a header with `rate` in bit/s, `frequency` in MHz and, for received frames, `signal` in dBm."""
     if signal is None:
         return _header(rate, frequency, 0, b"")
     return _header(rate, frequency, 1 << SIGNAL, _SIGNAL.pack(max(-128, min(signal, 127))))
@@ -23,7 +20,7 @@ def header(rate: int, frequency: int, signal: int | None = None) -> bytes:
 
 def sent_header(rate: int, frequency: int, retries: int, failed: bool) -> bytes:
     """The header of a frame that the capturing radio sent, with its outcome as Linux reports it to monitors."""
-    return _header(rate, frequency, 1 << TX_FLAGS | 1 << RETRIES, _OUTCOME.pack(failed, min(retries, 255)))
+    return _header(rate, frequency, 1 << TX_FLAGS | 1 << RETRIES, _TX_STATUS.pack(failed, min(retries, 255)))
 
 
 def is_beacon_copy(data: bytes) -> bool:
@@ -35,7 +32,7 @@ def is_beacon_copy(data: bytes) -> bool:
     return fields >> RETRIES == 1 and data[size - 1 : size + 1] == b"\x01\x80"  # its last field, then the frame's type
 
 
-def _header(rate: int, frequency: int, more: int, tail: bytes) -> bytes:
-    fields = 1 << RATE | 1 << CHANNEL | more
+def _header(rate: int, frequency: int, extra_fields: int, tail: bytes) -> bytes:
+    fields = 1 << RATE | 1 << CHANNEL | extra_fields
     flags = OFDM | (GHZ_5 if frequency > 5000 else GHZ_2)
     return _HEAD.pack(0, 0, _HEAD.size + len(tail), fields, rate // 500_000, frequency, flags) + tail

@@ -14,7 +14,7 @@ from roamcast.analysis import run as runs
 from roamcast.analysis.frames import capture, layers, show
 from roamcast.analysis.frames.layers import MORE, RESTART, VENDOR
 from roamcast.analysis.local import Local
-from roamcast.cli import dissecttext
+from roamcast.cli.commands import dissect
 from roamcast.emulation.capture import radiotap
 from roamcast.emulation.radio import airtime
 from tests.analysis import captures as made
@@ -51,7 +51,7 @@ def test_tshark_reads_these_headers_the_same_way(tmp_path):
     fields = ["-eradiotap.dbm_antsignal", "-eradiotap.data_retries", "-eradiotap.txflags"]
     told = subprocess.check_output(["tshark", "-r", tmp_path / "x.pcap", "-Tfields", *fields], text=True)
     assert [line.strip() for line in told.splitlines()] == [*(one[2] for one in HEADERS.values()), "3\t0x0001"]
-    first, *_, last = dissecttext.lines(tmp_path / "x.pcap")
+    first, *_, last = dissect.lines(tmp_path / "x.pcap")
     assert first.endswith(" -60 dBm") and last.endswith(" (sent 4 times) (not acknowledged)")
 
 

@@ -128,7 +128,7 @@ def test_what_is_no_capture_is_a_row_that_says_so(tmp_path, data, why):
 def test_a_tail_of_zeros_and_other_link_types_are_said(tmp_path):
     found = rows(written(tmp_path, made.pcap(frames()) + bytes(100_000)))
     assert len(found) < len(BEATS) + 5 and sum(row["size"] for row in found if row["malformed"]) == 100_000
-    found = rows(written(tmp_path, made.pcap(frames(), link=113)))
+    found = rows(written(tmp_path, made.pcap(frames(), link=147)))
     assert {row["malformed"].partition(":")[0] for row in found} == {"link"} and len(found) == len(BEATS)
 
 

@@ -13,7 +13,7 @@ from roamcast.analysis import analyse
 from roamcast.analysis.run import Rules
 from roamcast.emulation.field.collect import collect
 from roamcast.node.config import NodeConfig
-from tests.system.test_collect import HASH, WALK, WANTED, record, write
+from tests.support.field_logs import HASH, WALK, WANTED, record, write
 
 BORN = {0: 0.0, 1: -5.5, 2: 3.25}  # true time at which each node's clock began; node 1 lives longest
 SECONDS = 40

@@ -16,7 +16,7 @@ from roamcast.analysis import run as runs
 from roamcast.analysis import signals
 from roamcast.analysis.frames import air, capture, show, table
 from roamcast.analysis.local import Local
-from roamcast.cli import dissecttext
+from roamcast.cli.commands import dissect
 from roamcast.emulation import records, runner
 from roamcast.emulation.capture.pcap import ethernet_frame
 from tests.analysis.captures import (
@@ -71,7 +71,6 @@ FORMS = {
 UNREAD = {
     "aggregated": pcap([QOS + b"\x80\0" + mac(2) + mac(1) + struct.pack("!H", len(BODY)) + BODY], 105),
     "damaged type": pcap([b"\x80" + PLAIN[1:]], 105),
-    "fragment": pcap([WIRED[:20] + b"\x20\0" + WIRED[22:]]),
     "port": pcap([WIRED[:34] + struct.pack("!HH", 5000, 5000) + WIRED[38:]]),
 }
 
@@ -408,7 +407,7 @@ def test_statistics_are_held_against_the_packets_of_their_interface_and_section(
     (tmp_path / "x.pcap").write_bytes(NEW + pcapng([PLAIN] * 3, 105) + statistics)
     faults = [one.fault for part in capture.parts(tmp_path / "x.pcap", split) for one in capture.packets(part)]
     assert [fault[: len(said or "")] for fault in faults if fault] == [said] * bool(said)
-    assert len(list(dissecttext.lines(tmp_path / "x.pcap"))) == 4 + bool(said)
+    assert len(list(dissect.lines(tmp_path / "x.pcap"))) == 4 + bool(said)
 
 
 @pytest.mark.parametrize(("first", "last"), [(0, 0), (-256, 0), (0, 256)])

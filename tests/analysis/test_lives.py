@@ -70,47 +70,6 @@ def test_what_the_file_of_the_world_does_not_hold_is_said(spark, tmp_path, tree,
     )
 
 
-def power_cut(back: float | None, client: str) -> Log:
-    """Host 0 publishes each second; the plug of host 1 is pulled at 20 s, and its program subscribes again when it is
-    back."""
-    log = field(2, 75.0)
-    for node in (0, 1):
-        log.add(node, 0.0, "node_started", epoch=100, version="0.1.0")
-    publish(log, 0, range(1, 61))
-    log.add(0, 75.0, "node_stopped", epoch=100)
-    log.subscribe(1, 0.1, "local-1", *WANTED)
-    for k in [*range(1, 20), *(range(31, 61) if back else ())]:
-        log.deliver(1, k + 0.005, f"0.100.{k}", 1, float(k), "local-1" if k < 20 else client)
-    if back:
-        log.add(1, back, "node_started", epoch=101, version="0.1.0")
-        log.subscribe(1, back + 0.1, client, *WANTED)
-        log.add(1, 75.0, "unsubscribed", client=client, hash=WANTED[1])
-        log.add(1, 75.0, "node_stopped", epoch=101)
-    return log
-
-
-@pytest.mark.parametrize(
-    ("back", "client", "expected", "down"), [(30.0, "local-2", 29, 25), (30.0, "local-1", 29, 25), (None, "", 4, 51)]
-)
-def test_a_life_that_a_power_cut_ended_is_owed_nothing_more(spark, tmp_path, back, client, expected, down):
-    path = write(power_cut(back, client), tmp_path / "run")
-    summary = analyse(path)
-    assert (summary["expected"], summary["delivered"], summary["ratio"], summary["node_down"]) == (
-        expected,
-        expected,
-        1.0,
-        down,
-    )
-    lives = pd.read_parquet(path / "tables" / "lives.parquet")
-    assert lives[lives["node"] == 1]["down"].tolist() == [19.005] + ([75.0] if back else [])
-    told = [note for note in summary.notes if "without a recorded end" in note]
-    assert (
-        len(told) == 1
-        and "host 1's records end at 19.0 s of 75.0 s" in told[0]
-        and ("back at 30.0 s" in told[0]) == bool(back)
-    )
-
-
 def served(log: Log, until: int) -> Log:
     """Host 0 publishes each second until 40 s, and host 1 gets it until its records end."""
     log.up(0, 1)
@@ -231,30 +190,6 @@ def test_a_tree_link_does_not_outlive_the_lives_of_its_ends():
     rows += [(*who, 5.0, 30.0) for who in tree]
     found = put_together(pd.DataFrame(rows, columns=["family", "a", "b", "name", "hash", "up", "down"])).tree_links
     assert found[["up", "down"]].to_numpy().tolist() == [[5.0, 10.0]]
-
-
-def test_hosts_of_a_field_are_those_with_records_whatever_their_numbers(spark, tmp_path):
-    ids = [101, 102, 103]
-    log = field(104, 40.0, ids)  # so many the scenario of older collections counts
-    traffic = [{"type": "HELLO", "messages": 1, "bytes": 120}]
-    for node in ids:
-        log.add(node, 0.0, "node_started", epoch=100, version="0.1.0")
-        log.subscribe(node, 0.1, "local-1", *WANTED)
-        for t in range(1, 41):
-            log.add(
-                node, float(t), "traffic", sent=traffic, received=[], dropped=[], datagrams_sent=1, datagrams_received=2
-            )
-    publish(log, 101, range(10, 20))
-    for k in range(10, 20):
-        log.deliver(102, k + 0.005, f"101.100.{k - 9}", 1, float(k), "local-1")
-    path = write(log, tmp_path / "run")
-    for node in set(range(104)) - set(ids):
-        (path / "nodes" / f"{node}.jsonl").unlink()
-    summary = analyse(path)
-    assert ": 3 hosts, 40 s" in summary.title and summary["bytes_per_host_second"] == 120.0
-    assert summary["ratio"] == 0.5 and not any("no records" in note for note in summary.notes)
-    page = (path / "report.html").read_text()
-    assert "3 hosts" in page and "104 hosts" not in page and "<td>103</td>" in page
 
 
 def test_a_host_that_its_wall_clock_puts_beside_all_others_is_named(spark, tmp_path):

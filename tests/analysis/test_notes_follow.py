@@ -23,7 +23,8 @@ from roamcast.analysis.frames import capture, show, store
 from roamcast.analysis.local import Local
 from roamcast.analysis.summary import SAFETY, UNSAFE, Summary
 from roamcast.analysis.tally import Tally
-from roamcast.cli import dissecttext, hosts
+from roamcast.cli import hosts
+from roamcast.cli.commands import dissect
 from roamcast.cli.commands.runs import read_run
 from roamcast.emulation import runner
 from roamcast.emulation.reproduction.points import Tables
@@ -225,7 +226,7 @@ def test_a_capture_without_dbm_says_that(tmp_path):
 def test_dissect_marks_what_a_node_would_refuse(tmp_path):
     frame = test_signals.datagram(7)
     frame[Raw].load += b"\0"
-    [line] = dissecttext.lines(test_signals.capture(tmp_path / "1.pcap", [frame]))
+    [line] = dissect.lines(test_signals.capture(tmp_path / "1.pcap", [frame]))
     assert "(malformed: " in line
 
 

@@ -67,7 +67,7 @@ def damage(file: Path) -> None:
 
 @pytest.mark.parametrize("settled", [-1.0, 60.0])
 def test_a_fingerprint_covers_every_byte(tmp_path, monkeypatch, settled):
-    monkeypatch.setattr(checksums, "SETTLED", settled)
+    monkeypatch.setattr(checksums, "MIN_CACHE_AGE", settled)
     (file := tmp_path / "a").write_bytes(b"1" * 3 * checksums.CHUNK)
     before, changed = checksums.fingerprint(file), file.stat().st_ctime_ns
     while file.stat().st_ctime_ns == changed:

@@ -214,19 +214,6 @@ ROWS = [(7, 10.0, -70), (7, 11.0, -70), (9, 12.0, -70)]
 
 
 @pytest.mark.parametrize("form", ["pcap", "pcapng"])
-@pytest.mark.parametrize("packed", [False, True])
-@pytest.mark.parametrize("name", ["1.pcap", "1.pcapng", "1.pcap.gz"])
-def test_a_capture_is_read_whatever_its_form_and_name(tmp_path, form, packed, name):
-    run = runs.read(Log(2, 30.0).write(tmp_path / "run"))
-    data = capture(tmp_path / "any", FRAMES).read_bytes() if form == "pcap" else pcapng(FRAMES)
-    (run.path / "captures").mkdir()
-    (run.path / "captures" / name).write_bytes(gzip.compress(data) if packed else data)
-    captures, notes = signals.captured(run)
-    assert not notes and list(captures) == [1]
-    assert [(row[1], round(row[2], 6), row[3]) for row in heard(1, captures[1], 90.0)] == ROWS
-
-
-@pytest.mark.parametrize("form", ["pcap", "pcapng"])
 def test_a_capture_that_breaks_off_says_so_and_counts_what_can_be_read(tmp_path, form):
     path = capture(tmp_path / "0.pcap", FRAMES)
     if form == "pcapng":

@@ -17,8 +17,7 @@ from roamcast.analysis.local import Local
 from roamcast.node import schema
 from roamcast.node.schema.bounds import FORMS
 from roamcast.node.schema.words import unknown, words
-from tests.system.test_collect import a_life, record
-from tests.system.test_collect_notes import notes
+from tests.support.field_logs import node_records, notes, record
 
 NODE = Path(__file__).parents[2] / "node"
 # Texts that are no words: names, hashes and sentences. The analysis names an unknown `op`, `setting` or `what` itself.
@@ -84,7 +83,7 @@ def test_both_readers_name_an_unknown_word(kind, field):
 
 
 def test_the_analysis_has_a_note_on_unknown_words(tmp_path):
-    life = a_life(0, None, until=3)
+    life = node_records(0, None, until=3)
     life.insert(-1, record(3, 0, "event_dropped", event="0.100.3", link="0-1.0000000a", reason="overflov"))
     notes(tmp_path, n0=life)
     said = findings(Local(), runs.read(tmp_path / "run")).notes

@@ -14,7 +14,7 @@ from roamcast.analysis.summary import Summary
 from roamcast.cli.console import escape, raw, safe_stdout
 from roamcast.node import wire
 from roamcast.node.ids import Peer
-from tests.emulation.test_dissect import frame
+from tests.emulation.capture.test_dissect import frame
 from tests.node.field_hosts import PATIENCE, own_port, serves, until
 from tests.support.command import ROOT, here, roamcast, start
 

@@ -15,8 +15,7 @@ from roamcast.analysis import ingest, local, signals
 from roamcast.analysis.frames import capture, layers, table
 from roamcast.analysis.frames.pcapng import BYTE_ORDER, FILTERED, SECTION
 from roamcast.analysis.run import Run
-from roamcast.cli import dissecttext
-from roamcast.cli.commands import collect, pub, radio, run
+from roamcast.cli.commands import collect, dissect, pub, radio, run
 from roamcast.cli.errors import UserError
 from roamcast.emulation.studies import measure
 from roamcast.emulation.studies import study as sweep
@@ -172,9 +171,9 @@ def test_the_flags_of_a_frame_count():
 
 @pytest.mark.parametrize("rest", [packet(), b""], ids=["middle", "last"])
 def test_dissect_does_not_take_damage_for_the_end(rest):
-    assert len(list(dissecttext.lines(pcapng(packet() * 2)))) == 2
+    assert len(list(dissect.lines(pcapng(packet() * 2)))) == 2
     with pytest.raises(ValueError, match="is missing"):
-        list(dissecttext.lines(pcapng(packet() + packet()[:-4] + bytes(4) + rest)))
+        list(dissect.lines(pcapng(packet() + packet()[:-4] + bytes(4) + rest)))
 
 
 def test_a_record_with_damaged_text_is_counted_as_malformed():
@@ -198,7 +197,7 @@ def test_a_damaged_epoch_is_not_replaced_by_the_start(epoch):
 
 def test_dissect_adds_the_time_offset_of_each_interface():
     shifted = block(1, struct.pack("<IIHHq", layers.IEEE802_11, 0, 14, 8, 3661))
-    told = dissecttext.lines(pcapng(shifted + packet(first=1) + packet()))
+    told = dissect.lines(pcapng(shifted + packet(first=1) + packet()))
     assert [line[:15] for line in told] == ["01:01:01.000001", "00:00:00.000001"]
 
 
@@ -219,5 +218,5 @@ def test_a_capture_filter_is_listed(wanted):
     option = struct.pack("<HHx", 11, 1 + len(wanted)) + wanted + bytes(-(1 + len(wanted)) % 4)
     blocks = block(1, struct.pack("<II", layers.IEEE802_11, 0) + option) + packet(first=1)
     assert [row["malformed"] for row in rows(blocks)] == [*[FILTERED] * bool(wanted), None]
-    assert len(list(dissecttext.lines(pcapng(blocks)))) == 1 + bool(wanted)
+    assert len(list(dissect.lines(pcapng(blocks)))) == 1 + bool(wanted)
     assert not signals.heard(0, pcapng(blocks), 0.0).damaged

@@ -7,8 +7,7 @@ from collections import Counter
 
 import pytest
 
-from roamcast.emulation.field.collect import lines
-from roamcast.emulation.field.logs import survey
+from roamcast.emulation.field.logs import scan
 from roamcast.node import intake, wire
 from roamcast.node.allowance import STEPS
 from roamcast.node.event import version_of
@@ -25,6 +24,7 @@ from tests.node.radio_world import RadioWorld
 from tests.node.test_aimed import grown, say
 from tests.node.test_aimed_again import hear
 from tests.node.test_logs import BUDGET, kept, taken
+from tests.support.field_logs import lines
 
 DEVICES = 32
 
@@ -216,7 +216,7 @@ def test_a_flood_of_deliveries_does_not_push_out_publications(tmp_path):
         assert taken(card.path) <= BUDGET
     kinds = card.read()
     assert kinds["published"] == 60 and kinds["delivered"] + kinds["records_lost"] == 2400
-    assert kinds["delivered"] > 200 and not survey(card.path, 3).wrong
+    assert kinds["delivered"] > 200 and not scan(card.path, 3).skipped
 
 
 @pytest.mark.usefixtures("quick_disk")

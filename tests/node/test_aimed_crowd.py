@@ -9,9 +9,8 @@ from random import Random
 
 import pytest
 
-from roamcast.emulation.field.collect import lines
-from roamcast.emulation.field.logs import survey
-from roamcast.node import wire
+from roamcast.emulation.field.logs import scan
+from roamcast.node import schema, wire
 from roamcast.node.filters import parse
 from roamcast.node.routing import backlog, crowd, room
 from roamcast.node.routing.forwarding import SubscriptionForwarding
@@ -26,6 +25,7 @@ from tests.node.test_aimed_costly import Card
 from tests.node.test_large_inputs import RECONCILERS
 from tests.node.test_logs import BUDGET, kept, taken
 from tests.node.test_members import history
+from tests.support.field_logs import lines
 
 
 # ---- records ----------------------------------------------------------------------------------------------
@@ -57,8 +57,8 @@ def standing(path) -> set[str]:
 
 
 def is_sound(path) -> bool:
-    found = survey(path, 3)
-    return not (found.wrong or found.missing or found.unknown or found.begun_late)
+    found = scan(path, 3)
+    return not (found.skipped or found.missing_segments or any(schema.faults(record) for _, record in found.records()))
 
 
 @pytest.mark.parametrize(("budget", "links", "own"), [(1_000_000, 240, 0), (BUDGET, 0, 20)])

@@ -11,12 +11,12 @@ from types import SimpleNamespace
 import pytest
 import trio
 
-from roamcast.emulation.field.collect import lines
-from roamcast.emulation.field.logs import survey
+from roamcast.emulation.field.logs import scan
 from roamcast.node.journal import JournaledBroker, replay
 from roamcast.node.shell import logs, thinning
 from roamcast.node.shell.logs import FieldRecords, Journal, pieces
 from tests.node.radio_world import RadioWorld
+from tests.support.field_logs import lines
 
 BUDGET = 80_000  # bytes
 as_root = pytest.mark.skipif(os.geteuid() != 0, reason="mounting a small disk needs root")
@@ -95,7 +95,7 @@ def test_cheap_records_go_before_any_publication_does(tmp_path, monkeypatch):
     found = [json.loads(line) for line in lines(path)]
     kinds = Counter(record["kind"] for record in found)
     assert kinds["published"] == 150 == sum(record.get("other") == 4 for record in found)
-    assert kinds["node_started"] == 1 and not survey(path, 3).wrong
+    assert kinds["node_started"] == 1 and not scan(path, 3).skipped
     thinned = sum(record["records"] for record in found if record["kind"] == "records_thinned")
     assert thinned > 1500 and thinned + kinds["datagram_heard"] == 150 * 16 + 1  # and the neighbor_up
     assert sorted(tmp_path.iterdir()) == sorted([*pieces(path), path])
@@ -183,7 +183,7 @@ def test_a_full_disk_is_said_once_and_what_was_recorded_is_kept(small_disk, caps
     records.append(9.0, "node_stopped", {"epoch": 7})
     records.close()
     found = [json.loads(line) for line in lines(path)]
-    assert not survey(path, 3).lives[0].altered and found[-2:] == [
+    assert not scan(path, 3).incarnations[0].checksum_failures and found[-2:] == [
         {"t": 9.0, "node": 3, "kind": "records_lost", "records": lost},
         {"t": 9.0, "node": 3, "kind": "node_stopped", "epoch": 7},
     ]

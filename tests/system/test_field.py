@@ -17,11 +17,12 @@ from pathlib import Path
 import pytest
 
 from roamcast.emulation.field.clocks.alignment import DATAGRAMS, MACHINE, REFERENCE
-from roamcast.emulation.field.collect import collect, lines
+from roamcast.emulation.field.collect import collect
 from roamcast.node.client import Client
 from roamcast.node.config import NodeConfig
 from roamcast.node.shell.logs import pieces
 from tests.node.field_hosts import Host, as_root, environment, hosts, received
+from tests.support.field_logs import lines
 
 __all__ = ["hosts"]  # a fixture
 
@@ -121,13 +122,15 @@ def test_a_power_cut_costs_the_last_second_and_the_rest_is_analysed(hosts, tmp_p
     cards = [tmp_path / f"card-{device.node}" / f"{device.node}.jsonl" for device in devices]
     assert all(pieces(card) for card in cards)
     shared = collect(cards, tmp_path / "one machine", NodeConfig())
-    assert sorted(clock.by for clock in shared.clocks.values()) == [MACHINE, REFERENCE]
+    assert sorted(clock.method for clock in shared.clocks.values()) == [MACHINE, REFERENCE]
     assert_aligned(shared, cards)
     for piece in (cards[0], *pieces(cards[0])):  # as if it came from another machine
         piece.write_bytes(piece.read_bytes().replace(b'"machine":"', b'"machine":"0'))
-    found = collect(cards, tmp_path / "walk", NodeConfig())
-    assert sorted(clock.by for clock in found.clocks.values()) == [DATAGRAMS, REFERENCE] and found.left_out == 0
-    assert_aligned(found, cards)
+    result = collect(cards, tmp_path / "walk", NodeConfig())
+    assert (
+        sorted(clock.method for clock in result.clocks.values()) == [DATAGRAMS, REFERENCE] and result.skipped_lines == 0
+    )
+    assert_aligned(result, cards)
     assert_analysed(tmp_path / "walk")
     shutil.copytree(tmp_path / "walk", tmp_path / "cut", ignore=shutil.ignore_patterns("tables", "report.html"))
     lose_the_last_seconds(tmp_path / "cut" / "nodes" / "0.jsonl", 2.0)
@@ -156,7 +159,7 @@ def assert_only_the_last_second_is_lost(device: Device, card: Path, gone: float,
     assert gone - (inputs[-1] + wall) <= allowed + 0.5 and all(a <= b for a, b in pairwise(inputs))
 
 
-def assert_aligned(found, cards: list[Path]) -> None:
+def assert_aligned(result, cards: list[Path]) -> None:
     """The two share a wall clock here, which the alignment did not use."""
     begins = {}
     for card in cards:
@@ -164,9 +167,9 @@ def assert_aligned(found, cards: list[Path]) -> None:
             next(r for r in map(json.loads, lines(card)) if r["kind"] == kind) for kind in ("node_started", "clock")
         )
         life = start["node"], start["epoch"]
-        begins[life] = clock["wall"] - clock["t"] - found.clocks[life].offset(clock["t"])
-    wrong = max(clock.wrong for clock in found.clocks.values())
-    assert max(begins.values()) - min(begins.values()) <= wrong + 0.005
+        begins[life] = clock["wall"] - clock["t"] - result.clocks[life].offset(clock["t"])
+    error = max(clock.error for clock in result.clocks.values())
+    assert max(begins.values()) - min(begins.values()) <= error + 0.005
 
 
 def assert_analysed(run: Path) -> None:

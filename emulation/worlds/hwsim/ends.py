@@ -57,7 +57,7 @@ class RadioCaptures:
 
     def __init__(self, folder: Path, hosts: int, power: Power, most: int | None) -> None:
         self._air = Captures(folder, hosts, 0.0, lambda frame: frame.payload, RADIOTAP, most)
-        self._ethernet = Captures(folder, hosts, 0.0, lambda frame: frame.ethernet or b"", most=most)
+        self._ethernet = Captures(folder, hosts, 0.0, lambda frame: frame.ethernet or b"", max_bytes=most)
         self._power = power
         self._trying: set[Frame] = set()  # unicasts whose outcome is open, at most one per radio
 

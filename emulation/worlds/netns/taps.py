@@ -61,7 +61,7 @@ class Taps:
         """No kernel asks what became of a frame."""
 
     def captures(self, folder: Path, most: int | None) -> Captures:
-        return Captures(folder, len(self._ends), 0.0, lambda frame: frame.payload, most=most)
+        return Captures(folder, len(self._ends), 0.0, lambda frame: frame.payload, max_bytes=most)
 
     def dropped(self, host: int, interface: str) -> int:
         return device_drops(interface) - self._unhandled[host]

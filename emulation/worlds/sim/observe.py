@@ -1,8 +1,4 @@
-"""A run in `sim` that leaves nothing behind: whoever asked for it gets every record as it is made.
-
-For sweeps of many runs, where run directories would be written only to be read once. What happens is what
-happens in a run with a directory: the records are the same, in the same order (tests/emulation/test_observe.py).
-"""
+"""Simulate a scenario without a run directory, and pass each record to a listener. Used by sweeps."""
 
 from __future__ import annotations
 
@@ -22,22 +18,23 @@ Listener = Callable[[float, int, str, dict[str, Any]], None]
 
 
 def observe(scenario: Scenario, listener: Listener, involvement: Involvement | None = None) -> None:
-    """Run a scenario (topologies.Scenario) in virtual time; nothing is written, nothing captured.
+    """Run a scenario in virtual time. The records equal those of a run with a directory.
 
-    `involvement` learns which brokers each change of the tree involves. Raises WorkloadError, mobility.TraceError and
-    mobility.TooDense.
+    `involvement` tracks the brokers affected by each tree change. Raises WorkloadError, TraceError or TooDense.
     """
     check(scenario)
     clock = Clock()
     make = Broker if involvement is None else involvement.broker
     with reduced_gc():
-        simulated = ScenarioSimulation(scenario, scenario.movement(), _Told(clock, listener), clock, make_broker=make)
+        simulated = ScenarioSimulation(
+            scenario, scenario.movement(), _ListenerRecorders(clock, listener), clock, make_broker=make
+        )
         clock.run(scenario.run.duration)
         simulated.simulation.flush_records()
 
 
-class _Told:
-    """In place of a run directory."""
+class _ListenerRecorders:
+    """Recorders that forward to a listener."""
 
     def __init__(self, clock: Clock, listener: Listener) -> None:
         self._clock = clock

@@ -1,9 +1,7 @@
-"""The world `sim`: virtual time, one process, deterministic.
+"""The simulated network: one node per host, connected by the medium and driven by virtual time.
 
-A heap of timed actions drives the medium and one broker per host, each behind the Environment
-port. Same scenario, same seed: the same records and captures, byte for byte; nothing here asks
-for the clock, for the order of a set or for the hash of a text. Actions of one instant run in
-the order in which they were asked for.
+The same scenario and seed give byte-identical output, so nothing here may depend on the wall clock, set order or string
+hashes.
 """
 
 from __future__ import annotations
@@ -21,8 +19,8 @@ from roamcast.node.config import NodeConfig
 from roamcast.topologies.schema.radio import LogDistanceRadio, UnitDiskRadio
 
 
-class Port:
-    """node.environment.Environment for one life of one host."""
+class SimEnvironment:
+    """The node.environment.Environment of one incarnation of a node."""
 
     def __init__(self, simulation: Simulation, host: int, epoch: int) -> None:
         self.random = keyed_random.stream(simulation.seed, "node", host, epoch)
@@ -48,7 +46,7 @@ class Port:
 
 
 class Simulation:
-    """The hosts of one run in virtual time. Brokers of hosts that are up: `brokers[host]`, else None."""
+    """The hosts of a run. `brokers[host]` is the running node, or None while the host is down."""
 
     def __init__(
         self,
@@ -65,9 +63,11 @@ class Simulation:
         off: Iterable[int] = (),
         radio_overrides: Mapping[int, float] = {},
     ) -> None:
-        """`recorders[host](kind, **fields)` takes a node's records, `world_record` the world's;
-        `make_broker(host, epoch, config, environment, decode)` begins a life; hosts of
-        `off` have their radios off until they start."""
+        """Set up the hosts without starting them.
+
+        `recorders[host]` and `world_record` take (kind, **fields). `make_broker` takes (host, epoch, config,
+        environment, decode). The radios of the hosts in `off` stay off until those start.
+        """
         self.clock = clock or Clock()
         self.seed = seed
         self.config = config
@@ -77,10 +77,10 @@ class Simulation:
         self._signals = config.make_before_break == "on"  # they cost time, and nothing else uses them
         self._decoded: tuple[bytes, bool, wire.Datagram] | None = None
         self.brokers: list[Broker | None] = [None] * len(movement.names)
-        self._ports: list[Port | None] = [None] * len(movement.names)
+        self._environments: list[SimEnvironment | None] = [None] * len(movement.names)
         self.sources = [host.to_bytes(4, "big") for host in range(len(movement.names))]  # in place of addresses
         self._epochs = [0] * len(movement.names)
-        self.started: list[Callable[[int, Broker], None]] = []  # told of every start of a node
+        self.started: list[Callable[[int, Broker], None]] = []  # called after each start of a node
         self.medium = Medium(
             self.clock,
             movement,
@@ -92,29 +92,29 @@ class Simulation:
             end=end,
             capture=capture,
             off=off,
-            done=self._done if radio.retries else None,  # without retries, a failure blocks nobody
+            done=self._transmission_ended if radio.retries else None,  # without retries, a failure blocks nobody
         )
 
     def start(self, host: int) -> None:
-        """Begin a life of a host's node, with a boot epoch one above the last; no-op when it lives."""
+        """Start a host's node with the next boot epoch, unless it is running."""
         if self.brokers[host] is not None:
             return
         self._epochs[host] += 1
-        port = self._ports[host] = Port(self, host, self._epochs[host])
+        env = self._environments[host] = SimEnvironment(self, host, self._epochs[host])
         self._record("host_up", host=host, epoch=self._epochs[host])
         self.medium.host_up(host)
         self.medium.neighborhood.up(host)  # after a brief absence, its radio has not gone off yet
-        broker = self.brokers[host] = self._make_broker(host, self._epochs[host], self.config, port, self._decode)
+        broker = self.brokers[host] = self._make_broker(host, self._epochs[host], self.config, env, self._decode)
         broker.start()
-        for tell in self.started:
-            tell(host, broker)
+        for callback in self.started:
+            callback(host, broker)
 
     def stop(self, host: int) -> None:
-        """End the life of a host's node in order: its last words go out, then its radio is silent."""
+        """Shut a node down cleanly. Its radio turns off after sending the queued frames."""
         broker = self.brokers[host]
         if broker is not None:
             broker.stop()
-            self._end(host, "stop", self.medium.host_leaves)
+            self._shut_down(host, "stop", self.medium.host_leaves)
 
     def leave(self, host: int) -> None:
         """The host leaves the movement: its node stops cleanly, but is already out of everybody's range."""
@@ -122,35 +122,35 @@ class Simulation:
         self.stop(host)
 
     def crash(self, host: int) -> None:
-        """The host is gone from one instant to the next, without a word."""
+        """Stop a node at once, without notifying its neighbors."""
         if self.brokers[host] is not None:
-            self._end(host, "crash", self.medium.host_down)
+            self._shut_down(host, "crash", self.medium.host_down)
 
     def flush_records(self) -> None:
-        """The run ends here: nodes and medium record what they counted since they did last."""
+        """Record the pending counters of the nodes and the medium at the end of the run."""
         for broker in self.brokers:
             if broker is not None:
                 broker.flush_records()
         self.medium.record_traffic()
 
-    def _end(self, host: int, how: str, switch_off: Callable[[int], None]) -> None:
+    def _shut_down(self, host: int, how: str, switch_off: Callable[[int], None]) -> None:
         self.brokers[host] = None
-        port, self._ports[host] = self._ports[host], None
-        if port is not None:
-            port.alive = False
+        env, self._environments[host] = self._environments[host], None
+        if env is not None:
+            env.alive = False
         self._record("host_down", host=host, how=how)
         switch_off(host)
 
     def _decode(self, datagram: bytes, tagged: bool) -> wire.Datagram:
-        """wire.decode, once however many hear a datagram: they do so one after the other."""
+        """Decode a datagram once for all of its receivers, which are served consecutively."""
         last = self._decoded
         if last is not None and last[0] is datagram and last[1] == tagged:
             return last[2]
-        found = wire.decode(datagram, tagged)
-        self._decoded = datagram, tagged, found
-        return found
+        decoded = wire.decode(datagram, tagged)
+        self._decoded = datagram, tagged, decoded
+        return decoded
 
-    def _done(self, frame: Frame) -> None:
+    def _transmission_ended(self, frame: Frame) -> None:
         if frame.destination is not None and (broker := self.brokers[frame.sender]) is not None:
             broker.unicast_ended(frame.destination, frame.acknowledged)
 

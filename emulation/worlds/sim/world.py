@@ -1,4 +1,4 @@
-"""A run in virtual time: the simulation, its workload and its faults, wired together, and how fast it went."""
+"""The World implementation of `sim`, which connects the simulation to a scenario's workload and faults."""
 
 from __future__ import annotations
 
@@ -29,12 +29,12 @@ from roamcast.topologies.schema.faults import HostFault, LinkFault
 
 EPOCH = 1_767_225_600.0  # 2026-01-01T00:00:00Z: the wall clock of virtual time 0, in captures
 TICK = 1.0  # s between two records of the medium's traffic, and two reports of progress
-FLUSH = 10.0  # s of virtual time after which all records are written out
+FLUSH_INTERVAL = 10.0  # s of virtual time after which all records are written out
 GC_THRESHOLD = 50_000  # allocations between two collections; a run makes few cycles
 
 
 class Recorders(Protocol):
-    """What takes the records of a simulated run: a RunDirectory, or what offers the same."""
+    """The destination of a simulation's records, such as a RunDirectory."""
 
     def world_records(self) -> Callable[..., None]: ...
     def node_records(self, node: int) -> Callable[..., None]: ...
@@ -42,7 +42,7 @@ class Recorders(Protocol):
 
 
 class ScenarioSimulation:
-    """Everything that a run in `sim` is made of, wired together and set to begin at time 0."""
+    """A simulation with the scenario's workload and faults scheduled from time 0."""
 
     def __init__(
         self,
@@ -74,7 +74,9 @@ class ScenarioSimulation:
             make_broker=devices.node_factory(scenario.run.seed, roaming, make_broker),
             off=schedule.late,
         )
-        self._follow(schedule, hosts)  # ahead of the workload: a host publishes as it starts, but not as it stops
+        self._schedule_churn(
+            schedule, hosts
+        )  # ahead of the workload: a host publishes as it starts, but not as it stops
         self.workload = Driver(
             clock,
             scenario.workload,
@@ -90,7 +92,7 @@ class ScenarioSimulation:
         self.simulation.started.append(lambda host, _: corrupter.started(host, clock.time))
         self._tick()
 
-    def _follow(self, schedule: Churn, hosts: int) -> None:
+    def _schedule_churn(self, schedule: Churn, hosts: int) -> None:
         for change in schedule.presence:
             action = self.simulation.start if change.action == "start" else self.simulation.leave
             self._clock.call_at(change.at, partial(action, change.host))
@@ -98,20 +100,20 @@ class ScenarioSimulation:
             if host not in schedule.late:
                 self._clock.call_at(0.0, partial(self.simulation.start, host))
         for fault in schedule.faults:
-            self._clock.call_at(fault.at, partial(self._strike, fault))
+            self._clock.call_at(fault.at, partial(self._apply_fault, fault))
 
-    def _strike(self, fault: HostFault | LinkFault) -> None:
+    def _apply_fault(self, fault: HostFault | LinkFault) -> None:
         if isinstance(fault, HostFault):
             getattr(self.simulation, fault.action)(fault.host)
         else:
             getattr(self.simulation.medium.neighborhood, fault.action)(*fault.link)
 
     def _tick(self) -> None:
-        """Every second of the run: the medium's record, progress; now and then all goes to the disk."""
+        """Record the medium's traffic, report progress, and periodically flush the records."""
         now = self._clock.time
         if now > 0.0:
             self.simulation.medium.record_traffic()
-            if round(now) % FLUSH == 0:
+            if round(now) % FLUSH_INTERVAL == 0:
                 self._recorders.flush()
         if self._progress is not None:
             self._progress(
@@ -121,13 +123,13 @@ class ScenarioSimulation:
 
 
 class SimRun:
-    """emulation.world.Run."""
+    """A simulated run. Implements worlds.base.Run."""
 
     def __init__(self, scenario: Scenario, movement: mobility.Movement, progress: Report | None) -> None:
         self._scenario, self._movement, self._progress = scenario, movement, progress
         self._clock = Clock()
         self._simulated: ScenarioSimulation | None = None
-        self._began = time.perf_counter()
+        self._start = time.perf_counter()
         self.now = self._clock.now
 
     @property
@@ -139,26 +141,26 @@ class SimRun:
         return self._clock.stopping
 
     @stopping.setter
-    def stopping(self, wanted: bool) -> None:
-        self._clock.stopping = wanted
+    def stopping(self, value: bool) -> None:
+        self._clock.stopping = value
 
     def run(self, directory: RunDirectory) -> None:
         try:
             with reduced_gc():
-                self._simulated = self._made(directory)
+                self._simulated = self._build(directory)
                 self._clock.run(self._scenario.run.duration)
                 self._simulated.simulation.flush_records()
         except mobility.TooDense as error:
             raise WorldError(str(error)) from None
 
-    def _made(self, directory: RunDirectory) -> ScenarioSimulation:
+    def _build(self, directory: RunDirectory) -> ScenarioSimulation:
         scenario, hosts = self._scenario, len(self._movement)
         captures = (
             directory.captures(hosts, wire.PORT, EPOCH, scenario.run.capture_most) if scenario.run.capture else None
         )
         make_broker: Callable[..., Broker] = Broker
         if scenario.run.journal:
-            make_broker = _journaling(
+            make_broker = _journaled_factory(
                 {host: directory.journal(host) for host in range(hosts) if host not in scenario.workload.roam}
             )
         return ScenarioSimulation(
@@ -166,29 +168,32 @@ class SimRun:
         )
 
     def told(self) -> dict[str, object]:
-        """Virtual time is never late; what there is to tell is how fast it went."""
-        seconds, made = time.perf_counter() - self._began, self._simulated
+        """Return the manifest's entries for simulation speed and workload counts."""
+        seconds, simulated = time.perf_counter() - self._start, self._simulated
         fidelity = {
             "real_time": False,
             "speed": round(self._clock.time / seconds, 2),
             "run_seconds": round(seconds, 3),
             "actions": self._clock.actions,
-            "receptions": made.simulation.medium.receptions if made else 0,
+            "receptions": simulated.simulation.medium.receptions if simulated else 0,
         }
         return {
             "fidelity": fidelity,
             "epoch": EPOCH,
-            "workload": {"published": made.workload.counts.published, "delivered": made.workload.counts.delivered}
-            if made
+            "workload": {
+                "published": simulated.workload.counts.published,
+                "delivered": simulated.workload.counts.delivered,
+            }
+            if simulated
             else {},
         }
 
 
 class Sim:
-    """emulation.world.World."""
+    """The simulator. Implements worlds.base.World."""
 
     def check(self, scenario: Scenario) -> None:
-        """Any machine can."""
+        """Do nothing: the simulator has no prerequisites."""
 
     def prepare(self, scenario: Scenario, movement: mobility.Movement, progress: Report | None, say: Say) -> SimRun:
         return SimRun(scenario, movement, progress)
@@ -197,13 +202,14 @@ class Sim:
 WORLD = Sim()
 
 
-def _journaling(journals: dict[int, AppendOnlyFile]) -> Callable[..., Broker]:
-    """Makes brokers that write their inputs to their hosts' journals, all lives of a node in one file."""
+def _journaled_factory(journals: dict[int, AppendOnlyFile]) -> Callable[..., Broker]:
+    """Return a factory of brokers that write their inputs to their host's journal."""
     return lambda host, *rest: JournaledBroker(journals[host], host, *rest)
 
 
 @contextmanager
 def reduced_gc() -> Iterator[None]:
+    """Run the garbage collector less often inside the context."""
     before = gc.get_threshold()
     gc.set_threshold(GC_THRESHOLD, *before[1:])
     try:

@@ -1,8 +1,4 @@
-"""The stages of long work and the seconds that each took, told through `logging`: nobody hears of them who does not
-listen.
-
-`roamcast ... -v` listens (cli/progress.py); so can a program of yours: logging.getLogger("roamcast.stages").
-"""
+"""Loggers for the progress and timing of long operations. `roamcast -v` prints the timings."""
 
 from __future__ import annotations
 
@@ -17,7 +13,7 @@ PROGRESS = logging.getLogger("roamcast.progress")  # INFO: how far the work is; 
 
 @contextmanager
 def stage(name: str) -> Iterator[None]:
-    """What is done inside, told with its seconds once it is done; nothing of it when it fails."""
-    began = time.monotonic()
+    """Log the duration of the enclosed block if it succeeds."""
+    start = time.monotonic()
     yield
-    STAGES.info("%s: %.2f s", name, time.monotonic() - began)
+    STAGES.info("%s: %.2f s", name, time.monotonic() - start)

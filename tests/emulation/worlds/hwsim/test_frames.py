@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from scapy.layers.dot11 import RadioTap
 
-from roamcast.cli import dissecttext
+from roamcast.cli.commands import dissect
 from roamcast.emulation import addresses
 from roamcast.emulation.capture import pcap, radiotap
 from roamcast.emulation.capture.pcap import RADIOTAP, Captures
@@ -261,7 +261,7 @@ def test_a_capture_of_radios_is_dissected_with_its_signals(tmp_path):
     captures.note(0, 0.75, radiotap.header(6_000_000, 5180) + body)
     captures.flush()
     assert [data for _, data in pcap.read(tmp_path / "0.air.pcap")][1].endswith(body)
-    heard, sent = dissecttext.lines(tmp_path / "0.air.pcap")
+    heard, sent = dissect.lines(tmp_path / "0.air.pcap")
     assert heard.startswith("00:00:01.500000 ") and "10.0.0.2" in heard and heard.endswith(" -61 dBm")
     assert sent.startswith("00:00:01.750000 ") and not sent.endswith("dBm")
 

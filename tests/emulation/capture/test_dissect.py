@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from scapy.all import ARP, IP, UDP, Ether, Raw, rdpcap, wrpcap, wrpcapng
 
-from roamcast.cli import dissecttext
+from roamcast.cli.commands.dissect import lines as dissect_lines
 from roamcast.emulation.capture import dissect
 from roamcast.emulation.capture.pcap import ETHERNET, file_header
 from roamcast.node import filters, schema, wire
@@ -144,14 +144,14 @@ def test_a_capture_is_told_a_line_a_frame(capture):
     for k, one in enumerate(frames):
         one.time = 1_767_225_600 + 3600 + k / 8  # an hour into a run in `sim`
     wrpcap(str(ours), frames)
-    told = list(dissecttext.lines(ours))
+    told = list(dissect_lines(ours))
     assert told[0] == "01:00:00.000000 10.0.0.1 > 10.255.255.255 Roamcast 17.3 #12 HELLO, DATA(EVENT), ACK, DATA(SUB)"
     assert told[1].startswith("01:00:00.125000 Ether / IP / UDP ") and told[2].startswith(
         "01:00:00.250000 Ether / ARP "
     )
     ours.write_text("a text")
     with pytest.raises(ValueError, match=r"air\.pcap: not a capture; give a pcap file"):
-        list(dissecttext.lines(ours))
+        list(dissect_lines(ours))
 
 
 @pytest.mark.parametrize("packed", [False, True], ids=["plain", "gzip"])
@@ -161,31 +161,31 @@ def test_a_capture_that_ends_within_a_frame_shows_the_others_and_says_so(tmp_pat
     write(str(path), [frame(wire.encode(ME, number, MESSAGES)) for number in range(3)])
     whole = kept(path.read_bytes())
     path.write_bytes(whole)
-    assert [f"#{number} " in told for number, told in enumerate(dissecttext.lines(path))] == [True] * 3
+    assert [f"#{number} " in told for number, told in enumerate(dissect_lines(path))] == [True] * 3
     path.write_bytes(whole[:-40])
     told = []
     with pytest.raises(ValueError, match="ends within a frame"):
-        told.extend(dissecttext.lines(path))
+        told.extend(dissect_lines(path))
     path.write_bytes(kept(b"a text"))
     with pytest.raises(ValueError, match="not a capture"):
-        list(dissecttext.lines(path))
+        list(dissect_lines(path))
 
 
 def test_a_frame_that_was_snapped_or_garbled_says_so(tmp_path):
     whole = captures.ethernet(1, captures.hello(1, 1))
     head = struct.pack("<IIII", 1, 0, 50, len(whole))
     (tmp_path / "snapped").write_bytes(file_header(ETHERNET) + head + whole[:50])
-    [line] = dissecttext.lines(tmp_path / "snapped")
+    [line] = dissect_lines(tmp_path / "snapped")
     assert f"only 50 of {len(whole)} bytes were captured" in line
     (tmp_path / "odd").write_bytes(file_header(ETHERNET) + struct.pack("<IIII", 1, 0, len(whole), 20) + whole)
-    [line] = dissecttext.lines(tmp_path / "odd")
+    [line] = dissect_lines(tmp_path / "odd")
     assert f"says that {len(whole)} bytes of 20 were kept" in line
 
 
 def test_a_capture_without_a_frame_is_told(tmp_path):
     (tmp_path / "air.pcap").write_bytes(file_header(ETHERNET))
     with pytest.raises(ValueError, match="a capture without frames"):
-        list(dissecttext.lines(tmp_path / "air.pcap"))
+        list(dissect_lines(tmp_path / "air.pcap"))
 
 
 def test_the_page_shows_how_scapy_reads_a_capture(tmp_path, monkeypatch, capsys):
@@ -385,7 +385,7 @@ _SNAP = bytes.fromhex("aaaa030000000800")
 
 def line_of(tmp_path: Path, link: int, data: bytes) -> str:
     (tmp_path / "a.pcap").write_bytes(captures.pcap([data], link))
-    [line] = dissecttext.lines(tmp_path / "a.pcap")
+    [line] = dissect_lines(tmp_path / "a.pcap")
     return line.partition(" ")[2]
 
 

@@ -11,7 +11,7 @@ from tests.support.netns import until
 
 DIES = """
 import os, pathlib, runpy, sys
-with runpy.run_path(sys.argv[1])["watched"](pathlib.Path(sys.argv[2])):
+with runpy.run_path(sys.argv[1])["watch"](pathlib.Path(sys.argv[2])):
     os.killpg(0, 9)
 """
 
@@ -27,7 +27,7 @@ def test_a_kill_of_the_whole_process_group_is_recorded(tmp_path):
 
 def test_leaving_in_order_is_not_a_kill(tmp_path):
     (tmp_path / "manifest.json").write_text('{"outcome": "running"}')
-    with pytest.raises(KeyError), watchdog.watched(tmp_path):
+    with pytest.raises(KeyError), watchdog.watch(tmp_path):
         raise KeyError
     assert (tmp_path / "manifest.json").read_text() == '{"outcome": "running"}'
 
@@ -35,5 +35,5 @@ def test_leaving_in_order_is_not_a_kill(tmp_path):
 @pytest.mark.parametrize("text", ['{"outcome": "complete"}', '{"outcome": "runn'])
 def test_a_finished_or_torn_manifest_is_left_alone(tmp_path, text):
     (tmp_path / "manifest.json").write_text(text)
-    watchdog.mark(tmp_path)
+    watchdog.mark_killed(tmp_path)
     assert (tmp_path / "manifest.json").read_text() == text

@@ -1,4 +1,4 @@
-"""A forger sends a counter before its owner does, or again later: the clocks are right, or their bounds say so."""
+"""With replayed or predicted datagrams, clocks stay accurate or their error bounds widen."""
 
 from __future__ import annotations
 
@@ -8,8 +8,7 @@ import random
 import pytest
 
 from roamcast.emulation.field.clocks.alignment import DATAGRAMS, align
-from tests.emulation.test_alignment import Field, a_stroll
-from tests.emulation.test_alignment_doubts import A, B, C, field_of, meet
+from tests.support.clocks import A, B, C, Field, field_of, meet, random_walk
 
 
 def forge(field: Field, a, b, late, span=(0, math.inf), times: int = 1, instead: bool = False) -> None:
@@ -17,7 +16,7 @@ def forge(field: Field, a, b, late, span=(0, math.inf), times: int = 1, instead:
     start, rate = field.clocks[a]
     sent = {counter: at for counter, t in field.lives[a].sent.items() if span[0] <= (at := t / rate + start) < span[1]}
     heard = [one for one in field.lives[b].heard[a] if not (instead and one[0] in sent)]
-    heard += [(n, field.shown(b, at + late() + k / 1000)) for n, at in sent.items() for k in range(times)]
+    heard += [(n, field.local_time(b, at + late() + k / 1000)) for n, at in sent.items() for k in range(times)]
     field.lives[b].heard[a] = sorted(heard, key=lambda one: one[1])
 
 
@@ -26,15 +25,19 @@ def unheard(field: Field, *names, span=(0, math.inf)) -> None:
     for name in names:
         sent = field.lives[name].sent
         for t in range(max(span[0], 20), min(span[1], 900), 10):
-            sent[len(sent) + 1] = field.shown(name, t)
+            sent[len(sent) + 1] = field.local_time(name, t)
 
 
 def worst(field: Field) -> float:
     """The largest error (s), after a check that the bounds cover it and that a large one is in doubt."""
-    found = align(field.lives)
-    errors = field.errors(found.clocks)
-    for name, clock in found.clocks.items():
-        assert errors[name] < 0.05 or found.doubts and not errors[name] > clock.wrong, (name, errors[name], clock.wrong)
+    result = align(field.lives)
+    errors = field.errors(result.clocks)
+    for name, clock in result.clocks.items():
+        assert errors[name] < 0.05 or result.conflicts and not errors[name] > clock.error, (
+            name,
+            errors[name],
+            clock.error,
+        )
     return max(errors.values())
 
 
@@ -53,7 +56,7 @@ def test_predicted_counters_lose_against_a_few_datagrams_that_went_both_ways(a, 
     field = field_of(A, B)
     meet(field, A, B, span=(400, 460))
     unheard(field, a)
-    forge(field, a, b, lambda: -10 - field.dice.uniform(0, scatter))
+    forge(field, a, b, lambda: -10 - field.rng.uniform(0, scatter))
     assert worst(field) < 0.05
 
 
@@ -61,8 +64,8 @@ def test_guesses_in_place_of_the_true_datagrams_lose_against_those_that_agree():
     field = field_of(A, B)
     field.talk(A, B, every=3.0)
     field.talk(B, A, every=20.0)
-    forge(field, A, B, lambda: -field.dice.uniform(5, 60), instead=True)
-    assert worst(field) < 0.05 and align(field.lives).doubts.keys() == {(A, B)}
+    forge(field, A, B, lambda: -field.rng.uniform(5, 60), instead=True)
+    assert worst(field) < 0.05 and align(field.lives).conflicts.keys() == {(A, B)}
 
 
 @pytest.mark.parametrize("shift", [0.3, 20.0])
@@ -74,8 +77,8 @@ def test_a_forged_meeting_that_is_sound_in_itself_widens_the_bound(shift, span):
     forge(field, A, B, lambda: -shift, span)
     forge(field, B, A, lambda: shift, span)
     worst(field)
-    found = align(field.lives)
-    assert found.doubts[A, B] >= shift and not found.clocks[B].wrong < shift
+    result = align(field.lives)
+    assert result.conflicts[A, B] >= shift and not result.clocks[B].error < shift
 
 
 @pytest.mark.parametrize("span", [(20, 200), (700, 900)], ids=["meanwhile", "long after"])
@@ -98,14 +101,14 @@ def test_one_way_alone_cannot_tell_early_from_late():
 
 @pytest.mark.parametrize("seed", range(25))
 def test_whatever_is_forged_beside_a_true_meeting_the_bounds_hold(seed):
-    dice, field = random.Random(seed), field_of(A, B, C)
+    rng, field = random.Random(seed), field_of(A, B, C)
     for pair in ((A, B), (B, C)):
-        meet(field, *pair, span=(start := dice.uniform(20, 700), start + dice.choice((70, 600))))
+        meet(field, *pair, span=(start := rng.uniform(20, 700), start + rng.choice((70, 600))))
     unheard(field, A, B, C)
-    shift, scatter = dice.choice((0.5, 3.0, 100.0)), dice.choice((0.0, 0.2, 10.0))
-    span, (a, b) = (start := dice.uniform(0, 700), start + dice.choice((30, 900))), dice.sample((A, B, C), 2)
-    forge(field, a, b, lambda: -shift - dice.uniform(0, scatter), span, dice.choice((1, 5)), dice.random() < 0.3)
-    if dice.random() < 0.6:
+    shift, scatter = rng.choice((0.5, 3.0, 100.0)), rng.choice((0.0, 0.2, 10.0))
+    span, (a, b) = (start := rng.uniform(0, 700), start + rng.choice((30, 900))), rng.sample((A, B, C), 2)
+    forge(field, a, b, lambda: -shift - rng.uniform(0, scatter), span, rng.choice((1, 5)), rng.random() < 0.3)
+    if rng.random() < 0.6:
         forge(field, b, a, lambda: shift + scatter, span)
     worst(field)
 
@@ -114,9 +117,9 @@ def test_one_wrong_record_among_many_true_ones_costs_no_accuracy():
     field = field_of(A, B)
     meet(field, A, B)
     field.lives[B].heard[A].append((40, field.lives[B].heard[A][39][1] - 30))
-    found = align(field.lives)
-    assert not found.doubts and found.clocks[B].by == DATAGRAMS and found.clocks[B].wrong < 0.05
+    result = align(field.lives)
+    assert not result.conflicts and result.clocks[B].method == DATAGRAMS and result.clocks[B].error < 0.05
 
 
 def test_sound_walks_are_not_in_doubt():
-    assert not any(align(a_stroll(seed)[0]).doubts for seed in range(20))
+    assert not any(align(random_walk(seed)[0]).conflicts for seed in range(20))

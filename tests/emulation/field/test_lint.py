@@ -1,0 +1,211 @@
+"""Warnings about missing logs, missing segments and mismatched settings."""
+
+from __future__ import annotations
+
+import tomllib
+from dataclasses import asdict
+from pathlib import Path
+
+import pytest
+
+from roamcast.analysis import run as runs
+from roamcast.analysis.findings import findings
+from roamcast.analysis.local import Local
+from roamcast.emulation.field.collect import collect
+from roamcast.node.config import NodeConfig
+from roamcast.node.schema.config import shared
+from tests.support.command import here
+from tests.support.field_logs import WALK, node_records, notes, record, reporting, with_traffic, write
+
+
+def test_a_shared_id_is_that_which_the_record_names(tmp_path):
+    life = node_records(0, None)
+    life.insert(2, record(0, 0, "identity_conflict", other=7, epochs=[1, 2]))
+    assert "node 7: node 0 found two running nodes with this id" in notes(tmp_path, n0=life)
+
+
+def test_all_missing_pieces_are_named(tmp_path):
+    (write(tmp_path / "in") / "0.jsonl.1").touch()
+    life = [record(0, 0, "continued", piece=5, carried=0), *node_records(0, None)]
+    assert "segments of 0.jsonl are missing (.2 to .4)" in notes(tmp_path, n0=life)
+
+
+def test_captures_count_from_the_very_start_and_the_nodes_version_is_said(tmp_path):
+    notes(tmp_path, n0=node_records(0, None, wall=WALK + 0.9, until=3))
+    run = runs.read(tmp_path / "run")
+    assert run.began == pytest.approx(WALK + 0.9, abs=1e-3)
+    assert any(note.startswith("the nodes ran version 1;") for note in findings(Local(), run).notes)
+
+
+def test_a_life_that_only_an_event_places_is_named_and_has_no_bound(tmp_path):
+    assert "aligned by events alone" in notes(tmp_path, n0=node_records(0, None), n1=node_records(1, 0))
+    assert [clock["wrong"] for clock in runs.read(tmp_path / "run").manifest["clocks"]] == [0, None]
+
+
+@pytest.mark.parametrize("reason", ["authenticated", "unauthenticated", "key", "forged", "version", "copy", "unproven"])
+def test_the_analysis_names_nodes_that_could_not_read_each_other(tmp_path, reason):
+    life = reporting(0, range(1, 30))
+    life[-1]["dropped"] = [{"reason": reason, "datagrams": 7}]
+    notes(tmp_path, n0=life)
+    output = "\n".join(findings(Local(), runs.read(tmp_path / "run")).notes)
+    assert (f"{reason} (7); unless" in output) == (reason not in ("copy", "unproven"))
+
+
+def set_up(node: int, **values) -> list[dict]:
+    life = node_records(node, 1 - node, until=15)
+    told = [{"key": key, "value": value} for key, value in shared(asdict(NodeConfig(**values))).items()]
+    return [life[0], record(0, node, "settings", shared=told), *life[1:]]
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "said"),
+    [
+        ({}, {"recovery": "push"}, "node.recovery was none at node 0, but push at node 1"),
+        ({}, {"reconcile": "strawman"}, "node.reconcile was timed at node 0, but strawman at node 1"),
+        ({"optimize": "ci"}, {"optimize": "mst"}, "node.optimize was ci at node 0, but mst at node 1"),
+        ({"optimize": "ci"}, {"optimize": "ci", "optimize_filter": 999}, "node.optimize_filter was 768 at node 0"),
+        ({}, {"leader_interval": 9}, "node.leader_interval was 2 at node 0, but 9 at node 1"),
+        ({}, {"leader_interval": 2, "lease": 99, "optimize_filter": 999, "channel_queue": 5000}, ""),
+    ],
+)
+def test_settings_that_nodes_do_not_share_are_named_by_collect_and_the_analysis(tmp_path, first, second, output):
+    lines = notes(tmp_path, n0=set_up(0, **first), n1=set_up(1, **second)).splitlines()
+    for told in (lines, findings(Local(), runs.read(tmp_path / "run")).notes):
+        assert [output in note for note in told if "the same value" in note] == [True] * bool(output)
+
+
+@pytest.mark.parametrize("given", ["mst", "ci", "none"])
+def test_given_settings_are_held_against_the_recorded_ones(tmp_path, given):
+    folder = write(tmp_path / "in", n0=set_up(0, optimize="mst"), n1=set_up(1, optimize="mst"))
+    output = "\n".join(collect([folder], tmp_path / "run", NodeConfig(optimize=given)).notes)
+    assert (f"node.optimize was mst at nodes 0, 1, but --config says {given}" in output) == (given != "mst")
+
+
+def notes_with_config(folder: Path, **files: list[dict | bytes]) -> list[str]:
+    folder.mkdir(exist_ok=True)
+    return collect([write(folder / "in", **files)], folder / "run", NodeConfig()).notes_with_config
+
+
+def with_neighbor(life: list[dict], other: int, epoch: int = 100) -> list[dict]:
+    """With the records of a two-way neighbor that has published nothing."""
+    node = life[0]["node"]
+    met = [
+        record(1.5, node, "neighbor_up", neighbor=other, epoch=epoch),
+        record(9.5, node, "datagram_heard", other=other, epoch=epoch, counter=7),
+    ]
+    return sorted([*life, *met], key=lambda r: r["t"])
+
+
+def test_a_device_that_others_heard_and_whose_card_is_not_here_is_named(tmp_path):
+    output = "heard by nodes 0, 1, but its records of that time are missing; add its log"
+    both = {
+        "n0": with_neighbor(with_traffic(node_records(0, 1)), 2),
+        "n1": with_neighbor(with_traffic(node_records(1, 0)), 2),
+    }
+    assert notes_with_config(tmp_path / "a", **both) == [f"node 2: {output}"]
+    old = notes_with_config(tmp_path / "b", **both, n2=node_records(2, None, epoch=90, wall=1_600_000_000.0))
+    assert f"node 2: {output}" in old  # its file is there, of another day
+    assert not notes_with_config(tmp_path / "c", **both, n2=with_neighbor(with_traffic(node_records(2, None)), 0))
+
+
+def test_a_device_that_was_heard_on_another_walk_alone_is_not_missed(tmp_path):
+    def days(node: int, other: int) -> list[dict]:
+        return with_neighbor(node_records(node, other), 2) + node_records(
+            node, other, epoch=200, wall=1_700_086_400.0, until=300
+        )
+
+    cards = write(tmp_path / "in", n0=days(0, 1), n1=days(1, 0))
+    assert not any("heard by" in note for note in collect([cards], tmp_path / "2", NodeConfig(), 2).notes_with_config)
+    assert any(
+        "node 2: heard by nodes 0, 1" in note
+        for note in collect([cards], tmp_path / "1", NodeConfig(), 1).notes_with_config
+    )
+
+
+def continued(life: list[dict], at: float, piece: int) -> list[dict]:
+    """The last piece of records that were rotated at `at`: it begins with what still stands."""
+    return [
+        record(at, life[0]["node"], "continued", piece=piece, carried=3),
+        *life[:3],
+        *(r for r in life if r["t"] >= at),
+    ]
+
+
+@pytest.mark.parametrize(("piece", "there"), [(2, []), (5, []), (3, [1]), (9_000_000_000_000_000, [1])])
+def test_pieces_that_were_not_copied_are_missed_also_right_before_the_file_itself(tmp_path, piece, there):
+    life = with_traffic(node_records(0, 1))
+    cards = write(tmp_path / "in", n0=continued(life, 30.0, piece), n1=with_traffic(node_records(1, 0)))
+    for number in there:
+        write(tmp_path / "piece", n0=[r for r in life if r["t"] < 15.0])
+        (tmp_path / "piece" / "0.jsonl").rename(cards / f"0.jsonl.{number}")
+    result = collect([cards], tmp_path / "run", NodeConfig()).notes_with_config
+    [note] = result
+    assert note.startswith(f"node 0: segments of 0.jsonl are missing (.{len(there) + 1}") and f".{piece - 1})" in note
+
+
+@pytest.mark.parametrize(
+    ("jump", "until", "told"),
+    [(100.0, 30, True), (1.0, 30, True), (-100.0, 30, False), (0.06, 30, False), (100.0, 60, True)],
+)
+def test_a_wall_clock_that_jumps_ahead_without_datagrams_around_it_may_mean_sleep(tmp_path, jump, until, told):
+    life = [r for r in with_traffic(node_records(0, 1)) if r["kind"] != "delivered" or r["t"] <= until]
+    looks = [record(t, 0, "clock", wall=1_700_000_000.0 + t + (jump if t > 40 else 0.0)) for t in (20.0, 40.0, 50.0)]
+    other = [r for r in with_traffic(node_records(1, 0)) if r["kind"] != "delivered" or r["t"] <= until]
+    result = notes_with_config(tmp_path, n0=sorted([*life, *looks], key=lambda r: r["t"]), n1=other)
+    assert (
+        result
+        == [
+            f"node 0: its wall clock jumped ahead by {jump} s at 50.0 s; if the host slept, "
+            "its times are off by as much"
+        ]
+        * told
+    )
+
+
+def test_a_copy_that_is_named_by_its_date_does_not_make_billions_of_missing_pieces(tmp_path):
+    cards = write(tmp_path / "in", n0=node_records(0, None))
+    for number in (1, 202405011030):
+        (cards / f"0.jsonl.{number}").touch()
+    assert "(.2 to .202405011029)" in "".join(collect([cards], tmp_path / "run", NodeConfig()).notes_with_config)
+
+
+@pytest.mark.parametrize(
+    ("kind", "fields"),
+    [
+        ("session_opened", {"device": 7, "epoch": 100, "turn": 1, "resumed": False, "holders": []}),
+        ("session_away", {"device": 7, "reason": "channel", "events": 3}),
+        ("moved_in", {"broker": 7, "turn": 1, "holders": [], "away": None}),
+        ("session_away", {"device": 70_000, "reason": "channel", "events": 3}),
+    ],
+)
+def test_a_roaming_device_or_its_broker_without_a_file_is_named(tmp_path, kind, fields):
+    left = [record(2.5, 0, "moved_out", broker=7, turn=1, reason="silent", announced=False)] * (kind == "moved_in")
+    life = sorted([*with_traffic(node_records(0, 1)), record(1.5, 0, kind, **fields), *left], key=lambda r: r["t"])
+    both = {"n0": life, "n1": with_traffic(node_records(1, 0))}
+    [note] = notes_with_config(tmp_path / "a", **both)
+    assert "heard by node 0, but its records of that time are missing" in note
+    if 7 in fields.values():
+        assert not notes_with_config(tmp_path / "b", **both, n7=with_traffic(node_records(7, None)))
+
+
+# Each differs from the defaults, and the records show that in its first key.
+
+
+@pytest.mark.parametrize(
+    ("text", "secret"), [("", ""), ('keys = "walk.keys"', "emulated"), ('[node]\nsecret = "pass phrase"', "emulated")]
+)
+def test_the_run_says_whether_the_nodes_had_a_group_key(tmp_path, text, secret):
+    (config := tmp_path / "node.toml").write_text(text)
+    cards = write(tmp_path / "in", n0=with_traffic(node_records(0, 1)), n1=with_traffic(node_records(1, 0)))
+    here("collect", cards, "--out", "run", "--config", config, cwd=tmp_path)
+    assert tomllib.loads((tmp_path / "run" / "scenario.toml").read_text())["node"]["secret"] == secret
+
+
+@pytest.mark.parametrize(("root", "noted"), [(0, True), (2, False)])
+def test_a_walk_without_the_root_of_its_colored_tree_is_noted(tmp_path, root, noted):
+    lives = {f"n{node}": with_traffic(node_records(node, 3 - node)) for node in (1, 2)}
+    for node, life in enumerate(lives.values(), 1):
+        shared = [{"key": "tree", "value": "colored"}, {"key": "root", "value": str(root)}]
+        life.insert(1, {"t": 0, "node": node, "kind": "settings", "shared": shared})
+
+    assert ("node.root was 0, but" in notes(tmp_path, **lives)) == noted

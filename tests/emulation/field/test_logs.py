@@ -1,0 +1,217 @@
+"""Reading field logs: checksums, rotated segments and duplicated lines."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pyarrow.parquet as pq
+import pytest
+import trio
+
+from roamcast.analysis import ingest, portion, remarks
+from roamcast.analysis import run as runs
+from roamcast.analysis.local import Local
+from roamcast.emulation import records
+from roamcast.emulation.field.collect import collect
+from roamcast.emulation.field.logs import scan
+from roamcast.node import schema
+from roamcast.node.config import NodeConfig
+from roamcast.node.exchange.course import FALLBACKS, REFUSALS
+from roamcast.node.schema.copies import FAULTY, ONCE
+from roamcast.node.schema.words import words
+from roamcast.node.shell.logs import FieldRecords, pieces
+from tests.support.field_logs import (
+    WALK,
+    delivery,
+    line_of,
+    node_records,
+    record,
+    reporting,
+    with_records,
+    write,
+    written,
+)
+
+pytestmark = pytest.mark.usefixtures("quick_disk")
+
+
+def write_as_node(
+    path: Path, epoch: int = 100, until: int = 12, budget: int | None = None, crash: bool = False
+) -> None:
+    """Write a life as a node does."""
+    records = FieldRecords(path, 0, budget, None)
+    for one in node_records(0, 1, epoch, until=until)[: -1 if crash else None]:
+        records.append(one.pop("t"), one.pop("kind"), {key: one[key] for key in one if key != "node"})
+        trio.run(records.keep)
+    before = path.read_bytes()
+    records.close()
+    if crash:
+        path.write_bytes(before + b'{"t":13.0,"no')
+
+
+def checksum_failures(path: Path) -> list[object]:
+    return [one for life in scan(path, 0).incarnations for one in life.checksum_failures]
+
+
+@pytest.mark.parametrize("budget", [None, 200_000, 60_000])
+@pytest.mark.parametrize("crash", [False, True])
+def test_what_a_node_wrote_fits(tmp_path, budget, crash):
+    path = tmp_path / "0.jsonl"
+    for epoch in (100, 101, 102):
+        write_as_node(path, epoch, until=101, budget=budget, crash=crash)
+    assert bool(pieces(path)) == (budget is not None) and checksum_failures(path) == []
+    for piece in [*pieces(path), path]:
+        piece.write_bytes(piece.read_bytes().replace(b"\n", b"\r\n"))
+    assert checksum_failures(path) == []
+
+
+DAMAGE = {
+    "lost": lambda lines, k: lines[:k] + lines[k + 1 :],
+    "twice": lambda lines, k: lines[: k + 1] + lines[k:],
+    "changed": lambda lines, k: [*lines[:k], lines[k].replace(b'"t":', b'"t":1'), *lines[k + 1 :]],
+    "swapped": lambda lines, k: [*lines[: k - 1], lines[k], lines[k - 1], *lines[k + 1 :]],
+    "lost with a checksum": lambda lines, k: lines[:k] + lines[k + 8 :],
+}
+
+
+@pytest.mark.parametrize("damage", DAMAGE)
+def test_damage_to_any_line_is_found(tmp_path, damage):
+    path = tmp_path / "0.jsonl"
+    write_as_node(path)
+    lines = path.read_bytes().splitlines(keepends=True)
+    for k in range(1, len(lines) - 8 * (damage == "lost with a checksum")):
+        if b"checksum" not in lines[k]:
+            path.write_bytes(b"".join(DAMAGE[damage](lines, k)))
+            assert checksum_failures(path), lines[k]
+
+
+def notes(path: Path, out: Path) -> list[str]:
+    return [note for note in collect([path], out, NodeConfig()).notes if "checksum" in note]
+
+
+def test_collect_names_the_time_of_the_damage_and_leaves_the_checksums_out(tmp_path):
+    path = tmp_path / "0.jsonl"
+    write_as_node(path)
+    assert notes(path, tmp_path / "sound") == []
+    assert "checksum" not in (tmp_path / "sound" / "nodes" / "0.jsonl").read_text()
+    path.write_text(path.read_text().replace('"1.100.6","hops":1', '"1.100.6","hops":2'))
+    (note,) = notes(path, tmp_path / "changed")
+    assert note.startswith("node 0: checksum mismatch at 7.0 s")
+
+
+UNROTATED = node_records(0, None, until=20)
+STATE, EARLY, MIDDLE, LATE = UNROTATED[:3], UNROTATED[:8], UNROTATED[8:14], UNROTATED[14:]
+
+
+def head(piece: int, before: list[dict], carried: int = 3) -> dict:
+    return record(before[-1]["t"], 0, "continued", piece=piece, carried=carried)
+
+
+SEGMENTS = {"1": EARLY, "2": [head(2, EARLY), *STATE, *MIDDLE], "": [head(3, MIDDLE), *STATE, *LATE]}
+
+
+def collected(folder: Path, pieces: dict[str, list]) -> tuple[str, list[dict]]:
+    for number, lines in sorted(pieces.items(), reverse=True):
+        file = write(folder / "in", n0=lines) / "0.jsonl"
+        file.rename(file.with_name(f"0.jsonl.{number}".rstrip(".")))
+    return "\n".join(collect([folder / "in"], folder / "run", NodeConfig()).notes), written(folder / "run")[0]
+
+
+def test_sound_pieces_get_no_note(tmp_path):
+    assert collected(tmp_path, SEGMENTS) == ("", UNROTATED)
+
+
+@pytest.mark.parametrize(
+    "lines", [[head(2, EARLY, 7), *STATE], [head(2, EARLY), STATE[0], b"\0" * 300 + b"\n"], [head(2, EARLY), STATE[2]]]
+)
+def test_a_head_with_fewer_lines_than_it_says_swallows_no_records(tmp_path, lines):
+    assert collected(tmp_path, SEGMENTS | {"2": [*lines, *MIDDLE]})[1] == UNROTATED
+
+
+def test_concatenated_segments_are_read(tmp_path):
+    assert collected(tmp_path, {"": SEGMENTS["1"] + SEGMENTS["2"] + SEGMENTS[""]}) == ("", UNROTATED)
+
+
+def test_the_known_outcomes_of_an_exchange_are_those_of_the_node():
+    assert set(words()["exchange_ended"]["outcome"]) == {"done", *FALLBACKS, *REFUSALS}
+
+
+JOINED = {"2": [record(5, 0, "joined", first=1, last=2), *EARLY, *MIDDLE], "": SEGMENTS[""]}
+
+
+def test_a_piece_that_a_joined_one_holds_is_left_out_without_a_note(tmp_path):
+    assert collected(tmp_path, JOINED | {"1": EARLY}) == ("", UNROTATED)
+
+
+AGAIN = record(4.5, 0, "duplicate", event="1.100.4", link=None)  # a sound node may write it twice
+LIFE = with_records(
+    node_records(0, None, until=8), *reporting(0, range(1, 9))[2:], delivery(4.2, "1.100.4", 4), AGAIN, AGAIN
+)
+TRAFFIC = next(k for k, one in enumerate(LIFE) if one["kind"] == "traffic")
+COPIED = {
+    "nothing": LIFE,
+    "a report": LIFE[: TRAFFIC + 1] + LIFE[TRAFFIC:],
+    "the start": LIFE[:1] + LIFE,
+    "a block": LIFE[:16] + LIFE[8:],
+    "a block, later": LIFE[:-1] + LIFE[8:16] + LIFE[-1:],
+    "the end": LIFE + LIFE[-5:],
+    "a first try": LIFE[:12] + LIFE,
+    "the file": LIFE + LIFE,
+}
+
+
+def ingested(folder: Path, lines: list[dict], tasks: int, monkeypatch) -> tuple[ingest.Ingest, dict[str, list]]:
+    context = Local()
+    context.defaultParallelism = tasks
+    monkeypatch.setattr(ingest, "LEAST", 1)
+    monkeypatch.setattr(portion, "BLOCK", 1000)
+    folder.mkdir(exist_ok=True)
+    (folder / "0.jsonl").write_bytes(b"".join(map(line_of, lines)))
+    result = ingest.ingest(context, [folder / "0.jsonl"], folder)
+    return result, {path.stem: sorted(pq.read_table(path)["t"].to_pylist()) for path in folder.glob("*.parquet")}
+
+
+@pytest.mark.parametrize("lines", COPIED.values(), ids=COPIED)
+def test_collect_leaves_copies_out_and_counts_them(tmp_path, lines):
+    result, copies = collect([write(tmp_path / "in", n0=lines)], tmp_path / "run"), len(lines) - len(LIFE)
+    assert list(records.read(tmp_path / "run" / "nodes" / "0.jsonl")) == LIFE and result.skipped_lines == copies
+    assert any("left out: duplicate" in note for note in result.notes) == bool(copies)
+
+
+@pytest.mark.parametrize("tasks", [1, 5])
+@pytest.mark.parametrize("lines", COPIED.values(), ids=COPIED)
+def test_the_analysis_leaves_copies_out_and_counts_them(tmp_path, monkeypatch, lines, tasks):
+    result, tables = ingested(tmp_path, lines, tasks, monkeypatch)
+    assert tables == {one["kind"]: [r["t"] for r in LIFE if r["kind"] == one["kind"]] for one in LIFE}
+    assert result.sums["datagrams"]["datagrams_sent"].sum() == 8 and not result.back and not result.doubled
+    assert result.copied == ({} if lines is LIFE else {"0.jsonl": len(lines) - len(LIFE)})
+
+
+@pytest.mark.parametrize("tasks", [1, 2])
+def test_a_copy_is_found_if_a_task_ends_between_the_two(tmp_path, monkeypatch, tasks):
+    result, tables = ingested(tmp_path, [LIFE[TRAFFIC]] * 2, tasks, monkeypatch)
+    assert result.copied == {"0.jsonl": 1} and tables == {"traffic": [1]}
+
+
+def test_two_deliveries_in_one_instant_both_count_and_are_named(tmp_path, monkeypatch):
+    lines = with_records(LIFE, delivery(4.2, "1.100.4", 4), LIFE[TRAFFIC])
+    result, tables = ingested(tmp_path / "in", lines, 1, monkeypatch)
+    collect([tmp_path / "in" / "0.jsonl"], tmp_path / "run")
+    output = "\n".join(remarks.about_logs(runs.read(tmp_path / "run"), result))
+    assert tables["delivered"] == [4.2, 4.2] and "deliveries stand twice at one instant in 0.jsonl (1)" in output
+    assert "as after a bad copy, were left out: 0.jsonl (1)" in output
+
+
+def test_equal_lines_of_two_lives_are_no_copies(tmp_path):
+    lives = node_records(0, None, until=8) + node_records(0, None, epoch=101, until=8)
+    assert not collect([write(tmp_path / "in", n0=lives)], tmp_path / "run").skipped_lines
+
+
+def test_a_second_life_with_the_same_epoch_is_no_copy(tmp_path):
+    lives = node_records(0, None, until=8) + node_records(0, None, wall=WALK + 100, until=8)
+    result = collect([write(tmp_path / "in", n0=lives, n1=node_records(1, None))], tmp_path / "run")
+    assert result.excluded == {(0, 100): "the node started twice with this epoch"}
+
+
+def test_the_kinds_exist():
+    assert schema.records().keys() >= ONCE | FAULTY

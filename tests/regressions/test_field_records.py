@@ -1,0 +1,96 @@
+"""Regression cases 1 to 3: records from the field."""
+
+from __future__ import annotations
+
+import json
+
+import pandas as pd
+import pytest
+
+from roamcast.analysis import analyse
+from roamcast.emulation.field.collect import collect
+from tests.analysis.rundirs import Log
+from tests.analysis.test_lives import WANTED, field, publish, write
+from tests.support import field_logs
+from tests.support.field_logs import WALK, node_records
+
+
+def power_cut(back: float | None, client: str) -> Log:
+    """Host 0 publishes each second; the plug of host 1 is pulled at 20 s, and its program subscribes again when it is
+    back."""
+    log = field(2, 75.0)
+    for node in (0, 1):
+        log.add(node, 0.0, "node_started", epoch=100, version="0.1.0")
+    publish(log, 0, range(1, 61))
+    log.add(0, 75.0, "node_stopped", epoch=100)
+    log.subscribe(1, 0.1, "local-1", *WANTED)
+    for k in [*range(1, 20), *(range(31, 61) if back else ())]:
+        log.deliver(1, k + 0.005, f"0.100.{k}", 1, float(k), "local-1" if k < 20 else client)
+    if back:
+        log.add(1, back, "node_started", epoch=101, version="0.1.0")
+        log.subscribe(1, back + 0.1, client, *WANTED)
+        log.add(1, 75.0, "unsubscribed", client=client, hash=WANTED[1])
+        log.add(1, 75.0, "node_stopped", epoch=101)
+    return log
+
+
+@pytest.mark.parametrize(
+    ("back", "client", "expected", "down"), [(30.0, "local-2", 29, 25), (30.0, "local-1", 29, 25), (None, "", 4, 51)]
+)
+def test_case_01_a_host_is_down_after_a_power_cut(tmp_path, back, client, expected, down):
+    path = write(power_cut(back, client), tmp_path / "run")
+    summary = analyse(path)
+    assert (summary["expected"], summary["delivered"], summary["ratio"], summary["node_down"]) == (
+        expected,
+        expected,
+        1.0,
+        down,
+    )
+    lives = pd.read_parquet(path / "tables" / "lives.parquet")
+    assert lives[lives["node"] == 1]["down"].tolist() == [19.005] + ([75.0] if back else [])
+    notes = [note for note in summary.notes if "without a recorded end" in note]
+    assert (
+        len(notes) == 1
+        and "host 1's records end at 19.0 s of 75.0 s" in notes[0]
+        and ("back at 30.0 s" in notes[0]) == bool(back)
+    )
+
+
+@pytest.mark.parametrize("wall", [12.0, 1_600_000_000.0, 1.9e9])
+def test_case_02_an_isolated_host_with_a_wrong_clock_is_left_out(tmp_path, wall):
+    logs = field_logs.write(
+        tmp_path / "in",
+        n0=node_records(0, 1),
+        n1=node_records(1, 0, wall=WALK + 3),
+        n2=node_records(2, None, wall=wall),
+    )
+    result = collect([logs], tmp_path / "run")
+    manifest = json.loads((result.path / "manifest.json").read_text())
+    assert [(entry["node"], entry["epoch"]) for entry in manifest["left_out"]] == [(2, 100)]
+    assert manifest["notes"][0].startswith("node 2, epoch 100 is left out: it exchanged no datagram")
+    assert result.nodes == manifest["nodes"] == sorted(field_logs.written(result.path)) == [0, 1]
+    assert result.duration == pytest.approx(75.0, abs=0.1)
+
+
+def test_case_03_hosts_are_those_with_records(tmp_path):
+    ids = [101, 102, 103]
+    log = field(104, 40.0, ids)  # so many the scenario of older collections counts
+    traffic = [{"type": "HELLO", "messages": 1, "bytes": 120}]
+    for node in ids:
+        log.add(node, 0.0, "node_started", epoch=100, version="0.1.0")
+        log.subscribe(node, 0.1, "local-1", *WANTED)
+        for t in range(1, 41):
+            log.add(
+                node, float(t), "traffic", sent=traffic, received=[], dropped=[], datagrams_sent=1, datagrams_received=2
+            )
+    publish(log, 101, range(10, 20))
+    for k in range(10, 20):
+        log.deliver(102, k + 0.005, f"101.100.{k - 9}", 1, float(k), "local-1")
+    path = write(log, tmp_path / "run")
+    for node in set(range(104)) - set(ids):
+        (path / "nodes" / f"{node}.jsonl").unlink()
+    summary = analyse(path)
+    assert ": 3 hosts, 40 s" in summary.title and summary["bytes_per_host_second"] == 120.0
+    assert summary["ratio"] == 0.5 and not any("no records" in note for note in summary.notes)
+    page = (path / "report.html").read_text()
+    assert "3 hosts" in page and "104 hosts" not in page and "<td>103</td>" in page

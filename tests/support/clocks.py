@@ -1,0 +1,97 @@
+"""Synthetic clock observations with known true times."""
+
+from __future__ import annotations
+
+import math
+import random
+from itertools import combinations
+
+from roamcast.emulation.field.clocks.alignment import REFERENCE, Observations
+
+WALL_CLOCK = 1_700_000_000.0  # unix time at which the fields here begin
+
+
+class Field:
+    """Nodes whose clocks show (time - start) * rate; `talk` lets them hear each other's datagrams."""
+
+    def __init__(self, clocks: dict[tuple[int, int], tuple[float, float]], until: float, seed: int = 1) -> None:
+        self.clocks, self.until, self.rng = clocks, until, random.Random(seed)
+        self.lives = {
+            name: Observations(first=0.0, last=(until - start) * rate) for name, (start, rate) in clocks.items()
+        }
+
+    def local_time(self, name, time: float) -> float:
+        start, rate = self.clocks[name]
+        return (time - start) * rate
+
+    def talk(self, a, b, every: float = 10.0, delay: float = 0.002, jitter: float = 0.02, span=(0, math.inf)) -> None:
+        """What `a` sends within `span` is heard by `b`, late by at least `delay`."""
+        sender, receiver = self.lives[a], self.lives[b]
+        time = max(self.clocks[a][0], self.clocks[b][0], span[0])
+        while time < min(self.until, span[1]):
+            counter = len(sender.sent) + 1
+            sender.sent[counter] = self.local_time(a, time)
+            receiver.heard[a].append((counter, self.local_time(b, time + delay + self.rng.expovariate(1 / jitter))))
+            time += self.rng.uniform(0.5, 1.5) * every
+
+    def errors(self, clocks) -> dict:
+        """How far each aligned clock is off the reference at most, at any time of its life."""
+        reference = next(name for name, clock in clocks.items() if clock.method == REFERENCE)
+        result = {}
+        for name, clock in clocks.items():
+            times = [self.clocks[name][0] + (self.until - self.clocks[name][0]) * k / 50 for k in range(51)]
+            result[name] = max(
+                abs(
+                    clock.run_time(self.local_time(name, t)) - clocks[reference].run_time(self.local_time(reference, t))
+                )
+                for t in times
+                if t >= self.clocks[reference][0]
+            )
+        return result
+
+
+def random_walk(seed: int) -> tuple[dict, list]:
+    """Lives that meet and part at random, lose datagrams, and relay events; their crystals warm up. Also the events:
+    (publisher, subscriber, when it was published and when it came by their clocks, the true delay)."""
+    rng, until = random.Random(seed), 1800
+    names = [(node, 1) for node in range(rng.randint(2, 6))]
+    crystals = {name: (rng.uniform(0, 60), rng.uniform(-4e-5, 4e-5), rng.uniform(-1e-6, 1e-6)) for name in names}
+
+    def local_time(name, t: float) -> float:
+        start, rate, warming = crystals[name]
+        return start + t * (1 + rate) + warming * t * t / until
+
+    lives = {name: Observations(first=local_time(name, 0), last=local_time(name, until)) for name in names}
+    starts = {pair: [rng.uniform(-200, until) for _ in range(rng.randint(1, 3))] for pair in combinations(names, 2)}
+    meetings = {pair: [(t, t + rng.uniform(20, 500)) for t in times] for pair, times in starts.items()}
+    least, loss, events = {name: rng.uniform(1e-4, 2e-3) for name in names}, rng.uniform(0, 0.5), []
+
+    def near(a, t: float) -> list:
+        return [b for b in names if any(up <= t <= down for up, down in meetings.get((min(a, b), max(a, b)), ()))]
+
+    for a in names:
+        for counter, t in enumerate(range(rng.randrange(32), until, 32)):
+            lives[a].sent[counter] = local_time(a, t)
+            for b in near(a, t):
+                if rng.random() > loss:
+                    lives[b].heard[a].append((counter, local_time(b, t + least[a] + rng.expovariate(2000))))
+    for t in sorted(rng.uniform(0, until) for _ in range(rng.choice((20, 200)))):
+        way, delay = [rng.choice(names)], 0.0
+        while onward := [b for b in near(way[-1], t) if b not in way]:
+            delay += least[way[-1]] + rng.expovariate(500)
+            way.append(rng.choice(onward))
+            events.append((way[0], way[-1], local_time(way[0], t), local_time(way[-1], t + delay), delay))
+            lives[way[-1]].deliveries[way[0]].append(events[-1][2:4])
+    return lives, events
+
+
+A, B, C = (0, 1), (1, 1), (2, 1)
+
+
+def field_of(*names) -> Field:
+    return Field({name: (5.0 * k, 1.0) for k, name in enumerate(names)}, until=900)
+
+
+def meet(field: Field, a, b, span=(0, math.inf)) -> None:
+    field.talk(a, b, span=span)
+    field.talk(b, a, span=span)
