@@ -1,5 +1,6 @@
-"""The table `frames`: its columns, and the rows of a part of a capture. `python -m roamcast.analysis.frames.table` writes the
-columns into docs/captures.md.
+"""The table `frames`: its columns, and the rows of a part of a capture.
+
+`python -m roamcast.analysis.frames.table` writes the columns into docs/captures.md.
 """
 
 from __future__ import annotations

@@ -70,6 +70,25 @@ def test_what_the_file_of_the_world_does_not_hold_is_said(spark, tmp_path, tree,
     )
 
 
+def power_cut(back: float | None, client: str) -> Log:
+    """Host 0 publishes each second; the plug of host 1 is pulled at 20 s, and its program subscribes again when it is
+    back."""
+    log = field(2, 75.0)
+    for node in (0, 1):
+        log.add(node, 0.0, "node_started", epoch=100, version="0.1.0")
+    publish(log, 0, range(1, 61))
+    log.add(0, 75.0, "node_stopped", epoch=100)
+    log.subscribe(1, 0.1, "local-1", *WANTED)
+    for k in [*range(1, 20), *(range(31, 61) if back else ())]:
+        log.deliver(1, k + 0.005, f"0.100.{k}", 1, float(k), "local-1" if k < 20 else client)
+    if back:
+        log.add(1, back, "node_started", epoch=101, version="0.1.0")
+        log.subscribe(1, back + 0.1, client, *WANTED)
+        log.add(1, 75.0, "unsubscribed", client=client, hash=WANTED[1])
+        log.add(1, 75.0, "node_stopped", epoch=101)
+    return log
+
+
 def served(log: Log, until: int) -> Log:
     """Host 0 publishes each second until 40 s, and host 1 gets it until its records end."""
     log.up(0, 1)

@@ -9,29 +9,9 @@ import pytest
 
 from roamcast.analysis import analyse
 from roamcast.emulation.field.collect import collect
-from tests.analysis.rundirs import Log
-from tests.analysis.test_lives import WANTED, field, publish, write
+from tests.analysis.test_lives import WANTED, field, power_cut, publish, write
 from tests.support import field_logs
 from tests.support.field_logs import WALK, node_records
-
-
-def power_cut(back: float | None, client: str) -> Log:
-    """Host 0 publishes each second; the plug of host 1 is pulled at 20 s, and its program subscribes again when it is
-    back."""
-    log = field(2, 75.0)
-    for node in (0, 1):
-        log.add(node, 0.0, "node_started", epoch=100, version="0.1.0")
-    publish(log, 0, range(1, 61))
-    log.add(0, 75.0, "node_stopped", epoch=100)
-    log.subscribe(1, 0.1, "local-1", *WANTED)
-    for k in [*range(1, 20), *(range(31, 61) if back else ())]:
-        log.deliver(1, k + 0.005, f"0.100.{k}", 1, float(k), "local-1" if k < 20 else client)
-    if back:
-        log.add(1, back, "node_started", epoch=101, version="0.1.0")
-        log.subscribe(1, back + 0.1, client, *WANTED)
-        log.add(1, 75.0, "unsubscribed", client=client, hash=WANTED[1])
-        log.add(1, 75.0, "node_stopped", epoch=101)
-    return log
 
 
 @pytest.mark.parametrize(

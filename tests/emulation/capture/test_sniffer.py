@@ -18,7 +18,7 @@ from roamcast.emulation.capture.sniffer import BLOCK, BLOCKS, Monitor, Sniffer, 
 from roamcast.emulation.linux import kernel, netlink
 from tests.support.namespace import elsewhere
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 PATIENCE = 300.0  # s
 TUNSETLINK, RADIOTAP = 0x400454CD, 803  # of a TAP: the kind of its frames
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to listen to an interface")

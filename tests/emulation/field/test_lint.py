@@ -58,7 +58,7 @@ def set_up(node: int, **values) -> list[dict]:
 
 
 @pytest.mark.parametrize(
-    ("first", "second", "said"),
+    ("first", "second", "output"),
     [
         ({}, {"recovery": "push"}, "node.recovery was none at node 0, but push at node 1"),
         ({}, {"reconcile": "strawman"}, "node.reconcile was timed at node 0, but strawman at node 1"),

@@ -178,7 +178,7 @@ def corrupt_sample(field: Field, receiver, sender, error: float, share: float = 
     return field
 
 
-@pytest.mark.parametrize("wrong", [-1e6, -3600.0, -30.0, -1.0, -0.2, 0.2, 30.0, 1e6])
+@pytest.mark.parametrize("error", [-1e6, -3600.0, -30.0, -1.0, -0.2, 0.2, 30.0, 1e6])
 @pytest.mark.parametrize("who", [0, 1])
 def test_one_record_that_is_wrong_moves_no_clock(error, who):
     sound = align(two_node_walk().lives).clocks
@@ -191,7 +191,7 @@ def test_one_record_that_is_wrong_moves_no_clock(error, who):
         assert pair == ((0, 1), (1, 1)) and count == 1 and worst == pytest.approx(-error, abs=0.3)
 
 
-@pytest.mark.parametrize("wrong", [-1e6, -30.0, -5.0])
+@pytest.mark.parametrize("error", [-1e6, -30.0, -5.0])
 def test_nor_where_one_heard_the_other_and_not_the_other_way_round(error):
     sound = align(two_node_walk(both=False).lives).clocks
     result = align(corrupt_sample(two_node_walk(both=False), (1, 1), (0, 1), error).lives)
