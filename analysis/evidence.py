@@ -14,7 +14,7 @@ from roamcast.analysis.ingest import Ingest
 from roamcast.analysis.intervals import Intervals
 from roamcast.analysis.losses import Evidence, Passed, Rejections, Span
 from roamcast.analysis.run import Run
-from roamcast.topologies.validation.corruption import floods
+from roamcast.topologies.validation.stabilization import floods
 
 
 def evidence(run: Run, found: Ingest, spans: Intervals, cut: pd.DataFrame) -> Evidence:

@@ -23,7 +23,7 @@ from roamcast.analysis.routing import Routing
 from roamcast.analysis.run import Run, some
 from roamcast.node.schema import config, stabilization
 from roamcast.node.schema.bounds import TABLE_POLL
-from roamcast.topologies.validation import corruption
+from roamcast.topologies.validation.stabilization import why_unmeasurable
 
 TOGETHER = 1.0  # s; faults that follow each other this closely are judged as one
 MOST_FILTERS = 2000  # distinct ones in a run; comparing them takes quadratic time
@@ -78,7 +78,7 @@ def audit(run: Run, found: Ingest, spans: Intervals) -> Audit:
     if (pairs := len(wanted) * len(offered)) > MOST_PAIRS:
         return Audit(f"subscriptions and advertisements form {pairs:,} pairs, and the limit is {MOST_PAIRS:,}")
     brokers = {*found.nodes, *spans.tree_ends["far"]} - set(run.roaming)
-    if obstacle := corruption.unjudged(node) or _incomplete(run, found, spans, brokers):
+    if obstacle := why_unmeasurable(node) or _incomplete(run, found, spans, brokers):
         return Audit(obstacle)
     matched, bound = probes.matched(filters, product(wanted, offered)), stabilization.bound(node, len(brokers))
     lag = SPREAD + (bound.seconds if bound else node["unsubscription_timer"] + node["subscription_timer"])

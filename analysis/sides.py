@@ -26,8 +26,8 @@ from roamcast.analysis.summary import SAFETY, UNSAFE
 from roamcast.mobility import plugins
 from roamcast.mobility.io.trace import CONTACTS
 from roamcast.mobility.models import MODELS
-from roamcast.topologies.schema.mininet import TOPOLOGY
 from roamcast.topologies.schema.obstacles import FOOTPRINTS
+from roamcast.topologies.schema.worlds import TOPOLOGY
 from roamcast.util.checksums import checksum_matches, fingerprint
 
 if TYPE_CHECKING:

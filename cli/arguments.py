@@ -59,7 +59,7 @@ def assignments(texts: Iterable[str], example: str, given: Mapping[str, object] 
     """Parse each KEY=VALUE of --set, and add them to the values `given` by other options. Raises UserError."""
     from roamcast.node.schema.secret import STAND_IN
     from roamcast.topologies import ScenarioError
-    from roamcast.topologies.loader import has_secret, names_of, value_of
+    from roamcast.topologies.keys import has_secret, parse_value, split_key
 
     values = dict(given)
     for text in texts:
@@ -70,8 +70,8 @@ def assignments(texts: Iterable[str], example: str, given: Mapping[str, object] 
         if key in values:
             raise UserError(f"--set {key}: found its value twice; give it once")
         try:
-            names_of(key)
-            values[key] = value_of(value.strip())
+            split_key(key)
+            values[key] = parse_value(value.strip())
         except ScenarioError as error:
             raise UserError(f"--set: {error}") from None
         except ValueError:

@@ -20,19 +20,19 @@ MAX_SOCKET_PATH = 107  # bytes
 
 def host_of(run: Path, text: str) -> int:
     """Return the id of the run's host with this name or id. Raises UserError."""
-    from roamcast.topologies.hosts import NoHost
+    from roamcast.topologies.hosts import HostError
 
     naming = _read_naming(run)
     if naming is None:
         raise UserError(f"{run}: not a run directory; give the one that `roamcast run` made")
     try:
         host = naming.host(text)
-    except NoHost as error:
+    except HostError as error:
         raise UserError(f"{run}: found {error}") from None
     if not 0 <= host < naming.count:
         raise UserError(f"{text}: no host of {run}; there are {naming.count}, ids 0 to {naming.count - 1}")
-    if naming.twofold:
-        info(f"{text} is {naming.who(host)}: names take precedence over ids")
+    if naming.has_numeric_names:
+        info(f"{text} is {naming.describe(host)}: names take precedence over ids")
     return host
 
 
@@ -40,14 +40,14 @@ def whose(file: Path) -> str:
     """Name the host of a file such as captures/1.pcap if host names could be mistaken for ids; otherwise return ""."""
     path = Path(os.path.abspath(file))
     naming = _read_naming(path.parent.parent) if path.parent.name in ("captures", "journals") else None
-    if naming is None or not naming.muddled:
+    if naming is None or not naming.is_ambiguous:
         return ""
     from roamcast.analysis.frames.capture import name_of  # not in a node-only install
 
     number = name_of(path) if path.parent.name == "captures" else path.name.partition(".journal")[0]
     if not number.isdecimal() or int(number) >= naming.count:
         return ""
-    return f"{file}: files are named by id: this one belongs to {naming.who(int(number))}"
+    return f"{file}: files are named by id: this one belongs to {naming.describe(int(number))}"
 
 
 def _read_naming(run: Path) -> Naming | None:

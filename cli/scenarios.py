@@ -43,10 +43,10 @@ def load(path: Path, values: Sequence[str] = (), options: Mapping[str, object] =
     from roamcast.emulation import runner
     from roamcast.emulation.workload.validation import WorkloadError
     from roamcast.topologies import study
-    from roamcast.topologies.loader import twice
+    from roamcast.topologies.keys import duplicate_key
 
     overrides = assignments(values, "node.reconcile=path", options)
-    if duplicate := twice(list(overrides.items())):
+    if duplicate := duplicate_key(list(overrides.items())):
         raise UserError(f"--set {duplicate}: found its value twice; give it once")
     try:
         if path.is_file() and study.is_study(path):
@@ -79,7 +79,7 @@ def describe_commands(scenario: Scenario) -> list[str]:
     if scenario.topology is not None:
         lines.append(f"mininet.topology: this Python script {would_run}: {one_line(scenario.topology)}")
     for command, hosts in scenario.hosts.commands(len(scenario.names)).items():
-        names = ", ".join(scenario.naming.who(host).removeprefix("host ") for host in hosts[:MAX_LISTED_HOSTS])
+        names = ", ".join(scenario.naming.describe(host).removeprefix("host ") for host in hosts[:MAX_LISTED_HOSTS])
         if len(hosts) > MAX_LISTED_HOSTS:
             names += f" and {len(hosts) - MAX_LISTED_HOSTS} more"
         text = one_line(shlex.join(command))

@@ -24,8 +24,8 @@ class Arguments(argparse.Namespace):
 
 def add_model(parser: argparse.ArgumentParser) -> None:
     from roamcast.mobility.models import MODELS
-    from roamcast.topologies.schema.run import MOST_HOSTS
-    from roamcast.topologies.seeds import LARGEST
+    from roamcast.topologies.schema.run import MAX_HOSTS
+    from roamcast.topologies.study import MAX_SEED
 
     parser.add_argument("model", choices=list(MODELS), metavar="MODEL", help="%(choices)s")
     parser.add_argument(
@@ -36,11 +36,11 @@ def add_model(parser: argparse.ArgumentParser) -> None:
         metavar="KEY=VALUE",
         help="a parameter as in a scenario's [mobility] table, such as x=600 (repeatable; see docs/scenario.md)",
     )
-    parser.add_argument("--hosts", type=integer(1, MOST_HOSTS), required=True, metavar="N", help="number of hosts")
+    parser.add_argument("--hosts", type=integer(1, MAX_HOSTS), required=True, metavar="N", help="number of hosts")
     parser.add_argument(
         "--duration", type=number(0.001, 1e7, "seconds"), required=True, metavar="SECONDS", help="length of the trace"
     )
-    parser.add_argument("--seed", type=integer(0, LARGEST), default=1, metavar="N", help="as run.seed (default: 1)")
+    parser.add_argument("--seed", type=integer(0, MAX_SEED), default=1, metavar="N", help="as run.seed (default: 1)")
     parser.add_argument(
         "--origin",
         type=number(-180, 180, "degrees"),

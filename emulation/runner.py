@@ -30,10 +30,10 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.schema import config
 from roamcast.topologies import Scenario, lint
 from roamcast.topologies.churn import churn
-from roamcast.topologies.schema.mininet import TOPOLOGY
 from roamcast.topologies.schema.mobility import Outside, Trace
 from roamcast.topologies.schema.obstacles import FOOTPRINTS
 from roamcast.topologies.schema.radio import LINK_EXISTS
+from roamcast.topologies.schema.worlds import TOPOLOGY
 from roamcast.util.stages import stage
 
 LOG = "publications.csv"  # in a run directory: the log that is replayed

@@ -154,7 +154,7 @@ def test_parts_from_outside_run_and_run_again_from_the_very_same_text(folder):
     )
     done = roamcast(folder, "run", "one/scenario.toml", parts="")
     assert done.returncode == 2 and 'node.strategy: found "near"; expected "subscription"' in done.stderr
-    assert "parts.near: found a part from outside the checkout that is not here" in done.stderr
+    assert "parts.near: found a plug-in that is not installed" in done.stderr
 
 
 @pytest.mark.parametrize(

@@ -25,7 +25,7 @@ class Churn(NamedTuple):
     presence: list[HostFault]  # "start" on arrival, "stop" on departure
     faults: list[HostFault | LinkFault]  # the scenario's faults, without those that hit an absent host
 
-    def of_hosts(self) -> list[HostFault]:
+    def host_changes(self) -> list[HostFault]:
         """Return all state changes of hosts, sorted by time."""
         changes = [change for change in (*self.presence, *self.faults) if isinstance(change, HostFault)]
         return sorted(changes, key=lambda change: change.at)
@@ -36,7 +36,7 @@ class Churn(NamedTuple):
         A thawed host catches up on its workload, so its frozen period does not count.
         """
         spans = {host: [(0.0, math.inf)] for host in self.late}
-        for fault in self.of_hosts():
+        for fault in self.host_changes():
             periods = spans.setdefault(fault.host, [])
             is_open = bool(periods) and periods[-1][1] == math.inf
             if fault.action == "start":
@@ -51,23 +51,25 @@ class Churn(NamedTuple):
         """Return the scheduled time (s) of the host's most recent start."""
         starts = (
             change.at
-            for change in self.of_hosts()
+            for change in self.host_changes()
             if change.host == host and change.action == "start" and change.at <= now
         )
         return max(starts, default=0.0)
 
-    def silent(self, host: int, start: float) -> Spans:
+    def silent_periods(self, host: int, start: float) -> Spans:
         """Return the periods in which the node that starts at `start` (s) must not publish.
 
         Events after its scheduled stop belong to the host's next node, even if the stop signal arrives late.
         """
-        ends = (change.at for change in self.of_hosts() if change.host == host and change.action in ("stop", "crash"))
+        ends = (
+            change.at for change in self.host_changes() if change.host == host and change.action in ("stop", "crash")
+        )
         end = min((at for at in ends if at > start), default=math.inf)
         return {host: [*self.down().get(host, ()), (end, math.inf)]}
 
     def never_up(self) -> list[int]:
         """Return the hosts that are down for the whole run."""
-        return sorted(self.late - {change.host for change in self.of_hosts()})
+        return sorted(self.late - {change.host for change in self.host_changes()})
 
 
 def is_down(downtime: Spans, host: int, start: float, end: float | None = None) -> bool:
@@ -103,7 +105,7 @@ def _drop_brief_uptimes(schedule: Churn) -> Churn:
     """Return the schedule without starts that are followed by a stop within MIN_UPTIME."""
     late, dropped = set(schedule.late), set[int]()
     since_start: dict[int, list[HostFault]] = {}
-    for change in schedule.of_hosts():
+    for change in schedule.host_changes():
         since_start.setdefault(change.host, []).append(change)
         if change.action in ("stop", "crash"):
             changes = since_start.pop(change.host)

@@ -1,4 +1,4 @@
-"""Describes what is wrong with a scenario: one line per problem, with file, key, finding and cure."""
+"""Error messages for scenarios and studies: one line per problem, with file, key, the value found and a hint."""
 
 from __future__ import annotations
 
@@ -14,15 +14,18 @@ from pydantic import BaseModel, ValidationError
 
 from roamcast.mobility.models import Model
 from roamcast.node.schema import config
-from roamcast.topologies import spelling
+from roamcast.topologies.schema import aliases
 from roamcast.topologies.schema.run import NAME
 
-OPEN_KEYS = tuple(f"node.{key}" for key in config.OPEN)
-MOST_TOLD = 20
+Finding = tuple[str, str, str]  # key, the value found, hint
+PLUGIN_KEYS = tuple(f"node.{key}" for key in config.OPEN)
+MAX_REPORTED = 20
 HOST_LISTS = ("hosts", "link", "roam")  # keys that name several hosts
 HOST_KEYS = ("host", "from", "to", *HOST_LISTS)
-LONGEST_KEY = 64  # characters of one part of a key that are shown
-_TYPES = {
+MAX_LISTED = 32  # known words in one line
+UNITS = ("bit/s", "bytes", "dB", "dB/m", "dBm", "m", "m/s", "s")  # prefixes of field descriptions
+MAX_KEY_LENGTH = 64  # characters of one part of a key that are shown
+_TYPE_HINTS = {
     "float_type": "expected a number",
     "int_type": "expected a whole number",
     "string_type": "expected a text in quotes",
@@ -37,19 +40,21 @@ _TYPES = {
 
 
 class ScenarioError(Exception):
-    """A scenario that cannot run; `problems` has one line per problem.
-
-    The text has only the first ones, so that a file of the wrong kind does not fill the screen.
-    """
+    """An invalid scenario or study. `problems` has one line per problem, and the message shows the first ones."""
 
     def __init__(self, problems: Iterable[str], more: int = 0) -> None:
-        """`more`: how many further problems were counted but not described."""
+        """`more` counts further problems that are not described."""
         self.problems = [one_line(problem) for problem in problems]
         self.more = more
-        told = self.problems[:MOST_TOLD]
-        if more := more + len(self.problems) - len(told):
-            told.append(f"and {more} more problem{'s' if more > 1 else ''}; fix these first")
-        super().__init__("\n".join(told))
+        lines = self.problems[:MAX_REPORTED]
+        if more := more + len(self.problems) - len(lines):
+            lines.append(f"and {more} more problem{'s' if more > 1 else ''}; fix these first")
+        super().__init__("\n".join(lines))
+
+    @classmethod
+    def at(cls, path: Path | str, key: str, found: str, hint: str) -> ScenarioError:
+        """Return the error for a single problem."""
+        return cls([format_problem(path, key, found, hint)])
 
 
 def one_line(text: str) -> str:
@@ -57,101 +62,106 @@ def one_line(text: str) -> str:
     return text if text.isprintable() else "".join(c if c.isprintable() else json.dumps(c)[1:-1] for c in text)
 
 
-def line(path: Path | str, key: str, found: str, cure: str) -> str:
-    """The form of every problem."""
-    return f"{path}: {key}: found {found}; {cure}"
+def format_problem(path: Path | str, key: str, found: str, hint: str) -> str:
+    """Return the line that describes one problem."""
+    return f"{path}: {key}: found {found}; {hint}"
 
 
 def from_validation(
     path: Path | str, error: ValidationError, schema: type[BaseModel]
 ) -> tuple[list[str], set[str], int]:
-    """Pydantic's findings in our words, each once; the tables in which they are; and how many more there are.
+    """Translate pydantic's errors. Return their lines, the names of the invalid tables and the number omitted.
 
-    A table with a wrong name comes first, and keys that are missing only because of a typo are left out. Only as many
-    as people will read are described: a file of the wrong kind may have hundreds of thousands.
+    Unknown tables come first. A key that is missing only because it was misspelled is not reported twice.
     """
-    found = error.errors(include_url=False)
-    strange = [
-        str(problem["loc"][0]) for problem in found if problem["type"] == "extra_forbidden" and len(problem["loc"]) == 1
+    errors = error.errors(include_url=False)
+    unknown_tables = [
+        str(problem["loc"][0])
+        for problem in errors
+        if problem["type"] == "extra_forbidden" and len(problem["loc"]) == 1
     ]
-    meant = {
-        near for word in strange[:MOST_TOLD] if not _homes(word, schema) for near in _near(word, schema.model_fields)
+    misspelled = {
+        near
+        for word in unknown_tables[:MAX_REPORTED]
+        if not _qualified_keys(word, schema)
+        for near in _close_matches(word, schema.model_fields)
     }
-    found.sort(key=lambda problem: len(problem["loc"]) > 1 or problem["type"] != "extra_forbidden")
-    broken = meant | {str(problem["loc"][0]) for problem in found}
-    found = [problem for problem in found if not (problem["type"] == "missing" and problem["loc"][0] in meant)]
-    unknown = [problem["loc"] for problem in found if problem["type"] == "extra_forbidden"]
-    hints = {(place[:-1], _unknown(place, schema)) for place in unknown[:MOST_TOLD]}
-    found = [
+    errors.sort(key=lambda problem: len(problem["loc"]) > 1 or problem["type"] != "extra_forbidden")
+    broken = misspelled | {str(problem["loc"][0]) for problem in errors}
+    errors = [problem for problem in errors if not (problem["type"] == "missing" and problem["loc"][0] in misspelled)]
+    unknown = [problem["loc"] for problem in errors if problem["type"] == "extra_forbidden"]
+    hints = {(location[:-1], _unknown_key_hint(location, schema)) for location in unknown[:MAX_REPORTED]}
+    errors = [
         problem
-        for problem in found
-        if not (problem["type"] == "missing" and (problem["loc"][:-1], _guess(str(problem["loc"][-1]))) in hints)
+        for problem in errors
+        if not (problem["type"] == "missing" and (problem["loc"][:-1], _did_you_mean(str(problem["loc"][-1]))) in hints)
     ]
-    holders = {problem["loc"][:-1] for problem in found}  # pydantic counts only the valid items of a list
-    found = [problem for problem in found if not (problem["type"] == "too_short" and problem["loc"] in holders)]
-    told = dict.fromkeys(_tell(path, problem, schema) for problem in found[: 2 * MOST_TOLD])
-    return list(told), broken, len(found[2 * MOST_TOLD :])
+    parents = {problem["loc"][:-1] for problem in errors}  # pydantic counts only the valid items of a list
+    errors = [problem for problem in errors if not (problem["type"] == "too_short" and problem["loc"] in parents)]
+    lines = dict.fromkeys(_translate(path, problem, schema) for problem in errors[: 2 * MAX_REPORTED])
+    return list(lines), broken, len(errors[2 * MAX_REPORTED :])
 
 
-def _near(word: str, known: Iterable[str]) -> list[str]:
-    return difflib.get_close_matches(word, known, 1, 0.55) if len(word) <= LONGEST_KEY else []
+def _close_matches(word: str, known: Iterable[str]) -> list[str]:
+    return difflib.get_close_matches(word, known, 1, 0.55) if len(word) <= MAX_KEY_LENGTH else []
 
 
-def _guess(*words: str) -> str:
+def _did_you_mean(*words: str) -> str:
     return f"did you mean {_or(list(words))}?"
 
 
-def _homes(word: str, schema: type[BaseModel]) -> list[str]:
-    """The dotted keys that a key outside its table may stand for."""
+def _qualified_keys(word: str, schema: type[BaseModel]) -> list[str]:
+    """Return the dotted keys that a top-level key may stand for."""
     return [
         f"{name}.{word}"
         for name, field in schema.model_fields.items()
         if typing.get_origin(field.annotation) not in (tuple, dict)
-        and any(word in spelling.keys(model.model_fields) for model in _models_in(field.annotation))
+        and any(word in aliases.keys(model.model_fields) for model in _models_in(field.annotation))
     ]
 
 
-MOST_SHOWN = 32  # known words in one line
-
-
-def nearest(word: str, known: Iterable[str]) -> str:
-    """`did you mean "x"?` for the nearest known word, or the list of known words."""
+def suggest(word: str, known: Iterable[str]) -> str:
+    """Return a hint with the closest known word, or with the list of known words."""
     known = list(known)
-    if close := _near(word, known):
-        return _guess(close[0])
-    shown = known[:MOST_SHOWN]
+    if close := _close_matches(word, known):
+        return _did_you_mean(close[0])
+    shown = known[:MAX_LISTED]
     more = f" and {len(known) - len(shown)} more, in docs/scenario.md" if len(known) > len(shown) else ""
     return f"known: {', '.join(shown)}{more}"
 
 
-def _tell(path: Path | str, problem: Mapping[str, Any], schema: type[BaseModel]) -> str:
+def _translate(path: Path | str, problem: Mapping[str, Any], schema: type[BaseModel]) -> str:
     kind, context, found = problem["type"], problem.get("ctx", {}), show(problem["input"])
     key = key_text(problem["loc"]).replace("hosts.each.", "hosts.")
     if kind == "extra_forbidden" and key in ("keys", "node.keys"):
-        return line(path, key, "a key of a field node's node.toml", 'in a scenario, set node.secret = "emulated"')
+        return format_problem(
+            path, key, "a key of a field node's node.toml", 'in a scenario, set node.secret = "emulated"'
+        )
     if kind == "extra_forbidden":
-        return line(path, key, "an unknown key", _unknown(problem["loc"], schema))
-    if kind == "missing" and isinstance(problem["loc"][-1], int):  # of a pair: the list is too short
-        place = problem["loc"][:-1]
-        return line(path, key_text(place), found, f"expected a longer list ({_description(place, schema)})")
+        return format_problem(path, key, "an unknown key", _unknown_key_hint(problem["loc"], schema))
+    if kind == "missing" and isinstance(problem["loc"][-1], int):  # a pair with too few items
+        location = problem["loc"][:-1]
+        return format_problem(
+            path, key_text(location), found, f"expected a longer list ({_description(location, schema)})"
+        )
     if kind == "missing":
-        return line(path, key, "nothing", f"add it ({_description(problem['loc'], schema)})")
+        return format_problem(path, key, "nothing", f"add it ({_description(problem['loc'], schema)})")
     if kind == "union_tag_invalid":
         model = problem["input"].get("model", "trace")
         tags = [tag.strip("'<> ") for tag in context["expected_tags"].split(",")]
         names = [tag for tag in tags if tag != "trace"]
-        guess = "".join(f', did you mean "{name}"?' for name in _near(str(model).lower(), names))
-        return line(path, f"{key}.model", show(model), f"expected {_or(names)}{guess}")
+        guess = "".join(f', did you mean "{name}"?' for name in _close_matches(str(model).lower(), names))
+        return format_problem(path, f"{key}.model", show(model), f"expected {_or(names)}{guess}")
     if kind == "int_type" and [part for part in problem["loc"] if isinstance(part, str)][-1] in HOST_KEYS:
-        return line(path, key, found, "expected a host, by id or name")
+        return format_problem(path, key, found, "expected a host, by id or name")
     if kind == "tuple_type" and isinstance(problem["input"], dict):
-        return line(path, key, "one table", f"expected a list of tables, each under [[{key}]]")
-    if kind == "literal_error" and key in OPEN_KEYS:
-        return line(path, key, found, f"{_cure(kind, context)}, or {config.FROM_OUTSIDE}")
-    return line(path, key, found, _cure(kind, context))
+        return format_problem(path, key, "one table", f"expected a list of tables, each under [[{key}]]")
+    if kind == "literal_error" and key in PLUGIN_KEYS:
+        return format_problem(path, key, found, f"{_hint(kind, context)}, or {config.FROM_OUTSIDE}")
+    return format_problem(path, key, found, _hint(kind, context))
 
 
-def _cure(kind: str, context: Mapping[str, Any]) -> str:
+def _hint(kind: str, context: Mapping[str, Any]) -> str:
     bounds = {
         "greater_than": ("gt", "expected above {}"),
         "greater_than_equal": ("ge", "expected {} or more"),
@@ -161,8 +171,8 @@ def _cure(kind: str, context: Mapping[str, Any]) -> str:
         "string_pattern_mismatch": ("pattern", "expected {}"),
         "string_too_short": ("min_length", "expected at least {} characters"),
     }
-    if kind in _TYPES:
-        return _TYPES[kind]
+    if kind in _TYPE_HINTS:
+        return _TYPE_HINTS[kind]
     if kind in bounds:
         name, text = bounds[kind]
         value = context[name]
@@ -184,59 +194,59 @@ def _cure(kind: str, context: Mapping[str, Any]) -> str:
     return "see docs/scenario.md for valid values"
 
 
-def _unknown(place: tuple[Any, ...], schema: type[BaseModel]) -> str:
-    model = _model_at(place[:-1], schema)
-    if len(place) == 1 and (homes := _homes(place[0], schema)):
-        return _guess(*homes)
-    if place[-1] == "model" and "<trace>" in place:
+def _unknown_key_hint(location: tuple[Any, ...], schema: type[BaseModel]) -> str:
+    model = _model_at(location[:-1], schema)
+    if len(location) == 1 and (qualified := _qualified_keys(location[0], schema)):
+        return _did_you_mean(*qualified)
+    if location[-1] == "model" and "<trace>" in location:
         return "give either a trace or a model, not both"
-    if place[-1] in ("link", "host") and place[0] == "faults":
-        return "a corruption takes hosts = [...]" if "<what>" in place else "give either a host or a link, not both"
-    if issubclass(model, Model) and (advice := spelling.advice(place[-1], model.model_fields)):
-        return advice
+    if location[-1] in ("link", "host") and location[0] == "faults":
+        return "a corruption takes hosts = [...]" if "<what>" in location else "give either a host or a link, not both"
+    if issubclass(model, Model) and (hint := aliases.hint_for(location[-1], model.model_fields)):
+        return hint
     owners = [
         other.model_fields["model"].default
-        for other in _models_at(tuple(part for part in place[:-1] if not str(part).startswith("<")), schema)
-        if "model" in other.model_fields and place[-1] in spelling.keys(other.model_fields) and other is not model
+        for other in _models_at(tuple(part for part in location[:-1] if not str(part).startswith("<")), schema)
+        if "model" in other.model_fields and location[-1] in aliases.keys(other.model_fields) and other is not model
     ]
     if owners:
         return f"it is for model = {_or(owners)}"
     if issubclass(model, Model):
-        return nearest(place[-1], spelling.keys(model.model_fields))
-    return nearest(str(place[-1]), [field.alias or name for name, field in model.model_fields.items()])
+        return suggest(location[-1], aliases.keys(model.model_fields))
+    return suggest(str(location[-1]), [field.alias or name for name, field in model.model_fields.items()])
 
 
-def _description(place: tuple[Any, ...], schema: type[BaseModel]) -> str:
-    model = _model_at(place[:-1], schema)
+def _description(location: tuple[Any, ...], schema: type[BaseModel]) -> str:
+    model = _model_at(location[:-1], schema)
     for name, field in model.model_fields.items():
-        if place[-1] in (name, field.alias):
-            return _words(field.annotation) + (field.description or "a table")
+        if location[-1] in (name, field.alias):
+            return _choices(field.annotation) + (field.description or "a table")
     return "it is needed"
 
 
-def _words(annotation: object) -> str:
-    """`"cut" or "restore": ` for a key that takes some words only, which its description need not name."""
+def _choices(annotation: object) -> str:
+    """Return a prefix such as `"cut" or "restore": ` for a Literal type, and "" for other types."""
     if typing.get_origin(annotation) is not typing.Literal:
         return ""
     words = [f'"{word}"' for word in typing.get_args(annotation)]
     return f"{', '.join(words[:-1])} or {words[-1]}: " if len(words) > 1 else f"{words[0]}: "
 
 
-def _model_at(place: tuple[Any, ...], schema: type[BaseModel]) -> type[BaseModel]:
-    """The section that stands at a place of pydantic's; tags of unions are written <tag>."""
-    return _models_at(place, schema)[0]
+def _model_at(location: tuple[Any, ...], schema: type[BaseModel]) -> type[BaseModel]:
+    """Return the model at one of pydantic's error locations, in which union tags are written <tag>."""
+    return _models_at(location, schema)[0]
 
 
-def _models_at(place: tuple[Any, ...], schema: type[BaseModel]) -> list[type[BaseModel]]:
-    """All sections that may stand there, if the place does not hold the tag that tells which."""
+def _models_at(location: tuple[Any, ...], schema: type[BaseModel]) -> list[type[BaseModel]]:
+    """Return all models that are possible at a location, of which there are several without a union tag."""
     candidates = [schema]
-    if place[:1] == ("groups",):
-        place = place[:1] + place[2:]  # the group's name is not a key of the schema
-    for part in place:
+    if location[:1] == ("groups",):
+        location = location[:1] + location[2:]  # the group's name is not a key of the schema
+    for part in location:
         if isinstance(part, int) or part.isdecimal():
             continue
         if part.startswith("<"):
-            candidates = [m for m in candidates if _answers_to(m, part.strip("<>"))]
+            candidates = [m for m in candidates if _has_tag(m, part.strip("<>"))]
             continue
         candidates = [
             model
@@ -248,7 +258,7 @@ def _models_at(place: tuple[Any, ...], schema: type[BaseModel]) -> list[type[Bas
     return candidates
 
 
-def _answers_to(model: type[BaseModel], tag: str) -> bool:
+def _has_tag(model: type[BaseModel], tag: str) -> bool:
     field = model.model_fields.get("model")
     return field.default == tag if field else tag in model.model_fields
 
@@ -259,19 +269,21 @@ def _models_in(annotation: object) -> list[type[BaseModel]]:
     return [model for part in typing.get_args(annotation) for model in _models_in(part)]
 
 
-def key_text(place: Iterable[str | int]) -> str:
-    """`radio.links[2].loss` from the parts of a place, tags of unions left out."""
+def key_text(location: Iterable[str | int]) -> str:
+    """Return a location as a key such as `radio.links[2].loss`, without union tags."""
     text = ""
-    for part in place:
+    for part in location:
         if isinstance(part, int):
             text += f"[{part}]"
         elif not part.startswith("<"):
-            text += ("." if text else "") + (part if len(part) <= LONGEST_KEY else part[: LONGEST_KEY - 3] + "...")
+            text += ("." if text else "") + (
+                part if len(part) <= MAX_KEY_LENGTH else part[: MAX_KEY_LENGTH - 3] + "..."
+            )
     return text or "the file"
 
 
 def show(value: object) -> str:
-    """A value as in TOML, shortened."""
+    """Return a value in TOML-like notation, truncated to 60 characters."""
     try:
         text = json.dumps(value, ensure_ascii=False)
     except (TypeError, ValueError):
@@ -283,18 +295,15 @@ def _or(words: list[str]) -> str:
     return " or ".join(f'"{word}"' for word in words)
 
 
-UNITS = ("bit/s", "bytes", "dB", "dB/m", "dBm", "m", "m/s", "s")  # with which descriptions begin
-
-
-def about(key: str, schema: type[BaseModel]) -> tuple[str, str]:
-    """Unit ("" if it has none) and description of a dotted key; empty for one that the schema does not know."""
+def describe_key(key: str, schema: type[BaseModel]) -> tuple[str, str]:
+    """Return the unit and the description of a dotted key. Either is "" if there is none."""
     *sections, last = key.split(".")
-    if sections == ["mobility"] and (pair := spelling.PAIR_OF.get(last)):
-        which = ("first", "second")[spelling.PAIRS[pair].index(last)]
-        return about(f"mobility.{pair}", schema)[0], f"the {which} number of mobility.{pair}"
+    if sections == ["mobility"] and (pair := aliases.PAIR_OF.get(last)):
+        which = ("first", "second")[aliases.PAIRS[pair].index(last)]
+        return describe_key(f"mobility.{pair}", schema)[0], f"the {which} number of mobility.{pair}"
     for model in _models_at(tuple(re.sub(r"\[\d+\]", "", part) for part in sections), schema):
         for name, field in model.model_fields.items():
             if last in (name, field.alias):
-                unit, _, says = (field.description or "").partition(": ")
-                return (unit, says) if unit in UNITS else ("", field.description or "")
+                unit, _, text = (field.description or "").partition(": ")
+                return (unit, text) if unit in UNITS else ("", field.description or "")
     return "", ""

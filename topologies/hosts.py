@@ -1,134 +1,133 @@
-"""Decides which host is meant by a name or a number, for scenarios and for the command line.
+"""Resolves references to hosts, in scenarios and on the command line.
 
-A text is a name, a whole number an id; digits in quotes that are not a name are an id too. If hosts have names that
-are numbers but not their own ids (a trace's nodes 1, 2, ..), a bare number could mean either. Then it is refused,
-unless `hosts.numbers` says what numbers are. The same applies if names contain numbers (pi1, 1-north, pi1.lan) and an
-id would lead to the host with another number.
+A string is a name and an integer is an id. A quoted number that is not a name is also an id. A number is ambiguous if a
+host with another id has it as its name (nodes 1, 2 of a trace) or in its name (pi1, pi2). Ambiguous numbers are refused
+unless `hosts.numbers` defines their meaning.
 """
 
 from __future__ import annotations
 
 import difflib
-import json
 import re
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 
-MOST_SHOWN = 8  # names in one line
+from roamcast.topologies.errors import show
+
+MAX_LISTED = 8  # names in one line
 _NUMBER = re.compile(r"(?<![0-9])[0-9]{1,9}(?![0-9])")
 
 
-class NoHost(ValueError):
-    """A name or number that means no host, or could mean two; `found` and `cure` go into a problem's line."""
+class HostError(ValueError):
+    """A reference is unknown or ambiguous. `found` and `hint` are the parts of the error message."""
 
-    def __init__(self, found: str, cure: str) -> None:
-        super().__init__(f"{found}; {cure}")
-        self.found, self.cure = found, cure
+    def __init__(self, found: str, hint: str) -> None:
+        super().__init__(f"{found}; {hint}")
+        self.found, self.hint = found, hint
 
 
 class Naming:
     """The hosts of a scenario by name and by id."""
 
     def __init__(self, names: Sequence[str] | None, count: int = 0, numbers: str | None = None) -> None:
-        """`names` of hosts 0, 1, .., or None if they have none. `numbers`: "ids", "names" or None."""
+        """Use `names` in the order of the ids, or None for `count` unnamed hosts. `numbers` is hosts.numbers."""
         self.names = None if names is None else list(names)
         self.count = count if names is None else len(names)
         self.numbers = numbers
         self._ids = {name: host for host, name in reversed(list(enumerate(names or ())))}
-        self.twofold = any(_is_number(name) and name != str(host) for name, host in self._ids.items())
+        self.has_numeric_names = any(_is_number(name) and name != str(host) for name, host in self._ids.items())
 
     def host(self, value: int | str) -> int:
-        """The id of the host that a scenario means. It may exceed the last host's id. Raises NoHost."""
+        """Return the id for a name or number, without a range check. Raises HostError."""
         if isinstance(value, str):
             return self._by_text(value)
         if self.numbers == "names" and self.names is not None:
             return self._by_text(str(value))
-        if self.twofold and self.numbers is None and (str(value) in self._ids or 0 <= value < self.count):
-            raise NoHost(f"{value}, which could be an id or a name: {self.confusion()}", self._say_which(value))
-        return value if self.numbers == "ids" else self._undoubted(value, ', or hosts.numbers = "ids"')
+        if self.has_numeric_names and self.numbers is None and (str(value) in self._ids or 0 <= value < self.count):
+            raise HostError(f"{value}, which could be an id or a name: {self.example()}", self._ambiguity_hint(value))
+        return value if self.numbers == "ids" else self._require_unambiguous(value, ', or hosts.numbers = "ids"')
 
-    def table(self, key: str) -> int:
-        """The same for a table [hosts.KEY], where quotes do not matter: digits are a number. Raises NoHost."""
-        return self.host(int(key) if _is_plain_id(key) and (self.twofold or key not in self._ids) else key)
+    def table_host(self, key: str) -> int:
+        """Return the id for a heading [hosts.KEY], in which digits count as a number. Raises HostError."""
+        return self.host(int(key) if _is_plain_id(key) and (self.has_numeric_names or key not in self._ids) else key)
 
-    def who(self, host: int) -> str:
-        """A host in a sentence: its id, and its name if it has one."""
+    def describe(self, host: int) -> str:
+        """Return a phrase such as `host 1 ("ann")`."""
         name = self.names[host] if self.names is not None and 0 <= host < self.count else str(host)
         return f"host {host}" if name == str(host) else f'host {host} ("{name}")'
 
     def describe_all(self, hosts: Sequence[int]) -> str:
         """Return a phrase such as `hosts 0, 1 ("ann") and 4 more`."""
-        shown = ", ".join(self.who(host).removeprefix("host ") for host in hosts[:MOST_SHOWN])
-        more = f" and {len(hosts) - MOST_SHOWN:,} more" if len(hosts) > MOST_SHOWN else ""
+        shown = ", ".join(self.describe(host).removeprefix("host ") for host in hosts[:MAX_LISTED])
+        more = f" and {len(hosts) - MAX_LISTED:,} more" if len(hosts) > MAX_LISTED else ""
         return f"host{'s' if len(hosts) != 1 else ''} {shown}{more}"
 
     @property
-    def muddled(self) -> bool:
+    def is_ambiguous(self) -> bool:
         """Whether an id could be mistaken for another host's name, or for a number in it."""
-        return self.twofold or bool(self._mistaken)
+        return self.has_numeric_names or bool(self._conflicts)
 
-    def taken_for(self, host: int) -> int | None:
-        """The host whose name contains this id (pi1 for 1), if the host with the id has another number (pi2)."""
-        return self._mistaken.get(host)
-
-    def confusion(self) -> str:
-        """An example of a name that is or contains a number other than its host's id."""
+    def example(self) -> str:
+        """Return an example of a name with a number other than its host's id."""
         number = next((name for name, host in self._ids.items() if _is_number(name) and name != str(host)), None)
         if number is None:
-            number = (self.names or [])[next(iter(self._mistaken.values()))]
+            number = (self.names or [])[next(iter(self._conflicts.values()))]
         return f'host "{number}" has the id {self._ids[number]}'
 
     @cached_property
-    def _mistaken(self) -> dict[int, int]:
-        """`taken_for` of each id that has one."""
-        found: dict[int, int] = {}
+    def _conflicts(self) -> dict[int, int]:
+        """For each ambiguous id, the other host with that number in its name: 1 maps to pi1 if host 1 is pi2."""
+        conflicts: dict[int, int] = {}
         for numbers in _numberings(self.names or ()):
             backwards = reversed(list(enumerate(numbers)))
-            found = {n: host for host, n in backwards if n is not None and n < self.count and numbers[n] != n} | found
-        return found
+            conflicts = {
+                n: host for host, n in backwards if n is not None and n < self.count and numbers[n] != n
+            } | conflicts
+        return conflicts
 
-    def _undoubted(self, host: int, cure: str = "") -> int:
-        """The id, unless it could be meant as the number in another host's name. Raises NoHost."""
-        if (other := self.taken_for(host)) is None:
+    def _require_unambiguous(self, host: int, hint: str = "") -> int:
+        """Return the id, unless another host has that number in its name. Raises HostError."""
+        if (other := self._conflicts.get(host)) is None:
             return host
         names = self.names or []
-        raise NoHost(
+        raise HostError(
             f'{host}, which is the id of host "{names[host]}" and the number in the name of host "{names[other]}"',
-            f'use "{names[other]}" or "{names[host]}", whichever is meant{cure}',
+            f'use "{names[other]}" or "{names[host]}", whichever is meant{hint}',
         )
 
     def _by_text(self, text: str) -> int:
         if text in self._ids:
             return self._ids[text]
-        if _is_plain_id(text) and not self.twofold and self.numbers != "names":
-            return self._undoubted(int(text))
+        if _is_plain_id(text) and not self.has_numeric_names and self.numbers != "names":
+            return self._require_unambiguous(int(text))
         if self.names is None:
-            raise NoHost(f"{_quoted(text)}, which is no host", "give an id, the hosts have no names")
+            raise HostError(f"{show(text)}, which is not a host", "give an id, the hosts have no names")
         near = difflib.get_close_matches(text, self.names[:1000], 1, 0.55) if len(text) <= 64 else []
-        shown = ", ".join(self.names[:MOST_SHOWN]) + (
-            f" and {self.count - MOST_SHOWN} more" if self.count > MOST_SHOWN else ""
+        shown = ", ".join(self.names[:MAX_LISTED]) + (
+            f" and {self.count - MAX_LISTED} more" if self.count > MAX_LISTED else ""
         )
-        raise NoHost(f"{_quoted(text)}, which is no host", f'did you mean "{near[0]}"?' if near else f"known: {shown}")
+        raise HostError(
+            f"{show(text)}, which is not a host", f'did you mean "{near[0]}"?' if near else f"known: {shown}"
+        )
 
-    def _say_which(self, value: int) -> str:
-        """How to say which host is meant by a number."""
-        ways = [f'"{value}" in quotes for the host with that name'] if str(value) in self._ids else []
+    def _ambiguity_hint(self, value: int) -> str:
+        """Return the ways to disambiguate a number."""
+        options = [f'"{value}" in quotes for the host with that name'] if str(value) in self._ids else []
         if self.names is not None and 0 <= value < self.count:
-            ways.append(f'"{self.names[value]}" for the one with that id')
-        return "use " + " or ".join([*ways, 'hosts.numbers = "names" or "ids" for all numbers'])
+            options.append(f'"{self.names[value]}" for the one with that id')
+        return "use " + " or ".join([*options, 'hosts.numbers = "names" or "ids" for all numbers'])
 
 
 def _numberings(names: Sequence[str]) -> Iterator[list[int | None]]:
-    """The ways to tell hosts apart by a number in their names: by the last one that is not the same in all, or by any
-    that no two share (pi1-a4f3, pi2-77b9)."""
-    found = [[int(number) for number in _NUMBER.findall(name)] for name in names]
-    while sum(map(bool, found)) > 1 and len({numbers[-1] for numbers in found if numbers}) == 1:
-        found = [numbers[:-1] for numbers in found]  # pi1.lan24, pi2.lan24
-    yield [numbers[-1] if numbers else None for numbers in found]
-    numbered = [numbers for numbers in found if numbers]
-    for place, column in enumerate(zip(*numbered)):
+    """Yield each numbering that the names suggest: by the last number that varies, or by any that is unique."""
+    parsed = [[int(number) for number in _NUMBER.findall(name)] for name in names]
+    while sum(map(bool, parsed)) > 1 and len({numbers[-1] for numbers in parsed if numbers}) == 1:
+        parsed = [numbers[:-1] for numbers in parsed]  # pi1.lan24, pi2.lan24
+    yield [numbers[-1] if numbers else None for numbers in parsed]
+    numbered = [numbers for numbers in parsed if numbers]
+    for index, column in enumerate(zip(*numbered)):
         if len(set(column)) == len(numbered):
-            yield [numbers[place] if numbers else None for numbers in found]
+            yield [numbers[index] if numbers else None for numbers in parsed]
 
 
 def _is_number(text: str) -> bool:
@@ -136,10 +135,5 @@ def _is_number(text: str) -> bool:
 
 
 def _is_plain_id(text: str) -> bool:
-    """Digits as an id is written: 7, not 007."""
+    """Return whether the text is a number without leading zeros."""
     return _is_number(text) and (text == "0" or text[0] != "0") and len(text) < 10
-
-
-def _quoted(text: str) -> str:
-    shown = json.dumps(text, ensure_ascii=False)
-    return shown if len(shown) <= 60 else shown[:57] + "..."

@@ -21,7 +21,7 @@ from typing import NamedTuple
 
 from roamcast.node.schema.numbers import beyond_doubles
 from roamcast.topologies.errors import show
-from roamcast.topologies.hosts import Naming, NoHost
+from roamcast.topologies.hosts import HostError, Naming
 
 MAX_BYTES = 256 << 20
 MAX_ROWS = 2_000_000
@@ -178,8 +178,8 @@ def _parse_time(line: int, cell: str) -> float:
 def _parse_host(line: int, cell: str, naming: Naming) -> int:
     try:
         host = naming.host(cell)
-    except NoHost as error:
-        raise LogError(f"host {error.found} in line {line}", error.cure) from None
+    except HostError as error:
+        raise LogError(f"host {error.found} in line {line}", error.hint) from None
     if host >= naming.count:
         raise LogError(f"host {show(cell)} in line {line}", f"expected an id from 0 to {naming.count - 1}")
     return host

@@ -1,98 +1,58 @@
-"""Reads, completes and writes scenarios: one TOML file says what happens, where and when.
-
-Units are always s, m, m/s, dBm and bit/s. Everything is checked before anything starts. `to_toml` writes
-every default, so that a run can be repeated from its own output.
-"""
+"""The validated scenario, and the values derived from it. Units are s, m, m/s, dBm and bit/s."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Any
 
 import tomli_w
-from pydantic import Field, PrivateAttr, TypeAdapter, ValidationError
+from pydantic import Field, PrivateAttr
 
 from roamcast import mobility
 from roamcast.mobility import Movement
-from roamcast.mobility.models import RandomWaypoint
 from roamcast.node.schema import config, secret
-from roamcast.topologies import defaults, loader, publications
+from roamcast.topologies import publications
 from roamcast.topologies.churn import Churn, Spans, churn, late_starters
-from roamcast.topologies.errors import ScenarioError, from_validation, line
-from roamcast.topologies.groups import combine, followers, inherit_area, subtables
+from roamcast.topologies.groups import combine, followers
 from roamcast.topologies.hosts import Naming
 from roamcast.topologies.schema.base import Section
-from roamcast.topologies.schema.faults import Fault, Faults, HostFault, LinkFault
+from roamcast.topologies.schema.faults import Faults, HostFault
 from roamcast.topologies.schema.groups import Group
-from roamcast.topologies.schema.mininet import Mininet
 from roamcast.topologies.schema.mobility import Mobility, Outside, Static, Trace, reader_options
-from roamcast.topologies.schema.netns import Fidelity, Netns
 from roamcast.topologies.schema.node import Node
 from roamcast.topologies.schema.obstacles import Obstacles
-from roamcast.topologies.schema.radio import LogDistanceRadio, Radio, RadioLink, UnitDiskRadio
+from roamcast.topologies.schema.radio import LogDistanceRadio, Radio, UnitDiskRadio
 from roamcast.topologies.schema.run import Hosts, Run
-from roamcast.topologies.schema.workload import Publish, Subscribe, Workload
-from roamcast.topologies.spelling import Spelling
-from roamcast.topologies.validation import scenario as check
-
-__all__ = [
-    "Fault",
-    "Fidelity",
-    "HostFault",
-    "Hosts",
-    "LinkFault",
-    "LogDistanceRadio",
-    "Mobility",
-    "Netns",
-    "Node",
-    "Publish",
-    "Radio",
-    "RadioLink",
-    "RandomWaypoint",
-    "Run",
-    "Scenario",
-    "ScenarioError",
-    "Static",
-    "Subscribe",
-    "Trace",
-    "UnitDiskRadio",
-    "Workload",
-    "build",
-    "load",
-]
-
-
-MOST_ERRORS, MOST_ROWS = 10_000, 1000  # findings of the schema that are looked at; rows of a list, where there are more
+from roamcast.topologies.schema.workload import Workload
+from roamcast.topologies.schema.worlds import Mininet, Netns
 
 
 class Scenario(Section):
-    """A complete scenario. Everywhere in it, hosts are ids 0 .. count - 1."""
+    """A complete, immutable scenario, as `loader.load` returns it. Hosts are identified by ids from 0."""
 
-    run: Run = Field(description="the table [run]")
-    hosts: Hosts = Field(description="the table [hosts]")
-    mobility: Mobility = Field(description="the table [mobility]")
-    groups: dict[str, Group] = Field(default_factory=dict, description="the tables [groups.NAME]")
-    radio: Radio = Field(default_factory=UnitDiskRadio, description="the table [radio]")
-    node: Node = Field(default_factory=Node, description="the table [node]")
-    workload: Workload = Field(description="the table [workload]")
-    netns: Netns = Field(default_factory=Netns, description="the table [netns]")
-    mininet: Mininet | None = Field(None, description="the table [mininet]")
-    faults: Faults = Field((), description="the tables [[faults]]")
-    parts: dict[str, str] = Field(
-        {}, description="the table [parts]: SHA-256 of parts of the node from outside the checkout, by name"
-    )
-    _inherited: tuple[str, ...] = PrivateAttr(())
+    run: Run = Field(description="duration, measurement window and output")
+    hosts: Hosts = Field(description="number, names and programs of the hosts; by default those of [mobility]")
+    mobility: Mobility = Field(description="a mobility model, fixed positions or a trace")
+    groups: dict[str, Group] = Field(default_factory=dict, description="groups with their own mobility or radio")
+    radio: Radio = Field(default_factory=UnitDiskRadio, description="propagation, rates and losses")
+    node: Node = Field(default_factory=Node, description="protocols and timers of the nodes")
+    workload: Workload = Field(description="subscriptions and publications; by default the generator")
+    netns: Netns = Field(default_factory=Netns, description="set-up of network namespaces")
+    mininet: Mininet | None = Field(None, description="a custom Mininet-WiFi network")
+    faults: Faults = Field((), description="scheduled failures of hosts, links and routing state")
+    parts: dict[str, str] = Field({}, description="SHA-256 of the node's plug-ins by name, recorded by a run")
+    _replaced_lists: tuple[str, ...] = PrivateAttr(())
 
     def __eq__(self, other: object) -> bool:
         """Compare the keys only, whichever files they came from."""
         return isinstance(other, Scenario) and dict(self) == dict(other)
 
     @property
-    def inherited(self) -> tuple[str, ...]:
+    def replaced_lists(self) -> tuple[str, ...]:
         """The keys of the base scenario's lists of tables that this scenario replaces."""
-        return self._inherited
+        return self._replaced_lists
 
     @property
     def names(self) -> list[str]:
@@ -101,7 +61,7 @@ class Scenario(Section):
 
     @property
     def naming(self) -> Naming:
-        """The names and ids by which people may refer to hosts of this scenario."""
+        """The mapping between the hosts' names and ids."""
         return Naming(self.hosts.names, len(self.names), self.hosts.numbers)
 
     @property
@@ -121,8 +81,8 @@ class Scenario(Section):
         return bool(self.mininet or self.hosts.command or per_host)
 
     @property
-    def spelled_out(self) -> bool:
-        """Whether its file lists the defaults too, as a run directory's does. Then nobody need have chosen a value."""
+    def has_all_defaults(self) -> bool:
+        """Whether the file lists every default, like a run's scenario.toml, so that its keys are not the user's."""
         return config.spells_out(self.node.model_fields_set)
 
     @property
@@ -149,27 +109,24 @@ class Scenario(Section):
         return {host: value for host, value in values if value is not None}
 
     def trace(self) -> Movement | None:
-        """The whole trace that hosts follow, with all its hosts; None without a trace. Raises mobility.TraceError."""
-        return _trace_of(self.mobility.model_dump()) if isinstance(self.mobility, Trace) else None
+        """Return the uncut trace with all its hosts, or None without a trace. Raises mobility.TraceError."""
+        return read_trace(self.mobility.model_dump()) if isinstance(self.mobility, Trace) else None
 
     def units(self) -> str | None:
         """A sentence on the units that are assumed for the trace, if any. Raises mobility.TraceError."""
-        if not isinstance(self.mobility, Trace) or not (units := _trace_of(self.mobility.model_dump()).units):
+        if not isinstance(self.mobility, Trace) or not (units := read_trace(self.mobility.model_dump()).units):
             return None
         return f"in {Path(self.mobility.trace).name}, {units}"
 
     def movement(self) -> Movement:
-        """Where the hosts of this run are from 0 to its duration, from a model, places or a trace.
-
-        A BonnMotion copy of the movement reads back as the same movement, bit by bit. Raises mobility.TraceError.
-        """
+        """Return the movement of all hosts from 0 to run.duration. Raises mobility.TraceError."""
         return combine(self.base_movement(), self.names, self.hosts, self.groups, self.run.seed)
 
     def base_movement(self) -> Movement:
         """Return the movement of [mobility] alone, without fixed hosts and groups. Raises mobility.TraceError."""
         table, count, duration = self.mobility, max(self.followers, default=0) + 1, self.run.duration
         if isinstance(table, Trace):
-            return _trace_of(table.model_dump()).first(count).window(table.start, duration)
+            return read_trace(table.model_dump()).first(count).window(table.start, duration)
         if isinstance(table, Outside):
             return table.moved(count, duration, self.run.seed).window(0.0, duration)
         if isinstance(table, Static):
@@ -195,12 +152,11 @@ class Scenario(Section):
         footprints: str | None = None,
         topology: str | None = None,
     ) -> str:
-        """The scenario with all its defaults, as TOML; loading it gives an equal scenario, but for the secret.
+        """Return TOML with all defaults and the plug-ins' SHA-256. It loads to an equal scenario, except for the
+        secret.
 
-        It has the SHA-256 of parts from outside the checkout, so that only the same text runs again. `trace`: path of a
-        copy of `movement()`, relative to where the text will be; a scenario that follows a trace, or has a
-        model from outside, then names this copy instead. `log`: of a copy of workload.log, likewise.
-        `footprints`: of a copy of radio.obstacles.file, and `topology`: of mininet.topology, likewise.
+        The arguments are relative paths of copies, which the text names in place of the originals: `trace` of
+        `movement()`, `log` of workload.log, `footprints` of radio.obstacles.file and `topology` of mininet.topology.
         """
         tables = self.model_dump(mode="json", by_alias=True, exclude_none=True)
         tables["hosts"].update(tables["hosts"].pop("each"))
@@ -212,7 +168,7 @@ class Scenario(Section):
             if not tables[optional]:
                 del tables[optional]
         if trace is not None and (isinstance(self.mobility, Trace | Outside) or self.mininet and self.mininet.attached):
-            tables["mobility"] = {"trace": trace, "start": 0.0, **_options_of_copy(self.movement())}
+            tables["mobility"] = {"trace": trace, "start": 0.0, **_saved_trace_options(self.movement())}
         if log is not None and self.workload.log is not None:
             tables["workload"]["log"] = log
         if topology is not None and self.topology is not None:
@@ -225,105 +181,22 @@ class Scenario(Section):
         return tomli_w.dumps(tables)
 
 
-def _options_of_copy(movement: Movement) -> dict[str, object]:
-    """How to read a run directory's copy of a movement: it is what hosts did, however fast or late."""
+def _saved_trace_options(movement: Movement) -> dict[str, object]:
+    """Return the reader options that replay a run's saved movement without any cleaning."""
     if movement.links is not None:
         return {"format": "contacts", "time_zero": "file"}
     origin = {} if movement.origin is None else {"origin": list(movement.origin)}
     return {"format": "bonnmotion", "teleports": "line", **origin}
 
 
-def load(path: str | Path, overrides: Mapping[str, Any] = {}) -> Scenario:
-    """Read, complete and check a scenario, with what it extends (`base`).
-
-    overrides: values that replace the file's, under dotted keys ("run.seed": 3) or as tables.
-    Raises ScenarioError with every problem found, one line each: file, key, finding, cure.
-    """
-    path = Path(path)
-    return extend(path, loader.layers(path), overrides)
+def read_trace(table: Mapping[str, Any]) -> mobility.Movement:
+    """Return the trace of a table [mobility], cached until one of its files changes. Raises mobility.TraceError."""
+    options = tuple(sorted(reader_options(table).items()))
+    return _read_cached(table["trace"], table["format"], options, _file_stamps(table["trace"]))
 
 
-def extend(
-    path: Path, below: Sequence[tuple[Path, loader.Tables]], values: Mapping[str, Any], source: str = "override"
-) -> Scenario:
-    """The scenario of `file.layers` with other values on top, whose paths are relative to `path`. `source` names them
-    in errors. Raises ScenarioError, as `load` does."""
-    layers = [(path, loader.layer(values, loader.whole(below), source)), *below]
-    try:
-        scenario = build(loader.whole(layers), path)
-    except ScenarioError as error:
-        raise loader.blamed(error, layers) from None
-    scenario._inherited = loader.replaced_lists(below)
-    return scenario
-
-
-def build(tables: dict[str, Any], path: Path = Path("scenario"), notes: Sequence[str] = ()) -> Scenario:
-    """Complete and check a scenario given as tables; errors name `path`, and traces are relative to it.
-
-    `notes`: `Scenario.inherited` of the scenario that the tables spell out. Raises ScenarioError, as `load` does.
-    """
-    problems, broken = defaults.defaults(path, tables, _trace_of)
-    spelling = Spelling(tables["mobility"])
-    if spelling.conflicts:
-        problems += [line(path, *conflict) for conflict in spelling.conflicts]
-        broken.add("mobility")
-    for name, group in subtables(tables.get("groups")).items():
-        conflicts = Spelling(group.get("mobility")).conflicts
-        problems += [line(path, f"groups.{name}.{key}", found, hint) for key, found, hint in conflicts]
-    inherit_area(tables.get("groups"), tables["mobility"])
-    more = 0
-    try:
-        scenario = Scenario.model_validate(tables)
-    except ValidationError as error:
-        told, invalid, more = from_validation(path, _fewer(error, tables), Scenario)
-        problems, broken = told + problems, broken | invalid
-        scenario = _sound_part(tables, broken)
-    problems += check.problems(path, scenario, lambda: _trace_of(tables["mobility"]), broken)
-    if problems := problems or check.obstacles(path, scenario):
-        raise ScenarioError(map(spelling.as_written, problems), more)
-    scenario._inherited = tuple(notes)
-    return scenario
-
-
-def _fewer(error: ValidationError, tables: dict[str, Any]) -> ValidationError:
-    """The same findings, of the first rows of long lists where there are very many: each takes a kilobyte once it is
-    looked at."""
-    if error.error_count() <= MOST_ERRORS:
-        return error
-
-    def shortened(value: Any) -> Any:
-        if isinstance(value, dict):
-            return {key: shortened(item) for key, item in value.items()}
-        return [shortened(item) for item in value[:MOST_ROWS]] if isinstance(value, list) else value
-
-    try:
-        Scenario.model_validate(shortened(tables))
-    except ValidationError as shorter:
-        return shorter
-    return error  # the wrong ones come later
-
-
-def _sound_part(tables: Mapping[str, Any], broken: set[str]) -> Scenario:
-    """A scenario that lacks its broken tables, for checks of the others."""
-    sound = {}
-    for name, field in Scenario.model_fields.items():
-        if name in broken:
-            continue
-        if name in tables:
-            kind: Any = Annotated[(field.annotation, *field.metadata)] if field.metadata else field.annotation
-            sound[name] = TypeAdapter(kind).validate_python(tables[name])
-        else:
-            sound[name] = field.get_default(call_default_factory=True)
-    return Scenario.model_construct(**sound)
-
-
-def _trace_of(motion: Mapping[str, Any]) -> mobility.Movement:
-    options = tuple(sorted(reader_options(motion).items()))
-    return _read_trace(motion["trace"], motion["format"], options, _stamp(motion["trace"]))
-
-
-def _stamp(trace: str) -> tuple[object, ...] | None:
-    """What changes when one of its files does, so that a trace is read once and not served stale."""
+def _file_stamps(trace: str) -> tuple[object, ...] | None:
+    """Return the modification time and size of each file of a trace, as a cache key."""
     try:
         return tuple((path, path.stat().st_mtime_ns, path.stat().st_size) for path in mobility.files_of(Path(trace)))
     except (OSError, ValueError, mobility.TraceError):  # the reader reports it
@@ -331,5 +204,5 @@ def _stamp(trace: str) -> tuple[object, ...] | None:
 
 
 @lru_cache(maxsize=4)
-def _read_trace(trace: str, format: str, options: tuple[tuple[str, object], ...], stamp: object) -> mobility.Movement:
+def _read_cached(trace: str, format: str, options: tuple[tuple[str, object], ...], stamp: object) -> mobility.Movement:
     return mobility.read(trace, format, **dict(options))

@@ -16,6 +16,7 @@ from __future__ import annotations
 import itertools
 import json
 import math
+import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
@@ -25,16 +26,25 @@ from pydantic import Field, ValidationError
 
 from roamcast.node.schema import secret
 from roamcast.topologies import loader
-from roamcast.topologies.errors import ScenarioError, from_validation, line, show
-from roamcast.topologies.scenario import Scenario, extend
+from roamcast.topologies.errors import ScenarioError, from_validation, show
+from roamcast.topologies.keys import (
+    duplicate_key,
+    flatten,
+    has_secret,
+    split_key,
+)
+from roamcast.topologies.loader import extend
+from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.base import Section
-from roamcast.topologies.seeds import FORM, LARGEST, seeds
 
-MOST_SETTINGS = 1_000  # each is checked before the first run
-MOST_RUNS = 100_000
-LIKE_RANGE = 5  # from this last seed on, a pair that begins with 0 or 1 is more likely a range
-LONGEST_LABEL = 80  # characters
-RESERVED = {  # key -> why no setting has it
+MAX_SETTINGS = 1_000  # each is checked before the first run
+MAX_SEEDS = 1_000_000  # seeds in one list
+MAX_SEED = 2**63 - 1
+_SEED_RANGE = re.compile(r"([0-9]{1,20})(?:-([0-9]{1,20}))?", re.ASCII)
+SEEDS_HINT = 'give numbers and ranges, such as "1-30" or "1,4,10-12"'
+MAX_RUNS = 100_000
+MAX_LABEL_LENGTH = 80  # characters
+RESERVED = {  # keys that a setting cannot have, with the reason
     **dict.fromkeys(("run.seed", "run.name"), "all settings run the same seeds, under the study's name"),
     **dict.fromkeys(
         ("run.journal", "run.capture", "run.capture_most"),
@@ -45,32 +55,40 @@ TABLES = ("grid", "settings", "seeds", "stop")  # a file with one of these is a 
 
 
 class Stop(Section):
-    """[stop]: seeds are added until the interval is narrow enough in every setting, or there are no more."""
+    """[stop]: add seeds until the confidence interval is narrow enough in every setting."""
 
-    metric: str = Field(min_length=1, max_length=64, description="key of the metric whose interval decides")
-    half_width: float = Field(gt=0, description="half the width of its 95 % interval, in the metric's unit, at most")
+    metric: str = Field(min_length=1, max_length=64, description="key of the metric that decides when to stop")
+    half_width: float = Field(
+        gt=0, description="target half-width of the 95 % confidence interval, in the metric's unit"
+    )
     least: int = Field(5, ge=3, le=1_000_000, description="seeds to run per setting before the first check")
 
 
-class Written(Section):
-    """A study file as it is written."""
+class StudyFile(Section):
+    """The keys of a study file."""
 
     base: str = Field(min_length=1, description="the scenario, relative to this file")
     seeds: Any = Field(description='seeds of each setting, such as "1-30"')
     grid: dict[str, Any] | None = Field(None, description="lists of values by key: every combination is a setting")
-    settings: list[dict[str, Any]] | None = Field(None, description="the tables [[settings]], one for each setting")
-    stop: Stop | None = Field(None, description="the table [stop]")
+    settings: list[dict[str, Any]] | None = Field(
+        None, description="one table of values per setting, with an optional `label`"
+    )
+    stop: Stop | None = Field(None, description="rule for ending the study before all seeds have run")
 
 
 class Setting(NamedTuple):
+    """One combination of values, and the resulting scenario."""
+
     label: str
     values: Mapping[str, Any]  # dotted key -> value, as it is written
     scenario: Scenario  # complete; with the study's first seed
 
 
 class Study(NamedTuple):
+    """A validated study."""
+
     path: Path
-    keys: tuple[str, ...]  # that some setting gives, in the order of the file
+    keys: tuple[str, ...]  # the keys that vary, in the order of the file
     settings: tuple[Setting, ...]
     seeds: tuple[int, ...]
     stop: Stop | None
@@ -81,12 +99,12 @@ class Study(NamedTuple):
 
     @property
     def runs(self) -> int:
-        """At most."""
+        """The number of runs, unless the stopping rule ends the study early."""
         return len(self.settings) * len(self.seeds)
 
 
 def is_study(path: Path) -> bool:
-    """Whether a file is a study and no scenario. Raises ScenarioError for what is neither."""
+    """Return whether a TOML file is a study and not a scenario. Raises ScenarioError if it cannot be read."""
     return not loader.read(path).keys().isdisjoint(TABLES)
 
 
@@ -99,164 +117,180 @@ def load(path: str | Path) -> Study:
             [f"{path}: found no seeds, no grid and no settings; give a study (docs/studies.md), not a scenario"]
         )
     try:
-        written = Written.model_validate(tables)
+        file = StudyFile.model_validate(tables)
     except ValidationError as error:
-        problems, _, more = from_validation(path, error, Written)
+        problems, _, more = from_validation(path, error, StudyFile)
         raise ScenarioError(problems, more) from None
-    numbers = _seeds(path, written.seeds)
-    settings = _settings(path, written, len(numbers))
-    if (count := len(settings) * len(numbers)) > MOST_RUNS:
-        raise ScenarioError([_too_many(path, len(settings), len(numbers), count)])
-    if written.stop is not None and written.stop.least > len(numbers):
-        raise ScenarioError(
-            [line(path, "stop.least", f"{written.stop.least} with {len(numbers)} seeds", "give as many seeds or more")]
+    seeds = _read_seeds(path, file.seeds)
+    settings = _expand_settings(path, file, len(seeds))
+    if file.stop is not None and file.stop.least > len(seeds):
+        raise ScenarioError.at(
+            path, "stop.least", f"{file.stop.least} with {len(seeds)} seeds", "give as many seeds or more"
         )
     return Study(
         path,
         tuple(dict.fromkeys(key for _, values in settings for key in values)),
-        tuple(_checked(path, written.base, settings, numbers[0])),
-        numbers,
-        written.stop,
+        tuple(_build_settings(path, file.base, settings, seeds[0])),
+        seeds,
+        file.stop,
     )
 
 
-def _seeds(path: Path, given: object) -> tuple[int, ...]:
-    if isinstance(given, list) and given and all(type(seed) is int and 0 <= seed <= LARGEST for seed in given):
-        if len(given) == 2 and given[0] <= 1 and given[1] >= LIKE_RANGE:  # a scenario writes its ranges so
-            cure = f'write "{given[0]}-{given[1]}" for the range, or "{given[0]},{given[1]}" for these two'
-            raise ScenarioError([line(path, "seeds", f"{given}, which looks like a range", cure)])
+def parse_seeds(text: str) -> tuple[int, ...]:
+    """Return the seeds of a text such as "1,4,10-12", in that order. Raises ValueError with a hint."""
+    spans = []
+    for part in text.split(","):
+        if not (match := _SEED_RANGE.fullmatch(part.strip())):
+            raise ValueError(f"found {show(text)}; {SEEDS_HINT}")
+        if re.search(r"\b0[0-9]", part):  # the 000 of 1-1,000
+            raise ValueError(
+                f"found {show(text)}, with a leading zero; write each number without it and without commas"
+            )
+        first, last = int(match[1]), int(match[2] or match[1])
+        if last < first:
+            raise ValueError(f'found the range "{part.strip()}", which runs backwards; give "{last}-{first}"')
+        if last > MAX_SEED:
+            raise ValueError(f"found seed {last}; expected at most {MAX_SEED}")
+        spans.append(range(first, last + 1))
+    if (count := sum(map(len, spans))) > MAX_SEEDS:
+        raise ValueError(f"found {count:,} seeds; give at most {MAX_SEEDS:,}")
+    seeds = tuple(seed for span in spans for seed in span)
+    if len(set(seeds)) < len(seeds):
+        duplicate = next(seed for index, seed in enumerate(seeds) if seed in seeds[:index])
+        raise ValueError(f"found seed {duplicate} twice; give each once")
+    return seeds
+
+
+def _read_seeds(path: Path, given: object) -> tuple[int, ...]:
+    if isinstance(given, list) and given and all(type(seed) is int and 0 <= seed <= MAX_SEED for seed in given):
         given = ",".join(map(str, given))
     if not isinstance(given, str):
-        raise ScenarioError(
-            [line(path, "seeds", show(given), f"{FORM}, or a list of whole numbers from 0 to {LARGEST}")]
+        raise ScenarioError.at(
+            path, "seeds", show(given), f"{SEEDS_HINT}, or a list of whole numbers from 0 to {MAX_SEED}"
         )
     try:
-        return seeds(given)
+        return parse_seeds(given)
     except ValueError as error:
         raise ScenarioError([f"{path}: seeds: {error}"]) from None
 
 
-def _too_many(path: Path, settings: int, numbers: int, count: int) -> str:
-    return (
-        f"{path}: found {count:,} runs ({settings:,} settings, {numbers:,} seeds "
-        f"each); a study has at most {MOST_RUNS:,}; give fewer"
-    )
-
-
-def _settings(path: Path, written: Written, numbers: int) -> list[tuple[str, dict[str, Any]]]:
-    """(label, values) of each. The number is known before any is made."""
-    if (written.grid is None) == (written.settings is None):
-        found = "grid together with settings" if written.grid is not None else "no grid and no settings"
+def _expand_settings(path: Path, file: StudyFile, seed_count: int) -> list[tuple[str, dict[str, Any]]]:
+    """Return (label, values) for each setting. Raises ScenarioError."""
+    if (file.grid is None) == (file.settings is None):
+        found = "grid together with settings" if file.grid is not None else "no grid and no settings"
         raise ScenarioError(
             [f"{path}: found {found}; give one of the two: [grid], or a table [[settings]] for each setting"]
         )
     try:
-        for key in itertools.chain(written.grid or (), *(written.settings or ())):
-            loader.names_of(key)
+        for key in itertools.chain(file.grid or (), *(file.settings or ())):
+            split_key(key)
     except ScenarioError as error:
         raise ScenarioError([f"{path}: {error}"]) from None
     values = (
-        _grid(path, written.grid, numbers) if written.grid is not None else _list(path, written.settings or [], numbers)
+        _expand_grid(path, file.grid, seed_count)
+        if file.grid is not None
+        else _expand_list(path, file.settings or [], seed_count)
     )
-    keys = list(dict.fromkeys(key for _, one in values for key in one))
-    for key in (key for _, one in values for key, _ in loader.flat(one)):
+    keys = list(dict.fromkeys(key for _, setting in values for key in setting))
+    for key in (key for _, setting in values for key, _ in flatten(setting)):
         if key in RESERVED:
-            raise ScenarioError([line(path, key, "a value for each setting", f"leave it out; {RESERVED[key]}")])
-    if any(loader.has_secret(one) for _, one in values):
-        cure = f'give "" or "{secret.STAND_IN}", because a study\'s table shows its values'
-        raise ScenarioError([line(path, "node.secret", "a secret", cure)])
-    short = _short(keys)
-    labelled = [(label if label is not None else _label(one, short), one) for label, one in values]
-    twice = [label for label, times in Counter(label for label, _ in labelled).items() if times > 1]
-    if twice:
-        raise ScenarioError(
-            [line(path, "settings", f"two with the label {show(twice[0])}", "give each its own, or leave one out")]
+            raise ScenarioError.at(path, key, "a value for each setting", f"leave it out; {RESERVED[key]}")
+    if any(has_secret(setting) for _, setting in values):
+        hint = f'give "" or "{secret.STAND_IN}", because a study\'s table shows its values'
+        raise ScenarioError.at(path, "node.secret", "a secret", hint)
+    short = _short_keys(keys)
+    labelled = [(label if label is not None else _label(setting, short), setting) for label, setting in values]
+    duplicates = [label for label, count in Counter(label for label, _ in labelled).items() if count > 1]
+    if duplicates:
+        raise ScenarioError.at(
+            path, "settings", f"two with the label {show(duplicates[0])}", "give each its own, or leave one out"
         )
     return labelled
 
 
-def _grid(path: Path, grid: Mapping[str, Any], numbers: int) -> list[tuple[str | None, dict[str, Any]]]:
-    lists = _once(path, loader.flat(grid), whole=False)
+def _expand_grid(path: Path, grid: Mapping[str, Any], seed_count: int) -> list[tuple[str | None, dict[str, Any]]]:
+    lists = _unique_values(path, flatten(grid), nested=False)
     if not lists:
-        raise ScenarioError([line(path, "grid", "nothing in it", "give a key of the scenario with a list of values")])
+        raise ScenarioError.at(path, "grid", "nothing in it", "give a key of the scenario with a list of values")
     for key, value in lists.items():
         if not isinstance(value, list):
-            raise ScenarioError([line(path, f"grid.{key}", show(value), "give a list of values, [..]")])
+            raise ScenarioError.at(path, f"grid.{key}", show(value), "give a list of values, [..]")
         if not value:
-            raise ScenarioError([line(path, f"grid.{key}", "an empty list", "give the values that it is to take")])
-    _count(path, math.prod(map(len, lists.values())), numbers)
-    return [(None, _once(path, zip(lists, chosen, strict=True))) for chosen in itertools.product(*lists.values())]
+            raise ScenarioError.at(path, f"grid.{key}", "an empty list", "give at least one value")
+    _check_size(path, math.prod(map(len, lists.values())), seed_count)
+    return [
+        (None, _unique_values(path, zip(lists, chosen, strict=True))) for chosen in itertools.product(*lists.values())
+    ]
 
 
-def _list(path: Path, settings: Sequence[Mapping[str, Any]], numbers: int) -> list[tuple[str | None, dict[str, Any]]]:
+def _expand_list(
+    path: Path, settings: Sequence[Mapping[str, Any]], seed_count: int
+) -> list[tuple[str | None, dict[str, Any]]]:
     if not settings:
-        raise ScenarioError([line(path, "settings", "none", "give a table [[settings]] for each setting")])
-    _count(path, len(settings), numbers)
-    found: list[tuple[str | None, dict[str, Any]]] = []
-    for at, given in enumerate(settings):
+        raise ScenarioError.at(path, "settings", "none", "give a table [[settings]] for each setting")
+    _check_size(path, len(settings), seed_count)
+    expanded: list[tuple[str | None, dict[str, Any]]] = []
+    for index, given in enumerate(settings):
         label = given.get("label")
         if label is not None and not (
-            isinstance(label, str) and 0 < len(label) <= LONGEST_LABEL and label.isprintable()
+            isinstance(label, str) and 0 < len(label) <= MAX_LABEL_LENGTH and label.isprintable()
         ):
-            raise ScenarioError(
-                [
-                    line(
-                        path,
-                        f"settings[{at}].label",
-                        show(label),
-                        f"expected a text of 1 to {LONGEST_LABEL} characters",
-                    )
-                ]
+            raise ScenarioError.at(
+                path, f"settings[{index}].label", show(label), f"expected a text of 1 to {MAX_LABEL_LENGTH} characters"
             )
-        found.append((label, _once(path, loader.flat({key: value for key, value in given.items() if key != "label"}))))
-    return found
+        expanded.append(
+            (label, _unique_values(path, flatten({key: value for key, value in given.items() if key != "label"})))
+        )
+    return expanded
 
 
-def _once(path: Path, values: Iterable[tuple[str, Any]], whole: bool = True) -> dict[str, Any]:
-    """Values by key. TOML takes "a.b" and a.b for two keys, a study for one. `whole`: they are one setting, so tables
-    among them count with their keys."""
+def _unique_values(path: Path, values: Iterable[tuple[str, Any]], nested: bool = True) -> dict[str, Any]:
+    """Return the values by key, and refuse duplicates such as "a.b" and a.b. `nested` also looks inside tables."""
     pairs = list(values)
-    again = next((key for key, times in Counter(key for key, _ in pairs).items() if times > 1), None)
-    if key := again or (loader.twice(pairs) if whole else None):
-        raise ScenarioError([line(path, key, "its value twice", "give it once")])
+    repeated = next((key for key, count in Counter(key for key, _ in pairs).items() if count > 1), None)
+    if key := repeated or (duplicate_key(pairs) if nested else None):
+        raise ScenarioError.at(path, key, "its value twice", "give it once")
     return dict(pairs)
 
 
-def _count(path: Path, settings: int, numbers: int) -> None:
-    if settings * numbers > MOST_RUNS:
-        raise ScenarioError([_too_many(path, settings, numbers, settings * numbers)])
-    if settings > MOST_SETTINGS:
-        raise ScenarioError([f"{path}: found {settings:,} settings; a study has at most {MOST_SETTINGS:,}; give fewer"])
+def _check_size(path: Path, settings: int, seeds: int) -> None:
+    if settings * seeds > MAX_RUNS:
+        found = f"{settings * seeds:,} runs ({settings:,} settings, {seeds:,} seeds each)"
+        raise ScenarioError([f"{path}: found {found}; a study has at most {MAX_RUNS:,}; give fewer"])
+    if settings > MAX_SETTINGS:
+        raise ScenarioError([f"{path}: found {settings:,} settings; a study has at most {MAX_SETTINGS:,}; give fewer"])
 
 
-def _short(keys: Sequence[str]) -> dict[str, str]:
-    """The last part of each key, or the whole key where two end alike."""
-    last = {key: loader.names_of(key)[-1] for key in keys}
+def _short_keys(keys: Sequence[str]) -> dict[str, str]:
+    """Map each key to its last part, or to itself if the last part is not unique."""
+    last = {key: split_key(key)[-1] for key in keys}
     ends = Counter(last.values())
     return {key: key if ends[name] > 1 else name for key, name in last.items()}
 
 
 def _label(values: Mapping[str, Any], short: Mapping[str, str]) -> str:
-    text = ", ".join(f"{short[key]}={word(value)}" for key, value in values.items()) or "as in the base"
-    return text if len(text) <= LONGEST_LABEL else text[: LONGEST_LABEL - 3] + "..."
+    text = ", ".join(f"{short[key]}={_label_text(value)}" for key, value in values.items()) or "as in the base"
+    return text if len(text) <= MAX_LABEL_LENGTH else text[: MAX_LABEL_LENGTH - 3] + "..."
 
 
-def word(value: object) -> str:
-    """A value as a label and a table have it: a text as it is, all else as JSON."""
+def _label_text(value: object) -> str:
+    """Return a string unchanged, and any other value as JSON."""
     return value if isinstance(value, str) else json.dumps(value, ensure_ascii=False, default=str)
 
 
-def _checked(path: Path, base: str, settings: Sequence[tuple[str, dict[str, Any]]], seed: int) -> Iterator[Setting]:
-    """Each setting with its scenario for this seed; no two may be the same. Raises ScenarioError."""
-    below = loader.layers_below(path, base)
+def _build_settings(
+    path: Path, base: str, settings: Sequence[tuple[str, dict[str, Any]]], seed: int
+) -> Iterator[Setting]:
+    """Yield each setting with its scenario. Raises ScenarioError, also for two equivalent settings."""
+    layers = loader.read_bases(path, base)
     known: dict[str, str] = {}
     for label, values in settings:
-        scenario = extend(path, below, values | {"run.seed": seed}, str(path))
-        alike = known.setdefault(scenario.model_dump_json(), label)
-        if alike != label:
+        scenario = extend(path, layers, values | {"run.seed": seed}, str(path))
+        first = known.setdefault(scenario.model_dump_json(), label)
+        if first != label:
             raise ScenarioError(
                 [
-                    f"{path}: found two equivalent settings, {show(alike)} and {show(label)}: they make the same "
+                    f"{path}: found two equivalent settings, {show(first)} and {show(label)}: they make the same "
                     "scenario; leave one out"
                 ]
             )

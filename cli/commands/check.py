@@ -38,7 +38,7 @@ def _check(path: Path, args: Arguments) -> None:
     from roamcast.emulation import runner
     from roamcast.emulation.studies import savings
     from roamcast.emulation.workload import plan
-    from roamcast.topologies.validation.stabilization import promise
+    from roamcast.topologies.summary import derived_values
 
     scenario = scenarios.load(path, args.values)
     print(
@@ -47,7 +47,7 @@ def _check(path: Path, args: Arguments) -> None:
     )
     if (trace := scenario.trace()) is not None:
         print(f"{path}: trace: {trace.summary()}")
-    for line in promise(scenario):
+    for line in derived_values(scenario):
         print(f"{path}: {line}")
     print(f"{path}: {savings.describe(scenario)}")
     for command in scenarios.describe_commands(scenario):

@@ -216,7 +216,7 @@ def _run_seeds(args: Arguments, text: str) -> int:
     """Record one run per seed, in parallel, and print their means."""
     from roamcast.analysis import AnalysisError
     from roamcast.emulation.studies import seeds as replications
-    from roamcast.topologies.seeds import seeds as parse_seeds
+    from roamcast.topologies.study import parse_seeds
 
     try:
         seeds = parse_seeds(text)

@@ -11,7 +11,7 @@ import mmap
 from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
-from roamcast.topologies.schema.netns import Fidelity as Limits
+from roamcast.topologies.schema.worlds import Fidelity as Limits
 
 FINEST = 1e-6  # s: all that is earlier counts as this
 GROWTH = 1.1

@@ -193,7 +193,7 @@ class _Client:
             counts=_Counts(self._tally),
             log=scenario.logged_publications(),
             advertise=scenario.node.advertisements == "on",
-            down=plan.churn.silent(host, start),
+            down=plan.churn.silent_periods(host, start),
         )
         self._corrupter = Corrupter(self._clock, scenario, [host], self._of, Path("saved"))
         # what was to happen while the host was down; what fell due while its process started is still to be done

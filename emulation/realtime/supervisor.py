@@ -133,7 +133,7 @@ class Supervisor:
         self._write_live()
         self._caller.send({"began": self._began, "epoch": epoch, "up": round(self._began - begun, 3)})
         self._at(0.0, partial(hosts.start_commands, late))
-        for change in plan.churn.of_hosts():
+        for change in plan.churn.host_changes():
             self._at(change.at, partial(getattr(hosts, change.action), change.host))
         self._at(TICK, self._tick)
 

@@ -16,7 +16,7 @@ from roamcast.emulation.studies import engine, results
 from roamcast.emulation.studies.simulators import done
 from roamcast.node.schema.once import Twice, once
 from roamcast.topologies import ScenarioError
-from roamcast.topologies.loader import PATHS, flat, has_secret
+from roamcast.topologies.keys import PATH_KEYS, flatten, has_secret
 
 NAMED = 10  # runs that a note names
 _KEY = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.-]{0,99}")  # the stem of a file in the folder, and nowhere else
@@ -86,7 +86,9 @@ def _repeated(todo: Iterable[dict[str, Any]]) -> Iterator[str]:
 def _deciding(values: dict[str, Any]) -> str:
     """The parameters that can change a run's numbers, as text."""
     with suppress(ScenarioError):
-        values = {"run.seed": 1} | {key: value for key, value in flat(values) if key not in ("run.name", "run.capture")}
+        values = {"run.seed": 1} | {
+            key: value for key, value in flatten(values) if key not in ("run.name", "run.capture")
+        }
     return json.dumps(values, sort_keys=True)
 
 
@@ -107,8 +109,8 @@ def _refuse_secret(number: int, values: dict[str, Any]) -> None:
 def _refuse_namesakes(number: int, values: dict[str, Any], folder: Path) -> None:
     """Paths are relative to the current folder, but a scenario's are relative to its file. Raises OverlayError."""
     with suppress(ScenarioError):  # a key that is none fails its own run
-        for key, value in flat(values):
-            if key in PATHS and isinstance(value, str) and exists(value) and exists(folder / value):
+        for key, value in flatten(values):
+            if key in PATH_KEYS and isinstance(value, str) and exists(value) and exists(folder / value):
                 if not samefile(value, folder / value):
                     raise OverlayError(
                         f"line {number}: {key}: found {value[:60]!r} both in the current folder and next to this "

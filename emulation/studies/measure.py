@@ -17,7 +17,7 @@ from roamcast.emulation import runner
 from roamcast.emulation.worlds.sim.involvement import Involvement
 from roamcast.emulation.worlds.sim.observe import observe
 from roamcast.topologies import Scenario
-from roamcast.topologies.loader import names_of
+from roamcast.topologies.keys import split_key
 
 
 class MeasureError(Exception):
@@ -73,7 +73,7 @@ def tables_of(values: dict[str, Any]) -> dict[str, Any]:
     """Dotted keys as the tables of a scenario. Raises MeasureError for keys that shut each other out."""
     tables: dict[str, Any] = {}
     for key, value in values.items():
-        *sections, last = names_of(key)
+        *sections, last = split_key(key)
         table = tables
         for section in sections:
             table = table.setdefault(section, {})

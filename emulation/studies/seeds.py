@@ -47,7 +47,7 @@ def run(
         report(len(made) + len(failed), len(seeds), len(failed))
 
     report(0, len(seeds), 0)
-    common = {"scenario": text, "notes": scenario.inherited}
+    common = {"scenario": text, "replaced_lists": scenario.replaced_lists}
     engine.work(
         _recorded,
         [common | {"seed": seed, "path": str(paths[seed].absolute())} for seed in seeds],
@@ -63,7 +63,7 @@ def _recorded(given: dict[str, Any]) -> dict[str, Any]:
     tables = tomllib.loads(given["scenario"])
     tables["run"]["seed"] = given["seed"]
     try:
-        path = runner.run(topologies.build(tables, notes=given["notes"]), Path(given["path"]))
+        path = runner.run(topologies.build(tables, replaced_lists=given["replaced_lists"]), Path(given["path"]))
     except Exception as error:  # one run's fault is not the next one's
         return {"failed": f"{type(error).__name__}: {error}"}
     return {} if (why := outcome(path)) is None else {"failed": why}

@@ -29,11 +29,10 @@ from roamcast.emulation.studies.inputs import Inputs, files_in
 from roamcast.mobility import plugins
 from roamcast.mobility.io.detect import files_of
 from roamcast.node.schema import config
-from roamcast.topologies.errors import about, one_line, show
-from roamcast.topologies.loader import names_of
+from roamcast.topologies.errors import describe_key, one_line, show
+from roamcast.topologies.keys import split_key
 from roamcast.topologies.scenario import Scenario
-from roamcast.topologies.seeds import doubt as seeds_doubt
-from roamcast.topologies.spelling import PAIRS
+from roamcast.topologies.schema.aliases import PAIRS
 from roamcast.topologies.study import Setting, Stop, Study
 from roamcast.util.atomic_write import check_destination
 from roamcast.util.stages import stage
@@ -77,8 +76,7 @@ def notes(study: Study) -> list[str]:
             f"{study.path}: stop.metric: found {show(study.stop.metric)}, which is not a metric; "
             + (f'did you mean "{near[0]}"?' if near else "docs/analysis.md lists them by their keys")
         )
-    doubt = seeds_doubt(study.seeds)
-    return [*([f"seeds: {doubt}"] if doubt else []), *_wide(study), *_of_settings(study)]
+    return [*_wide(study), *_of_settings(study)]
 
 
 def _of_settings(study: Study) -> Iterator[str]:
@@ -239,7 +237,7 @@ class _Sweep:
             return None
 
     def _table(self, planned: Sequence[Planned]) -> table.Table:
-        keys = [table.Column(key, (known := about(key, Scenario))[0], "", known[1]) for key in self._study.keys]
+        keys = [table.Column(key, (known := describe_key(key, Scenario))[0], "", known[1]) for key in self._study.keys]
         values = {
             setting.label: _values(tables, self._study.keys)
             for setting, tables in zip(self._study.settings, self._tables, strict=True)
@@ -314,7 +312,7 @@ def _values(tables: dict[str, Any], keys: Sequence[str]) -> dict[str, Any]:
     found = {}
     for key in keys:
         value: Any = tables
-        for name in names_of(key):
+        for name in split_key(key):
             value = value.get(name) if isinstance(value, dict) else None
         found[key] = json.loads(json.dumps(value, default=str))  # a table has no dates
     return found

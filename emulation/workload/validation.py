@@ -91,6 +91,6 @@ def _check_advertisements(scenario: Scenario) -> None:
     for host in range(len(scenario.names)):
         if (count := len({offered for hosts, offered in offers if hosts is None or host in hosts})) > limit:
             raise WorkloadError(
-                f"workload.publish: found {count} different events to advertise at {scenario.naming.who(host)}; "
+                f"workload.publish: found {count} different events to advertise at {scenario.naming.describe(host)}; "
                 f'expected at most {limit}, so combine tables or use node.advertisements = "off"'
             )

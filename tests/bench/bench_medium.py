@@ -17,7 +17,7 @@ from roamcast import mobility
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.radio.medium import Medium
 from roamcast.emulation.scheduler import Clock
-from roamcast.topologies.scenario import UnitDiskRadio
+from roamcast.topologies.schema.radio import UnitDiskRadio
 
 NS3 = {30: 116.0, 100: 32.0, 300: 7.3}  # times real time, 802.11a ad hoc, on one core of a 2-core machine
 PARK = 600.0, 30  # meters of a side, hosts

@@ -18,7 +18,7 @@ from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import FilterError, parse
 from roamcast.node.schema import config
-from roamcast.topologies.scenario import Node
+from roamcast.topologies.schema.node import Node
 
 HELD = {  # how a number with a fraction may be written, and whether that is what the nearest double holds
     "0.1": True,

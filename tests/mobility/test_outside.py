@@ -70,7 +70,7 @@ def test_a_model_from_a_file_moves_the_hosts_and_the_run_says_where_it_came_from
     assert abs(again.movement().positions(7.0) - mobility.read(path / "trace.movements.gz").positions(7.0)).max() == 0.0
     with pytest.raises(
         topologies.ScenarioError,
-        match=r'mobility.name: found "circle", which is no model from outside; install its package',
+        match=r'mobility.name: found "circle", which is not an installed plug-in model; install its package',
     ):
         topologies.load(parts / "circle.toml")
 
@@ -141,7 +141,11 @@ def test_a_model_from_an_installed_package_has_its_version(parts, monkeypatch):
             "",
             "circle: found int; expected a Movement of 6 hosts",
         ),
-        ("MODELS = {'circel': print}", "", 'found "circle", which is no model from outside; did you mean "circel"?'),
+        (
+            "MODELS = {'circel': print}",
+            "",
+            'found "circle", which is not an installed plug-in model; did you mean "circel"?',
+        ),
         (None, "radius = 60.0", "circle failed: TypeError"),
     ],
 )

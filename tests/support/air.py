@@ -5,7 +5,7 @@ from __future__ import annotations
 from roamcast.emulation.radio.medium import Frame, Medium
 from roamcast.emulation.scheduler import Clock
 from roamcast.mobility import Movement, Trajectory
-from roamcast.topologies.scenario import LogDistanceRadio, RadioLink, UnitDiskRadio
+from roamcast.topologies.schema.radio import LogDistanceRadio, RadioLink, UnitDiskRadio
 
 
 def standing(*points: tuple[float, float], duration: float = 1000.0) -> Movement:

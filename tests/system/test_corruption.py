@@ -19,7 +19,7 @@ from roamcast.emulation import records, runner
 from roamcast.node import journal
 from roamcast.node.schema import config
 from roamcast.node.shell.kinds import of_the_shell
-from roamcast.topologies.validation.corruption import corruptible
+from roamcast.topologies.validation.stabilization import corruptible_state
 from tests.analysis.test_causes import LIMITS
 from tests.support import runs
 from tests.support.netns import NETNS_MARKS
@@ -257,7 +257,7 @@ def test_a_corruption_that_cannot_apply_is_refused(node, faults, said):
 )
 def test_no_corruption_crashes_a_node_while_everything_changes(tmp_path, node):
     node = node | ({"hop_delay_max": 0.02} if "lease" in node else {})
-    what = corruptible(config.defaults() | node)
+    what = corruptible_state(config.defaults() | node)
     filters = ["x > 1", "x > 7", "y = 1", "y = 2"]
     tables = {
         "run": {"duration": 25, "capture": False},

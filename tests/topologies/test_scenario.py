@@ -8,7 +8,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from roamcast import mobility, topologies
-from roamcast.topologies.scenario import HostFault, LinkFault, LogDistanceRadio, Trace, UnitDiskRadio
+from roamcast.topologies.schema.faults import HostFault, LinkFault
+from roamcast.topologies.schema.mobility import Trace
+from roamcast.topologies.schema.radio import LogDistanceRadio, UnitDiskRadio
 
 BASE = """
 [run]
@@ -301,36 +303,3 @@ def test_programs_of_single_hosts_are_written_as_they_were_read(tmp_path):
     assert [first.hosts.runs_node(k) for k in range(3)] == [True, False, True]
     written = first.to_toml()
     assert "[hosts.1]" in written and load(tmp_path, written) == first
-
-
-def test_notes_say_what_is_in_order_and_perhaps_not_meant(tmp_path):
-    def notes(tail: str) -> list[str]:
-        return topologies.notes(load(tmp_path, BASE + tail))
-
-    far = '[radio]\nmodel = "log_distance"\n'
-    reach = "radio: half of the broadcasts (6 Mbit/s) are received at 196 m, half of the unicasts (24 Mbit/s) at {} m"
-    assert notes("") == []
-    shared = "; hosts wait for each other's frames, and frames collide, up to {} m"
-    assert notes(far) == ["radio: half of the frames are received at 196 m" + shared.format(674)]
-    assert notes(far + "shadowing = 0\n")[0].endswith(shared.format(340))
-    assert notes(far + "carrier_sense = false\n") == ["radio: half of the frames are received at 196 m"]
-    told, warning = notes(far + "data_sensitivity = -80\n")
-    assert told == reach.format(94) + shared.format(674)
-    assert warning.startswith(
-        "radio.data_sensitivity: -80 dBm with sensitivity = -88: beacons make neighbors between 94 "
-    )
-    assert notes(far + "reference_distance = 10\n")[0].startswith("radio: half")
-    near = notes(far + "reference_distance = 50\n")[0]
-    assert near.startswith("radio.reference_distance: 50 m: closer hosts are received no more strongly")
-    [note] = notes(far + "tx_power = -50\n")
-    assert note.startswith("radio.tx_power: -50 dBm less reference_loss = 46.7 dB is below sensitivity = -88 dBm")
-    [note] = notes("[[workload.publish]]\nhosts = [0]\nevent = { a = 1 }\n")
-    assert "nobody subscribes" in note
-    [note] = notes("[[workload.subscribe]]\nfilter = 'a exists'\n")
-    assert "nothing is published" in note
-    [note] = notes("[workload]\npublish_interval = 0\n")
-    assert "nothing is published" in note
-    assert (
-        notes("[[workload.subscribe]]\nfilter = 'a exists'\n[[workload.publish]]\nhosts = [0]\nevent = { a = 1 }\n")
-        == []
-    )

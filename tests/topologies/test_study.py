@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.topologies import ScenarioError, seeds, study
-from roamcast.topologies.study import MOST_RUNS
+from roamcast import topologies
+from roamcast.topologies import ScenarioError, study
+from roamcast.topologies.study import MAX_RUNS
 
 FOLDER = Path(__file__).resolve().parents[2] / "topologies"
 BASE = """
@@ -116,7 +117,7 @@ def test_settings_may_be_listed_with_labels_and_whole_tables(tmp_path):
         (
             f'seeds = "1-1000000"\n[grid]\nradio.loss = [{", ".join(f"{at / 2000}" for at in range(1000))}]',
             f"mine.toml: found 1,000,000,000 runs (1,000 settings, 1,000,000 seeds each); a study has at "
-            f"most {MOST_RUNS:,}; "
+            f"most {MAX_RUNS:,}; "
             "give fewer",
         ),
         (
@@ -176,9 +177,32 @@ def test_shipped_studies_load_and_are_listed(name):
 
 
 def test_seeds_as_people_write_them():
-    assert seeds.seeds("1-3, 9,5") == (1, 2, 3, 9, 5) and seeds.seeds("0") == (0,)
+    assert study.parse_seeds("1-3, 9,5") == (1, 2, 3, 9, 5) and study.parse_seeds("0") == (0,)
     for text in ("1-", "-1", "a", "1..3", "1 2", "٣", "1,,2"):
         with pytest.raises(ValueError, match="give numbers and ranges"):
-            seeds.seeds(text)
+            study.parse_seeds(text)
     with pytest.raises(ValueError, match="expected at most"):
-        seeds.seeds(str(2**63))
+        study.parse_seeds(str(2**63))
+
+
+PARK = "run.duration = 60\nhosts.count = 3\nmobility.area = [300, 200]\n"
+
+
+@pytest.fixture
+def park(tmp_path):
+    (tmp_path / "park.toml").write_text(PARK)
+    return tmp_path / "park.toml"
+
+
+def of_study(park, text):
+    park.with_name("study.toml").write_text(f'base = "park.toml"\n{text}')
+    return study.load(park.with_name("study.toml"))
+
+
+def test_the_notes_of_a_study_are_of_a_seed_that_it_runs(park):
+    assert of_study(park, 'seeds = "7-9"\n[grid]\nradio.loss = [0]').settings[0].scenario.run.seed == 7
+
+
+def test_a_study_names_its_file_for_such_a_key(park):
+    with pytest.raises(topologies.ScenarioError, match='study.toml: found the key "a b"'):
+        of_study(park, 'seeds = "1-2"\n[grid]\n"a b" = [1]')

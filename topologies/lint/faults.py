@@ -12,7 +12,7 @@ from roamcast.node.schema import stabilization
 from roamcast.topologies.lint.radio import max_range
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.faults import Corruption, HostFault, LinkFault, damaging
-from roamcast.topologies.validation.corruption import unjudged
+from roamcast.topologies.validation.stabilization import why_unmeasurable
 
 MAX_CHECKED_LINKS = 100  # longer lists are generated, and take too long to check
 
@@ -45,7 +45,7 @@ def _check_healing(scenario: Scenario) -> Iterator[Diagnostic]:
     faults, node = damaging(scenario.faults), scenario.node.model_dump()
     if not faults:
         return
-    if reason := unjudged(node):
+    if reason := why_unmeasurable(node):
         yield Diagnostic("unmeasured-healing", "faults", f"the time to heal is not measured, because {reason}")
         return
     bound = stabilization.bound(node, len(scenario.brokers))

@@ -38,12 +38,13 @@ def half_range(radio: LogDistanceRadio, sensitivity: float) -> float:
 
 
 def max_range(scenario: Scenario) -> float:
-    """Return the distance (m) beyond which almost no frame of any host is received."""
-    radio, overrides = scenario.radio, scenario.radio_overrides.values()
+    """Return the distance (m) beyond which almost no frame is received, even from the strongest sender."""
+    radio, overrides = scenario.radio, scenario.radio_overrides
+    default = radio.range if isinstance(radio, UnitDiskRadio) else radio.tx_power
+    strongest = max(overrides.get(host, default) for host in range(len(scenario.names)))
     if isinstance(radio, UnitDiskRadio):
-        return max([radio.range, *overrides])
-    radio = radio.model_copy(update={"tx_power": max([radio.tx_power, *overrides])})
-    sensitivity = min(radio.sensitivity, radio.data_sensitivity)
+        return strongest
+    sensitivity = min(radio.sensitivity, radio.data_sensitivity) - (strongest - default)
     return half_range(radio, sensitivity - TAIL * math.hypot(radio.shadowing, radio.fading))
 
 

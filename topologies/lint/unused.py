@@ -18,11 +18,11 @@ def check(scenario: Scenario) -> Iterator[Diagnostic]:
     for table, names, requirement in _unused_keys(scenario):
         section = getattr(scenario, table)
         fields = type(section).model_fields
-        explicit = () if scenario.spelled_out else section.model_fields_set
+        explicit = () if scenario.has_all_defaults else section.model_fields_set
         for name in names:
             if name in explicit or getattr(section, name) != fields[name].default:
                 yield Diagnostic("unused-key", f"{table}.{name}", f"has no effect without {requirement}")
-    for key in scenario.inherited:
+    for key in scenario.replaced_lists:
         message = "this list replaces that of the base scenario"
         yield Diagnostic("replaced-list", key, message, "repeat the tables that you want to keep")
 

@@ -1,4 +1,4 @@
-"""What all tables of a scenario share: strict types, no unknown keys, no later changes."""
+"""The base class and the common types of a scenario's tables."""
 
 from __future__ import annotations
 
@@ -8,7 +8,11 @@ from pydantic import BaseModel, BeforeValidator, ConfigDict, Field
 
 
 class Section(BaseModel):
-    """One table of a scenario. Descriptions begin with the unit, where there is one."""
+    """An immutable table with strict types and no unknown keys.
+
+    The reference documentation is generated from the fields' descriptions. A description starts with the unit, if there
+    is one ("s: ..."), and ends with a computed default, if there is one ("...; by default ...").
+    """
 
     model_config = ConfigDict(strict=True, frozen=True, extra="forbid", allow_inf_nan=False)
 
@@ -20,7 +24,6 @@ def _tuple(value: Any) -> Any:
 AsTuple = BeforeValidator(_tuple)
 Positive = Annotated[float, Field(gt=0)]
 NotNegative = Annotated[float, Field(ge=0)]
-Timer = Annotated[float, Field(ge=1e-3)]  # s; below, a node would do nothing but wake up
 Share = Annotated[float, Field(ge=0, le=1)]
 Host = Annotated[int, Field(ge=0)]  # an id; names are replaced by ids before the schema sees them
 Hosts = Annotated[tuple[Host, ...], AsTuple, Field(min_length=1)]

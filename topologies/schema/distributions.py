@@ -103,7 +103,7 @@ class Zipf(Section):
 class Choice(Section):
     choice: Annotated[tuple[Constant, ...], AsTuple] = Field(description="the values to choose from")
     weights: Annotated[tuple[Annotated[float, Field(ge=0)], ...], AsTuple] = Field(
-        (), description="weights of the values, in any unit; equal by default"
+        (), description="weights of the values, in any unit; by default equal"
     )
 
     @property
@@ -134,7 +134,7 @@ class Walk(Section):
         description="first value, and the standard deviation of a step from event to event"
     )
     within: Annotated[tuple[Number, Number], AsTuple] | None = Field(
-        None, description="lowest and highest value, at which the walk is reflected; unbounded by default"
+        None, description="lowest and highest value, at which the walk is reflected; by default unbounded"
     )
 
     def mean(self) -> float:

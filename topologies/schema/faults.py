@@ -11,8 +11,10 @@ from roamcast.topologies.schema.base import AsTuple, Host, Hosts, NotNegative, P
 
 
 class HostFault(Section):
+    """[[faults]] with `host`: a host changes its state."""
+
     at: NotNegative = Field(description="s: time of the fault")
-    host: Host = Field(description="by id or name")
+    host: Host = Field(description="the affected host, by id or name")
     action: Literal["stop", "crash", "start", "freeze", "thaw"] = Field(
         description="shut down cleanly, crash, restart; suspend and resume (not in sim)"
     )
@@ -22,18 +24,22 @@ class HostFault(Section):
 
 
 class LinkFault(Section):
+    """[[faults]] with `link`: a link is cut or restored."""
+
     at: NotNegative = Field(description="s: time of the fault")
     link: Annotated[tuple[Host, Host], AsTuple] = Field(description="the two hosts, by id or name")
     action: Literal["cut", "restore"] = Field(description="block all frames in both directions, or restore the link")
 
 
 class Corruption(Section):
+    """[[faults]] with `action = "corrupt"`: routing state is damaged."""
+
     at: NotNegative = Field(description="s: time of the fault")
     action: Literal["corrupt"] = Field(description="damage routing state at random")
     what: Annotated[tuple[Literal["tables", "clients", "flags", "clocks", "messages"], ...], AsTuple] = Field(
-        ("tables",), min_length=1, description='any of "tables", "clients", "flags", "clocks" and "messages"'
+        ("tables",), min_length=1, description="the kinds of state to damage"
     )
-    hosts: Hosts | None = Field(None, description="the hosts that may be hit, by id or name; all brokers if left out")
+    hosts: Hosts | None = Field(None, description="hosts that may be hit, by id or name; by default all brokers")
     chance: float = Field(1.0, gt=0, le=1, description="the probability that each of these hosts is hit")
     share: float = Field(0.5, gt=0, le=1, description="the probability that each entry, flag or message there is hit")
     duration: Positive = Field(1.0, description='s: how long "messages" are corrupted')
@@ -43,22 +49,22 @@ AnyFault = HostFault | LinkFault | Corruption
 
 
 def damaging(faults: Iterable[AnyFault]) -> dict[int, Corruption | HostFault]:
-    """The corruptions and the restarts with old state, by their index among the faults."""
+    """Return the corruptions and the restarts with old state, by their index among the faults."""
     return {
-        number: fault
-        for number, fault in enumerate(faults)
+        index: fault
+        for index, fault in enumerate(faults)
         if isinstance(fault, Corruption) or (isinstance(fault, HostFault) and fault.state_from is not None)
     }
 
 
 def hosts_of(fault: AnyFault) -> tuple[int, ...]:
-    """The hosts that a fault names."""
+    """Return the hosts that a fault names."""
     if isinstance(fault, Corruption):
         return fault.hosts or ()
     return (fault.host,) if isinstance(fault, HostFault) else fault.link
 
 
-def _kind(table: object) -> str | None:
+def _tag(table: object) -> str | None:
     if isinstance(table, Corruption):
         return "<what>"
     if isinstance(table, Section):
@@ -72,6 +78,6 @@ def _kind(table: object) -> str | None:
 
 Fault = Annotated[
     Annotated[HostFault, Tag("<host>")] | Annotated[LinkFault, Tag("<link>")] | Annotated[Corruption, Tag("<what>")],
-    Discriminator(_kind),
+    Discriminator(_tag),
 ]
 Faults = Annotated[tuple[Fault, ...], AsTuple]

@@ -12,7 +12,7 @@ from roamcast.topologies.schema.base import Section
 
 
 def _field(key: config.Key) -> tuple[Any, Any]:
-    """The type and the rest of a field of pydantic's."""
+    """Return the annotation and the pydantic field for a key of the node's configuration."""
     bounds: dict[str, Any] = {}
     if key.range is not None:
         bounds["ge"], bounds["le"] = key.range

@@ -1,4 +1,4 @@
-"""[run] and [hosts]: how long, from which seed, in which world; how many hosts and their names."""
+"""[run] and [hosts]: the duration, seed and world of a run, and its hosts."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from roamcast.diagnostics import CODES
 from roamcast.mobility.io.options import Degrees
 from roamcast.topologies.schema.base import AsTuple, NotNegative, Section
 from roamcast.topologies.schema.mobility import Place
-from roamcast.topologies.schema.netns import Fidelity
+from roamcast.topologies.schema.worlds import Fidelity
 
-MOST_HOSTS = 100_000
+MAX_HOSTS = 100_000
 NAME = r"^[A-Za-z0-9_.-]{1,32}$"
-INTERFACE = r"^[^\s/]{1,15}$"  # what the kernel takes for a name
-TITLE = r"^[^\x00-\x1f\x7f-\x9f\u2028\u2029]*$"  # what fits in one line
+INTERFACE = r"^[^\s/]{1,15}$"  # a valid Linux interface name
+TITLE = r"^[^\x00-\x1f\x7f-\x9f\u2028\u2029]*$"  # one line without control characters
 
 
 def _check_warning_code(code: str) -> str:
@@ -32,9 +32,13 @@ WarningCode = Annotated[str, AfterValidator(_check_warning_code)]
 
 
 class Run(Section):
-    name: str = Field(min_length=1, max_length=64, pattern=TITLE, description="name of the run; by default the file's")
-    duration: float = Field(gt=0, le=1e7, description="s: how long the run lasts")
-    warm_up: NotNegative = Field(0.0, description="s: the beginning, which is not measured")
+    """[run]: the duration, measurement window and output of a run."""
+
+    name: str = Field(
+        min_length=1, max_length=64, pattern=TITLE, description="name of the run; by default the file's name"
+    )
+    duration: float = Field(gt=0, le=1e7, description="s: length of the run")
+    warm_up: NotNegative = Field(0.0, description="s: initial period that is not measured")
     deadline: float = Field(10.0, gt=0, description="s: an event counts as delivered if it arrives within this time")
     grace: NotNegative = Field(
         5.0,
@@ -44,25 +48,27 @@ class Run(Section):
         description="s: events published in this span are measured; by default [warm_up, duration - deadline]"
     )
     seed: int = Field(1, ge=0, lt=2**63, description="seed of all random streams")
-    world: Literal["sim", "netns", "hwsim", "mininet"] = Field("sim", description="where the nodes run")
+    world: Literal["sim", "netns", "hwsim", "mininet"] = Field(
+        "sim", description="the simulator, or the real-time world in which the nodes run"
+    )
     journal: bool = Field(False, description="keep every broker's inputs, for `roamcast replay`")
-    capture: bool = Field(True, description="write a pcap of what every radio saw")
+    capture: bool = Field(True, description="write each radio's frames to a pcap file")
     capture_most: Annotated[int, Field(ge=1024)] | None = Field(
-        None, description="bytes: size limit for each radio's pcap; unlimited by default"
+        None, description="bytes: size limit of each pcap file; by default unlimited"
     )
     ignore_warnings: Annotated[tuple[WarningCode, ...], AsTuple] | None = Field(
         None, description='codes of warnings to silence, such as `["unused-key"]`'
     )
-    fidelity: Fidelity = Field(default_factory=Fidelity, description="the table [run.fidelity]")
+    fidelity: Fidelity = Field(default_factory=Fidelity, description="timing limits of a real-time run")
 
     @property
     def last_measured(self) -> float:
-        """s: later events are not measured, or the run ends before their deadline."""
+        """The latest publication time (s) of a measured event."""
         return min(self.window[1], self.duration - self.deadline)
 
     @property
     def is_short(self) -> bool:
-        """Too short for any event to be expected: one note says so, in place of all that follow from it."""
+        """Whether the run is too short for any delivery to be expected."""
         return self.grace > self.last_measured
 
 
@@ -73,56 +79,67 @@ class HostSettings(Section):
     """[hosts.N], [hosts.name]: the position, radio and programs of one host."""
 
     position: Place | None = Field(None, description="m: the host stays at [x, y] or [x, y, z]; a new name adds a host")
-    location: Degrees | None = Field(None, description="the same as [latitude, longitude], beside a trace in degrees")
+    location: Degrees | None = Field(None, description="fixed [latitude, longitude], with a trace in degrees")
     range: float | None = Field(
         None, ge=1e-2, le=1e6, description="m: how far this host's frames reach, instead of radio.range"
     )
     tx_power: float | None = Field(
         None, ge=-100, le=100, description="dBm: this host's transmit power, instead of radio.tx_power"
     )
-    command: Command | None = Field(None, description="a program and its arguments; by default that of [hosts]")
-    node: bool | None = Field(None, description="run our node; by default as in [hosts]")
+    command: Command | None = Field(None, description="a program and its arguments; by default hosts.command")
+    node: bool | None = Field(None, description="run a Roamcast node; by default hosts.node")
     interface: Annotated[str, Field(pattern=INTERFACE)] | None = Field(
-        None, description="an interface of this machine; the real device behind it is this host"
+        None, description="local interface that leads to a real device, which acts as this host"
     )
 
 
 class Hosts(Section):
-    count: int | None = Field(None, ge=1, le=MOST_HOSTS, description="number of hosts; or give names")
+    """[hosts]: the number, names and programs of the hosts."""
+
+    count: int | None = Field(
+        None,
+        ge=1,
+        le=MAX_HOSTS,
+        description="number of hosts; by default that of the names, the positions or the trace",
+    )
     names: Annotated[tuple[Annotated[str, Field(pattern=NAME)], ...], AsTuple] | None = Field(
-        None, min_length=1, max_length=MOST_HOSTS, description="names of the hosts, in the order of their ids"
+        None,
+        min_length=1,
+        max_length=MAX_HOSTS,
+        description="host names in the order of their ids; by default the trace's",
     )
     numbers: Literal["ids", "names"] | None = Field(
-        None, description="what a bare number means where a host is named; needed if names are numbers"
+        None, description="meaning of a bare number that refers to a host; required if ambiguous"
     )
     command: Command | None = Field(
         None, description="a program and its arguments that every host runs; in all worlds except sim"
     )
-    node: bool = Field(True, description="run our node, next to the command if there is one")
-    each: dict[str, HostSettings] = Field(default_factory=dict, description="the tables [hosts.N], by id")
+    node: bool = Field(True, description="run a Roamcast node on each host, besides any command")
+    each: dict[str, HostSettings] = Field(default_factory=dict, description="settings of single hosts, as [hosts.N]")
 
     def command_of(self, host: int) -> tuple[str, ...] | None:
-        """The program that a host runs besides or instead of our node, or None."""
-        own = self.each.get(str(host))
-        if own is not None and own.interface is not None:
+        """Return the program that a host runs besides or instead of the node, or None."""
+        settings = self.each.get(str(host))
+        if settings is not None and settings.interface is not None:
             return None
-        return self.command if own is None or own.command is None else own.command
+        return self.command if settings is None or settings.command is None else settings.command
 
     def commands(self, count: int) -> dict[tuple[str, ...], list[int]]:
-        """The programs, with their arguments, of hosts 0 .. count - 1, and which hosts run each."""
-        found: dict[tuple[str, ...], list[int]] = {}
+        """Return the hosts, among the first `count`, that run each command."""
+        commands: dict[tuple[str, ...], list[int]] = {}
         for host in range(count):
             if command := self.command_of(host):
-                found.setdefault(command, []).append(host)
-        return found
+                commands.setdefault(command, []).append(host)
+        return commands
 
     def runs_node(self, host: int) -> bool:
-        own = self.each.get(str(host))
-        if own is not None and own.interface is not None:
+        """Return whether the emulation starts a node on a host."""
+        settings = self.each.get(str(host))
+        if settings is not None and settings.interface is not None:
             return False
-        return self.node if own is None or own.node is None else own.node
+        return self.node if settings is None or settings.node is None else settings.node
 
     def interface_of(self, host: int) -> str | None:
-        """The interface of this machine behind which a real device is this host; None for a host that runs here."""
-        own = self.each.get(str(host))
-        return None if own is None else own.interface
+        """Return the interface that leads to a host that is a real device, or None for an emulated host."""
+        settings = self.each.get(str(host))
+        return None if settings is None else settings.interface

@@ -38,22 +38,20 @@ def snap_time(time: float) -> float:
 class Subscribe(Section):
     """[[workload.subscribe]]: explicit subscriptions."""
 
-    hosts: Hosts | None = Field(None, description="by id or name; by default all")
+    hosts: Hosts | None = Field(None, description="subscribers, by id or name; by default all")
     filter: str | None = Field(
-        None, min_length=1, max_length=4096, description='such as `kind = "temp" and value > 30`; or give `filters`'
+        None, min_length=1, max_length=4096, description='a filter, such as `kind = "temp" and value > 30`'
     )
     filters: Annotated[tuple[Filter, ...], AsTuple] = Field(
-        (), max_length=100_000, description="filters, of which each host subscribes to `pick`, drawn anew each time"
+        (), max_length=100_000, description="several filters, in place of `filter`"
     )
     pick: Annotated[int, Field(ge=1, le=MAX_FILTERS)] | None = Field(
-        None, description="how many of `filters` a host holds at a time; by default all"
+        None, description="number of `filters` drawn for each host and on period; by default all"
     )
     at: NotNegative = Field(0.0, description="s: time of the subscription")
-    until: Positive | None = Field(None, description="s: when it is withdrawn; by default never")
-    on: Amount | None = Field(
-        None, description="s: how long it is held before it is withdrawn and comes back; a number or a distribution"
-    )
-    off: Amount | None = Field(None, description="s: how long it stays withdrawn; with `on`")
+    until: Positive | None = Field(None, description="s: time of the unsubscription; by default never")
+    on: Amount | None = Field(None, description="s: length of each subscribed period; a number or a distribution")
+    off: Amount | None = Field(None, description="s: length of each unsubscribed period; requires `on`")
 
     @property
     def filter_count(self) -> int:
@@ -75,16 +73,16 @@ class Subscribe(Section):
 class Publish(Section):
     """[[workload.publish]]: explicit events."""
 
-    hosts: Hosts | None = Field(None, description="by id or name; by default all")
-    at: NotNegative = Field(0.0, description="s: when the first event is published")
+    hosts: Hosts | None = Field(None, description="publishers, by id or name; by default all")
+    at: NotNegative = Field(0.0, description="s: time at which publishing starts")
     every: Annotated[float, Field(ge=MIN_INTERVAL)] | None = Field(
-        None, description="s: between two events; by default only one"
+        None, description="s: interval between a host's events; by default a single event"
     )
-    until: Positive | None = Field(None, description="s: no event from then on; by default until the end")
+    until: Positive | None = Field(None, description="s: time at which publishing stops; by default never")
     spread: NotNegative | None = Field(
         None,
-        description="s: spread the hosts' first events evenly over this, in the order of `hosts`; 0: all at once; by "
-        "default, several hosts with `every` begin at random moments of the first interval",
+        description="s: period over which the hosts' first events are staggered, or 0 for all at once; by default a "
+        "random phase for several hosts with `every`",
     )
     process: Literal["periodic", "poisson"] = Field(
         "periodic", description="events every `every` s, or at random with that mean"
@@ -92,20 +90,16 @@ class Publish(Section):
     jitter: Annotated[float, Field(ge=0, le=0.5)] = Field(
         0.0, description="largest share of `every` by which a periodic event is early or late"
     )
-    burst: Amount = Field(1, description="events in place of each one, rounded; a number or a distribution")
-    gap: NotNegative = Field(0.1, description="s: between the events of a burst; 0: all at once")
-    on: Amount | None = Field(
-        None, description="s: how long a host publishes before it pauses; a number or a distribution"
-    )
-    off: Amount | None = Field(None, description="s: how long it pauses; with `on`")
+    burst: Amount = Field(1, description="events per burst, rounded; a number or a distribution")
+    gap: NotNegative = Field(0.1, description="s: interval between the events of a burst")
+    on: Amount | None = Field(None, description="s: length of each publishing period; a number or a distribution")
+    off: Amount | None = Field(None, description="s: length of each pause; requires `on`")
     day: Annotated[float, Field(ge=1)] | None = Field(
         None, description="s: length of a day, in which the rate rises and falls like a cosine; `every` is the mean"
     )
     night: Share = Field(0.0, description="lowest rate of the day as a share of the highest")
-    noon: NotNegative | None = Field(None, description="s: time of the highest rate; by default half a day after 0")
-    payload: Amount = Field(
-        0, description="bytes added to each event, rounded, at most 32,768; a number or a distribution"
-    )
+    noon: NotNegative | None = Field(None, description="s: time of the highest rate; by default `day` / 2")
+    payload: Amount = Field(0, description="bytes: payload size, rounded, at most 32,768; a number or a distribution")
     event: Event = Field(min_length=1, max_length=64, description="attributes of the event: values or distributions")
 
     @property
@@ -145,21 +139,21 @@ class Workload(Section):
     kinds: int = Field(
         ge=0,
         le=1_000_000,
-        description="kinds of events; by default 20, or 0 (no generator) if there are explicit ones",
+        description="number of the generator's event kinds; by default 20, or 0 (off) with explicit tables or a log",
     )
     subscriptions: int = Field(
         ge=0,
         le=MAX_FILTERS,
         description="kinds that each host subscribes to; by default 2, or 0 without a generator",
     )
-    publish_interval: float = Field(5.0, ge=0, description="s: between two events of a host; 0: none")
+    publish_interval: float = Field(5.0, ge=0, description="s: interval between a host's events, or 0 for none")
     publish_jitter: Annotated[float, Field(ge=0, le=0.5)] = Field(
         0.1, description="largest share of the interval by which an event is early or late"
     )
-    payload: int = Field(0, ge=0, le=MAX_PAYLOAD, description="bytes added to each event of the generator")
-    start: NotNegative = Field(0.0, description="s: when the generator begins")
+    payload: int = Field(0, ge=0, le=MAX_PAYLOAD, description="bytes: payload size of the generator's events")
+    start: NotNegative = Field(0.0, description="s: time at which the generator starts")
     until: Positive | None = Field(None, description="s: when the generator stops publishing; by default never")
-    hosts: Hosts | None = Field(None, description="by id or name: the hosts that the generator drives; by default all")
+    hosts: Hosts | None = Field(None, description="hosts that the generator drives, by id or name; by default all")
     event: Event = Field(
         default={}, max_length=63, description="further attributes of the generator's events: values or distributions"
     )
@@ -167,7 +161,7 @@ class Workload(Section):
         None, min_length=1, description="a log of publications to replay, CSV, relative to the scenario's file"
     )
     roam: Annotated[tuple[Host, ...], AsTuple] = Field(
-        (), description="by id or name: hosts that are roaming clients, without a broker"
+        (), description="roaming clients without a broker, by id or name"
     )
     subscribe: Annotated[tuple[Subscribe, ...], AsTuple] = Field((), description="explicit subscriptions")
     publish: Annotated[tuple[Publish, ...], AsTuple] = Field((), description="explicit events")

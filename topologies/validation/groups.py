@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from roamcast.mobility import Movement
 from roamcast.mobility.models import ParameterError
+from roamcast.topologies.errors import Finding
+from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.mobility import Static
 
-if TYPE_CHECKING:
-    from roamcast.topologies.scenario import Scenario
-
-Finding = tuple[str, str, str]  # key, the value found, hint
 RADIO_MODELS = {"range": "unit_disk", "tx_power": "log_distance"}  # the model that uses each key
 
 

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 
 from roamcast.emulation.realtime import fidelity
 from roamcast.emulation.realtime.supervisor import clocks_said
-from roamcast.topologies.scenario import Fidelity
+from roamcast.topologies.schema.worlds import Fidelity
 
 
 @given(st.lists(st.floats(2e-6, 100.0), min_size=1, max_size=200))

@@ -7,7 +7,7 @@ import pytest
 
 from roamcast.emulation.radio.medium import propagation_of
 from roamcast.emulation.realtime import probe
-from roamcast.topologies.scenario import LogDistanceRadio, RadioLink, UnitDiskRadio
+from roamcast.topologies.schema.radio import LogDistanceRadio, RadioLink, UnitDiskRadio
 from tests.support.air import line, standing
 
 

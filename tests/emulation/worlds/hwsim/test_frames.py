@@ -19,7 +19,7 @@ from roamcast.emulation.radio.medium import Frame, Medium
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.hwsim import frames, radio
 from roamcast.emulation.worlds.hwsim.ends import RadioFrame
-from roamcast.topologies.scenario import LogDistanceRadio, RadioLink, UnitDiskRadio
+from roamcast.topologies.schema.radio import LogDistanceRadio, RadioLink, UnitDiskRadio
 from tests.support.air import line, standing
 
 FAMILY = 30

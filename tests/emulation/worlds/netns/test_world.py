@@ -26,7 +26,7 @@ from roamcast.emulation.realtime import probe
 from roamcast.emulation.worlds.base import WorldError
 from roamcast.node import schema, wire
 from roamcast.node.schema.air import AROUND, DIFS, ETHERNET_BYTES
-from roamcast.topologies.scenario import UnitDiskRadio
+from roamcast.topologies.schema.radio import UnitDiskRadio
 from tests.support import runs
 from tests.support.netns import CHAIN, LIMITS, NETNS_MARKS, PATIENCE, environment, family, going, supervisor, until
 
@@ -312,7 +312,7 @@ def test_people_at_a_host(tmp_path):
         wrong = command("exec", str(out), "dora", "--", "true")
         assert (
             wrong.returncode == 2
-            and wrong.stderr == f'roamcast: {out}: found "dora", which is no host; known: ann, bob, carl\n'
+            and wrong.stderr == f'roamcast: {out}: found "dora", which is not a host; known: ann, bob, carl\n'
         )
     over = command("exec", str(out), "bob", "--", "true")
     assert over.returncode == 2 and "over" in over.stderr

@@ -1,0 +1,122 @@
+"""The settings that `roamcast node` and `roamcast radio` read, and their warnings."""
+
+from __future__ import annotations
+
+import argparse
+import os
+from dataclasses import asdict
+from pathlib import Path
+
+import pytest
+import tomli_w
+
+from roamcast import topologies
+from roamcast.cli.commands import node as node_command
+from roamcast.cli.commands import radio as radio_command
+from roamcast.cli.errors import UserError
+from roamcast.cli.main import main
+from roamcast.emulation import runner
+from roamcast.emulation.guest import cache
+from roamcast.node import daemon, settings
+from roamcast.node.config import NodeConfig
+from roamcast.node.shell import epoch
+
+PARK = "[run]\nduration = 9000\n[hosts]\ncount = 3\n[mobility]\narea = [300, 200]\n"
+
+
+@pytest.fixture
+def park(tmp_path):
+    (tmp_path / "park.toml").write_text(PARK)
+    return tmp_path / "park.toml"
+
+
+@pytest.fixture
+def field(tmp_path, monkeypatch, capsys):
+    """What a node with this table [node] says before it starts."""
+    monkeypatch.setattr(daemon, "run", lambda settings: None)
+
+    def said(node, *flags):
+        (tmp_path / "node.toml").write_text(tomli_w.dumps({"id": 1, "interface": "lo", "node": node}))
+        assert main(["node", "--config", str(tmp_path / "node.toml"), *flags]) == 0
+        return capsys.readouterr().err.splitlines()
+
+    return said
+
+
+@pytest.mark.parametrize(
+    ("node", "told"),
+    [
+        ({"recovery": "push", "cache_bytes": 256}, "fewer than ten events"),
+        ({"recovery": "combined", "cache_bytes": 1500}, "fewer than ten events"),
+        ({"gossip_interval": 1.0}, "has no effect"),  # its default
+        ({"secret": "$ROAMCAST_SECRET_2"}, "this very text"),
+    ],
+)
+def test_a_field_node_and_a_scenario_doubt_the_same_values(park, field, node, told):
+    for notes in (field(node), map(str, runner.warnings(topologies.load(park, {"node": node})))):
+        assert sum(f"node.{list(node)[-1]}: " in note and told in note for note in notes) == 1
+
+
+def test_a_field_node_tells_a_long_time_once_and_takes_all_defaults_in_silence(field):
+    assert len(field({"leader_interval": 2000})) == len(field({"gossip_interval": 1000})) == 1
+    assert field(asdict(NodeConfig())) == field({"hello_interval": 0.5, "channel_give_up": 5}) == []
+
+
+def test_folders_of_xdg_do_not_follow_the_current_folder(monkeypatch, tmp_path, capsys):
+    monkeypatch.setattr(os, "geteuid", lambda: 1000)
+    for variable in ("XDG_STATE_HOME", "XDG_CACHE_HOME"):
+        monkeypatch.setenv(variable, f"~/{tmp_path.name}")
+    assert epoch.default_state(1) == Path.home() / ".local/state/roamcast/node-1.json"
+    assert cache.root() == cache.root() == Path.home() / ".cache/roamcast/guest"
+    assert capsys.readouterr().err.count("not an absolute path") == 2
+
+
+def parsed(command, *words):
+    command.add_arguments(parser := argparse.ArgumentParser())
+    return parser.parse_args(map(str, words))
+
+
+def test_a_node_says_that_it_does_not_set_up_the_radio(park, capsys):
+    park.write_text('id = 1\ninterface = "lo"\n[radio]\nibss = "walk"\nchannel = 6')
+    node_command._settings(parsed(node_command, "--config", park), settings.read(park))
+    assert "[radio] takes effect through `roamcast radio up`" in capsys.readouterr().err
+
+
+def test_the_unit_of_a_node_that_goes_by_its_address_gets_past_the_radio(park):
+    park.write_text('id = 1\naddress = "10.77.0.1"')
+    assert radio_command.run(parsed(radio_command, "up", "--config", park)) == 0
+
+
+def test_a_field_node_says_which_keys_lack_records_or_devices(park, capsys):
+    park.write_text('id = 1\ninterface = "lo"\nnode.traffic_interval = 5')
+    for flags in ((), ("--records", "a")):
+        node_command._settings(parsed(node_command, "--config", park, *flags), settings.read(park))
+        assert ("traffic_interval: has no effect" in capsys.readouterr().err) == (not flags)
+    for advertisements in ("on", "off"):
+        doubts = dict(NodeConfig(advertisements=advertisements, client_age=9.0).doubts())
+        assert ("client_age" in doubts) == (advertisements == "on")
+
+
+def test_radio_down_does_not_wait():
+    with pytest.raises(UserError, match="only `radio up` takes"):
+        radio_command.run(parsed(radio_command, "down", "wlan0", "--wait", "5", "--dry-run"))
+
+
+COLORED = '[node]\ntree = "colored"\nstrategy = "colored"\ndiameter = 2\n'
+
+
+def test_a_node_says_where_a_relative_path_of_its_file_leads(tmp_path, capsys):
+    (tmp_path / "node.toml").write_text('id = 1\ninterface = "lo"\nstate = "epoch.json"\n')
+    node_command.add_arguments(parser := argparse.ArgumentParser())
+    args = parser.parse_args(["--config", str(tmp_path / "node.toml")])
+    node_command._settings(args, settings.read(args.config))
+    assert "state: relative to the current folder" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(("own", "root", "noted"), [(1, "", True), (0, "", False), (1, "root = 0", False)])
+def test_a_field_node_says_that_it_waits_for_a_root_that_nobody_named(tmp_path, capsys, own, root, noted):
+    (tmp_path / "node.toml").write_text(f'id = {own}\ninterface = "lo"\n{COLORED}{root}')
+    node_command.add_arguments(parser := argparse.ArgumentParser())
+    args = parser.parse_args(["--config", str(tmp_path / "node.toml")])
+    node_command._settings(args, settings.read(args.config))
+    assert ("node.root: " in capsys.readouterr().err) == noted

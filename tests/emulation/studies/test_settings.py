@@ -1,0 +1,99 @@
+"""The values of the settings of sweeps and batches, and the warnings about them."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from roamcast import topologies
+from roamcast.emulation.studies import batch, engine, measure
+from roamcast.emulation.studies import study as sweep
+from roamcast.emulation.studies.study import _key, _tables, _values
+from roamcast.topologies import study
+
+RUN = "[run]\nduration = 60\n"
+THREE_HOSTS = RUN + "[hosts]\ncount = 3\n[mobility]\narea = [300, 200]\n"
+
+
+def load_with_files(folder, text, overrides=None, **files):
+    for name, content in files.items():
+        (folder / name.replace("_", ".")).write_text(content)
+    (folder / "mine.toml").write_text(text)
+    return topologies.load(folder / "mine.toml", overrides or {})
+
+
+def test_the_table_of_a_study_has_the_values_of_keys_in_bonnmotions_spelling(tmp_path):
+    scenario = load_with_files(tmp_path, THREE_HOSTS, {"mobility.maxspeed": 7.0})
+    keys = {"mobility.maxspeed": 7, "mobility.minpause": 0, "mobility.y": 200}
+    assert _values(_tables(scenario), list(keys)) == keys
+
+
+def test_a_model_from_outside_gets_the_same_parameters_in_a_sweep(tmp_path, monkeypatch):
+    (tmp_path / "mine.py").write_text(
+        "from roamcast.mobility.models import StaticGrid\n"
+        "MODELS = {'still': lambda *given, **_: StaticGrid(area=(90, 90)).movement(*given)}\n"
+    )
+    monkeypatch.setenv("ROAMCAST_MOBILITY", str(tmp_path / "mine.py"))
+    text = RUN + '[hosts]\ncount = 3\n[mobility]\nmodel = "outside"\nname = "still"\nparameters.day = [2026-05-01]'
+    scenario = load_with_files(tmp_path, text)
+    assert _tables(scenario)["mobility"]["parameters"] == scenario.mobility.parameters
+    assert _key(_tables(scenario)) != _key(
+        _tables(load_with_files(tmp_path, text, {"mobility.parameters.day": ["2026-05-01"]}))
+    )
+    assert _values(_tables(scenario), ["mobility.parameters.day"]) == {"mobility.parameters.day": ["2026-05-01"]}
+
+
+PARK = "run.duration = 60\nhosts.count = 3\nmobility.area = [300, 200]\n"
+
+
+@pytest.fixture
+def park(tmp_path):
+    (tmp_path / "park.toml").write_text(PARK)
+    return tmp_path / "park.toml"
+
+
+def test_numbers_alone_keep_no_journal(park):
+    assert measure.notes(topologies.load(park, {"run.journal": True})) == [
+        "run.journal: has no effect without a run directory"
+    ]
+
+
+def of_study(park, text):
+    park.with_name("study.toml").write_text(f'base = "park.toml"\n{text}')
+    return study.load(park.with_name("study.toml"))
+
+
+def test_a_note_of_a_study_says_for_which_settings_it_holds(park):
+    grid = 'seeds = "1-2"\n[grid]\nnode.gossip_interval = [2, 3]\nnode.recovery = ["none"%s]'
+    [some], [every] = (sweep.notes(of_study(park, grid % more)) for more in (', "push"', ""))
+    assert some == f'{every} (in the setting "gossip_interval=2, recovery=none" and 1 more of 4)'
+
+
+def test_a_sweep_says_that_it_keeps_no_journal(park):
+    park.write_text("run = { duration = 60, journal = true }\nmobility.positions = [[0, 0], [90, 5]]")
+    notes = sweep.notes(of_study(park, 'seeds = "1-2"\n[grid]\nradio.loss = [0]'))
+    assert "run.journal: has no effect without a run directory" in notes
+
+
+@pytest.mark.parametrize(("seeds", "notes"), [((1, 1, 1), 1), ((1, 2, 3), 0)])
+def test_repetitions_of_a_batch_need_their_own_seeds(tmp_path, monkeypatch, seeds, notes):
+    monkeypatch.setattr(engine, "work", lambda *_: None)
+    lines = [json.dumps({"key": f"r{k}", "parameters": {"run.seed": seed}}) for k, seed in enumerate(seeds)]
+    batch.batch(lines, tmp_path, "measure", (said := []).append)
+    assert len(said) == notes and all(note.startswith("r1: has the same parameters as r0") for note in said)
+
+
+@pytest.mark.parametrize("other", [{"run.name": "b"}, {"run": {"capture": False}}, {"run.seed": 1}])
+def test_a_name_or_a_default_makes_no_repetition(tmp_path, monkeypatch, other):
+    monkeypatch.setattr(engine, "work", lambda *_: None)
+    lines = [json.dumps({"key": f"r{k}", "parameters": values}) for k, values in enumerate(({}, other))]
+    batch.batch(lines, tmp_path, "measure", (said := []).append)
+    assert len(said) == 1 and "same numbers" in said[0]
+
+
+@pytest.mark.parametrize("values", [{"node.secret": "hush hush"}, {"node": {"secret": "hush hush"}}])
+def test_a_batch_refuses_a_secret_that_its_results_would_show(tmp_path, values):
+    with pytest.raises(batch.OverlayError, match="found a secret") as raised:
+        batch.batch([json.dumps({"key": "r", "parameters": values})], tmp_path, "measure", print)
+    assert "hush" not in str(raised.value)

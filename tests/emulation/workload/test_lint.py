@@ -1,0 +1,40 @@
+"""Warnings that follow from drawing the workload."""
+
+import pytest
+
+from roamcast.emulation import runner
+from tests.support.scenarios import chain, codes, flow
+
+SUBSCRIBE, PUBLISH = "workload.subscribe[0]", "workload.publish[0]"
+FLOOD = {"node.tree": "none", "node.strategy": "flood"}
+SMALL_CACHE = {"node.recovery": "push", "node.cache_bytes": 4000}
+WARNINGS = [
+    ("unmatched-filter", SUBSCRIBE, flow(event={"a": "2"}), flow()),
+    ("unmatched-filter", SUBSCRIBE, flow({"filter": "a > 1 and a < 0"}), flow()),
+    ("unmeasured-events", PUBLISH, flow() | {"run.window": [11, 14]}, {"run.window": [11, 15]}),
+    ("unmeasured-events", PUBLISH, flow(at=9) | {"faults": [{"at": 5, "host": 0, "action": "crash"}]}, {"faults": []}),
+    ("unmeasured-events", "workload", {"workload.start": 55}, {"run.duration": 90}),
+    ("unmeasured-subscription", SUBSCRIBE, flow({"hosts": [0]}), flow({"hosts": [1]})),
+    ("unmeasured-subscription", SUBSCRIBE, flow({"until": 14}), flow({"until": 15})),
+    ("unmeasured-subscription", SUBSCRIBE, flow({"on": 5, "off": 5}), flow({"on": 30, "off": 5})),
+    ("simultaneous-events", "workload.publish", flow(hosts=None, every=None, at=20), flow(hosts=None, spread=0)),
+    ("oversized-event", "node.channel_queue", flow(payload=5000) | {"node.channel_queue": 4096}, flow(payload=3000)),
+    ("oversized-event", "node.cache_bytes", flow(payload=5000) | SMALL_CACHE, flow(payload=2000)),
+    ("overload", "node.strategy", FLOOD | flow(every=0.004, until=12), flow(every=0.005, until=12)),
+    # With three publishers, a third of the 250 events per second are a node's own.
+    ("overload", "node.strategy", FLOOD | flow(every=0.001), flow(hosts=None, every=0.012, until=12)),
+]
+
+
+@pytest.mark.parametrize(("code", "key", "overrides", "fix"), WARNINGS)
+def test_a_warning_appears_alone_and_ends_with_its_cause(code, key, overrides, fix):
+    assert [(warning.code, warning.key) for warning in runner.warnings(chain(overrides))] == [(code, key)]
+    assert codes(chain(overrides | fix)) == []
+
+
+@pytest.mark.parametrize(
+    ("row", "expected"), [("20,0,2", []), ("55,0,2", ["unmeasured-events"]), ("20,0,0", ["unmatched-filter"])]
+)
+def test_a_log_is_checked_like_a_table(tmp_path, row, expected):
+    (log := tmp_path / "log.csv").write_text(f"time,host,a\n{row}")
+    assert codes(chain(flow() | {"workload.publish": [], "workload.log": str(log)})) == expected

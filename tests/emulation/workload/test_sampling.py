@@ -1,0 +1,77 @@
+"""Attribute values and payload sizes follow their distributions."""
+
+from __future__ import annotations
+
+import math
+import random
+import statistics
+from collections import Counter
+from itertools import pairwise
+
+import pytest
+
+from roamcast.emulation.workload import sampling
+from roamcast.emulation.workload.plan import table_events
+from roamcast.topologies.schema.distributions import Walk
+from roamcast.topologies.schema.workload import Publish
+from tests.support.workloads import diary, table
+
+SIGMAS = 4.5  # of a count: a seed that was chosen before the code stays within
+
+
+def values(value, count: int = 20_000, host: int = 0) -> list:
+    row = Publish.model_validate({"event": {"a": value}, "every": 1.0})
+    return [event[1]["a"] for event in table_events(row, 0, host, 0, 1, 1, float(count))]
+
+
+def near(count: float, mean: float) -> bool:
+    """Whether a count of independent things is what the mean makes likely."""
+    return abs(count - mean) <= SIGMAS * math.sqrt(mean)
+
+
+def test_values_follow_their_distributions():
+    whole = values({"uniform": [1, 6]})
+    assert (
+        all(type(value) is int for value in whole)
+        and all(near(count, 20_000 / 6) for count in Counter(whole).values())
+        and len(set(whole)) == 6
+    )
+    fractions = values({"uniform": [0.0, 2.0]})
+    assert 0 <= min(fractions) and max(fractions) < 2 and statistics.mean(fractions) == pytest.approx(1.0, abs=0.03)
+    normal = values({"normal": [20, 3]})
+    assert statistics.mean(normal) == pytest.approx(20, abs=0.1) and statistics.pstdev(normal) == pytest.approx(
+        3, rel=0.05
+    )
+    assert statistics.mean(values({"exponential": 5.0})) == pytest.approx(5, rel=0.05)
+    words = Counter(values({"choice": ["a", "b"], "weights": [3.0, 1.0]}))
+    assert near(words["b"], 5000) and near(words["a"], 15_000)
+
+
+@pytest.mark.parametrize("exponent", [0.0, 1.0, 2.0])
+def test_ranks_of_zipf_fall_as_their_exponent_says(exponent):
+    seen = Counter(values({"zipf": 50, "exponent": exponent}))
+    total = sum(k**-exponent for k in range(1, 51))
+    for rank in (1, 2, 5, 20):
+        assert near(seen[rank], 20_000 * rank**-exponent / total)
+    assert set(values({"zipf": ["x", "y"]}, 100)) == {"x", "y"}
+
+
+def test_a_walk_goes_in_small_steps_by_itself_and_within_its_bounds():
+    walk = values({"walk": [20, 0.5], "within": [18, 23]})
+    assert walk[0] == 20 and 18 <= min(walk) and max(walk) <= 23 and max(walk) > 22.5 and min(walk) < 18.5
+    steps = [later - earlier for earlier, later in pairwise(values({"walk": [0.0, 0.5]}))]
+    assert statistics.pstdev(steps) == pytest.approx(0.5, rel=0.05)
+    assert values({"walk": [20, 0.5]}, 50, host=1)[1:] != values({"walk": [20, 0.5]}, 50)[1:]
+
+
+def test_sizes_are_drawn_rounded_and_kept_in_bounds():
+    row = Publish.model_validate({"event": {"a": 1}, "every": 1.0, "payload": {"normal": [100, 80]}})
+    sizes = [len(event[2]) for event in table_events(row, 0, 0, 0, 1, 1, 5000.0)]
+    assert min(sizes) == 0 and 90 < statistics.mean(sizes) < 115 and max(sizes) > 250
+    assert (
+        max(len(line[3]) for line in diary(table(publish=(Publish(event={"a": 1}, payload=7),))) if len(line) > 3) == 7
+    )
+
+
+def test_a_walk_begins_exactly_at_its_first_value():
+    assert sampling.sampler(Walk(walk=(0.1, 0.5), within=(-10, 40)))(random.Random(1)) == 0.1

@@ -1,0 +1,40 @@
+"""Workload tables, and a record of what the driver does with them."""
+
+from roamcast.emulation.scheduler import Clock
+from roamcast.emulation.workload.driver import Driver
+from roamcast.topologies.schema.workload import Workload as Table
+
+
+def table(**keys) -> Table:
+    return Table(**{"kinds": 0, "subscriptions": 0, **keys})
+
+
+class Diary:
+    """A broker as the workload sees it, that writes down what its client does."""
+
+    def __init__(self, clock: Clock, host: int, lines: list) -> None:
+        self.clock, self.host, self.lines = clock, host, lines
+
+    def attach(self, client, deliver) -> None:
+        self.lines.append((self.clock.now(), self.host, "attach"))
+
+    def subscribe(self, client, wanted) -> None:
+        self.lines.append((self.clock.now(), self.host, f"+{wanted}"))
+
+    def unsubscribe(self, client, wanted) -> None:
+        self.lines.append((self.clock.now(), self.host, f"-{wanted}"))
+
+    def publish(self, client, attributes, payload) -> None:
+        self.lines.append((self.clock.now(), self.host, attributes, payload))
+
+
+def diary(plan: Table, hosts: int = 2, seed: int = 1, end: float = 100.0, down: tuple = ()) -> list:
+    """What the clients do; `down` hosts have no broker."""
+    clock, lines = Clock(), []
+    brokers = [None if host in down else Diary(clock, host, lines) for host in range(hosts)]
+    workload = Driver(clock, plan, hosts, seed, end, brokers.__getitem__)
+    for host, broker in enumerate(brokers):
+        if broker is not None:
+            workload.started(host, broker)
+    clock.run(end)
+    return lines

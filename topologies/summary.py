@@ -1,0 +1,63 @@
+"""Values that follow from a scenario's keys, for `roamcast check` to show."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from roamcast.node.schema import stabilization
+from roamcast.topologies.lint.radio import half_range
+from roamcast.topologies.scenario import Scenario
+from roamcast.topologies.schema.radio import LogDistanceRadio
+
+
+def derived_values(scenario: Scenario) -> Iterator[str]:
+    """Yield a line each for the radio's range, unexpected host ids and the stabilization time, where they apply."""
+    if isinstance(radio := scenario.radio, LogDistanceRadio):
+        broadcast, unicast = half_range(radio, radio.sensitivity), half_range(radio, radio.data_sensitivity)
+        yield f"in the open, half of the broadcasts reach {broadcast:.0f} m and half of the unicasts {unicast:.0f} m"
+    if scenario.naming.is_ambiguous:
+        yield f"records and captures use ids, not names: {scenario.naming.example()}"
+    yield from _stabilization_time(scenario)
+
+
+def _stabilization_time(scenario: Scenario) -> Iterator[str]:
+    """Yield the stabilization time and its assumptions, if the routing strategy has such a bound."""
+    node, count = scenario.node, len(scenario.brokers)
+    values = node.model_dump()
+    bound, times = stabilization.bound(values, count), stabilization.timing(values, count)
+    if bound is None:
+        return
+    yield f"routing heals within {bound.seconds:g} s of the last fault or tree change (equation {bound.equation})"
+    if not node.diameter:
+        origin = f"the most that {count} brokers can have"
+    elif node.diameter < count - 1:
+        origin = f"node.diameter; the tree does not enforce it, and {count} brokers can reach {count - 1}"
+    else:
+        origin = "node.diameter"
+    yield (
+        f"this assumes a diameter of at most {times.diameter} ({origin}) and {times.hop_delay_min:g} to "
+        f"{times.hop_delay_max:g} s per hop (node.hop_delay_min, node.hop_delay_max)"
+    )
+    if node.tree == "colored":
+        root = scenario.naming.describe(node.root)
+        yield f"only brokers that can reach the root, {root}, are in the tree (node.root)"
+    if node.strategy == "leased":
+        yield from _all_bounds(times)
+    else:
+        rebuild = stabilization.rebuild_time(times, node.advertisements == "on")
+        source = "equation 4.2" if node.strategy == "colored" else "theorem 1"
+        yield f"a table is rebuilt within {rebuild.seconds:g} s ({source}); the lease is {times.lease:g} s"
+
+
+def _all_bounds(times: stabilization.Timing) -> Iterator[str]:
+    bounds = {
+        **{name: stabilization.leased_bound(times, name) for name in ("flooding", "simple", "identity", "covering")},
+        "merging": stabilization.leased_bound(times, "merging"),
+        **{f"{name} variant 2": stabilization.leased_bound(times, name, 2) for name in ("covering", "merging")},
+        "general bound": stabilization.general_bound(times),
+    }
+    yield "time to heal (and equation) by node.forwarding: " + ", ".join(
+        f"{name} {bound.seconds:g} s ({bound.equation})" for name, bound in bounds.items()
+    )
+    gap = stabilization.renewal_gap(times)
+    yield f"forwarded renewals are at most {gap.seconds:g} s apart ({gap.equation}); the lease is {times.lease:g} s"
