@@ -32,7 +32,7 @@ class Order(NamedTuple):
 
 class Status(NamedTuple):
     now: float  # s
-    told: dict[str, Any]  # for the manifest
+    manifest: dict[str, Any]
     error: WorldError | DiskFull | None = None
 
 

@@ -91,13 +91,13 @@ class GuestRun:
 
     @property
     def begun(self) -> bool:
-        return self._status.told.get("epoch") is not None
+        return self._status.manifest.get("epoch") is not None
 
     def now(self) -> float:
         return self._status.now
 
     def told(self) -> dict[str, object]:
-        return self._status.told
+        return self._status.manifest
 
     def run(self, directory: RunDirectory) -> None:
         path = directory.path.resolve()
@@ -125,7 +125,7 @@ class GuestRun:
             return Refusal(f"{reason}; free some space" if full else reason)
         with contextlib.suppress(OSError):
             (path / "guest.log").write_text(guest.output())
-        self._status.told["fidelity"].update(valid=False, invalid_because=[reason])
+        self._status.manifest["fidelity"].update(valid=False, invalid_because=[reason])
         return DiskFull(reason) if full else WorldError(reason)
 
     def _listen(self, guest: machine.Machine, path: Path) -> None:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import errno
 import socket
 import struct
-import sys
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
@@ -13,10 +12,9 @@ from roamcast.emulation import addresses
 from roamcast.emulation.linux import netlink
 from roamcast.node.shell.netlink import NLMSG_DONE, NLMSG_ERROR, attributes, messages
 
-GROUPS = netlink.LINKS | netlink.QDISCS | netlink.IPV4 | netlink.IPV6
+GROUPS = netlink.LINKS | netlink.IPV4 | netlink.IPV6
 BUFFER = 1 << 20  # bytes of changes that nobody has read yet
 READ = 65536  # bytes at once; longer than any of the kernel's answers
-HARMLESS = {"noqueue", "noop", "mq", "pfifo_fast", "fq_codel", "fq"}  # queueing that drops nothing by itself
 UNKNOWN, GONE = -1, -2  # in place of an index
 BATCH = 16  # reads at one host before the others, and the scenario's faults, have their turn
 
@@ -27,8 +25,6 @@ class Link(NamedTuple):
     name: str
     up: bool  # it is on and has a carrier: frames can pass
     station: bytes  # its Ethernet address
-    mtu: int
-    master: int  # index of the bridge or bond that it is a part of; 0 for none
 
 
 class Change(NamedTuple):
@@ -56,7 +52,6 @@ class Watch:
         self.index = UNKNOWN
         self.link: Link | None = None
         self.known: set[bytes] = set()
-        self._others: dict[int, str] = {}
         while any(True for _ in self.read()):
             pass  # from before the run
         self._look()
@@ -92,7 +87,6 @@ class Watch:
         """See what there is now, in place of what was told."""
         self.link = None
         self.known.clear()
-        self._others.clear()
         for question in (netlink.RTM_GETLINK, netlink.RTM_GETADDR):
             self.socket.setblocking(True)
             self.socket.send(netlink.dump(question))
@@ -108,9 +102,6 @@ class Watch:
             return self._link(kind, body)
         if kind in (netlink.RTM_NEWADDR, netlink.RTM_DELADDR):
             return self._address(kind, body)
-        if kind in (netlink.RTM_NEWQDISC, netlink.RTM_DELQDISC) and struct.unpack_from("=i", body, 4)[0] == self.index:
-            name = _text(attributes(body, 20).get(netlink.TCA_KIND, b""))
-            return Change("qdisc", None if kind == netlink.RTM_DELQDISC or name in HARMLESS else name)
         if kind == NLMSG_ERROR and (code := struct.unpack_from("=i", body)[0]):
             return Change("refused", -code)
         return None
@@ -126,27 +117,13 @@ class Watch:
         if self.index == UNKNOWN and name == self._name:
             self.index = index
         if index != self.index:
-            return self._other(kind, index, name)
+            return None
         if kind == netlink.RTM_DELLINK:
             self.link, self.index = None, GONE
             return Change("gone")
         both = netlink.IFF_UP | netlink.IFF_LOWER_UP
-        self.link = Link(
-            name,
-            flags & both == both,
-            found.get(netlink.IFLA_ADDRESS, b""),
-            _number(found.get(netlink.IFLA_MTU)),
-            _number(found.get(netlink.IFLA_MASTER)),
-        )
+        self.link = Link(name, flags & both == both, found.get(netlink.IFLA_ADDRESS, b""))
         return Change("link", self.link)
-
-    def _other(self, kind: int, index: int, name: str) -> Change | None:
-        if kind == netlink.RTM_DELLINK:
-            self._others.pop(index, None)
-        elif index not in self._others and index != netlink.LOOPBACK:
-            self._others[index] = name
-            return Change("other", name)
-        return None
 
     def _address(self, kind: int, body: bytes) -> Change | None:
         if struct.unpack_from("=i", body, 4)[0] != self.index:
@@ -164,7 +141,3 @@ def _text(name: bytes) -> str:
     """As people may read it: the kernel takes control characters in names."""
     text = name.rstrip(b"\0").decode(errors="replace")
     return "".join(character if character.isprintable() else "?" for character in text)
-
-
-def _number(value: bytes | None) -> int:
-    return 0 if value is None else int.from_bytes(value, sys.byteorder)

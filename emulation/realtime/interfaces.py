@@ -12,12 +12,11 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from roamcast.emulation import addresses
-from roamcast.emulation.linux import netlink, port
+from roamcast.emulation.linux import netlink
 from roamcast.emulation.linux.link_monitor import Link, Watch
 from roamcast.emulation.realtime.fidelity import few
 from roamcast.emulation.realtime.plan import Plan
 
-MTU = 1500
 SETTLES = 0.1  # s that an address may be away without a word: the kernel tells its loss before that of the link
 MOST_WRONG = 20  # sentences of all hosts
 MOST_TOLD = 5  # sentences of one host: one that changes all the time hides none of the others
@@ -32,7 +31,7 @@ class _Story:
     down: float | None = None  # since when it is
     disturbed: bool = False  # whether it ever was, or is gone
     away: dict[bytes, float] = field(default_factory=dict)  # addresses that it should have and has not: since when
-    told: dict[str, None] = field(default_factory=dict)  # sentences, each once
+    notes: dict[str, None] = field(default_factory=dict)  # sentences, each once
     untold: int = 0  # further ones
 
 
@@ -67,19 +66,6 @@ class Interfaces:
         for change in watch.read():
             if change.what in ("link", "gone", "missed"):
                 self._link(host, watch.link)
-            elif change.what == "other":
-                self._say(
-                    host,
-                    f"host {host} got another interface {change.value} at {self._at()}: its traffic is not recorded",
-                )
-            elif change.what == "address":
-                self._taken(host, change.value)
-            elif change.what == "qdisc" and change.value is not None:
-                self._say(
-                    host,
-                    f"{name} got the queueing discipline {change.value} at {self._at()}: what it drops or "
-                    "delays is not recorded",
-                )
             elif change.what == "refused":
                 self._say(
                     host,
@@ -107,7 +93,7 @@ class Interfaces:
             story.away.clear()
         told = [self._lacking] if self._lacking else []
         for host, story in self._stories.items():
-            told += [*story.told]
+            told += [*story.notes]
             told += [f"{self._name(host)}: and {story.untold} more such changes"] if story.untold else []
         return told
 
@@ -132,15 +118,6 @@ class Interfaces:
             self._give_back(host)
         if link.station != before.station:
             self._station(host, link)
-        if link.mtu != before.mtu:
-            more = f": frames above {port.LONGEST} bytes were refused" if link.mtu > MTU else ""
-            self._say(host, f"{name} got the MTU {link.mtu} at {self._at()}{more}")
-        if link.master and not before.master:
-            self._say(
-                host,
-                f"{name} became part of another interface (a bridge, a bond) at {self._at()}, to which "
-                "its frames may go",
-            )
         if link.name != before.name:
             self._say(host, f"{name} was renamed {link.name} at {self._at()}")
             self._tell(host, "name", name=link.name)
@@ -232,31 +209,20 @@ class Interfaces:
             + ("the end" if until is None else f"{until:.1f} s")
         )
         if len(address) == 4 and self._plan.scenario.hosts.runs_node(host):
-            self._wrong.append(f"{sentence}: in range of others, and deaf")
+            self._wrong.append(f"{sentence}: its node could not receive")
         else:
             self._say(host, sentence)
 
-    def _taken(self, host: int, address: bytes) -> None:
-        """A host has given itself an address, or given one up; whether it is another's."""
-        if address in self._watches[host].known and address not in self._stories[host].own:
-            if (other := addresses.owner(address, self._plan.hosts)) not in (None, host):
-                self._say(
-                    host,
-                    f"{self._name(host)} took {ipaddress.ip_address(address)}, the address of host "
-                    f"{other}, at {self._at()}",
-                )
-
-    # ---- telling -----------------------------------------------------------------------------------
     def _record(self, host: int, what: str, state: str) -> None:
         link = self._stories[host].link
         self._tell(host, what, "host_interface", state=state, address=None if link is None else link.station.hex(":"))
 
     def _say(self, host: int, sentence: str) -> None:
         story = self._stories[host]
-        if len(story.told) < MOST_TOLD:
-            story.told[sentence] = None
+        if len(story.notes) < MOST_TOLD:
+            story.notes[sentence] = None
         else:
-            story.untold += sentence not in story.told
+            story.untold += sentence not in story.notes
 
     def _name(self, host: int) -> str:
         return f"host {host}'s {self._plan.interface(host).name}"

@@ -216,7 +216,7 @@ def run(plan: Plan, ends: list[int], spaces: list[int], channel: Channel) -> Non
         report["disk_full"] = str(error)
     processor = time.process_time() - setting_up
     channel.send(
-        {"report": {**report, **process.report(), "processor": processor, "whole_processor": time.process_time()}}
+        {"report": {**report, **process.report(), "processor": processor, "total_processor": time.process_time()}}
     )
     while channel.receive(LEAVES):
         pass  # the hosts have their interfaces until their programs have ended, and the channel is closed

@@ -106,10 +106,6 @@ class PathLoss(NamedTuple):
     exponent: float
 
 
-def nothing(plan: Plan) -> None:
-    """Before the hosts."""
-
-
 @dataclass(frozen=True, slots=True)
 class Fabric:
     """What a world's hosts and the air between them are made of."""
@@ -118,7 +114,7 @@ class Fabric:
     # moves this process into a host's namespace; the descriptor of its wlan0's other end
     make: Callable[[Plan, int], int]
     carrier: Callable[[Setting], Carrier]
-    begin: Callable[[Plan], None] = nothing  # what there must be before any host is made
+    begin: Callable[[Plan], None] = lambda plan: None  # what there must be before any host is made
     inside: bool = False  # a real device's interface is moved into a namespace of its host
     switches: bool = False  # a radio that the scenario switches off is an interface that is down, as its host sees it
     compares: bool = False  # the medium counts the datagrams that pass between nodes and their interfaces

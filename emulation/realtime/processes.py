@@ -84,7 +84,7 @@ class Host:
     # what is to be done when the node that is leaving has left: a start, and the faults since then
     waiting: list[Callable[[int], None]] = field(default_factory=list)
     since: float = 0.0  # s of the run, when this life began
-    told: float = 0.0  # s of the run, when it was told to stop
+    stop_time: float = 0.0  # s of the run, when it was told to stop
     up: bool = False  # its radio is on and its programs are wanted
     frozen: bool = False
 
@@ -170,7 +170,7 @@ class Hosts:
             if host.number not in late:
                 host.epoch, host.up = 1, True
 
-    def begin(self, began: float, late: set[int]) -> None:
+    def begin(self, began: float) -> None:
         """The run begins at `began` of the monotonic clock."""
         self._began = began
         for host in self.all:
@@ -215,7 +215,7 @@ class Hosts:
         host.send(signal.SIGCONT)
         host.node, host.leaving, host.command = None, host.node, None
         host.up = host.frozen = False
-        host.told = self._now()
+        host.stop_time = self._now()
 
     def crash(self, number: int) -> None:
         """The host is gone from one instant to the next."""
@@ -293,9 +293,9 @@ class Hosts:
             self._goes_on(pid, "the end")
         now, patience = self._now(), self._plan.scenario.run.fidelity.stall
         for host in self.all:
-            if host.leaving is not None and now - host.told > patience:
+            if host.leaving is not None and now - host.stop_time > patience:
                 self.disturbances.append(
-                    f"host {host.number}'s node was asked to stop at {host.told:.1f} s and still ran at the end"
+                    f"host {host.number}'s node was asked to stop at {host.stop_time:.1f} s and still ran at the end"
                 )
             tally = self._plan.nodes[host.number]
             last = max(host.since, tally.words[SEEN] * 1e-9, tally.words[THAWED] * 1e-9) + COUNT
@@ -336,9 +336,9 @@ class Hosts:
         usage = resource.getrusage(resource.RUSAGE_CHILDREN)
         return usage.ru_utime + usage.ru_stime
 
-    def told(self) -> list[str]:
+    def reported_disturbances(self) -> list[str]:
         """The disturbances, not more than a person reads."""
-        return few(self.disturbances, "such ends", MOST_TOLD)
+        return few(self.disturbances, "such failures", MOST_TOLD)
 
     # ---- programs --------------------------------------------------------------------------------
     def _has_node(self, host: Host) -> bool:

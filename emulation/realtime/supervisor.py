@@ -44,7 +44,6 @@ LAST_WORDS = 60.0  # s for the medium to write out what it has
 GRACE = 1.0  # s that commands have to end in order
 WATCHED = 1000  # hosts of which each is told in the reports of progress
 TICK = 1.0  # s between two reports of progress
-STEP, SLEPT = 0.05, 0.05  # s that the wall clock was set by, and that the machine slept, without a word
 MOST_NOTES, MOST_HOSTS = 40, 10
 
 
@@ -58,7 +57,6 @@ class Supervisor:
         self._interfaces = Interfaces(plan, self._tell, self._now, lambda host: hosts.all[host].up)
         hosts.started = self._interfaces.started
         self._watched: dict[Watch, int] = {}  # what tells of a host's interface -> the host
-        self._clocks = 0.0, 0.0  # s by which the wall clock and that of all time since boot were ahead at the begin
         self._medium_pid = -1
         self._channel: Channel | None = None  # to the medium
         self._report: dict[str, Any] | None = None  # the medium's last word
@@ -125,11 +123,10 @@ class Supervisor:
         plan, hosts, late = self._plan, self._hosts, self._plan.late()
         hosts.prepare(late)
         self._watched = self._interfaces.begin({host.number: host.watch for host in hosts.all if host.watch >= 0})
-        self._clocks = _ahead()
         self._began = time.monotonic() + LEAD[0] + LEAD[1] * plan.hosts
         epoch = time.time() + (self._began - time.monotonic())
         self._medium.send({"began": self._began, "epoch": epoch})
-        hosts.begin(self._began, late)
+        hosts.begin(self._began)
         self._write_live()
         self._caller.send({"began": self._began, "epoch": epoch, "up": round(self._began - begun, 3)})
         self._at(0.0, partial(hosts.start_commands, late))
@@ -228,14 +225,14 @@ class Supervisor:
         if self._report is None and early:
             self._medium.send({"end": True})
         self._hosts.last_look()
-        notes = [*self._interfaces.notes(), *clocks_said(self._clocks, _ahead(), bool(self._plan.ports))]
+        notes = self._interfaces.notes()
         self._hosts.end(GRACE)
         report = self._hear_medium() if self._report is None else self._report
         self._medium.close()
         wait_for([self._medium_pid])
         measured = self._measured(report)
         disturbances = [
-            *self._hosts.told(),
+            *self._hosts.reported_disturbances(),
             *report["disturbances"],
             *self._interfaces.disturbances(),
             *self._lost_inside(report["socket_drops_of"]),
@@ -298,7 +295,7 @@ class Supervisor:
         plan = self._plan
         words = [tally.words for tally in plan.nodes]
         setting_up = sum(word[SETTING_UP] for word in words) * 1e-9
-        hosts = self._hosts.processor() - report["whole_processor"] - setting_up
+        hosts = self._hosts.processor() - report["total_processor"] - setting_up
         more = {
             name: report[name] for name in ("ports", "links", "capture_drops", "without_monitor") if report.get(name)
         }
@@ -321,33 +318,6 @@ class Supervisor:
             "setting_up_processor_seconds": round(setting_up, 3),
             "host_processors": round(max(hosts, 0.0) / max(report["ended"], 1e-3), 3),
         }
-
-
-def _ahead() -> tuple[float, float]:
-    """By how many s the wall clock, and the clock that runs while the machine sleeps, are ahead of the monotonic
-    one."""
-    return (
-        time.time() - time.monotonic(),
-        time.clock_gettime(time.CLOCK_BOOTTIME) - time.clock_gettime(time.CLOCK_MONOTONIC),
-    )
-
-
-def clocks_said(before: tuple[float, float], after: tuple[float, float], devices: bool) -> list[str]:
-    """What became of the machine's clocks between two looks, in sentences. `devices`: real ones among the hosts."""
-    slept = after[1] - before[1]
-    step = after[0] - before[0] - slept  # while it sleeps the wall clock goes on
-    said = []
-    if slept > SLEPT:
-        said.append(
-            f"the machine slept for {slept:.1f} s during the run, which paused"
-            + ("; the real devices did not" if devices else "")
-        )
-    if abs(step) > STEP:
-        said.append(
-            f"the machine's wall clock was changed by {step:+.1f} s during the run; the records do not depend on it, "
-            "but times that other programs noted do"
-        )
-    return said
 
 
 def _told(measured: dict[str, Any]) -> list[str]:

@@ -278,7 +278,7 @@ def test_a_search_keeps_few_answers_and_only_those_whose_cycle_has_the_weak_link
     assert world.dropped(2) == {"bad_route": 3, "many_replies": 1} and world.edges()[1] == link
 
 
-# ---- the real radio (tests/hwsim reads real signals) ---------------------------------------------------------
+# ---- the real radio (the hwsim tests read real signals) ------------------------------------------------------
 def test_signals_are_read_from_a_dump_of_stations():
     def station(mac, *info):
         return bytes(4) + attribute(signals.MAC, mac) + attribute(signals.STATION_INFO, b"".join(info))

@@ -28,17 +28,8 @@ HWSIM, NL80211 = "MAC80211_HWSIM", "nl80211"  # families of generic netlink
 REGISTER, NEW_RADIO = 1, 4
 CHANNELS, CUSTOM_REGULATION, PERMANENT_ADDRESS = 9, 12, 22
 SET_INTERFACE, JOIN_IBSS = 6, 43
-IFINDEX, IFTYPE, MAC, BEACON_INTERVAL, BASIC_RATES, FREQUENCY, SSID, FIXED, GROUP_RATE = (
-    3,
-    5,
-    6,
-    12,
-    36,
-    38,
-    52,
-    60,
-    107,
-)
+IFINDEX, IFTYPE, MAC, FREQUENCY, SSID, FIXED = 3, 5, 6, 38, 52, 60
+BEACON_INTERVAL, BASIC_RATES, GROUP_RATE = 12, 36, 107
 ADHOC = 1
 NETWORK = b"roamcast"
 BEACONS = 1000  # units of 1.024 ms: in ad hoc mode each radio of hwsim sends all of its own
@@ -175,7 +166,7 @@ def load_module() -> str | None:
         return f"{MODULE} is not loaded (there is no modprobe; install kmod)"
     done = subprocess.run([modprobe, MODULE, "radios=0"], stdin=subprocess.DEVNULL, capture_output=True, text=True)
     if done.returncode:
-        said = (done.stderr.strip().splitlines() or ["it said nothing"])[-1].removeprefix("modprobe: ")
+        said = (done.stderr.strip().splitlines() or ["no output"])[-1].removeprefix("modprobe: ")
         return f"this kernel ({os.uname().release}) has no {MODULE} ({said})"
     return None if _there() else f"{MODULE} is loaded but does not answer"
 

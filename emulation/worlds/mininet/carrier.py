@@ -128,7 +128,7 @@ class Network:
             host, on = answer["done"]
             return int(host) if on else None
         if self._observed is not None:
-            self._observed.follow(answer["survey"], self._moves.told)
+            self._observed.follow(answer["survey"], self._moves.positions)
         self._done(self._asked)
         due, self._asked, self._missed = self._missed, [], []
         if due:

@@ -31,17 +31,17 @@ class Moves:
 
     def __init__(self, movement: Movement) -> None:
         self._movement = movement
-        self.told = np.full((len(movement), 3), np.inf)
+        self.positions = np.full((len(movement), 3), np.inf)
         self._cells: dict[int, tuple[int, ...]] = {}  # host -> where it was put, in GRID
         self._taken: set[tuple[int, ...]] = set()  # these cells
 
     def moved(self, t: float) -> list[tuple[int, float, float, float]]:
         """(host, x, y, z) in m at `t` s, of each host that is not where it was told to be."""
-        now = np.zeros_like(self.told)
+        now = np.zeros_like(self.positions)
         at = places(self._movement, t)
         now[:, : at.shape[1]] = at
-        far = np.abs(now - self.told).max(axis=1) > MOVED
-        self.told[far] = now[far]
+        far = np.abs(now - self.positions).max(axis=1) > MOVED
+        self.positions[far] = now[far]
         return [(host, *self._apart(host, now[host]).tolist()) for host in np.flatnonzero(far).tolist()]
 
     def _apart(self, host: int, place: np.ndarray) -> np.ndarray:

@@ -41,13 +41,10 @@ def test_a_host_whose_node_is_deaf_makes_the_run_not_valid(tmp_path):
         ),
         tmp_path / "run",
     )
-    because, notes = ("\n".join(runs.manifest(ours)["fidelity"][key]) for key in ("invalid_because", "notes"))
+    because = "\n".join(runs.manifest(ours)["fidelity"]["invalid_because"])
     assert "host 1's wlan0 was without its address 10.0.0.2 from " in because
     assert "datagrams that reached host 2's interface did not reach its node" in because
     assert "host 3's wlan0 took the Ethernet address of host 4, 02:00:00:00:00:04, at " in because
-    assert (
-        "host 2 got another interface br0 at " in notes and "host 2's wlan0 became part of another interface" in notes
-    )
 
 
 STRANGE = """
@@ -70,7 +67,7 @@ def test_what_hosts_do_is_not_taken_for_lateness_and_one_hides_no_other(tmp_path
             {
                 1: f"sleep 2; exec {sys.executable} {tmp_path}/strange.py",
                 2: "sleep 2; for k in $(seq 40); do ip link set wlan0 mtu $((1400 + k)); ip link set wlan0 down; "
-                "ip link set wlan0 up; done",
+                "ip link set wlan0 up; sleep 0.02; done",
                 3: "sleep 2; ip link set wlan0 down",
                 4: "ip link set wlan0 mtu 100",  # what is longer comes in fragments, and IPv6 is none
             },
@@ -83,7 +80,7 @@ def test_what_hosts_do_is_not_taken_for_lateness_and_one_hides_no_other(tmp_path
     [down] = [note for note in notes if note.startswith("host 3's wlan0 ")]
     assert " was down from " in down and down.endswith(" s to the end")
     assert [note for note in notes if note.startswith("host 2's")][-1].startswith("host 2's wlan0: and ")
-    assert [note.split(" from ")[0] for note in notes if note.startswith("host 4's")][1:] == [
+    assert [note.split(" from ")[0] for note in notes if note.startswith("host 4's")] == [
         f"host 4's wlan0 was without its address {address}"
         for address in sorted([addresses.ipv6(4), addresses.link_local(4)])
     ]

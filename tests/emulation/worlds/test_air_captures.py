@@ -46,7 +46,8 @@ def scenario(folder: Path, world: str, **run: object) -> Path:
         },
     }
     if world == "hwsim":
-        monitor = f'exec "$0" -m roamcast.cli capture wlan0 --monitor --seconds {DURATION - 1} --out "$ROAMCAST_RUN/kernel.pcap"'
+        monitor = f'exec "$0" -m roamcast.cli capture wlan0 --monitor --seconds {DURATION - 1}'
+        monitor += ' --out "$ROAMCAST_RUN/kernel.pcap"'
         tables["hosts"] = {"0": {"node": True, "command": ["sh", "-c", monitor, sys.executable]}}
     (folder / "s.toml").write_text(tomli_w.dumps(tables))
     return folder / "s.toml"
