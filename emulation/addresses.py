@@ -47,15 +47,3 @@ def host_of(frame: bytes, hosts: int) -> int | None:
         return None
     host = int.from_bytes(frame[2:6], "big")
     return host if frame[:2] == _MAC_PREFIX and host < hosts else NOBODY
-
-
-def owner(address: bytes, hosts: int) -> int | None:
-    """Return the host that owns a packed IPv4 or IPv6 address, or None."""
-    if len(address) == 4:
-        host = int.from_bytes(address, "big") - int(ipv4(0))
-    elif address[:2] == b"\xfe\x80":
-        host = int.from_bytes(address[12:], "big") & 0xFFFFFF | address[10] << 24
-        return host if host < hosts and address == link_local(host).packed else None
-    else:
-        host = int.from_bytes(address, "big") - _UNIQUE_LOCAL
-    return host if 0 <= host < hosts else None

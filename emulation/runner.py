@@ -110,7 +110,7 @@ def run(
     finally:
         with stack:
             truth = {"link_exists": LINK_EXISTS, "looked_every": TRUTH_INTERVAL}
-            directory.finish(outcome, run.now(), reason, **run.told(), truth=truth)
+            directory.finish(outcome, run.now(), reason, **run.manifest_entries(), truth=truth)
         if refused:
             directory.discard()
     return path

@@ -21,15 +21,15 @@ class Arguments(argparse.Namespace):
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     verbs = parser.add_subparsers(dest="verb", required=True, metavar="VERB")
-    about = "build the guest once, into ~/.cache/roamcast; needs no root"
-    building = verbs.add_parser("build", help=about, description=about)
+    summary = "build the guest once, into ~/.cache/roamcast; needs no root"
+    building = verbs.add_parser("build", help=summary, description=summary)
     variants = building.add_mutually_exclusive_group()
     variants.add_argument(
         "--source", type=Path, metavar="FILE", help="a source tarball of Linux 6.1 (default: download it through apt)"
     )
     variants.add_argument("--qemu", action="store_true", help="use QEMU, which is slower but needs no compiler")
-    about = "run a command as the guest's root; only its changes to the current folder are kept"
-    running = verbs.add_parser("run", help=about, description=about)
+    summary = "run a command as the guest's root; only its changes to the current folder are kept"
+    running = verbs.add_parser("run", help=summary, description=summary)
     running.add_argument(
         "--share",
         type=Path,
@@ -44,7 +44,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    """0 or the command's exit code; 2 if the guest cannot be built or started."""
+    """Return 0, or the command's exit code. Raises UserError."""
     from roamcast.emulation.guest import GuestError, cache, machine
     from roamcast.emulation.worlds.mininet import installation
 
@@ -71,8 +71,8 @@ def build(name: str, source: Path | None = None) -> Path:
 
     shown: set[str] = set()
 
-    def step(what: str, share: float) -> None:
-        line = f"{what}: {int(share * 10) * 10} % ..." if share >= 0.1 else f"{what} ..."
+    def step(activity: str, share: float) -> None:
+        line = f"{activity}: {int(share * 10) * 10} % ..." if share >= 0.1 else f"{activity} ..."
         if line not in shown:
             shown.add(line)
             info(line)

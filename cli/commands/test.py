@@ -120,7 +120,7 @@ def _prepare_guest(kind: str) -> None:
     from roamcast.emulation.guest import cache
 
     guest.build(kind)
-    os.environ[cache.CHOICE] = kind
+    os.environ[cache.KIND_VARIABLE] = kind
 
 
 def _install_programs(programs: tuple[str, ...]) -> None:

@@ -214,7 +214,7 @@ class Monitor:
         try:
             with genetlink.open_socket() as control:
                 kind = genetlink.family(control, NL80211)
-                genetlink.ask(
+                genetlink.request(
                     control,
                     kind,
                     NEW_INTERFACE,
@@ -235,7 +235,7 @@ class Monitor:
     def __exit__(self, *failure: object) -> None:
         try:
             with genetlink.open_socket() as control:
-                genetlink.ask(
+                genetlink.request(
                     control,
                     genetlink.family(control, NL80211),
                     DEL_INTERFACE,

@@ -14,4 +14,4 @@ world, job  a real-time world in the guest: the outer and the inner half
 
 
 class GuestError(Exception):
-    """The guest cannot be built or started, or it died; str() is one sentence."""
+    """The guest cannot be built or started, or it died. The message has one line per problem."""

@@ -22,8 +22,8 @@ from roamcast.emulation.guest.packages import Package, Step
 from roamcast.emulation.linux import programs
 from roamcast.node.shell import users_folder
 
-CHOICE = "ROAMCAST_GUEST"  # environment variable: the kind to use if both are built
-ELSEWHERE = "set XDG_CACHE_HOME to another folder"
+KIND_VARIABLE = "ROAMCAST_GUEST"  # environment variable: the kind to use if both are built
+CACHE_HINT = "set XDG_CACHE_HOME to another folder"
 
 
 class Kind(Protocol):
@@ -31,7 +31,7 @@ class Kind(Protocol):
 
     NAME: str
     TOOLS: dict[str, str]  # programs that it needs, and their Debian packages
-    ALTERNATIVE: str  # advice for when it cannot be had
+    ALTERNATIVE: str  # a hint that names the other kind
     DISK_SPACE: int  # bytes on disk during the build
     EFFORT: str
     RECIPE: str  # changes whenever the guest must be rebuilt
@@ -43,29 +43,31 @@ class Kind(Protocol):
         """Build the guest in `out` from the downloaded `sources`, keeping intermediate files in `work`."""
 
     def command(self, built: Path, scratch: Path, memory: int, date: int) -> list[str]:
-        """The command that, run in `scratch`, boots into the script `init` there. `memory` is in MiB, and `date` is
-        the guest's wall clock at boot in Unix seconds."""
+        """Return the command that, run in `scratch`, boots into the script `init` there.
+
+        `memory` is in MiB, and `date` is the guest's wall clock at boot in Unix seconds.
+        """
 
 
 KINDS: dict[str, Kind] = {"uml": uml, "qemu": qemu}  # the better one first
 
 
 def root() -> Path:
-    """The folder that holds all guests."""
+    """Return the folder that holds all guests."""
     return users_folder("XDG_CACHE_HOME", ".cache") / "roamcast" / "guest"
 
 
 def folder(kind: Kind) -> Path:
-    """Where that guest is once it has been built."""
+    """Return the folder of a built guest."""
     return root() / f"{kind.NAME}-{hashlib.sha256(kind.RECIPE.encode()).hexdigest()[:12]}"
 
 
 def selected() -> Kind:
     """Return the kind named by $ROAMCAST_GUEST, else the first that is built, else `uml`. Raises GuestError."""
-    if not (name := os.environ.get(CHOICE)):
+    if not (name := os.environ.get(KIND_VARIABLE)):
         return next(filter(is_built, KINDS.values()), uml)
     if name not in KINDS:
-        raise GuestError(f"{CHOICE}: found {name!r}, expected {' or '.join(KINDS)}")
+        raise GuestError(f"{KIND_VARIABLE}: found {name!r}, expected {' or '.join(KINDS)}")
     return KINDS[name]
 
 
@@ -92,7 +94,7 @@ def missing_for_build(kind: Kind, source: Path | None = None) -> list[str]:
     if kind.NAME == uml.NAME:
         problems += uml.missing_source(source)
         if re.search(r"[\s:]", real := os.path.realpath(root())):
-            problems.append(f"{real}: Linux cannot be compiled in a path with spaces or colons; {ELSEWHERE}")
+            problems.append(f"{real}: Linux cannot be compiled in a path with spaces or colons; {CACHE_HINT}")
     else:
         problems += [
             f"apt has no Debian mirror for {package.name}; copy that file from Debian's snapshot archive into {work}"
@@ -103,7 +105,7 @@ def missing_for_build(kind: Kind, source: Path | None = None) -> list[str]:
     if free < kind.DISK_SPACE and free + sum(file.lstat().st_size for file in work.rglob("*")) < kind.DISK_SPACE:
         problems.append(
             f"the build needs {kind.DISK_SPACE / 1e9:.1f} GB, and {root()} has {free / 1e9:.1f} GB free; free some "
-            f"space, or {ELSEWHERE}"
+            f"space, or {CACHE_HINT}"
         )
     return problems
 
@@ -133,7 +135,7 @@ def build(kind: Kind, say: Callable[[str], None], step: Step, source: Path | Non
             step("removing the build files", 0.0)
             shutil.rmtree(work)
     except OSError as error:
-        raise GuestError(f"cannot build the guest in {root()} ({error.strerror}); fix that, or {ELSEWHERE}") from None
+        raise GuestError(f"cannot build the guest in {root()} ({error.strerror}); fix that, or {CACHE_HINT}") from None
 
 
 def _work_folder(kind: Kind) -> Path:

@@ -42,7 +42,7 @@ FILES = 1 << 16  # that a process may have open
 
 
 class Setup(NamedTuple):
-    """What the guest is told, in the file `setup`."""
+    """The guest's configuration, pickled in the file `setup`."""
 
     kind: str
     shares: list[Path]  # writable folders, at the same paths as outside
@@ -73,7 +73,7 @@ def main(scratch: Path) -> None:
     while True:  # until the guest is ended from outside
         os.pwrite(clock, CLOCK.pack(time.monotonic()), 0)
         for number, target in connections.received():
-            _fork(partial(_connection, scratch, number, target, overrides))
+            _fork(partial(_serve_connection, scratch, number, target, overrides))
         with contextlib.suppress(ChildProcessError):
             while (ended := os.waitpid(-1, os.WNOHANG))[0]:
                 if ended[0] == job:
@@ -107,7 +107,7 @@ def _mount(kind: str, shares: list[Path], read_only: list[Path], user: int) -> N
         kernel.mount("/bin/true", "/sbin/modprobe", "none", kernel.MS_BIND)
 
 
-def _connection(scratch: Path, number: int, target: Path | None, overrides: dict[str, str]) -> None:
+def _serve_connection(scratch: Path, number: int, target: Path | None, overrides: dict[str, str]) -> None:
     """Carry a connection from outside to the socket `target`, or to a new session."""
     if target is None:
         end, other = socket.socketpair()
@@ -115,9 +115,9 @@ def _connection(scratch: Path, number: int, target: Path | None, overrides: dict
         other.close()
     else:
         end = socket.socket(socket.AF_UNIX)
-        with contextlib.suppress(OSError), relay.address(target) as name:  # if it fails, `carry` hangs up
+        with contextlib.suppress(OSError), relay.address(target) as name:  # if it fails, `forward` hangs up
             end.connect(name)
-    relay.carry(end, Mailbox(scratch, f"out{number}"), Mailbox(scratch, f"in{number}"), threading.Event())
+    relay.forward(end, Mailbox(scratch, f"out{number}"), Mailbox(scratch, f"in{number}"), threading.Event())
 
 
 def _fork(work: Callable[[], object]) -> int:

@@ -1,7 +1,7 @@
-"""The inner half of a run in the guest: the real-time world itself, unchanged.
+"""The guest's side of a run, which executes the real-time world unchanged.
 
-It reads an Order from the mailbox `order`, and stops early if another message follows. To the mailbox `news` it sends
-sentences for the user, each second's Progress, and a Status each second and at the end.
+It reads a Job from the mailbox `requests`, and stops early if another message follows. To the mailbox `updates` it
+sends messages for the user, a Progress and a Status every second, and a final Status.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from roamcast.mobility import Movement
 from roamcast.topologies import Scenario
 
 
-class Order(NamedTuple):
+class Job(NamedTuple):
     scenario: Scenario
     movement: Movement
     path: Path  # of the run directory
@@ -37,22 +37,22 @@ class Status(NamedTuple):
 
 
 def main(scratch: Path) -> None:
-    """Do the run; the program's argument is the shared folder."""
-    orders, news = Mailbox(scratch, "order"), Mailbox(scratch, "news")
-    scenario, movement, path = next(orders.received())
-    runner.check(scenario)  # loads the parts from outside the checkout
+    """Execute the run. `scratch` is the folder shared with the caller."""
+    requests, updates = Mailbox(scratch, "requests"), Mailbox(scratch, "updates")
+    scenario, movement, path = next(requests.received())
+    runner.check(scenario)  # loads the plug-ins
     world = worlds.named(scenario.run.world)
     assert isinstance(world, RealTimeWorld)
     if problems := scenario_problems(scenario):
-        news.send(Status(0.0, {}, Refusal("\n".join(problems))))
+        updates.send(Status(0.0, {}, Refusal("\n".join(problems))))
         return
 
     def report(progress: Progress) -> None:
-        news.send(Status(run.now(), run.told()))
-        news.send(progress)
-        run.stopping |= any(orders.received())
+        updates.send(Status(run.now(), run.manifest_entries()))
+        updates.send(progress)
+        run.stopping |= any(requests.received())
 
-    run = world.prepare(scenario, movement, report, news.send)
+    run = world.prepare(scenario, movement, report, updates.send)
     failure = None
     try:
         with _in_memory(path) if virtual.guest() == "qemu" else contextlib.nullcontext():
@@ -61,7 +61,7 @@ def main(scratch: Path) -> None:
             run.run_in(path)
     except (WorldError, DiskFull) as error:
         failure = error
-    news.send(Status(run.now(), run.told(), failure))
+    updates.send(Status(run.now(), run.manifest_entries(), failure))
 
 
 @contextlib.contextmanager

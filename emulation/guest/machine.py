@@ -1,4 +1,4 @@
-"""A running guest, seen from outside: starts it, connects sockets to it, holds its clock back, and ends it."""
+"""Controlling a guest: booting, connecting sockets, pacing its clock and shutting it down."""
 
 from __future__ import annotations
 
@@ -27,15 +27,15 @@ from roamcast.emulation.guest.relay import Mailbox
 from roamcast.emulation.linux import kernel, programs
 
 MEMORY = 2048  # MiB; only what the guest touches is allocated
-STUCK = 600.0  # s that the guest's clock may stand still
-LONGEST_HOLD = 0.5  # s that a guest is paused at a time
-MOST_CONNECTIONS = 256
+STALL_TIMEOUT = 600.0  # s that the guest's clock may stand still
+MAX_PAUSE = 0.5  # s that a guest is paused at a time
+MAX_CONNECTIONS = 256
 TEMPORARY = "/tmp"  # $TMPDIR may be hidden in the guest
 HIDDEN = ("/dev", "/proc", "/run", "/sys")  # the guest has its own
 ADDR_NO_RANDOMIZE = 0x40000  # personality(2)
 # Waits until our end of its input closes, which also happens if we are killed. It kills the whole group, because each
 # process in user-mode Linux is another one of ours.
-KEEPER = """
+WATCHDOG = """
 trap "" HUP INT TERM
 read -r group; read -r _
 [ -z "$group" ] || kill -s KILL -- "-$group"
@@ -44,19 +44,19 @@ rm -rf "$1" || { sleep 1; rm -rf "$1"; }
 
 
 class Machine:
-    """One guest, made by `created`. After `boot`, call `attend` in a loop."""
+    """One guest, made by `create`. After `boot`, call `poll` in a loop."""
 
-    def __init__(self, kind: Kind, scratch: Path, keeper: subprocess.Popen[bytes]) -> None:
+    def __init__(self, kind: Kind, scratch: Path, watchdog: subprocess.Popen[bytes]) -> None:
         self.scratch = scratch  # private, and shared with the guest
         self.paced = False  # whether to keep its clock from running faster than the wall clock
-        self._kind, self._keeper = kind, keeper
+        self._kind, self._watchdog = kind, watchdog
         self._process: subprocess.Popen[bytes] | None = None
         self._listeners = selectors.DefaultSelector()
         self._connections, self._count = Mailbox(scratch, "connect"), 0
-        self._carriers: list[threading.Thread] = []
-        self._gone = threading.Event()
-        self._clock = self._ahead = self._still = 0.0  # s
-        self._looked = time.monotonic()
+        self._relays: list[threading.Thread] = []
+        self._stopped = threading.Event()
+        self._clock = self._ahead = self._stalled = 0.0  # s
+        self._last_poll = time.monotonic()
 
     @property
     def booted(self) -> bool:
@@ -71,15 +71,15 @@ class Machine:
         read_only = [path for path in hidden if not any(map(path.is_relative_to, writable))]
         environment = {**os.environ, "PATH": programs.search_path()}
         setup = init.Setup(self._kind.NAME, writable, read_only, job, environment, folder)
-        first = self.python_command(init)
+        command = self.python_command(init)
         mask = os.umask(0)
         os.umask(mask)
         try:
             (scratch / "setup").write_bytes(pickle.dumps(setup))
-            (scratch / "init").write_text(f"umask {mask:o}\nexec {shlex.join(first)} </dev/null >/dev/kmsg 2>&1\n")
+            (scratch / "init").write_text(f"umask {mask:o}\nexec {shlex.join(command)} </dev/null >/dev/kmsg 2>&1\n")
             (scratch / "clock").write_bytes(init.CLOCK.pack(0.0))
         except OSError as error:
-            raise _no_scratch(error) from None
+            raise _scratch_error(error) from None
         try:
             with (scratch / "console").open("ab") as console:
                 self._process = subprocess.Popen(
@@ -93,7 +93,7 @@ class Machine:
                     preexec_fn=self._prepare_process,
                 )
         except OSError as error:
-            raise GuestError(f"cannot start the guest ({error}); {self._cure()}") from None
+            raise GuestError(f"cannot start the guest ({error}); {self._hint()}") from None
 
     def python_command(self, module: ModuleType) -> list[str]:
         """Return a command that calls `module.main(scratch)` with this interpreter's module path.
@@ -105,11 +105,11 @@ class Machine:
         return [sys.executable, "-PB", "-c", f"{code}; main(pathlib.Path(sys.argv[1]))", str(self.scratch)]
 
     def _prepare_process(self) -> None:
-        assert self._keeper.stdin is not None
-        os.write(self._keeper.stdin.fileno(), b"%d\n" % os.getpid())
+        assert self._watchdog.stdin is not None
+        os.write(self._watchdog.stdin.fileno(), b"%d\n" % os.getpid())
         kernel.allow_files(init.FILES)  # each file that is open in the guest is open here too
         libc = ctypes.CDLL(None)
-        libc.prctl(kernel.PR_SET_PDEATHSIG, signal.SIGTERM, 0, 0, 0)  # in case the keeper is killed along with us
+        libc.prctl(kernel.PR_SET_PDEATHSIG, signal.SIGTERM, 0, 0, 0)  # in case the watchdog is killed too
         libc.personality(ADDR_NO_RANDOMIZE)  # the kernel's addresses end up in its random numbers
         # Only one of its processes runs at a time, and they switch much faster on a single core.
         os.sched_setaffinity(0, {libc.sched_getcpu()})
@@ -125,17 +125,17 @@ class Machine:
 
     def connect(self, end: socket.socket, target: Path | None) -> None:
         """Take over `end` and connect it to the guest's socket `target`, or to a new session if that is None."""
-        self._carriers = [thread for thread in self._carriers if thread.is_alive()]
-        if len(self._carriers) >= MOST_CONNECTIONS:
+        self._relays = [thread for thread in self._relays if thread.is_alive()]
+        if len(self._relays) >= MAX_CONNECTIONS:
             end.close()
             return
         self._count += 1
         self._connections.send((self._count, target))
         boxes = Mailbox(self.scratch, f"in{self._count}"), Mailbox(self.scratch, f"out{self._count}")
-        self._carriers.append(threading.Thread(target=relay.carry, args=(end, *boxes, self._gone), daemon=True))
-        self._carriers[-1].start()
+        self._relays.append(threading.Thread(target=relay.forward, args=(end, *boxes, self._stopped), daemon=True))
+        self._relays[-1].start()
 
-    def attend(self) -> None:
+    def poll(self) -> None:
         """Wait a moment, accept connections and follow the clock. Raises GuestError if the guest died or hangs."""
         assert self._process is not None
         for key, _ in self._listeners.select(relay.POLL):
@@ -143,82 +143,82 @@ class Machine:
             self.connect(listener.accept()[0], target)
         if self._process.poll() is not None:
             raise GuestError(
-                f"the guest stopped unexpectedly ({self.last_words(self._process.returncode)}); {self._cure()}"
+                f"the guest stopped unexpectedly ({self.error_summary(self._process.returncode)}); {self._hint()}"
             )
         (clock,), now = init.CLOCK.unpack((self.scratch / "clock").read_bytes()), time.monotonic()
-        virtual, real = clock - self._clock, now - self._looked
-        self._clock, self._looked = clock, now
-        self._still = 0.0 if virtual else self._still + min(real, 1.0)  # we may have been suspended ourselves
-        if self._still > STUCK:
+        virtual, real = clock - self._clock, now - self._last_poll
+        self._clock, self._last_poll = clock, now
+        self._stalled = 0.0 if virtual else self._stalled + min(real, 1.0)  # we may have been suspended ourselves
+        if self._stalled > STALL_TIMEOUT:
             raise GuestError(
-                f"the guest's clock stood still for {STUCK:g} s because a program in it never waits; make it sleep, "
-                "or run it in real time"
+                f"the guest's clock stood still for {STALL_TIMEOUT:g} s because a program in it never waits; "
+                "make it sleep, or run it in real time"
             )
-        was_held = self._ahead > 0
-        self._ahead = max(-LONGEST_HOLD, min(self._ahead + virtual - real, LONGEST_HOLD)) if self.paced else 0.0
-        if was_held != (self._ahead > 0):
-            self._process.send_signal(signal.SIGCONT if was_held else signal.SIGSTOP)
+        was_paused = self._ahead > 0
+        self._ahead = max(-MAX_PAUSE, min(self._ahead + virtual - real, MAX_PAUSE)) if self.paced else 0.0
+        if was_paused != (self._ahead > 0):
+            self._process.send_signal(signal.SIGCONT if was_paused else signal.SIGSTOP)
 
     def output(self) -> str:
-        """The end of what the kernel, the first process and the job have printed."""
+        """Return the tail of the output of the kernel, the init process and the job."""
         files = [file for file in (self.scratch / "console", self.scratch / "log") if file.exists()]
         return "".join(file.read_text(errors="replace")[-relay.CHUNK :] for file in files)
 
-    def _cure(self) -> str:
+    def _hint(self) -> str:
         rebuild = f"if {cache.folder(self._kind)} is damaged, delete it and build the guest again"
         return "try again" if self.booted else f"{rebuild}, or {self._kind.ALTERNATIVE}"
 
-    def last_words(self, code: int) -> str:
-        """The most telling line of `output`, or else this exit code in words."""
+    def error_summary(self, code: int) -> str:
+        """Return the first error line of `output`, or else a description of the exit code."""
         lines = self.output().splitlines()
-        telling = [line for sign in ("Error: ", "panic", "failed") for line in lines if sign in line]
-        return telling[0].strip()[:200] if telling else f"signal {-code}" if code < 0 else f"exit code {code}"
+        errors = [line for marker in ("Error: ", "panic", "failed") for line in lines if marker in line]
+        return errors[0].strip()[:200] if errors else f"signal {-code}" if code < 0 else f"exit code {code}"
 
     def end(self) -> None:
         """Kill the guest, and close its connections once they have delivered what they hold."""
-        if self._gone.is_set():
+        if self._stopped.is_set():
             return
         if self._process is not None:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(self._process.pid, signal.SIGKILL)
             self._process.wait()
-        self._gone.set()
+        self._stopped.set()
         for key in self._listeners.get_map().values():
             key.data[0].close()
         self._listeners.close()
         deadline = time.monotonic() + 1.0
-        for thread in self._carriers:
+        for thread in self._relays:
             thread.join(deadline - time.monotonic())
 
 
 @contextlib.contextmanager
-def created(kind: Kind) -> Iterator[Machine]:
-    """A machine that leaves no process or file behind, however this process ends. Raises GuestError."""
+def create(kind: Kind) -> Iterator[Machine]:
+    """Yield a machine that leaves no process or file behind, however this process ends. Raises GuestError."""
     try:
         scratch = Path(tempfile.mkdtemp(prefix="roamcast-guest-", dir=TEMPORARY)).resolve()
     except OSError as error:
-        raise _no_scratch(error) from None
+        raise _scratch_error(error) from None
     with subprocess.Popen(
-        ["/bin/sh", "-c", KEEPER, "keeper", scratch],
+        ["/bin/sh", "-c", WATCHDOG, "keeper", scratch],
         env={"PATH": os.defpath},
         stdin=subprocess.PIPE,
         stdout=subprocess.DEVNULL,
         stderr=subprocess.DEVNULL,
         start_new_session=True,
-    ) as keeper:
-        machine = Machine(kind, scratch, keeper)
+    ) as watchdog:
+        machine = Machine(kind, scratch, watchdog)
         try:
             yield machine
         finally:
             machine.end()
 
 
-def _no_scratch(error: OSError) -> GuestError:
+def _scratch_error(error: OSError) -> GuestError:
     return GuestError(f"{TEMPORARY}: cannot write the guest's files ({error.strerror}); fix that and try again")
 
 
 def current_folder() -> Path:
-    """The folder in which the guest's programs start. Raises GuestError."""
+    """Return the working directory for the guest's programs. Raises GuestError."""
     try:
         os.stat(f"{Path.cwd()}/.")
     except OSError as error:
@@ -234,7 +234,7 @@ def check_visible(*paths: str | None) -> None:
 
 
 def _memory_folder(memory: int) -> str:
-    """User-mode Linux keeps its memory in an unlinked file, which must be executable and have room to grow."""
+    """Return a folder for user-mode Linux's memory file, which needs free space and permission to execute."""
     with contextlib.suppress(OSError):
         if not os.statvfs("/dev/shm").f_flag & os.ST_NOEXEC and shutil.disk_usage("/dev/shm").free > memory << 20:
             return "/dev/shm"
@@ -245,22 +245,22 @@ def execute(kind: Kind, command: list[str], shares: Sequence[Path]) -> int:
     """Run a command as root in a new guest, on our terminal or pipes; returns its exit code. Raises GuestError."""
     done = threading.Event()
 
-    def attend(machine: Machine) -> None:
+    def poll(machine: Machine) -> None:
         try:
             while not done.is_set():
-                machine.attend()
+                machine.poll()
         finally:
             machine.end()
 
-    with created(kind) as machine, ThreadPoolExecutor(1) as pool:
+    with create(kind) as machine, ThreadPoolExecutor(1) as pool:
         machine.boot(shares, None, 2 * MEMORY, int(time.time()))
         machine.paced = kind.NAME == "uml" and os.isatty(0)
         here, there = socket.socketpair()
         machine.connect(there, None)
-        attending = pool.submit(attend, machine)
+        polling = pool.submit(poll, machine)
         try:
             code = session.attach(here, command, {})
         finally:
             done.set()
-        attending.result()
+        polling.result()
         return code

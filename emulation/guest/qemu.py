@@ -92,7 +92,7 @@ def _cpio(files: Mapping[str, bytes]) -> Iterator[bytes]:
 
 
 def command(built: Path, scratch: Path, memory: int, date: int) -> list[str]:
-    """The command that boots the guest; see cache.Kind."""
+    """Return the command that boots the guest; see cache.Kind."""
     export = "local,path=/,security_model=none,multidevs=remap"
     return [
         "qemu-system-x86_64",

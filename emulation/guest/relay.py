@@ -28,18 +28,18 @@ class Mailbox:
         self._next = 0
 
     def send(self, message: object) -> None:
-        """Never waits. Raises OSError."""
+        """Queue a message without blocking. Raises OSError."""
         with open(f"{self._prefix}new", "wb") as file:
             pickle.dump(message, file)
         os.rename(f"{self._prefix}new", f"{self._prefix}{self._next}")
         self._next += 1
 
     def full(self) -> bool:
-        """Whether the receiver is WINDOW messages behind."""
+        """Return whether the receiver is WINDOW messages behind."""
         return os.path.exists(f"{self._prefix}{self._next - WINDOW}")
 
     def received(self) -> Iterator[Any]:
-        """The messages that have arrived. Never waits. Raises OSError."""
+        """Yield the pending messages without blocking. Raises OSError."""
         while os.path.exists(name := f"{self._prefix}{self._next}"):
             with open(name, "rb") as file:
                 message = pickle.load(file)
@@ -48,36 +48,36 @@ class Mailbox:
             yield message
 
 
-def carry(end: socket.socket, outgoing: Mailbox, incoming: Mailbox, gone: threading.Event) -> None:
-    """Connect a socket to its counterpart on the other side, until both directions end or that side is `gone`."""
-    sender = threading.Thread(target=_send, args=(end, outgoing, gone), daemon=True)
+def forward(end: socket.socket, outgoing: Mailbox, incoming: Mailbox, stopped: threading.Event) -> None:
+    """Connect a socket to its counterpart on the other side, until both directions end or that side is `stopped`."""
+    sender = threading.Thread(target=_send, args=(end, outgoing, stopped), daemon=True)
     sender.start()
     with end:
         with contextlib.suppress(OSError):
-            for data in _chunks(incoming, gone):
+            for data in _chunks(incoming, stopped):
                 with contextlib.suppress(OSError):  # keep draining, or the other side would wait forever
                     end.sendall(data)
-            end.shutdown(socket.SHUT_RDWR if gone.is_set() else socket.SHUT_WR)
+            end.shutdown(socket.SHUT_RDWR if stopped.is_set() else socket.SHUT_WR)
         sender.join()
 
 
-def _send(end: socket.socket, outgoing: Mailbox, gone: threading.Event) -> None:
+def _send(end: socket.socket, outgoing: Mailbox, stopped: threading.Event) -> None:
     with contextlib.suppress(OSError):
         try:
             while data := end.recv(CHUNK):
                 outgoing.send(data)
                 while outgoing.full():
-                    if gone.wait(POLL):
+                    if stopped.wait(POLL):
                         return
         finally:
             outgoing.send(b"")
 
 
-def _chunks(incoming: Mailbox, gone: threading.Event) -> Iterator[bytes]:
+def _chunks(incoming: Mailbox, stopped: threading.Event) -> Iterator[bytes]:
     last = False
     while not last:
         time.sleep(POLL)
-        last = gone.is_set()
+        last = stopped.is_set()
         for data in incoming.received():
             if not data:
                 return
@@ -86,7 +86,7 @@ def _chunks(incoming: Mailbox, gone: threading.Event) -> Iterator[bytes]:
 
 @contextlib.contextmanager
 def address(path: Path) -> Iterator[str]:
-    """A short name for a Unix socket, whose path may be longer than the 107 bytes allowed. Raises OSError."""
+    """Yield a short alias for a Unix socket path, which may exceed the limit of 107 bytes. Raises OSError."""
     folder = os.open(path.parent, os.O_PATH)
     try:
         yield f"/proc/self/fd/{folder}/{path.name}"

@@ -23,7 +23,7 @@ from typing import NamedTuple, NoReturn
 from roamcast.emulation.guest import relay
 from roamcast.emulation.realtime.live import LiveRun, NotLive
 
-DOOR = "control/guest.sock"  # in the directory of a live run in a guest
+SOCKET = "control/guest.sock"  # in the directory of a live run in a guest
 KILLED = 128 + signal.SIGKILL  # exit code of a command that ended with its guest
 
 
@@ -36,10 +36,10 @@ class Request(NamedTuple):
 
 
 def connect(run: Path) -> socket.socket | None:
-    """A connection to the guest of a live run, or None if there is no such guest. Raises NotLive."""
+    """Connect to the guest of a live run; None if the run has no guest. Raises NotLive."""
     end = socket.socket(socket.AF_UNIX)
     try:
-        with relay.address(run / DOOR) as name:
+        with relay.address(run / SOCKET) as name:
             end.connect(name)
     except OSError as error:
         end.close()
@@ -93,7 +93,7 @@ def _raw_terminal() -> Iterator[None]:
 
 @contextlib.contextmanager
 def _interrupts() -> Iterator[int]:
-    """A descriptor that reports the first Ctrl-C, which is meant for the command. The second one interrupts us."""
+    """Yield a descriptor that reports the first Ctrl-C, for the command. A second one interrupts this process."""
     reading, writing = os.pipe()
     before = signal.getsignal(signal.SIGINT)
 
@@ -145,27 +145,27 @@ def serve(end: socket.socket, overrides: dict[str, str]) -> None:
 
 
 def _start(request: Request) -> tuple[int, int, dict[int, int]]:
-    """The command's pid, its input, and its outputs with the client's descriptor for each."""
+    """Start the command. Return its pid, its input, and a map from its outputs to the client's descriptors."""
     if request.terminal is not None:
         pid, terminal = os.forkpty()
         if pid == 0:
             termios.tcsetwinsize(0, request.terminal)
-            _become(request)
+            _exec(request)
         return pid, os.dup(terminal), {terminal: 1}
     stdin, stdout, stderr = os.pipe(), os.pipe(), os.pipe()
-    theirs = stdin[0], stdout[1], stderr[1]
+    child_ends = stdin[0], stdout[1], stderr[1]
     if (pid := os.fork()) == 0:
         os.setsid()
         os.close(stdin[1])
-        for number, descriptor in enumerate(theirs):
+        for number, descriptor in enumerate(child_ends):
             os.dup2(descriptor, number)
-        _become(request)
-    for descriptor in theirs:
+        _exec(request)
+    for descriptor in child_ends:
         os.close(descriptor)
     return pid, stdin[1], {stdout[0]: 1, stderr[0]: 2}
 
 
-def _become(request: Request) -> NoReturn:
+def _exec(request: Request) -> NoReturn:
     code = 127
     try:
         signal.signal(signal.SIGPIPE, signal.SIG_DFL)

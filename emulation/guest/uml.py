@@ -154,7 +154,7 @@ def _output(folder: Path, *command: str) -> Iterator[str]:
 
 
 def command(built: Path, scratch: Path, memory: int, date: int) -> list[str]:
-    """The command that boots the guest; see cache.Kind."""
+    """Return the command that boots the guest; see cache.Kind."""
     return [
         str(built / "linux"),
         f"mem={memory}M",

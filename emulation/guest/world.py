@@ -26,7 +26,7 @@ from roamcast.topologies import Scenario
 
 NEED_RADIOS = ("hwsim", "mininet")
 MEMORY_PER_HOST = 32  # MiB
-FULL = 1 << 20  # bytes free
+MIN_FREE_BYTES = 1 << 20
 
 
 def choose(name: str, virtual_time: bool) -> GuestWorld | launcher.RealTimeWorld:
@@ -82,11 +82,11 @@ class GuestWorld:
 
 
 class GuestRun:
-    """emulation.world.Run."""
+    """A `Run` in a guest."""
 
     def __init__(self, kind: Kind, scenario: Scenario, movement: Movement, progress: Report | None, say: Say) -> None:
         self._kind, self._scenario, self._movement, self._progress, self._say = kind, scenario, movement, progress, say
-        self._status = job.Status(0.0, {"fidelity": virtual.marked({}, kind.NAME)})
+        self._status = job.Status(0.0, {"fidelity": virtual.annotate({}, kind.NAME)})
         self.stopping = False
 
     @property
@@ -96,13 +96,13 @@ class GuestRun:
     def now(self) -> float:
         return self._status.now
 
-    def told(self) -> dict[str, object]:
+    def manifest_entries(self) -> dict[str, object]:
         return self._status.manifest
 
     def run(self, directory: RunDirectory) -> None:
         path = directory.path.resolve()
         try:
-            with machine.created(self._kind) as guest:
+            with machine.create(self._kind) as guest:
                 self._listen(guest, path)
                 try:
                     self._follow(guest, path)
@@ -111,15 +111,15 @@ class GuestRun:
         except GuestError as error:
             raise Refusal(str(error)) from None
         finally:
-            launcher.tidy(path)
+            launcher.clean_up(path)
         if self._status.error is not None:
             raise self._status.error
 
     def _failure(self, guest: machine.Machine, path: Path, error: GuestError | OSError) -> Exception:
-        """What to raise for a guest that ended without a last word. Its output is kept if it got past the boot."""
+        """Return the exception for a guest that died without a status. Its output is kept if it had booted."""
         if isinstance(error, BrokenPipeError):  # of our own output
             return error
-        full = shutil.disk_usage(guest.scratch).free < FULL  # the guest could not even report it
+        full = shutil.disk_usage(guest.scratch).free < MIN_FREE_BYTES  # the guest could not even report it
         reason = f"{machine.TEMPORARY}: No space left on device" if full else str(error)
         if not guest.booted:
             return Refusal(f"{reason}; free some space" if full else reason)
@@ -131,7 +131,7 @@ class GuestRun:
     def _listen(self, guest: machine.Machine, path: Path) -> None:
         try:
             (path / "control").mkdir()
-            guest.listen(path / session.DOOR, None)
+            guest.listen(path / session.SOCKET, None)
             for host in filter(self._scenario.hosts.runs_node, range(len(self._movement))):
                 control = path / "control" / f"{host}.sock"
                 guest.listen(control, control)
@@ -142,24 +142,24 @@ class GuestRun:
             ) from None
 
     def _follow(self, guest: machine.Machine, path: Path) -> None:
-        orders, news, exits = (Mailbox(guest.scratch, name) for name in ("order", "news", "exit"))
-        orders.send(job.Order(self._scenario, self._movement, path))
+        requests, updates, exits = (Mailbox(guest.scratch, name) for name in ("requests", "updates", "exit"))
+        requests.send(job.Job(self._scenario, self._movement, path))
         command = guest.python_command(job)
         guest.boot([path], command, machine.MEMORY + MEMORY_PER_HOST * len(self._movement), int(EPOCH))
-        code, asked = None, False
+        code, stop_sent = None, False
         while code is None:
-            if self.stopping and not asked:
-                asked = True
-                orders.send("stop")
+            if self.stopping and not stop_sent:
+                stop_sent = True
+                requests.send("stop")
             guest.paced = self.begun and not self.stopping
-            guest.attend()
+            guest.poll()
             code = next(exits.received(), None)
-            for message in news.received():
-                self._take(message)
+            for message in updates.received():
+                self._handle(message)
         if code:
-            raise GuestError(f"the run crashed in the guest ({guest.last_words(code)}); see {path / 'guest.log'}")
+            raise GuestError(f"the run crashed in the guest ({guest.error_summary(code)}); see {path / 'guest.log'}")
 
-    def _take(self, message: str | Progress | job.Status) -> None:
+    def _handle(self, message: str | Progress | job.Status) -> None:
         if isinstance(message, str):
             self._say(message)
         elif isinstance(message, job.Status):

@@ -1,8 +1,4 @@
-"""Generic netlink, as much of it as a radio needs: families by name, questions and answers.
-
-include/uapi/linux/genetlink.h and netlink.h of the kernel; the messages' common parts are those of
-node/shell/netlink.py.
-"""
+"""A minimal generic netlink client (include/uapi/linux/genetlink.h in the kernel)."""
 
 from __future__ import annotations
 
@@ -19,57 +15,57 @@ NETLINK_GENERIC = 16
 SOL_NETLINK, NETLINK_CAP_ACK = 270, 10
 CONTROLLER, GET_FAMILY, FAMILY_ID, FAMILY_NAME = 16, 3, 1, 2
 GENERIC = struct.Struct("=BBH")  # command, version, reserved
-HEADS = HEADER.size + GENERIC.size
-LONGEST = 16384  # bytes of an answer
+HEADERS_BYTES = HEADER.size + GENERIC.size
+MAX_REPLY_BYTES = 16384
 VERSION = 1
 
 
 def open_socket(port: int = 0) -> socket.socket:
-    """A socket in this network namespace; `port` is its address there, 0 for one that the kernel chooses."""
-    opened = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_GENERIC)
+    """Open a socket in the current network namespace. With `port` 0, the kernel assigns the port id."""
+    sock = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_GENERIC)
     try:
-        opened.setsockopt(SOL_NETLINK, NETLINK_CAP_ACK, 1)  # what is refused need not be read once more
-        opened.bind((port, 0))
+        sock.setsockopt(SOL_NETLINK, NETLINK_CAP_ACK, 1)  # errors do not echo the request
+        sock.bind((port, 0))
     except OSError:
-        opened.close()
+        sock.close()
         raise
-    return opened
+    return sock
 
 
-def family(opened: socket.socket, name: str) -> int:
-    """The number of a family. Raises OSError, FileNotFoundError where the kernel has no such family."""
-    opened.send(message(CONTROLLER, GET_FAMILY, attribute(FAMILY_NAME, name.encode() + b"\0")))
-    answer = opened.recv(LONGEST)
-    _failure(answer, name)
-    return int.from_bytes(attributes(answer)[FAMILY_ID], sys.byteorder)
+def family(sock: socket.socket, name: str) -> int:
+    """Return a family's id. Raises OSError (FileNotFoundError for an unknown family)."""
+    sock.send(message(CONTROLLER, GET_FAMILY, attribute(FAMILY_NAME, name.encode() + b"\0")))
+    reply = sock.recv(MAX_REPLY_BYTES)
+    _check_ack(reply, name)
+    return int.from_bytes(attributes(reply)[FAMILY_ID], sys.byteorder)
 
 
-def ask(opened: socket.socket, kind: int, command: int, body: bytes = b"") -> int:
-    """Have a command done; the number that it answers with. Raises OSError."""
-    opened.send(message(kind, command, body, REQUEST | ACKNOWLEDGE))
-    while True:  # notices of other things may come before
-        answer = opened.recv(LONGEST)
-        if HEADER.unpack_from(answer)[1] == NLMSG_ERROR:
-            return _failure(answer, "generic netlink")
+def request(sock: socket.socket, kind: int, command: int, body: bytes = b"") -> int:
+    """Send a command and return the code in its acknowledgement. Raises OSError."""
+    sock.send(message(kind, command, body, REQUEST | ACKNOWLEDGE))
+    while True:  # notifications may precede the acknowledgement
+        reply = sock.recv(MAX_REPLY_BYTES)
+        if HEADER.unpack_from(reply)[1] == NLMSG_ERROR:
+            return _check_ack(reply, "generic netlink")
 
 
 def message(kind: int, command: int, body: bytes, flags: int = REQUEST, sequence: int = 0) -> bytes:
-    return HEADER.pack(HEADS + len(body), kind, flags, sequence, 0) + GENERIC.pack(command, VERSION, 0) + body
+    return HEADER.pack(HEADERS_BYTES + len(body), kind, flags, sequence, 0) + GENERIC.pack(command, VERSION, 0) + body
 
 
 def attributes(data: bytes) -> dict[int, bytes]:
-    """The attributes of one message. Raises ValueError for one that is cut off."""
+    """Return the attributes of one message. Raises ValueError if it is truncated."""
     end = int.from_bytes(data[:4], sys.byteorder)
     if end > len(data):
         raise ValueError("a message that is cut off")
-    return netlink.attributes(data, HEADS, end)
+    return netlink.attributes(data, HEADERS_BYTES, end)
 
 
-def _failure(answer: bytes, what: str) -> int:
-    """What an acknowledgement says; raises OSError when that is an error."""
-    if HEADER.unpack_from(answer)[1] != NLMSG_ERROR:
+def _check_ack(reply: bytes, context: str) -> int:
+    """Return an acknowledgement's code, or 0 for other messages. Raises OSError for a negative code."""
+    if HEADER.unpack_from(reply)[1] != NLMSG_ERROR:
         return 0
-    code: int = struct.unpack_from("=i", answer, HEADER.size)[0]
+    code: int = struct.unpack_from("=i", reply, HEADER.size)[0]
     if code < 0:
-        raise OSError(-code, os.strerror(-code), what)
+        raise OSError(-code, os.strerror(-code), context)
     return code

@@ -1,7 +1,6 @@
-"""What this world asks of the Linux kernel that Python 3.11 has no function for.
+"""Linux system calls that Python 3.11 does not wrap.
 
-namespaces(7), user_namespaces(7), pid_namespaces(7), prctl(2); TUN/TAP as in the kernel's
-Documentation/networking/tuntap.rst.
+See namespaces(7), user_namespaces(7), pid_namespaces(7), prctl(2) and Documentation/networking/tuntap.rst.
 """
 
 from __future__ import annotations
@@ -29,7 +28,7 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 
 class Unsupported(Exception):
-    """This machine cannot hold a world of namespaces; str() is one sentence with the cure."""
+    """This machine lacks a required feature; the message includes the fix."""
 
 
 def _call(name: str, *arguments: int) -> None:
@@ -43,29 +42,31 @@ def unshare(flags: int) -> None:
     _call("unshare", flags)
 
 
-def mount(what: str, at: str, kind: str, flags: int = 0, options: str = "") -> None:
-    """Raises OSError."""
-    if _libc.mount(what.encode(), at.encode(), kind.encode(), ctypes.c_ulong(flags), options.encode() or None) != 0:
+def mount(source: str, target: str, kind: str, flags: int = 0, options: str = "") -> None:
+    """Mount a file system of type `kind`, as mount(2). Raises OSError."""
+    if (
+        _libc.mount(source.encode(), target.encode(), kind.encode(), ctypes.c_ulong(flags), options.encode() or None)
+        != 0
+    ):
         error = ctypes.get_errno()
-        raise OSError(error, os.strerror(error), at)
+        raise OSError(error, os.strerror(error), target)
 
 
 def make_mounts() -> None:
-    """Move this process into a mount namespace of its own, from which no mount gets out. Raises OSError.
+    """Move this process into a private mount namespace. Raises OSError.
 
-    In a chroot `/` is no mount point, and what is none cannot be made private: that is done at the namespace's own
-    root.
+    In a chroot, `/` is not a mount point and cannot be made private, so the namespace's real root is used.
     """
     unshare(CLONE_NEWNS)
-    root, folder, space = (os.open(path, os.O_RDONLY | os.O_CLOEXEC) for path in ("/", ".", "/proc/self/ns/mnt"))
+    root, folder, namespace = (os.open(path, os.O_RDONLY | os.O_CLOEXEC) for path in ("/", ".", "/proc/self/ns/mnt"))
     try:
-        setns(space, CLONE_NEWNS)  # "/" is then where the namespace begins
+        setns(namespace, CLONE_NEWNS)  # leaves the chroot
         mount("none", "/", "none", MS_REC | MS_PRIVATE)
         os.fchdir(root)
         os.chroot(".")
         os.fchdir(folder)
     finally:
-        for descriptor in (root, folder, space):
+        for descriptor in (root, folder, namespace):
             os.close(descriptor)
 
 
@@ -94,16 +95,15 @@ def die_with_parent(parent: int) -> None:
         os._exit(1)
 
 
-def wake_on_time() -> None:
-    """Let this process's timers fire when they are due instead of up to 50 us later."""
+def minimize_timer_slack() -> None:
+    """Remove the default timer slack of 50 us."""
     _call("prctl", PR_SET_TIMERSLACK, 1, 0, 0, 0)
 
 
 def enter_namespaces() -> None:
-    """The children of this process are in a pid namespace of their own and may make network namespaces.
+    """Put future children into a new pid namespace, with the right to create network namespaces.
 
-    Where the process has not the rights for that, it becomes root of a new user namespace first,
-    in which its own user and group are the only ones. Raises Unsupported.
+    An unprivileged process first becomes root of a new user namespace. Raises Unsupported.
     """
     try:
         unshare(CLONE_NEWPID)
@@ -122,22 +122,22 @@ def enter_namespaces() -> None:
 
 
 def _no_user_namespaces(user: int, error: OSError) -> str:
-    why = "none are left or allowed" if error.errno == errno.ENOSPC else error.strerror
+    reason = "none are left or allowed" if error.errno == errno.ENOSPC else error.strerror
     if user == 0:
         return (
-            f"root lacks full privileges here, as in a container, and cannot create user namespaces either ({why}); "
+            f"root lacks full privileges here, as in a container, and cannot create user namespaces either ({reason}); "
             "grant the capability SYS_ADMIN, or use --world sim"
         )
     return (
         "an ordinary user needs user namespaces for this world, and this system refuses them "
-        f"({why}); run as root, or use --world sim"
+        f"({reason}); run as root, or use --world sim"
     )
 
 
 def open_tap(name: str, index: int) -> int:
-    """The descriptor of a new TAP device in this network namespace; it is gone when the descriptor closes.
+    """Create a TAP device with this interface index and return its descriptor.
 
-    `index` of the interface. Raises Unsupported.
+    Closing the descriptor removes the device. Raises Unsupported.
     """
     descriptor = open_tun()
     try:
@@ -183,14 +183,14 @@ def missing_support(device: Callable[[], object] = lambda: None) -> list[str]:
         os.write(writing, reason.encode())
         os._exit(0)
     os.close(writing)
-    with open(reading, "rb") as answer:
-        reason = answer.read().decode()
+    with open(reading, "rb") as pipe:
+        reason = pipe.read().decode()
     os.waitpid(child, 0)
     return [reason] if reason else []
 
 
 def allow_files(wanted: int) -> int:
-    """Raise the limit of open files to `wanted` where that is allowed; the limit that holds then."""
+    """Raise the soft limit on open files towards `wanted`, and return the resulting limit."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     if soft != resource.RLIM_INFINITY and soft < wanted:
         soft = wanted if hard == resource.RLIM_INFINITY else min(wanted, hard)
@@ -198,8 +198,8 @@ def allow_files(wanted: int) -> int:
     return wanted if soft == resource.RLIM_INFINITY else soft
 
 
-def prefer() -> str:
-    """Put this process before all others where that is allowed; what it got, in words."""
+def request_realtime() -> str:
+    """Request real-time scheduling. Return the resulting class, "real-time" or "normal"."""
     try:
         os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(PRIORITY))
         return "real-time"
@@ -207,8 +207,8 @@ def prefer() -> str:
         return "normal"
 
 
-def hasten() -> None:
-    """Put this process before ordinary ones where that is allowed: what else runs here disturbs less."""
+def raise_priority() -> None:
+    """Lower this process's nice value, if permitted."""
     try:
         os.setpriority(os.PRIO_PROCESS, 0, NICE)
     except OSError:
@@ -216,8 +216,7 @@ def hasten() -> None:
 
 
 def process_start(pid: int) -> int | None:
-    """When a process began (clock ticks since boot), which tells it from a later one of its number; None
-    when it has ended."""
+    """Return a process's start time in clock ticks since boot (to detect pid reuse), or None if it has ended."""
     try:
         state, *fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
         return None if state in "ZX" else int(fields[18])

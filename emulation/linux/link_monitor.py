@@ -1,4 +1,4 @@
-"""What a namespace's kernel tells of its interfaces: every change, over a routing socket (rtnetlink(7))."""
+"""Monitoring a host's interface through rtnetlink(7) notifications."""
 
 from __future__ import annotations
 
@@ -13,91 +13,90 @@ from roamcast.emulation.linux import netlink
 from roamcast.node.shell.netlink import NLMSG_DONE, NLMSG_ERROR, attributes, messages
 
 GROUPS = netlink.LINKS | netlink.IPV4 | netlink.IPV6
-BUFFER = 1 << 20  # bytes of changes that nobody has read yet
-READ = 65536  # bytes at once; longer than any of the kernel's answers
+BUFFER = 1 << 20  # bytes
+READ_BYTES = 65536  # larger than any message
 UNKNOWN, GONE = -1, -2  # in place of an index
-BATCH = 16  # reads at one host before the others, and the scenario's faults, have their turn
+BATCH = 16  # reads per call, so that one host cannot starve the others
 
 
 class Link(NamedTuple):
-    """An interface as its kernel tells of it."""
+    """The state of an interface."""
 
     name: str
     up: bool  # it is on and has a carrier: frames can pass
-    station: bytes  # its Ethernet address
+    mac: bytes
 
 
 class Change(NamedTuple):
-    """`what`: link, gone, address, other (interface, `value` its name), qdisc (its kind; None: the usual one), refused
-    (the error), missed (some changes are not known one by one)."""
+    """A notification. `kind` is "link", "gone", "address", "refused" (with an errno) or "missed" (overflow)."""
 
-    what: str
+    kind: str
     value: Any = None
 
 
-def open_watch() -> int:
-    """The descriptor of a socket that this namespace's kernel tells of its interfaces. Raises OSError."""
-    opened = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_NONBLOCK, socket.NETLINK_ROUTE)
-    opened.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, BUFFER)
-    opened.bind((0, GROUPS))
-    return opened.detach()
+def open_monitor() -> int:
+    """Return the descriptor of a socket subscribed to this namespace's link and address changes. Raises OSError."""
+    sock = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_NONBLOCK, socket.NETLINK_ROUTE)
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, BUFFER)
+    sock.bind((0, GROUPS))
+    return sock.detach()
 
 
-class Watch:
-    """A host's wlan0. `link` and `known` (its addresses, packed) are as of the change that was handed out last."""
+class LinkMonitor:
+    """Tracks one interface. `link` and `ip_addresses` (packed IP addresses) reflect the last change yielded."""
 
     def __init__(self, descriptor: int, name: str = addresses.INTERFACE) -> None:
         self._name = name
         self.socket = socket.socket(fileno=descriptor)
         self.index = UNKNOWN
         self.link: Link | None = None
-        self.known: set[bytes] = set()
+        self.ip_addresses: set[bytes] = set()
         while any(True for _ in self.read()):
             pass  # from before the run
-        self._look()
+        self._resync()
 
     def fileno(self) -> int:
         return self.socket.fileno()
 
     def send(self, message: bytes) -> None:
-        """Have the namespace's kernel do something; a refusal comes as a change. One that asks for too much is lost."""
+        """Send a request without blocking. If the kernel rejects it, `read` yields a "refused" change."""
         try:
             self.socket.send(message)
         except OSError:
-            pass  # the host's namespace goes on as it is, and what it lacks is told
+            pass  # addresses that stay missing are reported
 
     def read(self) -> Iterator[Change]:
-        """All that has changed since, one by one."""
+        """Yield the pending changes."""
         for _ in range(BATCH):
             try:
-                data = self.socket.recv(READ)
+                data = self.socket.recv(READ_BYTES)
             except BlockingIOError:
                 return
             except OSError as error:
                 if error.errno != errno.ENOBUFS:
                     raise
-                self._look()
+                self._resync()
                 yield Change("missed")
                 continue
             for kind, body in messages(data):
-                if (change := self._take(kind, body)) is not None:
+                if (change := self._parse(kind, body)) is not None:
                     yield change
 
-    def _look(self) -> None:
-        """See what there is now, in place of what was told."""
+    def _resync(self) -> None:
+        """Replace the tracked state with a fresh dump."""
         self.link = None
-        self.known.clear()
-        for question in (netlink.RTM_GETLINK, netlink.RTM_GETADDR):
+        self.ip_addresses.clear()
+        for request in (netlink.RTM_GETLINK, netlink.RTM_GETADDR):
             self.socket.setblocking(True)
-            self.socket.send(netlink.dump(question))
+            self.socket.send(netlink.dump(request))
             done = False
             while not done:
-                for kind, body in messages(self.socket.recv(READ)):
+                for kind, body in messages(self.socket.recv(READ_BYTES)):
                     done = done or kind == NLMSG_DONE
-                    self._take(kind, body)
+                    self._parse(kind, body)
             self.socket.setblocking(False)
 
-    def _take(self, kind: int, body: bytes) -> Change | None:
+    def _parse(self, kind: int, body: bytes) -> Change | None:
         if kind in (netlink.RTM_NEWLINK, netlink.RTM_DELLINK):
             return self._link(kind, body)
         if kind in (netlink.RTM_NEWADDR, netlink.RTM_DELADDR):
@@ -109,11 +108,11 @@ class Watch:
     def _link(self, kind: int, body: bytes) -> Change | None:
         family, _, index, flags = struct.unpack_from("=BxHiI", body)
         if family != socket.AF_UNSPEC:
-            return None  # of a bridge's ports, told beside
-        found = attributes(body, 16)
-        if netlink.IFLA_MTU not in found:
+            return None  # a duplicate for bridge ports
+        fields = attributes(body, 16)
+        if netlink.IFLA_MTU not in fields:
             return None  # an event of the wireless extensions, such as joining a cell: it does not describe the link
-        name = _text(found.get(netlink.IFLA_IFNAME, b""))
+        name = _text(fields.get(netlink.IFLA_IFNAME, b""))
         if self.index == UNKNOWN and name == self._name:
             self.index = index
         if index != self.index:
@@ -122,22 +121,22 @@ class Watch:
             self.link, self.index = None, GONE
             return Change("gone")
         both = netlink.IFF_UP | netlink.IFF_LOWER_UP
-        self.link = Link(name, flags & both == both, found.get(netlink.IFLA_ADDRESS, b""))
+        self.link = Link(name, flags & both == both, fields.get(netlink.IFLA_ADDRESS, b""))
         return Change("link", self.link)
 
     def _address(self, kind: int, body: bytes) -> Change | None:
         if struct.unpack_from("=i", body, 4)[0] != self.index:
             return None
-        found = attributes(body, 8)
-        address = found.get(netlink.IFA_LOCAL) or found.get(netlink.IFA_ADDRESS, b"")
+        fields = attributes(body, 8)
+        address = fields.get(netlink.IFA_LOCAL) or fields.get(netlink.IFA_ADDRESS, b"")
         if kind == netlink.RTM_NEWADDR:
-            self.known.add(address)
+            self.ip_addresses.add(address)
         else:
-            self.known.discard(address)
+            self.ip_addresses.discard(address)
         return Change("address", address)
 
 
 def _text(name: bytes) -> str:
-    """As people may read it: the kernel takes control characters in names."""
+    """Decode an interface name, which may contain control characters."""
     text = name.rstrip(b"\0").decode(errors="replace")
     return "".join(character if character.isprintable() else "?" for character in text)

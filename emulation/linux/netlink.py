@@ -1,7 +1,6 @@
-"""Interfaces set up over a routing socket, without a program in between: rtnetlink(7).
+"""Configuring interfaces through rtnetlink(7).
 
-IPv6 addresses are set without duplicate address detection, which would keep them unusable for a
-second, and the kernel is told to make none of its own.
+IPv6 addresses skip duplicate address detection, which would delay them by a second. Autoconfiguration is disabled.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ from roamcast.node.shell.netlink import DUMP, HEADER, NLMSG_ERROR, REQUEST, attr
 RTM_NEWLINK, RTM_DELLINK, RTM_GETLINK = 16, 17, 18
 RTM_NEWADDR, RTM_DELADDR, RTM_GETADDR, RTM_NEWNEIGH = 20, 21, 22, 28
 ACKNOWLEDGE, CREATE, REPLACE = 4, 0x400, 0x100
-LINKS, IPV4, IPV6 = 0x1, 0x10, 0x100  # groups to which the kernel tells changes
+LINKS, IPV4, IPV6 = 0x1, 0x10, 0x100  # multicast groups
 IFF_UP, IFF_LOWER_UP = 1, 0x10000
 IFLA_ADDRESS, IFLA_AF_SPEC, IFLA_INET6_ADDR_GEN_MODE, MODE_NONE = 1, 26, 8, 1
 IFLA_IFNAME, IFLA_MTU = 3, 4
@@ -31,20 +30,20 @@ BATCH = 32768  # bytes of messages sent at once
 
 
 def set_up(host: int, neighbors: bytes = b"", index: int = addresses.INDEX, ethernet: bool = True) -> None:
-    """Give `lo` and the interface of that index in this namespace their addresses and bring them up. Raises OSError.
+    """Assign a host's addresses to interface `index`, and bring it and `lo` up. Raises OSError.
 
-    `neighbors`: the messages of `permanent_neighbors`; `ethernet`: the Ethernet address too.
+    `neighbors` comes from `permanent_neighbors`. If `ethernet` is false, the MAC address is left unchanged.
     """
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE) as route:
         route.bind((0, 0))
         if ethernet:
-            _ask(route, _link(index, attribute(IFLA_ADDRESS, addresses.mac(host))))
+            _request(route, _link(index, attribute(IFLA_ADDRESS, addresses.mac(host))))
         inet6 = attribute(socket.AF_INET6, attribute(IFLA_INET6_ADDR_GEN_MODE, bytes([MODE_NONE])))
-        has_ipv6 = _ask(route, _link(index, attribute(IFLA_AF_SPEC, inet6)), errno.EAFNOSUPPORT, errno.EOPNOTSUPP)
-        _solicit_no_routers()
-        _ask(route, _link(LOOPBACK, up=True))
-        _ask(route, _link(index, up=True))
-        _ask(
+        has_ipv6 = _request(route, _link(index, attribute(IFLA_AF_SPEC, inet6)), errno.EAFNOSUPPORT, errno.EOPNOTSUPP)
+        _disable_router_solicitation()
+        _request(route, _link(LOOPBACK, up=True))
+        _request(route, _link(index, up=True))
+        _request(
             route,
             _address(
                 index,
@@ -55,14 +54,14 @@ def set_up(host: int, neighbors: bytes = b"", index: int = addresses.INDEX, ethe
         )
         if has_ipv6:
             for message in ipv6_addresses(host, index, ACKNOWLEDGE):
-                _ask(route, message)
-        for piece in _pieces(neighbors):
-            route.send(piece)
-            _failures(route, ())
+                _request(route, message)
+        for batch in _batches(neighbors):
+            route.send(batch)
+            _read_ack(route, ())
 
 
 def ipv6_addresses(host: int, index: int, flags: int = 0) -> list[bytes]:
-    """Messages that give the interface of that index a host's IPv6 addresses; refusals alone are answered."""
+    """Return the requests that assign a host's IPv6 addresses to interface `index`."""
     without_detection = attribute(IFA_FLAGS, struct.pack("=I", IFA_F_NODAD))
     return [
         _address(index, own.packed, addresses.IPV6_PREFIX, without_detection, scope, flags)
@@ -71,48 +70,48 @@ def ipv6_addresses(host: int, index: int, flags: int = 0) -> list[bytes]:
 
 
 def change(index: int, attributes: bytes = b"", up: bool = False) -> None:
-    """Set attributes of the interface of that index in this namespace, and bring it up. Raises OSError."""
+    """Set attributes of interface `index`, and optionally bring it up. Raises OSError."""
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE) as route:
         route.bind((0, 0))
-        _ask(route, _link(index, attributes, up))
+        _request(route, _link(index, attributes, up))
 
 
 def permanent_neighbors(hosts: int, index: int = addresses.INDEX) -> bytes:
-    """Messages that make the addresses of all hosts known for ever at the interface of that index."""
+    """Return the requests that add permanent neighbor entries for all hosts to interface `index`."""
     return b"".join(permanent_neighbor(host, addresses.mac(host), index) for host in range(hosts))
 
 
-def permanent_neighbor(host: int, station: bytes, index: int = addresses.INDEX) -> bytes:
-    """The same for one host, which has the Ethernet address `station`."""
+def permanent_neighbor(host: int, mac: bytes, index: int = addresses.INDEX) -> bytes:
+    """Return the requests that map one host's IP addresses to its MAC address."""
     messages = []
     for address in (addresses.ipv4(host), addresses.link_local(host), addresses.ipv6(host)):
         family = socket.AF_INET if address.version == 4 else socket.AF_INET6
         body = struct.pack("=BxxxiHBB", family, index, NUD_PERMANENT, 0, 0)
-        body += attribute(NDA_DST, address.packed) + attribute(NDA_LLADDR, station)
+        body += attribute(NDA_DST, address.packed) + attribute(NDA_LLADDR, mac)
         messages.append(_message(RTM_NEWNEIGH, REQUEST | CREATE | REPLACE, body))
     return b"".join(messages)
 
 
 def dump(kind: int) -> bytes:
-    """The question for all links or all addresses of a namespace."""
+    """Return a dump request for RTM_GETLINK or RTM_GETADDR."""
     return _message(kind, REQUEST | DUMP, struct.pack("=BxHiII", 0, 0, 0, 0, 0) if kind == RTM_GETLINK else bytes(8))
 
 
-def _pieces(messages: bytes) -> Iterator[bytes]:
-    """The messages in pieces that end with whole ones, the last of each asking for an answer."""
+def _batches(messages: bytes) -> Iterator[bytes]:
+    """Split at message boundaries, and request an acknowledgement for the last message of each batch."""
     start = end = last = 0
     while end < len(messages):
         last, end = end, end + int.from_bytes(messages[end : end + 4], sys.byteorder)
         if end - start >= BATCH or end >= len(messages):
-            piece = bytearray(messages[start:end])
-            length, kind, flags, sequence, port = HEADER.unpack_from(piece, last - start)
-            HEADER.pack_into(piece, last - start, length, kind, flags | ACKNOWLEDGE, sequence, port)
-            yield bytes(piece)
+            batch = bytearray(messages[start:end])
+            length, kind, flags, sequence, port = HEADER.unpack_from(batch, last - start)
+            HEADER.pack_into(batch, last - start, length, kind, flags | ACKNOWLEDGE, sequence, port)
+            yield bytes(batch)
             start = end
 
 
-def _solicit_no_routers() -> None:
-    """An ad hoc network has none; where sysctls are read-only the solicitations go on the air."""
+def _disable_router_solicitation() -> None:
+    """An ad hoc network has no routers. This is best effort, because sysctls may be read-only."""
     try:
         with open(f"/proc/sys/net/ipv6/conf/{addresses.INTERFACE}/router_solicitations", "w") as file:
             file.write("0")
@@ -139,17 +138,17 @@ def _message(kind: int, flags: int, body: bytes) -> bytes:
     return HEADER.pack(HEADER.size + len(body), kind, flags, 0, 0) + body
 
 
-def _ask(route: socket.socket, message: bytes, *tolerated: int) -> bool:
-    """Send one message; whether it was done, not refused for a tolerated reason. Raises OSError."""
+def _request(route: socket.socket, message: bytes, *tolerated: int) -> bool:
+    """Send a request. Return False if it failed with a tolerated errno. Raises OSError."""
     route.send(message)
-    return not _failures(route, tolerated)
+    return not _read_ack(route, tolerated)
 
 
-def _failures(route: socket.socket, tolerated: Iterable[int]) -> int:
-    """The error that the kernel answers with, 0 for none."""
-    answer = route.recv(65536)
-    kind = HEADER.unpack_from(answer)[1]
-    error = -struct.unpack_from("=i", answer, HEADER.size)[0] if kind == NLMSG_ERROR else 0
+def _read_ack(route: socket.socket, tolerated: Iterable[int]) -> int:
+    """Return the errno of the next reply, or 0. Raises OSError unless it is tolerated."""
+    reply = route.recv(65536)
+    kind = HEADER.unpack_from(reply)[1]
+    error = -struct.unpack_from("=i", reply, HEADER.size)[0] if kind == NLMSG_ERROR else 0
     if error and error not in tolerated:
         raise OSError(error, os.strerror(error), "rtnetlink")
     return error

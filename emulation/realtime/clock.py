@@ -1,9 +1,7 @@
-"""A scheduler for the medium whose time follows the machine's clock.
+"""A scheduler driven by the monotonic clock.
 
-While an action runs, now() is the time for which it was asked, not the time at which it came to
-run: frames that follow one another on the air keep their exact distances however late the process
-is, and lateness does not add up. It reports how late each action was, so that a run can be judged.
-Between actions now() is what the clock said last. It never goes back.
+During an action, now() is the scheduled time and not the actual time. Consecutive frames therefore keep their exact
+spacing, and lateness does not accumulate. Between actions, now() is the latest clock reading. It never decreases.
 """
 
 from __future__ import annotations
@@ -13,13 +11,12 @@ from collections.abc import Callable
 from heapq import heappop, heappush
 
 
-class RealTime:
-    """emulation.scheduler.Scheduler by CLOCK_MONOTONIC; all times in s since `began`. `late` is told by how many
-    seconds each action was late."""
+class RealTimeScheduler:
+    """A `Scheduler` whose times are seconds since `began`. `late` receives each action's lateness in seconds."""
 
     def __init__(self, late: Callable[[float], None] = lambda seconds: None) -> None:
         self.time = 0.0
-        self.began = float("inf")  # of the monotonic clock; until it is set, time stands at 0
+        self.began = float("inf")  # monotonic time; now() stays 0 until this is set
         self.late = late
         self._heap: list[tuple[float, int, Callable[[], None]]] = []
         self._order = 0
@@ -33,15 +30,15 @@ class RealTime:
         heappush(self._heap, (max(time, self.time), self._order, action))
 
     def due(self) -> float | None:
-        """When the next action is due; None when there is none."""
+        """Return the time of the next action, or None."""
         return self._heap[0][0] if self._heap else None
 
     def elapsed(self) -> float:
-        """What the clock says, which now() may lag behind."""
+        """Return the actual time, which now() may lag behind."""
         return time.monotonic() - self.began
 
     def advance(self, until: float | None = None) -> None:
-        """Run all that is due by the clock (and not after `until`), in order; then now() is the clock's time."""
+        """Run all due actions in order, and advance now() to the actual time or to `until`, whichever is earlier."""
         heap, clock, began, late = self._heap, time.monotonic, self.began, self.late
         real = clock() - began
         limit = real if until is None else min(real, until)

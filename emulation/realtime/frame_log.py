@@ -1,9 +1,7 @@
-"""captures/medium.jsonl: what became of each try of each frame, a line each.
+"""The log captures/medium.jsonl, with one line per transmission attempt.
 
-    {"t", "from", "to" (null: broadcast), "bytes", "try", "delivered": [..], "lost": [..],
-     "collided": [..], "out_of_range": [..]}
-
-`t` is when the try began; for a broadcast those out of range are all that are not named.
+Fields: t (start), from, to (null for a broadcast), bytes, try, and the host lists delivered, lost, collided and
+out_of_range. The last appears only for unicasts; for a broadcast, every unlisted host was out of range.
 """
 
 from __future__ import annotations
@@ -16,8 +14,8 @@ from roamcast.emulation.radio.medium import Transmission
 from roamcast.emulation.records import AppendOnlyFile
 
 
-class Decisions:
-    """Writes the file; `tried` is for the medium to tell."""
+class FrameLog:
+    """Writes the log. The medium calls `tried` after each attempt."""
 
     def __init__(self, path: Path) -> None:
         self.file = AppendOnlyFile(path)
@@ -25,8 +23,8 @@ class Decisions:
     def tried(self, transmission: Transmission, arrived: Sequence[int]) -> None:
         frame = transmission.frame
         to, receivers, collided = frame.destination, transmission.receivers, transmission.collided or ()
-        meant = receivers if to is None else (to,) if to in receivers else ()
-        failed = [host for host in meant if host not in arrived] if len(arrived) < len(meant) else ()
+        addressed = receivers if to is None else (to,) if to in receivers else ()
+        failed = [host for host in addressed if host not in arrived] if len(arrived) < len(addressed) else ()
         line = {
             "t": round(transmission.start, 9),
             "from": frame.sender,
@@ -37,6 +35,6 @@ class Decisions:
             "lost": [host for host in failed if host not in collided],
             "collided": [host for host in failed if host in collided],
         }
-        if to is not None and not meant:
+        if to is not None and not addressed:
             line["out_of_range"] = [to]
         self.file.append(json.dumps(line, separators=(",", ":")).encode() + b"\n")

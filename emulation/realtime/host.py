@@ -1,4 +1,4 @@
-"""One host: the process that makes its namespace, answers the probes and then is its node."""
+"""A host's process, which creates the namespace, takes part in the self-check and then runs the node."""
 
 from __future__ import annotations
 
@@ -10,46 +10,45 @@ from roamcast.emulation.realtime import live, node, probe
 from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.realtime.plan import Plan
 
-SELF = "/proc/self/ns/net"
+OWN_NAMESPACE = "/proc/self/ns/net"
 
 
 def make(plan: Plan, host: int, channel: Channel) -> None:
-    """Make the host, hand out its device's other end, its namespace and the way to watch its interfaces, and do as the
-    supervisor says."""
-    handed = plan.fabric.make(plan, host), os.open(SELF, os.O_RDONLY), link_monitor.open_watch()
-    channel.send({"made": host}, handed)
-    for descriptor in handed:
+    """Create the host, send its device, namespace and link monitor to the supervisor, and serve its requests."""
+    descriptors = plan.backend.make(plan, host), os.open(OWN_NAMESPACE, os.O_RDONLY), link_monitor.open_monitor()
+    channel.send({"made": host}, descriptors)
+    for descriptor in descriptors:
         os.close(descriptor)
     prober = probe.Socket(host)
-    while (order := channel.receive()) is not None:
-        if "probe" in order:
-            channel.send({"heard": prober.round(*order["probe"])})
+    while (request := channel.receive()) is not None:
+        if "probe" in request:
+            channel.send({"heard": prober.round(*request["probe"])})
             continue
         prober.close()
-        if order["node"]:
-            node.run(plan, host, order["epoch"], None, channel)
+        if request["node"]:
+            node.run(plan, host, request["epoch"], None, channel)
         return
 
 
-def again(plan: Plan, host: int, space: int, epoch: int, began: float, channel: Channel) -> None:
-    """A further life of the host's node, in the namespace that it had."""
-    kernel.setns(space, kernel.CLONE_NEWNET)
+def restart(plan: Plan, host: int, namespace: int, epoch: int, began: float, channel: Channel) -> None:
+    """Run the node again in the host's existing namespace."""
+    kernel.setns(namespace, kernel.CLONE_NEWNET)
     node.run(plan, host, epoch, began, channel)
 
 
-def execute(plan: Plan, host: int, space: int, command: list[str], channel: Channel) -> None:
-    """Become a command of the host's. What keeps it from starting goes over the channel."""
+def execute(plan: Plan, host: int, namespace: int, command: list[str], channel: Channel) -> None:
+    """Replace this process with a host command. A failure to start is reported on `channel`."""
     os.setpgid(0, 0)  # so that faults reach the programs that it starts
-    kernel.setns(space, kernel.CLONE_NEWNET)
+    kernel.setns(namespace, kernel.CLONE_NEWNET)
     signal.pthread_sigmask(signal.SIG_SETMASK, ())
     log = os.open(plan.path / "programs" / f"{host}.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
     null = os.open(os.devnull, os.O_RDONLY)
-    for descriptor, at in ((null, 0), (log, 1), (log, 2)):
-        os.dup2(descriptor, at)
+    for descriptor, target in ((null, 0), (log, 1), (log, 2)):
+        os.dup2(descriptor, target)
     os.chdir(plan.cwd)
-    names = live.environment(plan.path, host, plan.interface(host).name, plan.interface(host).ip)
+    variables = live.environment(plan.path, host, plan.interface(host).name, plan.interface(host).ip)
     try:
-        os.execvpe(command[0], command, {**os.environ, **names})
+        os.execvpe(command[0], command, {**os.environ, **variables})
     except OSError as error:
         channel.send({"failed": f"{command[0]}: {error.strerror}"})
         raise SystemExit(127) from None

@@ -1,7 +1,7 @@
-"""What befalls the interfaces of hosts from within: programs and people at a host may do with them what they like.
+"""Handling the changes that programs in a host make to its interface.
 
-The medium follows what a radio would do, so that who is in range of whom stays the truth; what the kernel takes from an
-interface that goes down it gets back when it is up again; and every change is reported in a sentence.
+The medium follows link state and MAC address, so that the recorded radio links stay correct. IPv6 addresses and
+permanent neighbors, which the kernel removes when a link goes down, are restored when it comes up.
 """
 
 from __future__ import annotations
@@ -13,221 +13,228 @@ from dataclasses import dataclass, field
 
 from roamcast.emulation import addresses
 from roamcast.emulation.linux import netlink
-from roamcast.emulation.linux.link_monitor import Link, Watch
-from roamcast.emulation.realtime.fidelity import few
+from roamcast.emulation.linux.link_monitor import Link, LinkMonitor
+from roamcast.emulation.realtime.fidelity import truncate
 from roamcast.emulation.realtime.plan import Plan
 
-SETTLES = 0.1  # s that an address may be away without a word: the kernel tells its loss before that of the link
-MOST_WRONG = 20  # sentences of all hosts
-MOST_TOLD = 5  # sentences of one host: one that changes all the time hides none of the others
+SETTLE_TIME = 0.1  # s; the kernel announces the loss of addresses just before the link goes down
+MAX_DISTURBANCES = 20
+MAX_NOTES = 5  # per host, so that a flapping interface does not hide the others
 
 
 @dataclass(slots=True)
-class _Story:
-    """What there is to tell of one host's interface. Times are the run's, in s."""
+class _State:
+    """The state of one host's interface. Times are run times in seconds."""
 
-    own: set[bytes]  # the addresses of the plan that it has
-    link: Link | None  # as it was last; None when it is gone
-    down: float | None = None  # since when it is
-    disturbed: bool = False  # whether it ever was, or is gone
-    away: dict[bytes, float] = field(default_factory=dict)  # addresses that it should have and has not: since when
-    notes: dict[str, None] = field(default_factory=dict)  # sentences, each once
-    untold: int = 0  # further ones
+    assigned: set[bytes]  # packed IP addresses
+    link: Link | None  # None once removed
+    down: float | None = None  # start of the current outage
+    disturbed: bool = False  # ever down or removed
+    missing_since: dict[bytes, float] = field(default_factory=dict)  # by address
+    notes: dict[str, None] = field(default_factory=dict)  # an ordered set
+    omitted: int = 0  # notes beyond MAX_NOTES
 
 
 class Interfaces:
-    """The interfaces of all hosts of a run. `tell(host, what, record, **fields)` speaks to the medium, `now` is the
-    run's time, `wanted(host)` whether the scenario has the host up."""
+    """Monitors the interfaces of all hosts.
+
+    `notify(host, action, record, **fields)` informs the medium, `now()` returns the run time, and `scheduled_up(host)`
+    returns whether the scenario has the host up.
+    """
 
     def __init__(
-        self, plan: Plan, tell: Callable[..., None], now: Callable[[], float], wanted: Callable[[int], bool]
+        self, plan: Plan, notify: Callable[..., None], now: Callable[[], float], scheduled_up: Callable[[int], bool]
     ) -> None:
-        self._plan, self._tell, self._now, self._wanted = plan, tell, now, wanted
-        self._watches: dict[int, Watch] = {}
-        self._stories: dict[int, _Story] = {}
-        self._wrong: list[str] = []
-        self._lacking = ""
+        self._plan, self._notify, self._now, self._scheduled_up = plan, notify, now, scheduled_up
+        self._monitors: dict[int, LinkMonitor] = {}
+        self._states: dict[int, _State] = {}
+        self._disturbances: list[str] = []
+        self._ipv6_note = ""
 
-    def begin(self, descriptors: dict[int, int]) -> dict[Watch, int]:
-        """Watch from now on, by the sockets of `open_watch`, a host each; what is to be read, and of which host."""
+    def begin(self, descriptors: dict[int, int]) -> dict[LinkMonitor, int]:
+        """Start monitoring, given each host's `open_monitor` descriptor. Return the monitors and their hosts."""
         for host, descriptor in descriptors.items():
-            watch = self._watches[host] = Watch(descriptor, self._plan.interface(host).name)
+            monitor = self._monitors[host] = LinkMonitor(descriptor, self._plan.interface(host).name)
             planned = {addresses.ipv4(host).packed, *(address.packed for address in _ipv6(host))}
-            self._stories[host] = _Story(planned & watch.known, watch.link)
-            if host in self._plan.interfaces and watch.link is not None and not watch.link.up:
-                self._say(host, f"{self._name(host)} had joined no network when the run began")
-            if not planned <= watch.known and not self._plan.fabric.switches:
-                self._lacking = "hosts have no IPv6 addresses: this system has no IPv6, or it is switched off"
-        return {watch: host for host, watch in self._watches.items()}
+            self._states[host] = _State(planned & monitor.ip_addresses, monitor.link)
+            if host in self._plan.interfaces and monitor.link is not None and not monitor.link.up:
+                self._note(host, f"{self._name(host)} had joined no network when the run began")
+            if not planned <= monitor.ip_addresses and not self._plan.backend.switches_interfaces:
+                self._ipv6_note = "hosts have no IPv6 addresses: this system has no IPv6, or it is switched off"
+        return {monitor: host for host, monitor in self._monitors.items()}
 
-    def heed(self, host: int) -> None:
-        """Something has changed at a host."""
-        watch, name = self._watches[host], self._name(host)
-        for change in watch.read():
-            if change.what in ("link", "gone", "missed"):
-                self._link(host, watch.link)
-            elif change.what == "refused":
-                self._say(
+    def handle_changes(self, host: int) -> None:
+        """Process a host's pending notifications."""
+        monitor, name = self._monitors[host], self._name(host)
+        for change in monitor.read():
+            if change.kind in ("link", "gone", "missed"):
+                self._on_link(host, monitor.link)
+            elif change.kind == "refused":
+                self._note(
                     host,
-                    f"{name} could not get all its planned addresses at {self._at()} ({os.strerror(change.value)})",
+                    f"{name} could not get its addresses at {self._timestamp()} ({os.strerror(change.value)})",
                 )
-        self._look_for_addresses(host)
+        self._check_addresses(host)
 
     def started(self, host: int) -> None:
-        """The scenario has begun a life of the host, whose interface may have been put out of use meanwhile."""
-        story = self._stories.get(host)
-        if story is not None and story.link is not None and not story.link.up and not self._plan.fabric.switches:
-            self._down(host)
+        """Handle the restart of a host whose interface may have been taken down in the meantime."""
+        state = self._states.get(host)
+        if (
+            state is not None
+            and state.link is not None
+            and not state.link.up
+            and not self._plan.backend.switches_interfaces
+        ):
+            self._on_down(host)
 
     def disturbed(self, host: int) -> bool:
-        """Whether the host's interface ever was down or gone, so that nothing could be sent there."""
-        return host in self._stories and self._stories[host].disturbed
+        """Return whether the host's interface was ever down or removed."""
+        return host in self._states and self._states[host].disturbed
 
     def notes(self) -> list[str]:
-        """What befell the interfaces, in sentences, when the run has ended."""
-        for host, story in self._stories.items():
-            if story.down is not None:
-                self._say(host, f"{self._name(host)} was down from {story.down:.1f} s to the end")
-            for address, since in sorted(story.away.items()):
-                self._lost(host, address, since, None)
-            story.away.clear()
-        told = [self._lacking] if self._lacking else []
-        for host, story in self._stories.items():
-            told += [*story.notes]
-            told += [f"{self._name(host)}: and {story.untold} more such changes"] if story.untold else []
-        return told
+        """Return descriptions of the changes. Call this at the end of the run."""
+        for host, state in self._states.items():
+            if state.down is not None:
+                self._note(host, f"{self._name(host)} was down from {state.down:.1f} s to the end")
+            for address, since in sorted(state.missing_since.items()):
+                self._report_missing(host, address, since, None)
+            state.missing_since.clear()
+        notes = [self._ipv6_note] if self._ipv6_note else []
+        for host, state in self._states.items():
+            notes += [*state.notes]
+            notes += [f"{self._name(host)}: and {state.omitted} more such changes"] if state.omitted else []
+        return notes
 
     def disturbances(self) -> list[str]:
-        """What makes the records no account of the network any more. After `notes`."""
-        return few(self._wrong, "such changes of interfaces", MOST_WRONG)
+        """Return the changes that invalidate the run. Call `notes` first."""
+        return truncate(self._disturbances, "such changes of interfaces", MAX_DISTURBANCES)
 
-    # ---- what becomes of a link --------------------------------------------------------------------
-    def _link(self, host: int, link: Link | None) -> None:
-        story, name = self._stories[host], self._name(host)
-        before, story.link = story.link, link
+    # ---- link changes ------------------------------------------------------------------------------
+    def _on_link(self, host: int, link: Link | None) -> None:
+        state, name = self._states[host], self._name(host)
+        before, state.link = state.link, link
         if before is None:
             return  # another interface in its place, which is not on the air
         if link is None:
-            self._gone(host, name)
+            self._on_removed(host, name)
             return
-        if story.down is None and before.up and not link.up and self._wanted(host):
-            self._down(host)
-        elif story.down is not None and link.up:
-            self._up(host)
+        if state.down is None and before.up and not link.up and self._scheduled_up(host):
+            self._on_down(host)
+        elif state.down is not None and link.up:
+            self._on_up(host)
         elif link.up and not before.up:  # the scenario has switched it on again
-            self._give_back(host)
-        if link.station != before.station:
-            self._station(host, link)
+            self._restore(host)
+        if link.mac != before.mac:
+            self._on_mac_change(host, link)
         if link.name != before.name:
-            self._say(host, f"{name} was renamed {link.name} at {self._at()}")
-            self._tell(host, "name", name=link.name)
+            self._note(host, f"{name} was renamed {link.name} at {self._timestamp()}")
+            self._notify(host, "name", name=link.name)
 
-    def _down(self, host: int) -> None:
-        self._stories[host].down, self._stories[host].disturbed = self._now(), True
+    def _on_down(self, host: int) -> None:
+        self._states[host].down, self._states[host].disturbed = self._now(), True
         self._record(host, "unplug", "down")
 
-    def _up(self, host: int) -> None:
-        """On again: the kernel has taken its IPv6 addresses, and the neighbors that were known for ever."""
-        story = self._stories[host]
-        self._say(
+    def _on_up(self, host: int) -> None:
+        state = self._states[host]
+        self._note(
             host,
-            f"{self._name(host)} was down from {story.down:.2f} to {self._now():.2f} s; then it got back "
+            f"{self._name(host)} was down from {state.down:.2f} to {self._now():.2f} s; then it got back "
             "its addresses, but no other routes",
         )
-        story.down = None
-        self._give_back(host)
+        state.down = None
+        self._restore(host)
         self._record(host, "plug", "up")
 
-    def _give_back(self, host: int) -> None:
-        watch, own = self._watches[host], self._stories[host].own
-        for address, message in zip(_ipv6(host), netlink.ipv6_addresses(host, watch.index), strict=True):
-            if address.packed in own:
-                watch.send(message)
+    def _restore(self, host: int) -> None:
+        monitor, assigned = self._monitors[host], self._states[host].assigned
+        for address, message in zip(_ipv6(host), netlink.ipv6_addresses(host, monitor.index), strict=True):
+            if address.packed in assigned:
+                monitor.send(message)
         if self._plan.neighbors:
-            for other, story in self._stories.items():
-                if story.link is not None:
-                    watch.send(netlink.permanent_neighbor(other, story.link.station, watch.index))
+            for other, state in self._states.items():
+                if state.link is not None:
+                    monitor.send(netlink.permanent_neighbor(other, state.link.mac, monitor.index))
 
-    def _gone(self, host: int, name: str) -> None:
-        story = self._stories[host]
-        if story.down is not None and self._now() - story.down > SETTLES:  # before it is removed it is put down
-            self._say(host, f"{name} was down from {story.down:.2f} s on")
-        story.down, story.disturbed = None, True
-        story.away.clear()
-        self._say(host, f"{name} was removed at {self._at()}: the host had no radio from then on")
+    def _on_removed(self, host: int, name: str) -> None:
+        state = self._states[host]
+        if state.down is not None and self._now() - state.down > SETTLE_TIME:  # a removal takes the link down first
+            self._note(host, f"{name} was down from {state.down:.2f} s on")
+        state.down, state.disturbed = None, True
+        state.missing_since.clear()
+        self._note(host, f"{name} was removed at {self._timestamp()}: the host had no radio from then on")
         self._record(host, "unplug", "gone")
 
-    def _station(self, host: int, link: Link) -> None:
-        """It has another Ethernet address, by which the medium finds it from now on."""
-        station = link.station
-        named, name = station.hex(":"), self._name(host)
-        same = [
+    def _on_mac_change(self, host: int, link: Link) -> None:
+        mac = link.mac
+        address, name = mac.hex(":"), self._name(host)
+        owners = [
             other
-            for other, story in self._stories.items()
-            if other != host and story.link is not None and story.link.station == station
+            for other, state in self._states.items()
+            if other != host and state.link is not None and state.link.mac == mac
         ]
-        if same:
-            self._wrong.append(
-                f"{name} took the Ethernet address of host {same[0]}, {named}, at {self._at()}: "
+        if owners:
+            self._disturbances.append(
+                f"{name} took the Ethernet address of host {owners[0]}, {address}, at {self._timestamp()}: "
                 "frames to it reached only one of the two"
             )
-        elif self._plan.fabric.switches:
-            self._wrong.append(
-                f"{name} got the Ethernet address {named} at {self._at()}, which the medium does not know"
+        elif self._plan.backend.switches_interfaces:
+            self._disturbances.append(
+                f"{name} got the Ethernet address {address} at {self._timestamp()}, which the medium does not know"
             )
         else:
-            self._say(
-                host, f"{name} got the Ethernet address {named} at {self._at()}, and was reachable at it from then on"
+            self._note(
+                host,
+                f"{name} got the Ethernet address {address} at {self._timestamp()}",
             )
-        self._tell(host, "station", "host_interface", address=named, state="up" if link.up else "down")
+        self._notify(host, "station", "host_interface", address=address, state="up" if link.up else "down")
         if self._plan.neighbors:
-            for other, story in self._stories.items():
+            for other, state in self._states.items():
                 if other == host and link.up:
-                    self._give_back(host)
-                elif story.link is not None and story.link.up:  # the others are told when they are up again
-                    watch = self._watches[other]
-                    watch.send(netlink.permanent_neighbor(host, station, watch.index))
+                    self._restore(host)
+                elif state.link is not None and state.link.up:  # the others are updated when they come up
+                    monitor = self._monitors[other]
+                    monitor.send(netlink.permanent_neighbor(host, mac, monitor.index))
 
     # ---- addresses ---------------------------------------------------------------------------------
-    def _look_for_addresses(self, host: int) -> None:
-        story, watch = self._stories[host], self._watches[host]
-        if watch.link is None or not watch.link.up:
-            story.away.clear()  # the kernel takes them, and they are given back
+    def _check_addresses(self, host: int) -> None:
+        state, monitor = self._states[host], self._monitors[host]
+        if monitor.link is None or not monitor.link.up:
+            state.missing_since.clear()  # they are restored when the link comes up
             return
-        missing = story.own - watch.known
-        for address in missing - story.away.keys():
-            story.away[address] = self._now()
-        for address in story.away.keys() - missing:
-            self._lost(host, address, story.away.pop(address), self._now())
+        missing = state.assigned - monitor.ip_addresses
+        for address in missing - state.missing_since.keys():
+            state.missing_since[address] = self._now()
+        for address in state.missing_since.keys() - missing:
+            self._report_missing(host, address, state.missing_since.pop(address), self._now())
 
-    def _lost(self, host: int, address: bytes, since: float, until: float | None) -> None:
-        """An address was away, or still is (`until` None), while the interface was up."""
-        if (self._now() if until is None else until) - since < SETTLES:
+    def _report_missing(self, host: int, address: bytes, since: float, until: float | None) -> None:
+        """Report an address that was missing while the link was up. `until` is None if it still is."""
+        if (self._now() if until is None else until) - since < SETTLE_TIME:
             return
-        sentence = (
+        message = (
             f"{self._name(host)} was without its address {ipaddress.ip_address(address)} from {since:.1f} s to "
             + ("the end" if until is None else f"{until:.1f} s")
         )
         if len(address) == 4 and self._plan.scenario.hosts.runs_node(host):
-            self._wrong.append(f"{sentence}: its node could not receive")
+            self._disturbances.append(f"{message}: its node could not receive")
         else:
-            self._say(host, sentence)
+            self._note(host, message)
 
-    def _record(self, host: int, what: str, state: str) -> None:
-        link = self._stories[host].link
-        self._tell(host, what, "host_interface", state=state, address=None if link is None else link.station.hex(":"))
+    def _record(self, host: int, action: str, state: str) -> None:
+        link = self._states[host].link
+        self._notify(host, action, "host_interface", state=state, address=None if link is None else link.mac.hex(":"))
 
-    def _say(self, host: int, sentence: str) -> None:
-        story = self._stories[host]
-        if len(story.notes) < MOST_TOLD:
-            story.notes[sentence] = None
+    def _note(self, host: int, message: str) -> None:
+        state = self._states[host]
+        if len(state.notes) < MAX_NOTES:
+            state.notes[message] = None
         else:
-            story.untold += sentence not in story.notes
+            state.omitted += message not in state.notes
 
     def _name(self, host: int) -> str:
         return f"host {host}'s {self._plan.interface(host).name}"
 
-    def _at(self) -> str:
+    def _timestamp(self) -> str:
         return f"{self._now():.1f} s"
 
 

@@ -1,4 +1,4 @@
-"""How the processes of a run speak: JSON objects over a socket pair, with descriptors beside them."""
+"""Messages between the processes of a run: JSON objects and file descriptors over socket pairs."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ import select
 import socket
 from typing import Any, Protocol
 
-LONGEST = 1 << 18  # bytes of one message
-MOST_DESCRIPTORS = 3
+MAX_MESSAGE_BYTES = 1 << 18
+MAX_DESCRIPTORS = 3
 
 
 class HasFileno(Protocol):
@@ -17,7 +17,7 @@ class HasFileno(Protocol):
 
 
 class Channel:
-    """One end. What one process sends the other receives whole and in order."""
+    """One end of a reliable, ordered message channel."""
 
     def __init__(self, end: socket.socket) -> None:
         self._socket = end
@@ -27,15 +27,14 @@ class Channel:
     def pair(cls) -> tuple[Channel, Channel]:
         here, there = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         for end in (here, there):
-            end.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 2 * LONGEST)
+            end.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 2 * MAX_MESSAGE_BYTES)
         return cls(here), cls(there)
 
     def fileno(self) -> int:
         return self._socket.fileno()
 
     def send(self, message: dict[str, Any], descriptors: tuple[int, ...] = (), wait: bool = True) -> bool:
-        """Whether the other end is still there. Without `wait` a message is left out when the other end
-        has too many to read."""
+        """Send a message, and return whether the peer is still connected. Without `wait`, a full buffer drops it."""
         try:
             socket.send_fds(
                 self._socket, [json.dumps(message).encode()], descriptors, 0 if wait else socket.MSG_DONTWAIT
@@ -47,22 +46,22 @@ class Channel:
         return True
 
     def receive(self, timeout: float | None = None) -> dict[str, Any] | None:
-        """The next message; {} when none came in `timeout` s, None when the other end is closed."""
-        if timeout is not None and not select_one(self, timeout):
+        """Return the next message, {} after `timeout` seconds, or None if the peer has closed the channel."""
+        if timeout is not None and not wait_readable(self, timeout):
             return {}
         while True:
             try:
-                data, self.descriptors, _, _ = socket.recv_fds(self._socket, LONGEST, MOST_DESCRIPTORS)
+                data, self.descriptors, _, _ = socket.recv_fds(self._socket, MAX_MESSAGE_BYTES, MAX_DESCRIPTORS)
             except ConnectionResetError:
-                continue  # it closed without having read all; what it said before is still to come
+                continue  # the peer closed with unread input; its own messages are still queued
             return json.loads(data) if data else None
 
     def close(self) -> None:
         self._socket.close()
 
 
-def select_one(readable: int | HasFileno, timeout: float) -> bool:
-    """Whether something is to be read within `timeout` s; any number of open files will do."""
+def wait_readable(readable: int | HasFileno, timeout: float) -> bool:
+    """Return whether a descriptor becomes readable within `timeout` seconds. Works above FD_SETSIZE."""
     poll = select.poll()
     poll.register(readable, select.POLLIN)
     return bool(poll.poll(max(timeout, 0.0) * 1000.0))
@@ -81,10 +80,10 @@ def release_all_but(kept: set[int]) -> None:
 
 
 def close_all_but(kept: set[int]) -> None:
-    """Close every descriptor from 3 on that is not kept: what a forked process does not need."""
-    at = 3
+    """Close all descriptors except the standard streams and `kept`."""
+    first = 3
     for descriptor in sorted(kept):
-        if descriptor >= at:
-            os.closerange(at, descriptor)
-            at = descriptor + 1
-    os.closerange(at, os.sysconf("SC_OPEN_MAX"))
+        if descriptor >= first:
+            os.closerange(first, descriptor)
+            first = descriptor + 1
+    os.closerange(first, os.sysconf("SC_OPEN_MAX"))

@@ -1,4 +1,4 @@
-"""A world in real time from the caller's side: whether this machine holds it, progress, Ctrl-C, the last word."""
+"""The caller's side of a real-time run: prerequisite checks, starting the supervisor, progress and Ctrl-C."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from roamcast.emulation.linux import kernel, netlink, port
 from roamcast.emulation.realtime import virtual
 from roamcast.emulation.realtime.capacity import Forecast, forecast
 from roamcast.emulation.realtime.ipc import Channel, release_all_but
-from roamcast.emulation.realtime.plan import Fabric, Plan
+from roamcast.emulation.realtime.plan import Backend, Plan
 from roamcast.emulation.realtime.processes import Failed, Refused
 from roamcast.emulation.realtime.supervisor import Supervisor
 from roamcast.emulation.records import DiskFull
@@ -27,22 +27,22 @@ from roamcast.emulation.worlds.base import Progress, Refusal, Report, Say, World
 from roamcast.mobility import Movement
 from roamcast.topologies import Scenario
 
-FILES_PER_HOST, FILES = 4, 64  # descriptors that the supervisor has open: for each host, besides
-ARP_ENTRIES = 8  # of a host among its neighbors, broadcast and multicast included
+FILES_PER_HOST, FILES = 4, 64  # descriptors that the supervisor needs
+ARP_ENTRIES = 8  # per host, including broadcast and multicast
 FOLDERS = ("control", "programs")  # in the run directory while it lasts
-LEAVING = 10.0  # s for the last process to end when the run is over
-POLL = 0.2  # s after which a Ctrl-C is seen at the latest
+EXIT_TIMEOUT = 10.0  # s for the last process to end when the run is over
+POLL = 0.2  # s between checks for Ctrl-C
 
 
 class RealTimeWorld:
-    """emulation.world.World, whose hosts are made of this fabric."""
+    """A `World` that runs real processes on the given backend."""
 
-    def __init__(self, fabric: Fabric) -> None:
-        self.fabric = fabric
+    def __init__(self, backend: Backend) -> None:
+        self.backend = backend
 
     def missing(self) -> list[str]:
         """Return a message, with its fix, for each prerequisite that this machine lacks."""
-        return self.fabric.missing()
+        return self.backend.missing()
 
     def check(self, scenario: Scenario) -> None:
         if problems := [*self.missing(), *scenario_problems(scenario)]:
@@ -52,9 +52,9 @@ class RealTimeWorld:
         expected = forecast(scenario, movement)
         if virtual.guest() is None:  # in virtual time, the load only decides how long the run takes
             say(str(expected))
-        if warning := _crowded_tables(scenario):
+        if warning := _arp_table_warning(scenario):
             say(warning)
-        return RealTimeRun(self.fabric, scenario, movement, expected, progress)
+        return RealTimeRun(self.backend, scenario, movement, expected, progress)
 
 
 def scenario_problems(scenario: Scenario) -> list[str]:
@@ -89,8 +89,8 @@ def missing_commands(scenario: Scenario, path: str | None = None) -> list[str]:
     ]
 
 
-def _crowded_tables(scenario: Scenario) -> str:
-    """A warning when the kernel's table of neighbors, one for all namespaces, may be too small."""
+def _arp_table_warning(scenario: Scenario) -> str:
+    """Return a warning if the kernel's neighbor table, which all namespaces share, may overflow."""
     hosts = len(scenario.names)
     try:
         limit = int(Path("/proc/sys/net/ipv4/neigh/default/gc_thresh3").read_text())
@@ -105,31 +105,31 @@ def _crowded_tables(scenario: Scenario) -> str:
     )
 
 
-def tidy(path: Path) -> None:
-    """Take away what has no meaning after a run."""
+def clean_up(path: Path) -> None:
+    """Remove sockets and empty logs from a finished run's directory."""
     (path / "live.json").unlink(missing_ok=True)
     shutil.rmtree(path / "control", ignore_errors=True)
     for name in ("programs", "hosts.log"):
-        left = path / name
-        if left.is_dir() and not any(left.iterdir()):
-            left.rmdir()
-        elif left.is_file() and left.stat().st_size == 0:
-            left.unlink()
+        entry = path / name
+        if entry.is_dir() and not any(entry.iterdir()):
+            entry.rmdir()
+        elif entry.is_file() and entry.stat().st_size == 0:
+            entry.unlink()
 
 
 class RealTimeRun:
-    """emulation.world.Run: starts the other processes and listens to the supervisor."""
+    """A `Run` that starts the supervisor and follows its messages."""
 
     def __init__(
-        self, fabric: Fabric, scenario: Scenario, movement: Movement, expected: Forecast, progress: Report | None
+        self, backend: Backend, scenario: Scenario, movement: Movement, expected: Forecast, progress: Report | None
     ) -> None:
-        self._fabric, self._scenario, self._movement, self._expected = fabric, scenario, movement, expected
+        self._backend, self._scenario, self._movement, self._expected = backend, scenario, movement, expected
         self._progress = progress
         self.stopping = False
         self._now = 0.0
         self._epoch: float | None = None
-        self._made: float | None = None  # s until all hosts were there
-        self._up: float | None = None  # s until the run began, the self-check included
+        self._creation_seconds: float | None = None  # s until all hosts were there
+        self._startup_seconds: float | None = None  # s until the run began, the self-check included
         self._fidelity: dict[str, object] = {}
         self._workload: dict[str, int] = {}
         self._disk_full: str | None = None
@@ -141,14 +141,14 @@ class RealTimeRun:
     def now(self) -> float:
         return self._now
 
-    def told(self) -> dict[str, object]:
-        path_loss = self._fabric.path_loss(self._scenario)
+    def manifest_entries(self) -> dict[str, object]:
+        path_loss = self._backend.path_loss(self._scenario)
         return {
             **({} if path_loss is None else {"path_loss": path_loss._asdict()}),
             "epoch": self._epoch,
             "workload": self._workload,
             "limits": self._scenario.run.fidelity.model_dump(),
-            "fidelity": virtual.marked(
+            "fidelity": virtual.annotate(
                 {**self._fidelity, "expected_processors": round(self._expected.processors, 2)}, virtual.guest()
             ),
         }
@@ -161,14 +161,14 @@ class RealTimeRun:
         try:
             for folder in FOLDERS:
                 (path / folder).mkdir(exist_ok=True)
-            self._run(Plan(self._fabric, self._scenario, self._movement, path.resolve(), Path.cwd()))
+            self._run(Plan(self._backend, self._scenario, self._movement, path.resolve(), Path.cwd()))
             if self._disk_full is not None:
                 raise DiskFull(self._disk_full)
         except WorldError as error:
             self._fidelity = {"real_time": True, "valid": False, "invalid_because": [str(error)]}
             raise
         finally:
-            tidy(path)
+            clean_up(path)
 
     def _run(self, plan: Plan) -> None:
         if self._scenario.netns.neighbors == "permanent":
@@ -178,18 +178,18 @@ class RealTimeRun:
         there.close()
         try:
             self._listen(here)
-            _ends_by_itself(pid)
+            _await_exit(pid)
         finally:
             here.close()
-            _end(pid)
+            _kill(pid)
             plan.poll.close()
 
     def _listen(self, supervisor: Channel) -> None:
-        """To its last word. Raises WorldError and DiskFull."""
-        told = False
+        """Process the supervisor's messages until the run ends. Raises WorldError."""
+        stop_sent = False
         while True:
-            if self.stopping and not told:
-                told = True
+            if self.stopping and not stop_sent:
+                stop_sent = True
                 supervisor.send({"stop": True})
             message = supervisor.receive(POLL)
             if message is None:
@@ -197,8 +197,8 @@ class RealTimeRun:
             if "failed" in message:
                 raise (Refusal if message.get("refused") else WorldError)(message["failed"])
             self._epoch = message.get("epoch", self._epoch)
-            self._up = message.get("up", self._up)
-            self._made = message.get("made", self._made)
+            self._startup_seconds = message.get("up", self._startup_seconds)
+            self._creation_seconds = message.get("made", self._creation_seconds)
             if "now" in message:
                 self._now = message["now"]
                 if self._progress is not None:
@@ -217,21 +217,25 @@ class RealTimeRun:
 
     def _end(self, message: dict[str, Any]) -> None:
         self._now, self._workload = message["ended"], message["workload"]
-        self._fidelity = {**message["fidelity"], "hosts_made_seconds": self._made, "up_seconds": self._up}
+        self._fidelity = {
+            **message["fidelity"],
+            "hosts_made_seconds": self._creation_seconds,
+            "up_seconds": self._startup_seconds,
+        }
         self._disk_full = message["disk_full"]
 
 
-def _ends_by_itself(pid: int) -> None:
-    """Give the processes of a run that is over the time to be gone: when this one is, all are."""
-    deadline = time.monotonic() + LEAVING
+def _await_exit(pid: int) -> None:
+    """Wait for the intermediate process, which is the last of a run to exit."""
+    deadline = time.monotonic() + EXIT_TIMEOUT
     while time.monotonic() < deadline:
         if os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is not None:
             return
         time.sleep(0.01)
 
 
-def _end(pid: int) -> None:
-    os.kill(pid, signal.SIGKILL)  # if it has not ended; it is ours until we wait for it
+def _kill(pid: int) -> None:
+    os.kill(pid, signal.SIGKILL)  # the pid cannot be reused before waitpid
     os.waitpid(pid, 0)
 
 
@@ -248,14 +252,14 @@ def _start(plan: Plan, channel: Channel) -> int:
         return pid
     try:
         os.setpgid(0, 0)  # Ctrl-C is for the caller alone
-        for number in (signal.SIGINT, signal.SIGTERM):  # and what it does about that, too
+        for number in (signal.SIGINT, signal.SIGTERM):  # drop the caller's handlers
             signal.signal(number, signal.SIG_DFL)
         kernel.enter_namespaces()
         kernel.die_with_parent(caller)
-        between = os.getpid()
+        intermediate = os.getpid()
         child = os.fork()
         if child == 0:
-            kernel.die_with_parent(between)
+            kernel.die_with_parent(intermediate)
             _supervise(plan, channel)
         channel.close()
         os.waitpid(child, 0)
@@ -266,7 +270,7 @@ def _start(plan: Plan, channel: Channel) -> int:
 
 
 class _Log(io.TextIOWrapper):
-    """hosts.log for all processes of a run: a full disk takes its lines, and ends nobody."""
+    """The stream behind hosts.log. It ignores write errors, so that a full disk kills no process."""
 
     def write(self, text: str) -> int:
         with contextlib.suppress(OSError):
@@ -279,13 +283,13 @@ class _Log(io.TextIOWrapper):
 
 
 def _supervise(plan: Plan, channel: Channel) -> None:
-    """The supervisor's process, to its end."""
+    """Run the supervisor in this process, and exit."""
     try:
         os.chdir(plan.path)
         log = os.open("hosts.log", os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o644)
         null = os.open(os.devnull, os.O_RDONLY)
-        for descriptor, at in ((null, 0), (log, 1), (log, 2)):
-            os.dup2(descriptor, at)
+        for descriptor, target in ((null, 0), (log, 1), (log, 2)):
+            os.dup2(descriptor, target)
         sys.stdout = sys.stderr = _Log(open(2, "wb", buffering=0, closefd=False), line_buffering=True, errors="replace")
         release_all_but({channel.fileno(), plan.poll.fileno()})
         Supervisor(plan, channel).run()

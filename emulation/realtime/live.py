@@ -1,7 +1,4 @@
-"""A run that goes on, seen from outside: its hosts' namespaces, for people at a host.
-
-Its supervisor holds the namespaces open and says in live.json under which descriptors.
-"""
+"""Entering the hosts of a live run, whose supervisor lists their namespace descriptors in live.json."""
 
 from __future__ import annotations
 
@@ -12,10 +9,10 @@ import time
 from pathlib import Path
 
 from roamcast.emulation.linux import kernel
-from roamcast.emulation.realtime.ipc import select_one
+from roamcast.emulation.realtime.ipc import wait_readable
 
-ENDING = 2.0  # s that a process may take to end
-LOOK = 1.0  # s after which a SIGTERM is heeded at the latest that came just before a wait
+EXIT_TIMEOUT = 2.0  # s that a process may take to end
+POLL = 1.0  # s; bounds the delay of a signal that arrives just before a wait
 
 
 class NotLive(Exception):
@@ -23,13 +20,15 @@ class NotLive(Exception):
 
 
 def control_socket(host: int) -> Path:
-    """Where a host's node listens, relative to the run directory."""
+    """Return the path of a node's control socket, relative to the run directory."""
     return Path("control", f"{host}.sock")
 
 
 def environment(run: Path, host: int, interface: str, address: str) -> dict[str, str]:
-    """The variables of a program in a host; `run` is absolute. Hosts share the machine's files, so `roamcast pub` would
-    otherwise reach the machine's own node."""
+    """Return the environment variables for a program in a host; `run` must be absolute.
+
+    Hosts share the machine's files, so `roamcast pub` would otherwise reach the machine's own node.
+    """
     return {
         "ROAMCAST_HOST": str(host),
         "ROAMCAST_INTERFACE": interface,
@@ -40,13 +39,13 @@ def environment(run: Path, host: int, interface: str, address: str) -> dict[str,
 
 
 class LiveRun:
-    """The hosts of a run directory whose run goes on. Raises NotLive."""
+    """A run in progress, opened by its directory. Raises NotLive."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
         try:
             live = json.loads((path / "live.json").read_text())
-            self._pid, self._start, self._spaces = live["pid"], live["start"], live["spaces"]
+            self._pid, self._start, self._namespaces = live["pid"], live["start"], live["spaces"]
             self._interfaces = live.get("interfaces", {})
         except (OSError, ValueError, KeyError, TypeError):
             manifest = path / "manifest.json"
@@ -59,24 +58,24 @@ class LiveRun:
 
     def _check(self) -> None:
         if kernel.process_start(self._pid) != self._start:
-            raise self._over()
+            raise self._ended_error()
 
     def _check_for(self, seconds: float) -> None:
-        ends = time.monotonic() + seconds
-        while time.monotonic() < ends:
+        deadline = time.monotonic() + seconds
+        while time.monotonic() < deadline:
             self._check()
             time.sleep(0.05)
 
-    def _over(self) -> NotLive:
+    def _ended_error(self) -> NotLive:
         return NotLive(f"{self.path}: the run is over, and its hosts are gone with it")
 
     def enter(self, host: int) -> None:
-        """Move this process into a host's network, its children into the run's processes. Raises NotLive."""
-        if self._spaces[host] < 0:
+        """Join a host's network namespace and, for future children, the run's pid namespace. Raises NotLive."""
+        if self._namespaces[host] < 0:
             raise NotLive(f"host {host} of {self.path} is a real device behind an interface; log in there")
         kinds = [
             (kernel.CLONE_NEWPID, f"/proc/{self._pid}/ns/pid"),
-            (kernel.CLONE_NEWNET, f"/proc/{self._pid}/fd/{self._spaces[host]}"),
+            (kernel.CLONE_NEWNET, f"/proc/{self._pid}/fd/{self._namespaces[host]}"),
         ]
         user = f"/proc/{self._pid}/ns/user"
         try:
@@ -86,29 +85,26 @@ class LiveRun:
             for kind, descriptor in opened:
                 kernel.setns(descriptor, kind)
                 os.close(descriptor)
-        # a process that is ending has lost these before its state tells
+        # an exiting process loses its namespaces before its state changes
         except (FileNotFoundError, ProcessLookupError):
-            raise self._over() from None
+            raise self._ended_error() from None
         except OSError as error:
-            self._check_for(ENDING)  # one that is ending lets nobody in, and is there for a moment still
+            self._check_for(EXIT_TIMEOUT)  # an exiting supervisor also denies access
             raise NotLive(
                 f"host {host} of {self.path} cannot be entered ({error.strerror}); run this as the "
                 "user who started the run"
             ) from None
 
     def execute(self, host: int, command: list[str], variables: dict[str, str]) -> int:
-        """Run a command inside a host, on this terminal; its exit code as a shell gives it.
-
-        It ends with the run at the latest. Raises NotLive.
-        """
+        """Run a command in a host and return its shell-style exit code. It ends with the run. Raises NotLive."""
         self.enter(host)
         if str(host) in self._interfaces:  # of a user's own network
             name, _, address = self._interfaces[str(host)]
             variables = {**variables, "ROAMCAST_INTERFACE": name, "ROAMCAST_ADDRESS": address}
         try:
             child = os.fork()
-        except OSError:  # no process begins where the first has ended
-            raise self._over() from None
+        except OSError:  # the pid namespace has lost its init
+            raise self._ended_error() from None
         if child == 0:
             try:
                 os.execvpe(command[0], command, {**os.environ, **variables})
@@ -119,7 +115,7 @@ class LiveRun:
         ended = os.pidfd_open(child)
         before = signal.signal(signal.SIGINT, signal.SIG_IGN)  # the command's to handle
         try:
-            while not select_one(ended, LOOK):
+            while not wait_readable(ended, POLL):
                 pass
             code = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
         finally:

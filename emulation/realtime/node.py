@@ -1,8 +1,7 @@
-"""A node of ours in its namespace: the daemon of real hosts, driven by the scenario's workload.
+"""The node daemon in a host's namespace, driven by the scenario's workload.
 
-It differs from `roamcast node` in what a run needs: the epoch and the random stream are the run's, the
-clock counts from the run's begin, every record is written at once (a crash loses none), and how late its
-timers are is counted.
+Unlike `roamcast node`, it takes its epoch, random stream and time origin from the run, writes every record immediately
+so that a crash loses none, and measures the lateness of its timers.
 """
 
 from __future__ import annotations
@@ -21,16 +20,16 @@ from roamcast.emulation.corruption import Corrupter
 from roamcast.emulation.linux import kernel
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.realtime.fidelity import (
-    CALLED,
+    BROADCASTS_SENT,
     DELIVERED,
-    HEARD,
+    LAST_HEARTBEAT,
+    NODE_RECEIVED,
     PUBLISHED,
     RECORDS_LOST,
     REFUSED,
-    SEEN,
-    SETTING_UP,
+    SETUP_CPU,
     UNSENT,
-    Tally,
+    ProcessStats,
 )
 from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.realtime.live import control_socket
@@ -46,12 +45,12 @@ from roamcast.node.settings import Settings
 from roamcast.node.shell.logs import Journal, Records
 from roamcast.node.shell.radio import Radio
 
-ENDS = signal.SIGUSR1  # tells a node that the run is over
-COUNT = 0.5  # s between two looks at what was lost
-CLOCKS_AGREE = 0.005  # s: further apart, somebody has set the wall clock between two readings, or we were kept waiting
+END_SIGNAL = signal.SIGUSR1  # tells a node that the run is over
+COUNTER_INTERVAL = 0.5  # s between updates of the shared counters
+CLOCK_TOLERANCE = 0.005  # s; a larger difference means a clock step or preemption between two readings
 
 
-class _Records(Records):
+class _UnbufferedRecords(Records):
     """Each record is in the file when `append` returns."""
 
     def append(self, t: float, kind: str, fields: dict[str, object]) -> None:
@@ -60,37 +59,39 @@ class _Records(Records):
 
 
 def run(plan: Plan, host: int, epoch: int, began: float | None, channel: Channel) -> None:
-    """One life of a host's node, to SIGTERM. `began` (of the monotonic clock) comes over the channel when
-    the run has not begun yet, after the node has said that it is prepared. Raises daemon.DaemonError."""
-    kernel.hasten()
-    trio.run(_live, plan, host, epoch, began, channel)
+    """Run a host's node for one epoch, until SIGTERM. Raises daemon.DaemonError.
+
+    `began` is the run's start on the monotonic clock. If it is None, the supervisor sends it on `channel`.
+    """
+    kernel.raise_priority()
+    trio.run(_serve, plan, host, epoch, began, channel)
 
 
-async def _live(plan: Plan, host: int, epoch: int, began: float | None, channel: Channel) -> None:
-    control_at = control_socket(host)
+async def _serve(plan: Plan, host: int, epoch: int, began: float | None, channel: Channel) -> None:
+    control_path = control_socket(host)
     settings = Settings(
         node=host,
         interface=plan.interface(host).name,
         broadcast="255.255.255.255" if host in plan.interfaces else None,  # Mininet-WiFi sets no broadcast address
-        control=control_at,
+        control=control_path,
         journal=Path("journals", f"{host}.journal") if plan.scenario.run.journal else None,
         config=NodeConfig(**plan.scenario.node.model_dump()),
     )
-    tally = plan.nodes[host]
+    stats = plan.nodes[host]
     radio = Radio(settings)
     control = None
     try:
         first = began is None
-        begins = await _told(channel) if began is None else began
-        port = _port(settings, radio, epoch, plan, begins)
+        origin = await _await_start(channel) if began is None else began
+        port = _port(settings, radio, epoch, plan, origin)
         journal = None if settings.journal is None else Journal(settings.journal)
-        broker = _node(plan, settings, port, journal)
-        control = Control(control_at, broker, port.tick, port.records)
+        broker = _make_node(plan, settings, port, journal)
+        control = Control(control_path, broker, port.tick, port.records)
         client = _Client(plan, host, port, broker, journal)
         if first:
-            await trio.sleep(max(begins - time.monotonic(), 0.0))
-            tally.late(time.monotonic() - begins)
-        tally.words[SETTING_UP] += time.process_time_ns()
+            await trio.sleep(max(origin - time.monotonic(), 0.0))
+            stats.late(time.monotonic() - origin)
+        stats.counters[SETUP_CPU] += time.process_time_ns()
         await daemon.serve(
             port,
             broker,
@@ -108,8 +109,8 @@ async def _live(plan: Plan, host: int, epoch: int, began: float | None, channel:
     port.records.close()
 
 
-def _node(plan: Plan, settings: Settings, port: daemon.Port, journal: Journal | None) -> Broker | Device:
-    """The host's broker, or its device if the host roams."""
+def _make_node(plan: Plan, settings: Settings, port: daemon.Port, journal: Journal | None) -> Broker | Device:
+    """Return the host's broker, or its device if the host roams."""
     if settings.node in plan.scenario.workload.roam:
         return Device(
             settings.node,
@@ -122,8 +123,8 @@ def _node(plan: Plan, settings: Settings, port: daemon.Port, journal: Journal | 
     return daemon.make_broker(settings, port, journal)
 
 
-async def _told(channel: Channel) -> float:
-    """Say that all is prepared, and hear when the run begins."""
+async def _await_start(channel: Channel) -> float:
+    """Report readiness, and return the run's start on the monotonic clock."""
     channel.send({"prepared": True})
     await trio.lowlevel.wait_readable(channel.fileno())
     answer = channel.receive()
@@ -133,92 +134,94 @@ async def _told(channel: Channel) -> float:
 
 
 def _port(settings: Settings, radio: Radio, epoch: int, plan: Plan, began: float) -> daemon.Port:
-    """A port whose time counts from `began` of the monotonic clock, whoever sets the wall clock meanwhile."""
-    tally = plan.nodes[settings.node]
-    wrong = 1.0
-    while abs(wrong) > CLOCKS_AGREE:
+    """Return a port whose time counts from monotonic time `began`, even if the wall clock is stepped."""
+    stats = plan.nodes[settings.node]
+    error = 1.0
+    while abs(error) > CLOCK_TOLERANCE:
         wall = time.time() - (time.monotonic() - began)
         port = daemon.Port(replace(settings, began=wall), radio, epoch)
-        wrong = port.tick() - (time.monotonic() - began)
+        error = port.tick() - (time.monotonic() - began)
     port.random = keyed_random.stream(plan.scenario.run.seed, "node", settings.node, epoch)
-    port.records = _Records(Path("nodes", f"{settings.node}.jsonl"), settings.node)
-    port.late = lambda seconds: tally.late_at(port.now(), seconds)
+    port.records = _UnbufferedRecords(Path("nodes", f"{settings.node}.jsonl"), settings.node)
+    port.late = lambda seconds: stats.late_at(port.now(), seconds)
     return port
 
 
 class _Counts:
-    """emulation.workload.Counts where the supervisor sees them, over all lives of the host."""
+    """Workload counters in shared memory, accumulated over a host's restarts."""
 
-    def __init__(self, tally: Tally) -> None:
-        self._words = tally.words
+    def __init__(self, stats: ProcessStats) -> None:
+        self._counters = stats.counters
 
     @property
     def published(self) -> int:
-        return self._words[PUBLISHED]
+        return self._counters[PUBLISHED]
 
     @published.setter
     def published(self, count: int) -> None:
-        self._words[PUBLISHED] = count
+        self._counters[PUBLISHED] = count
 
     @property
     def delivered(self) -> int:
-        return self._words[DELIVERED]
+        return self._counters[DELIVERED]
 
     @delivered.setter
     def delivered(self, count: int) -> None:
-        self._words[DELIVERED] = count
+        self._counters[DELIVERED] = count
 
 
 class _Client:
-    """The host's client: the same plan as in `sim`, from the same random streams, at the clock's times."""
+    """Runs the host's share of the workload, with the same random streams as in `sim`."""
 
     def __init__(
         self, plan: Plan, host: int, port: daemon.Port, broker: Broker | Device, journal: Journal | None
     ) -> None:
         self._host, self._port, self._broker, self._journal = host, port, broker, journal
-        self._tally = plan.nodes[host]
-        # in former lives
-        self._before = {k: self._tally.words[k] for k in (RECORDS_LOST, UNSENT, REFUSED, CALLED, HEARD)}
+        self._stats = plan.nodes[host]
+        # totals of earlier epochs
+        self._previous = {
+            k: self._stats.counters[k] for k in (RECORDS_LOST, UNSENT, REFUSED, BROADCASTS_SENT, NODE_RECEIVED)
+        }
         self._clock = Clock()
         self._up = False
-        scenario, start = plan.scenario, plan.churn.last_start(host, port.tick() + CLOCKS_AGREE)
+        scenario, start = plan.scenario, plan.churn.last_start(host, port.tick() + CLOCK_TOLERANCE)
         self._workload = Driver(
             self._clock,
             scenario.workload,
             plan.hosts,
             scenario.run.seed,
             scenario.run.duration,
-            self._of,
+            self._running_broker,
             only=[host],
-            counts=_Counts(self._tally),
+            counts=_Counts(self._stats),
             log=scenario.logged_publications(),
             advertise=scenario.node.advertisements == "on",
             down=plan.churn.silent_periods(host, start),
         )
-        self._corrupter = Corrupter(self._clock, scenario, [host], self._of, Path("saved"))
-        # what was to happen while the host was down; what fell due while its process started is still to be done
+        self._corrupter = Corrupter(self._clock, scenario, [host], self._running_broker, Path("saved"))
+        # skip the actions of the downtime, but keep those that fell due while this process started
         self._clock.run(start)
 
-    def _of(self, host: int) -> Broker | Device | None:
+    def _running_broker(self, host: int) -> Broker | Device | None:
         return self._broker if self._up else None
 
     def start(self) -> None:
         self._up = True
         self._workload.started(self._host, self._broker)
-        self._corrupter.started(self._host, self._port.now() + CLOCKS_AGREE)
+        self._corrupter.started(self._host, self._port.now() + CLOCK_TOLERANCE)
 
     async def drive(self) -> None:
-        """Do each thing of the plan when it is due."""
+        """Run each workload action when it is due."""
         ready = self._port.tick()
         while (due := self._clock.due()) is not None:
             await trio.sleep(max(due - self._port.tick(), 0.0))
             now = self._port.tick()
-            self._tally.late_at(now, now - max(due, ready))
+            self._stats.late_at(now, now - max(due, ready))
             self._clock.run(math.nextafter(due, math.inf))
 
     async def end(self) -> None:
-        """The run ends: the last counts are recorded, and nothing more is said."""
-        with trio.open_signal_receiver(ENDS) as signals:
+        """Wait for the end of the run, record the final counts, and exit without sending anything."""
+        with trio.open_signal_receiver(END_SIGNAL) as signals:
             await anext(signals)
             self._port.tick()
             self._broker.flush_records()
@@ -226,25 +229,24 @@ class _Client:
             os._exit(0)  # every record is in its file already
 
     async def count(self) -> None:
-        """What was lost, where the supervisor sees it, and that this process runs; a look that was missed is not made
-        up for."""
+        """Update the shared counters periodically, which also serves as a heartbeat."""
         due = self._port.tick()
         while True:
             now = self._port.tick()
-            self._tally.late_at(now, now - due)
+            self._stats.late_at(now, now - due)
             self._count()
-            due = max(due + COUNT, now)
+            due = max(due + COUNTER_INTERVAL, now)
             await trio.sleep(due - now)
 
     def _count(self) -> None:
-        words, port = self._tally.words, self._port
-        ended = self._journal is not None and self._journal.ended  # with a line that could not be written
+        counters, port = self._stats.counters, self._port
+        ended = self._journal is not None and self._journal.on_status  # with a line that could not be written
         for k, count in (
             (RECORDS_LOST, port.records.lost + ended),
             (UNSENT, port.radio.unsent),
             (REFUSED, port.radio.refused),
-            (CALLED, port.radio.called),
-            (HEARD, port.radio.heard),
+            (BROADCASTS_SENT, port.radio.called),
+            (NODE_RECEIVED, port.radio.heard),
         ):
-            words[k] = self._before[k] + count
-        words[SEEN] = int(port.now() * 1e9)
+            counters[k] = self._previous[k] + count
+        counters[LAST_HEARTBEAT] = int(port.now() * 1e9)

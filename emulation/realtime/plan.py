@@ -1,4 +1,4 @@
-"""What all processes of a run know before they part, and what a world in real time supplies to them: its fabric."""
+"""The state that all processes of a run inherit, and the interfaces that a real-time world implements."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import NamedTuple, Protocol
 
 from roamcast.emulation import addresses
-from roamcast.emulation.realtime.clock import RealTime
-from roamcast.emulation.realtime.fidelity import Tally, tallies
+from roamcast.emulation.realtime.clock import RealTimeScheduler
+from roamcast.emulation.realtime.fidelity import ProcessStats, allocate_stats
 from roamcast.emulation.realtime.ipc import Channel
 from roamcast.emulation.realtime.stations import Stations
 from roamcast.emulation.records import AppendOnlyFile
@@ -27,17 +27,17 @@ class Interface(NamedTuple):
     ip: str
 
 
-class InRange(Protocol):
-    of: list[tuple[int, ...]]  # by host: who is in its range
+class Neighbors(Protocol):
+    of: list[tuple[int, ...]]  # the hosts in range of each host
 
 
-class Air(Protocol):
-    """What becomes of radios, as emulation.medium.Medium has it: who is in range of whom, and whose radio is on."""
+class RadioState(Protocol):
+    """The state of radios and links; the subset of the simulator's `Medium` that every carrier provides."""
 
     receptions: int
 
     @property
-    def neighborhood(self) -> InRange: ...
+    def neighborhood(self) -> Neighbors: ...
 
     def host_up(self, host: int) -> None: ...
     def host_leaves(self, host: int) -> None: ...
@@ -46,55 +46,52 @@ class Air(Protocol):
 
 
 class Carrier(Protocol):
-    """What stands between all hosts of a run, in the medium's process. It registers what is to be read with
-    `plan.poll`."""
+    """Connects the hosts, in the medium's process. It registers its descriptors with `plan.poll`."""
 
     @property
-    def air(self) -> Air: ...
+    def air(self) -> RadioState: ...
 
     @property
     def refused(self) -> int:
-        """Frames that a host's device did not take, or that were too long."""
+        """The number of frames that were too long or that a device rejected."""
 
-    def probing(self, scheduler: RealTime) -> None:
-        """From now on frames are the self-check's, and this scheduler drives what carries them."""
+    def self_check(self, scheduler: RealTimeScheduler) -> None:
+        """Switch to the self-check, driven by `scheduler`."""
 
     def begin(self, epoch: float) -> None:
-        """The run's frames come next; `epoch` is the wall clock (s since 1970) at its begin. Asks the run's scheduler
-        for what it has to do by time."""
+        """Switch to the run and schedule periodic work. `epoch` is the run's start in Unix seconds."""
 
     def discard(self) -> None:
-        """What came before the run is none of it."""
+        """Discard frames queued before the run."""
 
     def read(self, descriptor: int) -> None:
-        """There is something at a descriptor: take a batch of it."""
+        """Process a batch of input from a readable descriptor."""
 
     def switch_interface(self, host: int, on: bool) -> None:
-        """An interface was put on or off inside its host."""
+        """Handle an interface that a program in the host brought up or down."""
 
     def end(self) -> None:
-        """The run is over."""
+        """Handle the end of the run."""
 
     def files(self) -> Iterable[AppendOnlyFile]:
-        """What is to be written out now and then."""
+        """Return the files to flush periodically."""
 
     def dropped(self, host: int, interface: str) -> int:
-        """Frames that a host's device has dropped so far, in both directions; this process is in the host's namespace.
-        Raises OSError."""
+        """Return a device's drop count in both directions. Call this in the host's namespace. Raises OSError."""
 
-    def told(self) -> Mapping[str, object]:
-        """What the manifest's fidelity is to have besides."""
+    def manifest_entries(self) -> Mapping[str, object]:
+        """Return additional entries for the manifest's fidelity table."""
 
 
 @dataclass(frozen=True, slots=True)
-class Setting:
-    """What a carrier is made from."""
+class CarrierContext:
+    """The arguments for creating a carrier."""
 
     plan: Plan
-    ends: list[int]  # by host: the descriptor of its wlan0's other end
-    spaces: list[int]  # by host: its network namespace; -1 for a real device's
+    endpoints: list[int]  # by host: the descriptor for its device's frames
+    namespaces: list[int]  # by host: its network namespace; -1 for a real device's
     stations: Stations
-    scheduler: RealTime  # of the run
+    scheduler: RealTimeScheduler  # of the run
     record: Callable[..., None]  # record(kind, **fields) of the world
 
 
@@ -107,44 +104,46 @@ class PathLoss(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Fabric:
-    """What a world's hosts and the air between them are made of."""
+class Backend:
+    """The parts that differ between real-time worlds."""
 
     missing: Callable[[], list[str]]  # a message, with its fix, for each prerequisite that this machine lacks
-    # moves this process into a host's namespace; the descriptor of its wlan0's other end
+    # enters a host's namespace and returns the descriptor for its device's frames
     make: Callable[[Plan, int], int]
-    carrier: Callable[[Setting], Carrier]
-    begin: Callable[[Plan], None] = lambda plan: None  # what there must be before any host is made
-    inside: bool = False  # a real device's interface is moved into a namespace of its host
-    switches: bool = False  # a radio that the scenario switches off is an interface that is down, as its host sees it
-    compares: bool = False  # the medium counts the datagrams that pass between nodes and their interfaces
-    edge: float = 0.0  # share of the range, about it, within which two hosts may hear each other or not
+    carrier: Callable[[CarrierContext], Carrier]
+    begin: Callable[[Plan], None] = lambda plan: None  # runs before the hosts are created
+    moves_ports: bool = False  # a real device's interface is moved into a namespace of its host
+    switches_interfaces: bool = False  # a host that is down also has its interface down
+    counts_datagrams: bool = False  # the medium counts the datagrams that pass between nodes and their interfaces
+    edge: float = 0.0  # relative margin around the range in which reception is uncertain
     path_loss: Callable[[Scenario], PathLoss | None] = lambda scenario: None  # None: signals follow no known model
 
 
 @dataclass(slots=True)
 class Plan:
-    fabric: Fabric
+    """The state of a run, created before any process is forked."""
+
+    backend: Backend
     scenario: Scenario
     movement: Movement
     path: Path  # the run directory, absolute
-    cwd: Path  # where the person is, for the commands of hosts
+    cwd: Path  # the caller's working directory
     neighbors: bytes = b""  # netlink messages: the addresses of all hosts, where they are permanent
-    stations: list[int] = field(default_factory=list)  # by host: namespaces that there are before the hosts' processes
-    network: Channel | None = None  # to the program that made them
+    stations: list[int] = field(default_factory=list)  # by host: namespaces created by Mininet-WiFi
+    network: Channel | None = None  # to Mininet-WiFi's process
     interfaces: dict[int, Interface] = field(default_factory=dict)  # by host, where a user's script has chosen them
-    notes: list[str] = field(default_factory=list)  # from that program, for the manifest
+    notes: list[str] = field(default_factory=list)  # from that process, for the manifest
     churn: Churn = field(init=False)
-    nodes: list[Tally] = field(init=False)  # by host
-    medium: Tally = field(init=False)
-    positions: Tally = field(init=False)
-    supervisor: Tally = field(init=False)
-    poll: select.epoll = field(init=False)  # the medium's; made early, for its number must be below 1024
+    nodes: list[ProcessStats] = field(init=False)  # by host
+    medium: ProcessStats = field(init=False)
+    positions: ProcessStats = field(init=False)
+    supervisor: ProcessStats = field(init=False)
+    poll: select.epoll = field(init=False)  # the medium's; created early because select() needs a number below 1024
 
     def __post_init__(self) -> None:
         self.churn = churn(self.scenario.faults, self.movement)
         self.poll = select.epoll()
-        *self.nodes, self.medium, self.positions, self.supervisor = tallies(self.hosts + 3)
+        *self.nodes, self.medium, self.positions, self.supervisor = allocate_stats(self.hosts + 3)
 
     @property
     def hosts(self) -> int:
@@ -152,7 +151,7 @@ class Plan:
 
     @property
     def ports(self) -> dict[int, str]:
-        """The hosts that are real devices, and the interface behind which each is."""
+        """The local interface of each host that is a real device."""
         hosts = self.scenario.hosts
         return {host: name for host in range(self.hosts) if (name := hosts.interface_of(host)) is not None}
 
@@ -161,5 +160,5 @@ class Plan:
         return self.interfaces.get(host, planned)
 
     def late(self) -> set[int]:
-        """Hosts that are down when the run begins."""
+        """Return the hosts that are down at the start."""
         return self.churn.late

@@ -1,7 +1,6 @@
-"""Which host has which Ethernet address, as the medium's process knows it, and whose interface is down.
+"""The medium's table of MAC addresses and interface states.
 
-Hosts have the addresses of the plan until they give themselves others. One real device a port: the Ethernet address
-that a port last heard is that host's on the air.
+A host has its planned address until it assigns itself another. A port learns its device's address from the last frame.
 """
 
 from __future__ import annotations
@@ -10,38 +9,38 @@ from roamcast.emulation import addresses
 
 
 class Stations:
-    """The interfaces of all hosts. `ports`: host -> interface of this machine, of those that are real devices."""
+    """The interfaces of all hosts. `ports` maps each host that is a real device to a local interface."""
 
     def __init__(self, hosts: int, ports: dict[int, str]) -> None:
         self.ports = ports
-        self.unplugged: set[int] = set()  # hosts whose interface is down or gone, by what was done there
-        self.disturbed: set[int] = set()  # hosts whose interface ever was
+        self.unplugged: set[int] = set()  # hosts that took their interface down or removed it
+        self.disturbed: set[int] = set()  # hosts that ever did so
         self._count = hosts
-        self._given: dict[bytes, int] = {}  # addresses that hosts gave themselves -> host
+        self._overrides: dict[bytes, int] = {}  # addresses that hosts gave themselves -> host
         self._names: dict[int, str] = {}  # of interfaces that were renamed
-        self._at: dict[int, bytes] = {}  # host -> the address of the device behind its port
+        self._device_macs: dict[int, bytes] = {}  # host -> the address of the device behind its port
         self._devices: dict[bytes, int] = {}
-        self._gone: dict[int, float] = {}  # host -> s, when its port went down first
+        self._down_since: dict[int, float] = {}  # host -> s, when its port went down first
 
     def owner(self, address: bytes) -> int | None:
-        """Whom a frame is for that begins with this address: a host, None for a group, NOBODY for a stranger."""
+        """Return the host with the MAC address in the first six bytes; None for multicast, NOBODY if unknown."""
         to = addresses.host_of(address, self._count)
-        if to is not None and self._given:
-            to = self._given.get(bytes(address[:6]), addresses.NOBODY if to in self._given.values() else to)
+        if to is not None and self._overrides:
+            to = self._overrides.get(bytes(address[:6]), addresses.NOBODY if to in self._overrides.values() else to)
         return self._devices.get(address[:6], to) if to == addresses.NOBODY else to
 
-    def own(self, host: int) -> bytes:
-        """The address of a host's interface."""
-        return next((address for address, other in self._given.items() if other == host), addresses.mac(host))
+    def mac(self, host: int) -> bytes:
+        """Return a host's MAC address."""
+        return next((address for address, other in self._overrides.items() if other == host), addresses.mac(host))
 
     def name(self, host: int) -> str:
-        """Of a host's interface."""
+        """Return the name of a host's interface."""
         return self._names.get(host, addresses.INTERFACE)
 
-    def give(self, host: int, address: bytes) -> None:
-        """A host has given itself an address; one that another has already stays with that one."""
-        self._given = {known: other for known, other in self._given.items() if other != host}
-        self._given.setdefault(address, host)
+    def set_mac(self, host: int, address: bytes) -> None:
+        """Change a host's MAC address. If two hosts change to the same address, the first keeps it."""
+        self._overrides = {known: other for known, other in self._overrides.items() if other != host}
+        self._overrides.setdefault(address, host)
 
     def rename(self, host: int, name: str) -> None:
         self._names[host] = name
@@ -55,33 +54,34 @@ class Stations:
 
     # ---- real devices -----------------------------------------------------------------------------
     def heard(self, host: int, source: bytes) -> None:
-        """A frame came in at a host's port."""
-        if self._at.get(host) != source and not source[0] & 1:
-            self._devices.pop(self._at.get(host, b""), None)
-            self._at[host] = source
+        """Learn the source address of a frame received at a host's port."""
+        if self._device_macs.get(host) != source and not source[0] & 1:
+            self._devices.pop(self._device_macs.get(host, b""), None)
+            self._device_macs[host] = source
             self._devices[source] = host
 
     def went_down(self, host: int, at: float) -> None:
-        """A host's port is down, at `at` s of the run."""
-        self._gone.setdefault(host, at)
+        """Record that a host's port went down at run time `at`, in seconds."""
+        self._down_since.setdefault(host, at)
 
-    def told(self) -> dict[str, dict[str, object]]:
-        """For the manifest: interface, device and trouble of each port."""
+    def manifest_entries(self) -> dict[str, dict[str, object]]:
+        """Return each port's interface, device address and failure time."""
         return {
             str(host): {
                 "interface": interface,
-                "device": self._at[host].hex(":") if host in self._at else None,
-                "down_at": self._gone.get(host),
+                "device": self._device_macs[host].hex(":") if host in self._device_macs else None,
+                "down_at": self._down_since.get(host),
             }
             for host, interface in self.ports.items()
         }
 
     def disturbances(self) -> list[str]:
-        """What went wrong with ports, in sentences."""
+        """Return a message for each port that went down or stayed silent."""
         return [
-            f"host {host}'s interface {self.ports[host]} went down at {at:.1f} s" for host, at in self._gone.items()
+            f"host {host}'s interface {self.ports[host]} went down at {at:.1f} s"
+            for host, at in self._down_since.items()
         ] + [
             f"no frame came from host {host}'s device behind {interface}"
             for host, interface in self.ports.items()
-            if host not in self._at and host not in self._gone
+            if host not in self._device_macs and host not in self._down_since
         ]

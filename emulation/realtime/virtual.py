@@ -18,19 +18,19 @@ MEANING = {
 
 
 def guest() -> str | None:
-    """The kind of guest that this process runs in, if any."""
+    """Return the kind of guest that this process runs in, or None."""
     kind = os.environ.get(VARIABLE)
     return kind if kind in MEANING else None
 
 
 def discards(path: Path) -> bool:
-    """Whether this process runs in a guest, and what it writes to `path` disappears with that guest."""
+    """Return whether this process runs in a guest whose writes to `path` are lost when it ends."""
     shares = json.loads(os.environ.get(SHARES, "[]"))
     return guest() is not None and not any(map(Path(os.path.realpath(path)).is_relative_to, shares))
 
 
-def marked(fidelity: dict[str, Any], kind: str | None) -> dict[str, Any]:
-    """The manifest's table `fidelity` for a run in that kind of guest, which cannot measure processor time."""
+def annotate(fidelity: dict[str, Any], kind: str | None) -> dict[str, Any]:
+    """Return the manifest's fidelity table adapted to a guest, which cannot measure CPU time."""
     if kind is None:
         return fidelity
     kept = {key: value for key, value in fidelity.items() if "processor" not in key}

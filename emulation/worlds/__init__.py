@@ -11,7 +11,7 @@ from roamcast.emulation.worlds.base import World
 
 
 def named(name: str) -> World:
-    """The world of that name. Raises KeyError."""
+    """Return the world of that name. Raises KeyError."""
     return WORLDS[name]()
 
 

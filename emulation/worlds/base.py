@@ -20,7 +20,7 @@ class Progress(NamedTuple):
     duration: float
     published: int
     delivered: int
-    hosts: list[dict[str, object]] | None = None  # what each one does, where somebody watches a run in real time
+    hosts: list[dict[str, object]] | None = None  # per-host status, in real-time worlds
 
 
 Report = Callable[[Progress], None]
@@ -28,30 +28,30 @@ Say = Callable[[str], None]
 
 
 class WorldError(Exception):
-    """The world cannot support this run, or failed during it; str() is one sentence."""
+    """The world cannot support this run, or failed during it. The message has one line per problem."""
 
 
 class Refusal(WorldError):
-    """Bad input that shows only while the hosts are made. The sentence says it all, so no run directory is kept."""
+    """Invalid input, detected while creating the hosts. No run directory is kept."""
 
 
 class Run(Protocol):
     """One run of a scenario, from start to finish."""
 
-    stopping: bool  # somebody wants it to end in order; set by a signal's handler
+    stopping: bool  # set by a signal handler to request a graceful stop
 
     @property
     def begun(self) -> bool:
-        """Whether there is something to analyse."""
+        """Whether the run has started, so that there are records to analyse."""
 
     def now(self) -> float:
-        """The elapsed time, in seconds on the run's clock."""
+        """Return the elapsed run time in seconds."""
 
     def run(self, directory: RunDirectory) -> None:
         """Run to the end, or until `stopping`. Raises WorldError and DiskFull."""
 
-    def told(self) -> dict[str, object]:
-        """The run's manifest entries, including its epoch, fidelity and workload."""
+    def manifest_entries(self) -> dict[str, object]:
+        """Return the run's manifest entries, including its epoch, fidelity and workload."""
 
 
 class World(Protocol):

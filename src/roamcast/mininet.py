@@ -41,14 +41,14 @@ def attach(
     """
     if not net.built or not net.stations:
         raise AttachError("found a network that is not built or has no stations; call attach after net.build()")
-    driver, stations = _driver(), list(net.stations)
+    driver, stations = _load_driver(), list(net.stations)
     path = Path(out or f"runs/{Path(scenario).stem}-attached-{time.strftime('%Y%m%d-%H%M%S')}").absolute()
     names = [station.name for station in stations]
-    places = [driver.position(station) or [0.0, 0.0, 0.0] for station in stations]
+    positions = [driver.position(station) or [0.0, 0.0, 0.0] for station in stations]
     options = [
         f"--out={path}",
         f"--set=hosts={{names={json.dumps(names)}}}",
-        f'--set=mobility={{model="static", positions={json.dumps(places)}}}',
+        f'--set=mobility={{model="static", positions={json.dumps(positions)}}}',
         f"--set=mininet.attached={json.dumps(Path(sys.argv[0]).name or 'script', ensure_ascii=False)}",
         *(["--allow-commands"] if allow_commands else []),
     ]
@@ -73,8 +73,8 @@ def attach(
     return path
 
 
-def _driver() -> ModuleType:
-    """The driver, loaded by path because its packages import Roamcast's dependencies."""
+def _load_driver() -> ModuleType:
+    """Load the driver by path, because its packages import Roamcast's dependencies."""
     spec = importlib.util.spec_from_file_location("driver", _PACKAGE / "emulation/worlds/mininet/driver.py")
     assert spec is not None and spec.loader is not None
     module = importlib.util.module_from_spec(spec)
@@ -83,7 +83,7 @@ def _driver() -> ModuleType:
 
 
 def _command() -> list[str]:
-    """The launcher of a checkout, or the installed package."""
+    """Return the command that starts Roamcast: a checkout's launcher, or the installed package."""
     launcher = _PACKAGE.parents[1] / "roamcast"
     return [str(launcher)] if launcher.is_file() else [sys.executable, "-P", "-m", "roamcast.cli"]
 
@@ -99,7 +99,7 @@ def _serve(
 
 
 def _check(path: Path, code: int) -> None:
-    """Raise AttachError unless the run ended in order."""
+    """Raise AttachError unless the run completed or was interrupted."""
     if code == _REFUSED or not (path / "manifest.json").exists():
         raise AttachError("the run did not start; see the message above")
     manifest = json.loads((path / "manifest.json").read_text())

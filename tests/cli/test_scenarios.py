@@ -112,9 +112,9 @@ def test_run_refuses_those_of_single_hosts_too(scenario):
 
 
 def test_run_starts_them_with_it(scenario):
-    from roamcast.emulation.worlds.netns.world import FABRIC
+    from roamcast.emulation.worlds.netns.world import BACKEND
 
-    if missing := FABRIC.missing():
+    if missing := BACKEND.missing():
         pytest.skip(missing[0])
     roamcast("run", "programs.toml", "--allow-commands", "--no-analysis", cwd=scenario)
     assert (scenario / "touched").exists()

@@ -20,7 +20,4 @@ def test_the_address_plan(host):
     assert addresses.host_of(mac + bytes(8), host + 1) == host
     assert addresses.host_of(mac + bytes(8), host) == addresses.NOBODY
     assert addresses.host_of(b"\x33\x33" + bytes(12), 5) is None
-    for own in (addresses.ipv4(host), addresses.ipv6(host), addresses.link_local(host)):
-        assert addresses.owner(own.packed, host + 1) == host
-        assert addresses.owner(own.packed, host) is None
     assert int(addresses.link_local(host)) & 0xFFFF == host & 0xFFFF

@@ -16,7 +16,7 @@ from roamcast.emulation.worlds.mininet import installation
 
 CLI = (sys.executable, "-P", "-m", "roamcast.cli")
 ROOT = Path(__file__).resolve().parents[2]
-PATIENCE = 1800.0  # s; a busy machine slows a guest down without changing its results
+TIMEOUT = 1800.0  # s; a busy machine slows a guest down without changing its results
 NOBODY = 65534
 
 
@@ -35,7 +35,7 @@ def require_mininet() -> str:
 
 def roamcast(folder: Path, *words: object, **options: Any) -> subprocess.CompletedProcess[str]:
     """Run a command in `folder` to its end; `options` are those of subprocess.run."""
-    options = {"env": environment(), "input": "", "timeout": PATIENCE, **options}
+    options = {"env": environment(), "input": "", "timeout": TIMEOUT, **options}
     return subprocess.run([*CLI, *map(str, words)], cwd=folder, capture_output=True, text=True, **options)
 
 

@@ -1,4 +1,4 @@
-"""A job in a network namespace of its own, for tests that need interfaces; it is gone with the process that does it."""
+"""Running test code in a temporary network namespace."""
 
 from __future__ import annotations
 
@@ -10,21 +10,21 @@ from roamcast.emulation.linux import kernel
 
 
 def elsewhere(job: Callable[[], object]) -> str:
-    """What a job raises there, as "Kind: text"; empty for nothing."""
+    """Run `job` in a child process with a new network namespace. Return its exception as "Type: text", or ""."""
     reading, writing = os.pipe()
     pid = os.fork()
     if pid == 0:
-        said = ""
+        output = ""
         try:
             kernel.unshare(kernel.CLONE_NEWNET)
             job()
         except BaseException as error:
             traceback.print_exc()
-            said = f"{type(error).__name__}: {error}"
-        os.write(writing, said.encode())
+            output = f"{type(error).__name__}: {error}"
+        os.write(writing, output.encode())
         os._exit(0)
     os.close(writing)
     with open(reading, "rb") as answer:
-        said = answer.read().decode()
+        output = answer.read().decode()
     os.waitpid(pid, 0)
-    return said
+    return output

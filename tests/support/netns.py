@@ -12,10 +12,10 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.emulation.worlds.netns.world import FABRIC
+from roamcast.emulation.worlds.netns.world import BACKEND
 from tests.support import runs
 
-PATIENCE = 300.0  # s
+TIMEOUT = 300.0  # s
 # the machine may be busy
 LIMITS = "[run.fidelity]\nmedium = 60\nnodes = 60\npositions = 60\nhost = 60\nstall = 60\ndropped = 1\n"
 CHAIN = (
@@ -35,7 +35,7 @@ hello_interval = 0.2
 leader_interval = 0.3
 """
 )
-_MISSING = FABRIC.missing()
+_MISSING = BACKEND.missing()
 needs_netns = pytest.mark.skipif(bool(_MISSING), reason="; ".join(_MISSING))
 NETNS_MARKS = [needs_netns, pytest.mark.real_time]
 CLIQUE = """
@@ -75,8 +75,8 @@ def environment() -> dict[str, str]:
 
 
 @contextlib.contextmanager
-def going(scenario: Path, out: Path, *more: str):
-    """`roamcast run` of a scenario in a process of its own, once its run has begun."""
+def running(scenario: Path, out: Path, *more: str):
+    """Start `roamcast run` in a subprocess, and yield the process once the run has begun."""
     command = [
         sys.executable,
         "-P",
@@ -100,12 +100,12 @@ def going(scenario: Path, out: Path, *more: str):
 
 
 def until(condition, what: str):
-    end = time.monotonic() + PATIENCE
+    end = time.monotonic() + TIMEOUT
     while time.monotonic() < end:
         if value := condition():
             return value
         time.sleep(0.02)
-    raise AssertionError(f"in {PATIENCE:g} s: {what}")
+    raise AssertionError(f"in {TIMEOUT:g} s: {what}")
 
 
 def supervisor(out: Path) -> int:
@@ -113,7 +113,7 @@ def supervisor(out: Path) -> int:
 
 
 def family(pid: int) -> dict[int, str]:
-    """All processes of a supervisor's pid namespace, with their pid and their network namespace."""
+    """Return the network namespace of each process in a supervisor's pid namespace, by pid."""
     space, found = os.readlink(f"/proc/{pid}/ns/pid"), {}
     for entry in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):

@@ -12,7 +12,7 @@ from roamcast import topologies
 from roamcast.emulation import runner
 from roamcast.emulation.radio.medium import Medium
 from roamcast.emulation.scheduler import Clock
-from roamcast.emulation.worlds.mininet.carrier import Truth
+from roamcast.emulation.worlds.mininet.carrier import PlannedLinks
 from roamcast.emulation.worlds.sim.observe import observe
 
 HOSTS, END = range(3), 4.0
@@ -87,7 +87,7 @@ def test_a_link_that_passes_a_tenth_of_the_frames_exists():
 def test_mininet_keeps_the_radio_of_a_host_that_restarts_at_once(restarts):
     scenario, clock, on = pair(), Clock(), {0: True}
     plan = SimpleNamespace(scenario=scenario, movement=scenario.movement(), late=set)
-    air = Truth(clock, plan, lambda kind, **fields: None, on.__setitem__)
+    air = PlannedLinks(clock, plan, lambda kind, **fields: None, on.__setitem__)
     air.host_leaves(0)
     if restarts:
         air.host_up(0)

@@ -122,7 +122,7 @@ def test_a_trace_in_degrees_gives_the_origin_and_the_run_directory_keeps_it(exam
     example.write_text(re.sub("origin = .*", "", re.sub('model = "static"\n.*', 'trace = "walk.csv"', SCENARIO)))
     first = runs.run(example, tmp_path / "first")
     assert links(first) == links(runs.run(first / "scenario.toml", tmp_path / "second")) == {(1, 2), (2, 1)}
-    assert air(example, probe.standing(topologies.load(example).movement()), origin=None).links() == links(first)
+    assert air(example, probe.freeze(topologies.load(example).movement()), origin=None).links() == links(first)
     with pytest.raises(topologies.ScenarioError, match="but the movement has"):
         topologies.load(example, {"radio.obstacles.origin": [0, 0.002]})
     plain = runs.run(example, tmp_path / "plain", radio={"model": "unit_disk"})

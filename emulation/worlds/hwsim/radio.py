@@ -1,8 +1,7 @@
-"""One host's radio: made by mac80211_hwsim in the host's namespace, set to ad hoc mode, joined to the network.
+"""Creating a mac80211_hwsim radio in a host's namespace, and joining it to the ad hoc network.
 
-Each radio has hwsim's port of its own namespace for itself, so that radios of runs side by side never meet, and the
-kernel takes the radio away with the namespace. Commands as in drivers/net/wireless/mac80211_hwsim.h and
-include/uapi/linux/nl80211.h of the kernel.
+Each namespace has its own hwsim netlink socket, so concurrent runs are isolated, and a radio is removed with its
+namespace. See drivers/net/wireless/mac80211_hwsim.h and include/uapi/linux/nl80211.h in the kernel.
 """
 
 from __future__ import annotations
@@ -32,26 +31,26 @@ IFINDEX, IFTYPE, MAC, FREQUENCY, SSID, FIXED = 3, 5, 6, 38, 52, 60
 BEACON_INTERVAL, BASIC_RATES, GROUP_RATE = 12, 36, 107
 ADHOC = 1
 NETWORK = b"roamcast"
-BEACONS = 1000  # units of 1.024 ms: in ad hoc mode each radio of hwsim sends all of its own
-PORT = 1 << 30  # no process id: hwsim lets go of its medium when any netlink socket of that address is closed
+BEACONS = 1000  # interval in units of 1.024 ms; long, because hwsim radios never suppress their beacons
+PORT = 1 << 30  # above all pids: hwsim unregisters its medium when any netlink socket with this port id closes
 RECEIVE_BUFFER = 1 << 22  # bytes: some 2,000 frames that the medium has not read yet
 SO_RCVBUFFORCE = 33
 SIOCETHTOOL, GSTRINGS, GSTATS, GSSET_INFO, STATISTICS, NAME_BYTES = 0x8946, 0x1B, 0x1D, 0x37, 1, 32
 SIOCGIFFLAGS, IFF_RUNNING = 0x8913, 0x40  # netdevice(7)
-PATIENCE, LOOK = 20.0, 0.02  # s for a radio to join, between two looks
+JOIN_TIMEOUT, POLL = 20.0, 0.02  # s
 
 
 class NotJoined(Exception):
-    """A radio that is not part of the network; str() is one sentence."""
+    """A radio did not join its network in time."""
 
 
-def station(space: int) -> bytes:
-    """The address by which hwsim knows the radio of a namespace, given by its descriptor: no two alive have one."""
-    return b"\x06\x00" + os.fstat(space).st_ino.to_bytes(4, "big")
+def station(namespace: int) -> bytes:
+    """Return the unique hardware address of the radio in a namespace, given the namespace's descriptor."""
+    return b"\x06\x00" + os.fstat(namespace).st_ino.to_bytes(4, "big")
 
 
 def make(plan: Plan, host: int) -> int:
-    """A namespace for this process and the radio of a host in it; the descriptor at which its frames come and go.
+    """Enter a new namespace, create the host's radio, and return the descriptor for its frames.
 
     Raises NotJoined, kernel.Unsupported and OSError.
     """
@@ -60,24 +59,24 @@ def make(plan: Plan, host: int) -> int:
     index = socket.if_nametoindex(addresses.INTERFACE)
     with genetlink.open_socket() as control:
         kind = genetlink.family(control, NL80211)
-        genetlink.ask(control, kind, SET_INTERFACE, _u32(IFINDEX, index) + _u32(IFTYPE, ADHOC))
+        genetlink.request(control, kind, SET_INTERFACE, _u32(IFINDEX, index) + _u32(IFTYPE, ADHOC))
         neighbors = netlink.permanent_neighbors(plan.hosts, index) if plan.neighbors else b""
         netlink.set_up(host, neighbors, index)
-        genetlink.ask(control, kind, JOIN_IBSS, joining(index, plan.scenario.radio))
-    await_carrier(addresses.INTERFACE, PATIENCE)
+        genetlink.request(control, kind, JOIN_IBSS, join_attributes(index, plan.scenario.radio))
+    await_carrier(addresses.INTERFACE, JOIN_TIMEOUT)
     port.setblocking(False)
     return port.detach()
 
 
 def attach() -> socket.socket:
-    """A new radio in this namespace and hwsim's port for it. Raises kernel.Unsupported."""
+    """Create a radio in this namespace and return the socket registered as its medium. Raises kernel.Unsupported."""
     try:
         port = genetlink.open_socket(PORT)
         kind = genetlink.family(port, HWSIM)
-        with open("/proc/self/ns/net") as space:
-            named = attribute(PERMANENT_ADDRESS, station(space.fileno()))
-        genetlink.ask(port, kind, NEW_RADIO, named + _u32(CHANNELS, 1) + _u32(CUSTOM_REGULATION, 0))
-        genetlink.ask(port, kind, REGISTER)
+        with open("/proc/self/ns/net") as namespace:
+            address = attribute(PERMANENT_ADDRESS, station(namespace.fileno()))
+        genetlink.request(port, kind, NEW_RADIO, address + _u32(CHANNELS, 1) + _u32(CUSTOM_REGULATION, 0))
+        genetlink.request(port, kind, REGISTER)
     except OSError as error:
         if error.errno == errno.EOPNOTSUPP:
             raise kernel.Unsupported(
@@ -87,13 +86,13 @@ def attach() -> socket.socket:
         raise kernel.Unsupported(f"{MODULE} cannot create a radio ({error.strerror}); use --world netns") from None
     try:
         port.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, RECEIVE_BUFFER)
-    except PermissionError:  # for an ordinary user what net.core.rmem_max allows
+    except PermissionError:  # unprivileged users are limited by net.core.rmem_max
         port.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, RECEIVE_BUFFER)
     return port
 
 
-def joining(index: int, radio: UnitDiskRadio | LogDistanceRadio) -> bytes:
-    """The attributes of JOIN_IBSS for the interface of that index and the scenario's table [radio]."""
+def join_attributes(index: int, radio: UnitDiskRadio | LogDistanceRadio) -> bytes:
+    """Return the JOIN_IBSS attributes for interface `index` and the scenario's [radio] table."""
     base, data = (frames.RATES[frames.rate_index(rate)] for rate in (radio.base_rate, radio.data_rate))
     basic = bytes(rate // 500_000 for rate in sorted({base, data}))
     return (
@@ -101,52 +100,49 @@ def joining(index: int, radio: UnitDiskRadio | LogDistanceRadio) -> bytes:
         + attribute(SSID, NETWORK)
         + _u32(FREQUENCY, frames.FREQUENCY)
         + attribute(FIXED, b"")
-        + attribute(MAC, frames.CELL)
+        + attribute(MAC, frames.BSSID)
         + _u32(BEACON_INTERVAL, BEACONS)
         + attribute(BASIC_RATES, basic)
         + _u32(GROUP_RATE, base // 100_000)
     )
 
 
-def await_carrier(interface: str, patience: float) -> None:
-    """Wait until an interface of this namespace is part of a network. Raises NotJoined after `patience` s."""
-    deadline = time.monotonic() + patience
+def await_carrier(interface: str, timeout: float) -> None:
+    """Wait until an interface of this namespace is part of a network. Raises NotJoined after `timeout` s."""
+    deadline = time.monotonic() + timeout
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
         while True:
-            answer = fcntl.ioctl(probe, SIOCGIFFLAGS, struct.pack("16sH22x", interface.encode(), 0))
-            if struct.unpack_from("=H", answer, 16)[0] & IFF_RUNNING:
+            reply = fcntl.ioctl(probe, SIOCGIFFLAGS, struct.pack("16sH22x", interface.encode(), 0))
+            if struct.unpack_from("=H", reply, 16)[0] & IFF_RUNNING:
                 return
             if time.monotonic() > deadline:
                 raise NotJoined(
-                    f"its radio {interface} did not join the ad hoc network in {patience:g} s; the kernel's log "
+                    f"its radio {interface} did not join the ad hoc network in {timeout:g} s; the kernel's log "
                     "(dmesg) may show why, and --world netns needs no radios"
                 )
-            time.sleep(LOOK)
+            time.sleep(POLL)
 
 
 def dropped(interface: str) -> int:
-    """Frames that the radio of this namespace could not hand over, or gave up waiting for a report about.
-
-    By ethtool's counters, include/uapi/linux/ethtool.h. Raises OSError.
-    """
-    ask = bytearray(struct.pack("=IIQI", GSSET_INFO, 0, 1 << STATISTICS, 0))
-    _ethtool(interface, ask)
-    (count,) = struct.unpack_from("=I", ask, 16)
+    """Return the radio's dropped and failed transmissions (include/uapi/linux/ethtool.h). Raises OSError."""
+    query = bytearray(struct.pack("=IIQI", GSSET_INFO, 0, 1 << STATISTICS, 0))
+    _ethtool(interface, query)
+    (count,) = struct.unpack_from("=I", query, 16)
     names = bytearray(struct.pack("=III", GSTRINGS, STATISTICS, count) + bytes(count * NAME_BYTES))
     values = bytearray(struct.pack("=II", GSTATS, count) + bytes(8 * count))
     _ethtool(interface, names)
     _ethtool(interface, values)
-    found: dict[str, int] = {
+    counters: dict[str, int] = {
         names[12 + k * NAME_BYTES :][:NAME_BYTES].rstrip(b"\0").decode(): value
         for k, (value,) in enumerate(struct.iter_unpack("=Q", values[8:]))
     }
-    return found.get("d_tx_dropped", 0) + found.get("d_tx_failed", 0)
+    return counters.get("d_tx_dropped", 0) + counters.get("d_tx_failed", 0)
 
 
 def _ethtool(interface: str, command: bytearray) -> None:
-    place = (ctypes.c_char * len(command)).from_buffer(command)
+    buffer = (ctypes.c_char * len(command)).from_buffer(command)
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-        fcntl.ioctl(probe, SIOCETHTOOL, struct.pack("16sP16x", interface.encode(), ctypes.addressof(place)))
+        fcntl.ioctl(probe, SIOCETHTOOL, struct.pack("16sP16x", interface.encode(), ctypes.addressof(buffer)))
 
 
 def missing() -> list[str]:
@@ -158,20 +154,20 @@ def missing() -> list[str]:
 
 def load_module() -> str | None:
     """Load mac80211_hwsim if necessary. Return None if it is available, otherwise the reason."""
-    if _there():
+    if _is_loaded():
         return None
     if os.geteuid() != 0:
         return f"{MODULE} is not loaded (root can try: modprobe {MODULE} radios=0)"
     if (modprobe := programs.which("modprobe")) is None:
         return f"{MODULE} is not loaded (there is no modprobe; install kmod)"
-    done = subprocess.run([modprobe, MODULE, "radios=0"], stdin=subprocess.DEVNULL, capture_output=True, text=True)
-    if done.returncode:
-        said = (done.stderr.strip().splitlines() or ["no output"])[-1].removeprefix("modprobe: ")
-        return f"this kernel ({os.uname().release}) has no {MODULE} ({said})"
-    return None if _there() else f"{MODULE} is loaded but does not answer"
+    result = subprocess.run([modprobe, MODULE, "radios=0"], stdin=subprocess.DEVNULL, capture_output=True, text=True)
+    if result.returncode:
+        reason = (result.stderr.strip().splitlines() or ["no output"])[-1].removeprefix("modprobe: ")
+        return f"this kernel ({os.uname().release}) has no {MODULE} ({reason})"
+    return None if _is_loaded() else f"{MODULE} is loaded but does not answer"
 
 
-def _there() -> bool:
+def _is_loaded() -> bool:
     try:
         with genetlink.open_socket() as control:
             genetlink.family(control, HWSIM)

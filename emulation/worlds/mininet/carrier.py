@@ -1,9 +1,7 @@
-"""In the medium's place, where wmediumd carries the frames: it moves the stations, captures, and knows who is in range.
+"""The carrier of the world mininet: moves the stations, captures their frames and records the radio links.
 
-Each tenth of a second the stations are told their places of that instant; how late that was done is the fidelity of the
-positions. How late wmediumd is with its frames nobody can ask it; what it lost, because it did not read in time, the
-radios have counted. Who is in range of whom is written down as in the other worlds, from the trace and the scenario's
-range.
+Positions are updated ten times a second, and the lateness of these updates is measured. wmediumd does not report its
+own lateness, but the radios count the frames that it failed to read. Links are computed from the trace and the range.
 """
 
 from __future__ import annotations
@@ -25,35 +23,35 @@ from roamcast.emulation.capture.sniffer import Ring
 from roamcast.emulation.linux import kernel, port
 from roamcast.emulation.radio.medium import propagation_of
 from roamcast.emulation.radio.neighborhood import Neighborhood
-from roamcast.emulation.realtime.carrier import BATCH, LONGEST, device_drops
-from roamcast.emulation.realtime.clock import RealTime
+from roamcast.emulation.realtime.carrier import BATCH, READ_BYTES, device_drops
+from roamcast.emulation.realtime.clock import RealTimeScheduler
 from roamcast.emulation.realtime.ipc import Channel
-from roamcast.emulation.realtime.plan import Plan, Setting
+from roamcast.emulation.realtime.plan import CarrierContext, Plan
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.scheduler import Scheduler
 from roamcast.emulation.worlds.hwsim import radio
 from roamcast.emulation.worlds.mininet import real_devices, station
-from roamcast.emulation.worlds.mininet.custom import Observed
+from roamcast.emulation.worlds.mininet.custom import ObservedNetwork
 from roamcast.emulation.worlds.mininet.drops import Drops
 from roamcast.emulation.worlds.mininet.monitors import Monitors
-from roamcast.emulation.worlds.mininet.wmediumd import Moves
+from roamcast.emulation.worlds.mininet.wmediumd import PositionUpdates
 
-STEP = 0.1  # s between two places of a station
-LEAVING = 0.1  # s for what a host that stops has sent last to leave its radio
-_HEAD = struct.Struct("<IIII")  # of a pcap file's record
+STEP = 0.1  # s between position updates
+DRAIN_TIME = 0.1  # s for a stopping host's last frames to leave its radio
+_RECORD_HEADER = struct.Struct("<IIII")  # of a pcap file's record
 
 
 class NetworkEnded(kernel.Unsupported):
     """Mininet-WiFi or wmediumd went away during a run; str() is one sentence."""
 
 
-class Truth:
-    """What a medium of ours knows: who is in range of whom, whose radio is on. It carries nothing."""
+class PlannedLinks:
+    """An `RadioState` that tracks radios and links from the scenario, without carrying frames."""
 
     def __init__(
         self, scheduler: Scheduler, plan: Plan, record: Callable[..., None], switch: Callable[[int, bool], None]
     ) -> None:
-        """`switch(host, on)` is told of the radios of hosts."""
+        """`switch(host, on)` switches a station's radio."""
         scenario = plan.scenario
         propagation = propagation_of(scenario.radio, plan.movement, scenario.run.seed)
         self.neighborhood = Neighborhood(
@@ -76,10 +74,10 @@ class Truth:
         self.neighborhood.up(host)
 
     def host_leaves(self, host: int) -> None:
-        self._leaving[host] = due = self._scheduler.now() + LEAVING
-        self._scheduler.call_at(due, partial(self._left, host, due))
+        self._leaving[host] = due = self._scheduler.now() + DRAIN_TIME
+        self._scheduler.call_at(due, partial(self._finish_leaving, host, due))
 
-    def _left(self, host: int, due: float) -> None:
+    def _finish_leaving(self, host: int, due: float) -> None:
         if self._leaving.get(host) == due:
             self.host_down(host)
 
@@ -89,109 +87,108 @@ class Truth:
         self.neighborhood.down(host)
 
     def record_traffic(self) -> None:
-        """wmediumd does not tell what it carries."""
+        """Do nothing: wmediumd reports no traffic."""
 
 
-class Network:
-    """Mininet-WiFi's process, as it is asked: one order at a time is on its way, and what comes meanwhile is made up
-    for."""
+class DriverClient:
+    """Sends requests to the driver. One position update is in flight at a time, and later ones are coalesced."""
 
-    def __init__(self, plan: Plan, scheduler: RealTime, observed: Observed | None) -> None:
+    def __init__(self, plan: Plan, scheduler: RealTimeScheduler, observed: ObservedNetwork | None) -> None:
         assert plan.network is not None  # made by network.begin
         self.channel: Channel = plan.network
         self._observed = observed
-        self._moves = Moves(plan.movement)
-        self._moves.moved(0.0)  # where they were made
+        self._moves = PositionUpdates(plan.movement)
+        self._moves.moved(0.0)  # the stations already have their initial positions
         self._scheduler, self._positions = scheduler, plan.positions
-        self._asked: list[float] = []  # s, when the places were due that are being told
-        self._missed: list[float] = []  # s, when further ones were, while that took too long
+        self._pending: list[float] = []  # due times of the update in flight, in s
+        self._deferred: list[float] = []  # due times of the updates that wait for it
 
     def step(self) -> None:
-        """The stations are to be where the trace has them."""
+        """Move the stations to their current positions, and schedule the next update."""
         now = self._scheduler.now()
-        if self._asked:
-            self._missed.append(now)
+        if self._pending:
+            self._deferred.append(now)
         else:
-            self._tell([now])
+            self._send_positions([now])
         self._scheduler.call_at(now + STEP, self.step)
 
     def switch(self, host: int, on: bool) -> None:
-        """A host's radio; as for all orders, that the network has ended is heard when its answer is read."""
+        """Request a radio switch. A failure surfaces when the reply is read."""
         self.channel.send({"radio": [host, on]})
 
-    def heard(self) -> int | None:
-        """Take an answer; the host whose radio went on by it. Raises NetworkEnded."""
-        answer: dict[str, Any] | None = self.channel.receive()
-        if answer is None or "failed" in answer:
-            raise NetworkEnded((answer or {}).get("failed", "Mininet-WiFi's process was killed"))
-        if answer["done"] is not None:
-            host, on = answer["done"]
+    def receive(self) -> int | None:
+        """Process one reply. Return the host whose radio it switched on, if any. Raises NetworkEnded."""
+        reply: dict[str, Any] | None = self.channel.receive()
+        if reply is None or "failed" in reply:
+            raise NetworkEnded((reply or {}).get("failed", "Mininet-WiFi's process was killed"))
+        if reply["done"] is not None:
+            host, on = reply["done"]
             return int(host) if on else None
         if self._observed is not None:
-            self._observed.follow(answer["survey"], self._moves.positions)
-        self._done(self._asked)
-        due, self._asked, self._missed = self._missed, [], []
+            self._observed.follow(reply["survey"], self._moves.positions)
+        self._record_lateness(self._pending)
+        due, self._pending, self._deferred = self._deferred, [], []
         if due:
-            self._tell(due)
+            self._send_positions(due)
         return None
 
     def end(self) -> None:
-        """What was never done is as late as the end."""
-        self._done([*self._asked, *self._missed])
+        """Record the lateness of unfinished updates."""
+        self._record_lateness([*self._pending, *self._deferred])
 
-    def _tell(self, due: list[float]) -> None:
-        self._asked = due
+    def _send_positions(self, due: list[float]) -> None:
+        self._pending = due
         self.channel.send({"at": self._moves.moved(self._scheduler.elapsed())})
 
-    def _done(self, due: list[float]) -> None:
+    def _record_lateness(self, due: list[float]) -> None:
         for at in due:
             self._positions.late(self._scheduler.elapsed() - at, at)
 
 
-class Watcher:
-    """emulation.realtime.plan.Carrier, which carries nothing but to and from real devices."""
+class WmediumdCarrier:
+    """A `Carrier` that leaves frames to wmediumd, and only forwards those of real devices."""
 
-    def __init__(self, setting: Setting) -> None:
-        plan, self._setting = setting.plan, setting
-        self._scheduler, self._stations, self._spaces = setting.scheduler, setting.stations, setting.spaces
+    def __init__(self, context: CarrierContext) -> None:
+        plan, self._context = context.plan, context
+        self._scheduler, self._stations, self._namespaces = context.scheduler, context.stations, context.namespaces
         self.refused = 0
-        self._home = os.open("/proc/self/ns/net", os.O_RDONLY)
-        self._from = 0  # ns since 1970: the run's begin, before which nothing is captured
-        self._monitors = Monitors(plan, setting.spaces)
+        self._home_namespace = os.open("/proc/self/ns/net", os.O_RDONLY)
+        self._start_ns = 0  # Unix time; earlier frames are not captured
+        self._monitors = Monitors(plan, context.namespaces)
         self._drops = Drops(self._device_drops)
-        self._observed = Observed(plan, setting.scheduler.now, setting.record) if plan.scenario.mininet else None
-        self._network = Network(plan, setting.scheduler, self._observed)
-        self.air = self._observed or Truth(setting.scheduler, plan, setting.record, self._switch)
-        self._captured: list[AppendOnlyFile] = []
+        self._observed = ObservedNetwork(plan, context.scheduler.now, context.record) if plan.scenario.mininet else None
+        self._network = DriverClient(plan, context.scheduler, self._observed)
+        self.air = self._observed or PlannedLinks(context.scheduler, plan, context.record, self._switch)
+        self._captures: list[AppendOnlyFile] = []
         if plan.scenario.run.capture:
-            head = file_header(ETHERNET)
-            self._captured = [
-                AppendOnlyFile(plan.path / "captures" / f"{host}.pcap", head, plan.scenario.run.capture_most)
+            header = file_header(ETHERNET)
+            self._captures = [
+                AppendOnlyFile(plan.path / "captures" / f"{host}.pcap", header, plan.scenario.run.capture_most)
                 for host in range(plan.hosts)
             ]
-        self._hosts = {descriptor: host for host, descriptor in enumerate(setting.ends)}
+        self._hosts = {descriptor: host for host, descriptor in enumerate(context.endpoints)}
         self._rings = {
-            descriptor: Ring(socket.socket(fileno=descriptor), station.BLOCKS) for descriptor in setting.ends
+            descriptor: Ring(socket.socket(fileno=descriptor), station.BLOCKS) for descriptor in context.endpoints
         }
-        self._behind: dict[int, int] = {}  # the descriptor of a port -> its host
+        self._port_hosts: dict[int, int] = {}  # the descriptor of a port -> its host
         self._ports: dict[int, int] = {}
         for host, interface in plan.ports.items():
-            kernel.setns(setting.spaces[host], kernel.CLONE_NEWNET)
+            kernel.setns(context.namespaces[host], kernel.CLONE_NEWNET)
             self._ports[host] = opened = port.open_port(interface)
-            self._behind[opened] = host
-        for descriptor in (*setting.ends, *self._behind, self._network.channel.fileno()):
+            self._port_hosts[opened] = host
+        for descriptor in (*context.endpoints, *self._port_hosts, self._network.channel.fileno()):
             plan.poll.register(descriptor, select.EPOLLIN)
         for host, own in plan.interfaces.items():
             self._stations.rename(host, own.name)
-            self._stations.give(host, bytes.fromhex(own.mac))
+            self._stations.set_mac(host, bytes.fromhex(own.mac))
         for host in () if self._observed else plan.late():
-            self._order(host, False)
+            self._request_switch(host, False)
 
-    def probing(self, scheduler: RealTime) -> None:
+    def self_check(self, scheduler: RealTimeScheduler) -> None:
         """wmediumd carries the probes."""
 
     def begin(self, epoch: float) -> None:
-        self._from = round(epoch * 1e9)
+        self._start_ns = round(epoch * 1e9)
         self._monitors.begin(epoch)
         self._scheduler.call_at(0.0, self._network.step)
 
@@ -203,16 +200,16 @@ class Watcher:
 
     def read(self, descriptor: int) -> None:
         if descriptor == self._network.channel.fileno():
-            self._hear_network()
+            self._from_driver()
         elif descriptor in self._monitors.hosts:
             self._monitors.read(descriptor)
-        elif descriptor in self._behind:
-            self._from_device(self._behind[descriptor], descriptor)
+        elif descriptor in self._port_hosts:
+            self._from_device(self._port_hosts[descriptor], descriptor)
         else:
             self._from_ring(self._hosts[descriptor], descriptor)
 
     def switch_interface(self, host: int, on: bool) -> None:
-        """As its host did itself: the network has nothing to switch."""
+        """Record a change that the host has already made."""
         self._monitors.switch(host, on)
         (self.air.neighborhood.up if on else self.air.neighborhood.down)(host)
 
@@ -220,91 +217,91 @@ class Watcher:
         self._network.end()
         if self._observed is not None:
             self._observed.end()
-        for host, interface in self._setting.plan.ports.items():
-            kernel.setns(self._spaces[host], kernel.CLONE_NEWNET)
-            real_devices.back(interface, self._home)
+        for host, interface in self._context.plan.ports.items():
+            kernel.setns(self._namespaces[host], kernel.CLONE_NEWNET)
+            real_devices.move_back(interface, self._home_namespace)
 
     def files(self) -> Iterable[AppendOnlyFile]:
-        return [*self._captured, *self._monitors.files.values()]
+        return [*self._captures, *self._monitors.files.values()]
 
     def dropped(self, host: int, interface: str) -> int:
         return self._drops.count(host)
 
     def _device_drops(self, host: int) -> int:
         """Enters the host's namespace. Raises OSError."""
-        kernel.setns(self._spaces[host], kernel.CLONE_NEWNET)
+        kernel.setns(self._namespaces[host], kernel.CLONE_NEWNET)
         interface = self._stations.name(host)
         return device_drops(interface) + radio.dropped(interface)
 
-    def told(self) -> dict[str, object]:
-        """What the captures lack, and what is known about a user's network."""
+    def manifest_entries(self) -> dict[str, object]:
+        """Return the gaps in the captures, and the observations of a user's network."""
         return {
             "capture_drops": sum(ring.dropped for ring in self._rings.values()) + self._monitors.dropped,
             "without_monitor": len(self._monitors.missing),
-            **(self._observed.told() if self._observed else {}),
+            **(self._observed.manifest_entries() if self._observed else {}),
         }
 
     def _switch(self, host: int, on: bool) -> None:
         self._monitors.switch(host, on)
-        self._order(host, on)
+        self._request_switch(host, on)
 
-    def _order(self, host: int, on: bool) -> None:
+    def _request_switch(self, host: int, on: bool) -> None:
         with suppress(OSError):  # the interface was removed
             self._drops.switch(host, on)
         self._network.switch(host, on)
 
-    # ---- what comes in ---------------------------------------------------------------------------
-    def _hear_network(self) -> None:
-        host = self._network.heard()
+    # ---- input -----------------------------------------------------------------------------------
+    def _from_driver(self) -> None:
+        host = self._network.receive()
         if host is None:
             return
         with suppress(OSError):  # the interface was removed
             self._drops.went_on(host)
         if host in self._ports or host in self._stations.unplugged:  # gone, or put down by hand
             return
-        kernel.setns(self._spaces[host], kernel.CLONE_NEWNET)  # its radio went on; its IPv6 addresses went with it
-        station.address(self._setting.plan, host)
+        kernel.setns(self._namespaces[host], kernel.CLONE_NEWNET)  # restore the IPv6 addresses lost in the outage
+        station.address(self._context.plan, host)
 
     def _from_ring(self, host: int, descriptor: int) -> None:
-        """What a station's interface has seen."""
-        begun = self._from
-        own = self._stations.own(host)
-        file = self._captured[host] if self._captured else None
+        """Process the frames captured on a station's interface."""
+        start_ns = self._start_ns
+        own = self._stations.mac(host)
+        file = self._captures[host] if self._captures else None
         device, ring = self._ports.get(host), self._rings[descriptor]
-        # it is told, again and again, that the interface is down
+        # clear the pending error, or an interface that is down stays readable
         ring.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
-        for head, data in ring.records():
-            seconds, nanoseconds = struct.unpack_from("<II", head)
-            if not begun or seconds * 1_000_000_000 + nanoseconds < begun:
+        for header, data in ring.records():
+            seconds, nanoseconds = struct.unpack_from("<II", header)
+            if not start_ns or seconds * 1_000_000_000 + nanoseconds < start_ns:
                 continue
             if file is not None:
-                file.append(head + data)
+                file.append(header + data)
             if self._observed is not None:
-                self._observed.saw(host, data)
+                self._observed.on_frame(host, data)
             if data[6:12] != own:
                 self.air.receptions += 1
                 if device is not None:
-                    self._pass(device, data)
+                    self._forward(device, data)
 
     def _from_device(self, host: int, descriptor: int) -> None:
-        """What a real device sends goes out by its station's radio, if it has that one's address."""
+        """Forward a real device's frames to its station's radio, if they carry the station's MAC address."""
         try:
             for _ in range(BATCH):
-                frame = read(descriptor, LONGEST)
+                frame = read(descriptor, READ_BYTES)
                 self._stations.heard(host, frame[6:12])
-                if frame[6:12] != addresses.mac(host) or len(frame) > port.LONGEST:
+                if frame[6:12] != addresses.mac(host) or len(frame) > port.MAX_FRAME_BYTES:
                     self.refused += 1
                     continue
-                self._pass(self._setting.ends[host], frame)
-                if self._captured and self._from:  # a socket does not see what it sends itself
+                self._forward(self._context.endpoints[host], frame)
+                if self._captures and self._start_ns:  # a socket does not see what it sends itself
                     stamp = divmod(time.time_ns(), 1_000_000_000)
-                    self._captured[host].append(_HEAD.pack(*stamp, len(frame), len(frame)) + frame)
+                    self._captures[host].append(_RECORD_HEADER.pack(*stamp, len(frame), len(frame)) + frame)
         except BlockingIOError:
             pass
         except OSError:
             self._stations.went_down(host, self._scheduler.elapsed())
 
-    def _pass(self, descriptor: int, frame: bytes) -> None:
+    def _forward(self, descriptor: int, frame: bytes) -> None:
         try:
             write(descriptor, frame)
         except OSError:

@@ -1,4 +1,4 @@
-"""What a run records of a user's network, which it observes but does not control: radio links and positions."""
+"""Recording the radio links and positions of a user's network, which the run does not control."""
 
 from __future__ import annotations
 
@@ -12,50 +12,50 @@ import numpy as np
 from roamcast import mobility
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.worlds.mininet.links import Links
-from roamcast.emulation.worlds.mininet.wmediumd import MOVED
+from roamcast.emulation.worlds.mininet.wmediumd import MIN_STEP
 from roamcast.mobility.io.trace import MOVEMENTS
 
-MOST_WAYPOINTS = 2_000_000  # of all stations together
-Places = Sequence[Sequence[float] | None]  # [x, y, z] in m by host
+MAX_WAYPOINTS = 2_000_000  # of all stations together
+Positions = Sequence[Sequence[float] | None]  # [x, y, z] in m by host
 
 
 class Tracks:
-    """The movement of stations, from repeated looks at their positions."""
+    """Builds a movement from sampled positions."""
 
     def __init__(self, hosts: int) -> None:
-        self.lacking: str | None = None  # why there is no movement
-        self._ways = [array("d") for _ in range(hosts)]  # t, x, y, z, t, ...
-        self._looked = -math.inf
+        self.error: str | None = None  # why there is no movement
+        self._tracks = [array("d") for _ in range(hosts)]  # t, x, y, z, t, ...
+        self._last_sample = -math.inf
 
-    def add(self, t: float, places: Places) -> None:
-        """Where the stations are at `t` s. The first look counts from 0."""
+    def add(self, t: float, places: Positions) -> None:
+        """Add the positions at `t` seconds. The first sample is backdated to 0."""
         if None in places:
-            self.lacking = "some stations have no position"
-        elif sum(map(len, self._ways)) > 4 * MOST_WAYPOINTS:
-            self.lacking = f"the movement has more than {MOST_WAYPOINTS:,} waypoints"
-        if self.lacking or t <= self._looked:
+            self.error = "some stations have no position"
+        elif sum(map(len, self._tracks)) > 4 * MAX_WAYPOINTS:
+            self.error = f"the movement has more than {MAX_WAYPOINTS:,} waypoints"
+        if self.error or t <= self._last_sample:
             return
-        for way, place in zip(self._ways, places, strict=True):
-            assert place is not None
-            if not way:
-                way.extend((0.0, *place))
-            elif math.dist(way[-3:], place) > MOVED:
-                if way[-4] < self._looked:  # it stood still until the previous look
-                    way.extend((self._looked, *way[-3:]))
-                way.extend((t, *place))
-        self._looked = t
+        for track, position in zip(self._tracks, places, strict=True):
+            assert position is not None
+            if not track:
+                track.extend((0.0, *position))
+            elif math.dist(track[-3:], position) > MIN_STEP:
+                if track[-4] < self._last_sample:  # stationary until the previous sample
+                    track.extend((self._last_sample, *track[-3:]))
+                track.extend((t, *position))
+        self._last_sample = t
 
     def movement(self, duration: float) -> mobility.Movement | None:
-        """What was seen; None if it is incomplete."""
-        if self.lacking or not all(self._ways):
+        """Return the recorded movement, or None if it is incomplete."""
+        if self.error or not all(self._tracks):
             return None
-        ways = [np.array(way).reshape(-1, 4) for way in self._ways]
-        trajectories = [mobility.Trajectory(way[:, 0], way[:, 1:]) for way in ways]
-        return mobility.Movement(list(map(str, range(len(ways)))), trajectories, duration)
+        tracks = [np.array(track).reshape(-1, 4) for track in self._tracks]
+        trajectories = [mobility.Trajectory(track[:, 0], track[:, 1:]) for track in tracks]
+        return mobility.Movement(list(map(str, range(len(tracks)))), trajectories, duration)
 
 
-class Observed:
-    """emulation.realtime.plan.Air for a user's network. A host that goes down keeps its radio on."""
+class ObservedNetwork:
+    """The `RadioState` of a user's network. A host that goes down keeps its radio on."""
 
     def __init__(self, plan: Plan, now: Callable[[], float], record: Callable[..., None]) -> None:
         assert plan.scenario.mininet is not None
@@ -79,21 +79,21 @@ class Observed:
         self.neighborhood.down(host)
 
     def record_traffic(self) -> None:
-        """wmediumd does not report what it carries."""
+        """Do nothing: wmediumd reports no traffic."""
 
     def follow(self, survey: Mapping[str, Any], planned: np.ndarray) -> None:
-        """Take a `driver.survey`. `planned`: (hosts, 3) in m, where the run has put the stations."""
+        """Process a `driver.survey`. `planned` has the scenario's positions, shape (hosts, 3) in meters."""
         self.neighborhood.follow(survey)
         if self._tracks is not None:
             self._tracks.add(self._now(), survey["places"])
-        elif not self._notes and not np.allclose(survey["places"], planned, rtol=0, atol=MOVED):
+        elif not self._notes and not np.allclose(survey["places"], planned, rtol=0, atol=MIN_STEP):
             self._notes.append(
                 f"the script or the prompt moved a station at {self._now():.1f} s; the radio links follow such moves, "
                 "but the map and the trace show only the scenario's movement"
             )
 
-    def saw(self, host: int, frame: bytes) -> None:
-        """A host's interface has sent or received this Ethernet frame."""
+    def on_frame(self, host: int, frame: bytes) -> None:
+        """Process an Ethernet frame that a host sent or received."""
         sender = self._hosts.get(frame[6:12])
         if sender == host and frame[0] & 1:
             self.neighborhood.sent(host)
@@ -105,14 +105,14 @@ class Observed:
         if self._tracks is None:
             return
         if (movement := self._tracks.movement(self._plan.scenario.run.duration)) is None:
-            self._notes.append(f"the run has no trace and no map: {self._tracks.lacking or 'it ended at once'}")
+            self._notes.append(f"the run has no trace and no map: {self._tracks.error or 'it ended at once'}")
             return
         try:
             mobility.write(movement, self._plan.path / MOVEMENTS)
         except mobility.TraceError as error:
             self._notes.append(f"the run has no trace and no map: {error}")
 
-    def told(self) -> dict[str, object]:
-        """For the manifest's fidelity."""
+    def manifest_entries(self) -> dict[str, object]:
+        """Return entries for the manifest's fidelity table."""
         unknown = self.neighborhood.unknown
         return {"links": {"known": unknown is None, "reason": unknown}, "notes": self._notes}

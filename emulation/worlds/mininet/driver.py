@@ -3,7 +3,7 @@
 This file runs in the Python that has Mininet-WiFi, which need not be ours, so it uses only Mininet-WiFi and the
 standard library of Python 3.9. `network.py` starts it as a program; `roamcast.mininet` loads it into a user's script.
 
-It exchanges JSON objects over one socket. It first receives the order (`network._order`), and sends {"station": number}
+It exchanges JSON objects over one socket. It first receives a description of the network, and sends {"station": number}
 with the descriptor of each station's namespace. Then {"at": [[number, x, y, z], ..]} moves stations, and
 {"radio": [number, on]} switches a radio. The answer is {"done": ..}, or {"failed": sentence}, which ends the exchange.
 In a user's network, each station comes with its "interface", and each answer with a "survey".
@@ -29,16 +29,16 @@ import traceback
 from collections.abc import Iterator
 from typing import Any
 
-LONGEST = 1 << 18  # bytes of a message
+MAX_MESSAGE_BYTES = 1 << 18
 INTERFACE = "wlan0"
 SOCKET = "ROAMCAST_MININET"  # environment variable: where a script that called `attach` listens
 PIDFD_GETFD, SO_RCVBUFFORCE = 438, 33
 RECEIVE_BUFFER = 16 << 20  # bytes
-_turn = threading.RLock()  # the prompt and the run share one connection to wmediumd
+_lock = threading.RLock()  # the prompt and the run share one connection to wmediumd
 
 
 class Failed(Exception):
-    """str() is one sentence."""
+    """An error whose message is complete without a traceback."""
 
 
 # ---- building ------------------------------------------------------------------------------------
@@ -52,8 +52,8 @@ def load() -> None:
     Mac80211Hwsim.externally_managed = True  # already loaded, or built into the kernel, where modprobe may fail
 
 
-def create(order: dict[str, Any], **options: Any) -> tuple[Any, list[Any]]:
-    """An unconfigured network with a station per host. `options` are those of Mininet_wifi."""
+def create(request: dict[str, Any], **options: Any) -> tuple[Any, list[Any]]:
+    """Return an unconfigured network and its stations, one per host. `options` go to Mininet_wifi."""
     from mn_wifi.link import wmediumd
     from mn_wifi.net import Mininet_wifi
     from mn_wifi.wmediumdConnector import interference
@@ -61,56 +61,63 @@ def create(order: dict[str, Any], **options: Any) -> tuple[Any, list[Any]]:
     net = Mininet_wifi(**{"link": wmediumd, "wmediumd_mode": interference, **options})
     return net, [
         net.addStation(f"sta{number}", mac=address, ip=ip, position=",".join(map(str, place)))
-        for number, (address, ip, place) in enumerate(order["stations"])
+        for number, (address, ip, place) in enumerate(request["stations"])
     ]
 
 
-def build(order: dict[str, Any]) -> tuple[Any, list[Any]]:
-    """One ad hoc network with the scenario's range, and its stations, joined or about to."""
+def build(request: dict[str, Any]) -> tuple[Any, list[Any]]:
+    """Build one ad hoc network with the scenario's range. Return it and its stations, which may still be joining."""
     from mn_wifi.link import adhoc
 
-    net, stations = create(order, noise_th=order["noise"], mode="g", channel=1)
-    net.setPropagationModel(model="logDistance", exp=order["exponent"])
+    net, stations = create(request, noise_th=request["noise"], mode="g", channel=1)
+    net.setPropagationModel(model="logDistance", exp=request["exponent"])
     for station in stations:
         station.params["wlan"] = [INTERFACE]  # as in all worlds
     net.configureNodes()
     # its arguments are those of `iw dev wlan0 ibss join`, in that order
-    cell = f"{order['cell']} beacon-interval {order['beacons']} mcast-rate {order['rate']:g}"
+    cell = f"{request['cell']} beacon-interval {request['beacons']} mcast-rate {request['rate']:g}"
     for station in stations:
         net.addLink(
-            station, cls=adhoc, intf=INTERFACE, ssid=order["ssid"], mode="g", channel=1, ht_cap="fixed-freq", ibss=cell
+            station,
+            cls=adhoc,
+            intf=INTERFACE,
+            ssid=request["ssid"],
+            mode="g",
+            channel=1,
+            ht_cap="fixed-freq",
+            ibss=cell,
         )
         station.intfs[0].ip = station.wintfs[0].ip  # for the prompt; a side effect of the automatic association
     net.autoAssociation = False  # which sleeps more than a second a station, and is for access points
     net.build()
     # wmediumd uses an uninitialized frequency for a station that has not sent yet, and recomputes only on a change
-    time.sleep(order["beacons"] * 1.2e-3)
+    time.sleep(request["beacons"] * 1.2e-3)
     stations[0].wintfs[0].setTXPowerWmediumd()
-    for number in order["ports"]:
+    for number in request["ports"]:
         stations[number].cmd(f"ip addr flush dev {INTERFACE}")  # the device has them
     return net, stations
 
 
 def read_script(path: str) -> dict[str, Any]:
-    """Run a topology script; returns what it defines. Raises Failed, and whatever the script raises."""
+    """Run a topology script and return its globals. Raises Failed, and the script's exceptions."""
     script = runpy.run_path(path)
     if not callable(script.get("topology")):
         raise Failed(f"{path}: found no function topology(net, stations); define one (docs/mininet.md)")
     return script
 
 
-def build_topology(order: dict[str, Any]) -> tuple[Any, list[Any]]:
-    """The network of the user's topology script, and the stations of the hosts. Raises Failed."""
+def build_topology(request: dict[str, Any]) -> tuple[Any, list[Any]]:
+    """Build the network of a topology script. Return it and the hosts' stations. Raises Failed."""
     from mininet.nodelib import LinuxBridge as Switch
     from mn_wifi.nodelib import LinuxBridge as AccessPoint
 
-    path = order["topology"]
+    path = request["topology"]
     sys.path.insert(0, os.path.dirname(path))
     sys.dont_write_bytecode = True  # as root, into the user's folder
-    with blamed(path):
+    with script_errors(path):
         script = read_script(path)
         # the machine's Open vSwitch, which is the usual default, cannot see into the run's namespaces
-        net, stations = create(order, **{"accessPoint": AccessPoint, "switch": Switch, **script.get("OPTIONS", {})})
+        net, stations = create(request, **{"accessPoint": AccessPoint, "switch": Switch, **script.get("OPTIONS", {})})
         script["topology"](net, list(stations))
         if not all(station.wintfs for station in stations):
             raise Failed(f"{path}: the stations have no radios; call net.configureNodes(), then add their links")
@@ -119,8 +126,8 @@ def build_topology(order: dict[str, Any]) -> tuple[Any, list[Any]]:
 
 
 @contextlib.contextmanager
-def blamed(path: str) -> Iterator[None]:
-    """Turn what a script raises into Failed, with the script's line."""
+def script_errors(path: str) -> Iterator[None]:
+    """Convert a script's exceptions to Failed, with the script's line number."""
     try:
         yield
     except Failed:
@@ -131,11 +138,11 @@ def blamed(path: str) -> Iterator[None]:
         if isinstance(error, SystemExit) and not isinstance(error.code, str):
             raise RuntimeError(f"{path} exited" + (f" in line {lines[-1]}" if lines else "")) from error
         where = f"{path}: line {lines[-1]}" if lines else path
-        what = " ".join(str(error).split())[:300]
-        raise Failed(f"{where}: raised {type(error).__name__} ({what}); correct the script") from None
+        detail = " ".join(str(error).split())[:300]
+        raise Failed(f"{where}: raised {type(error).__name__} ({detail}); correct the script") from None
 
 
-def widen(pid: int) -> None:
+def enlarge_buffers(pid: int) -> None:
     """Enlarge the receive buffers of a process's netlink sockets, with pidfd_getfd(2). Raises OSError."""
     process = os.pidfd_open(pid)
     try:
@@ -145,20 +152,20 @@ def widen(pid: int) -> None:
             copy = ctypes.CDLL(None, use_errno=True).syscall(PIDFD_GETFD, process, int(name), 0)
             if copy < 0:
                 raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
-            with socket.socket(fileno=copy) as theirs:
-                if theirs.family == socket.AF_NETLINK:
-                    theirs.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, RECEIVE_BUFFER)
+            with socket.socket(fileno=copy) as sock:
+                if sock.family == socket.AF_NETLINK:
+                    sock.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, RECEIVE_BUFFER)
     finally:
         os.close(process)
 
 
-def widen_wmediumd() -> list[str]:
+def enlarge_wmediumd_buffers() -> list[str]:
     """Keep wmediumd from losing frames, as it does with 20 stations or more. Returns a note if that fails."""
     from mn_wifi.wmediumdConnector import w_server
 
     try:
         if w_server.connected:
-            widen(struct.unpack("3i", w_server.sock.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0])
+            enlarge_buffers(struct.unpack("3i", w_server.sock.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))[0])
     except OSError as error:
         return [f"wmediumd may lose frames: its buffer could not be enlarged ({error.strerror}), which needs Linux 5.6"]
     return []
@@ -166,7 +173,7 @@ def widen_wmediumd() -> list[str]:
 
 # ---- describing a user's network -----------------------------------------------------------------
 def interface(net: Any, station: Any) -> dict[str, Any]:
-    """The fields of emulation.realtime.plan.Interface for a station's node. Raises Failed."""
+    """Return the fields of `plan.Interface` for a station's node. Raises Failed."""
     radios = {radio.name: type(radio).__name__ for radio in station.wintfs.values()}
     linked = [name for name, mode in radios.items() if mode != "managed" or net.aps]
     name = station.params.get("roamcast_interface") or next(iter(linked), None)
@@ -175,36 +182,36 @@ def interface(net: Any, station: Any) -> dict[str, Any]:
             f"station {station} has no ad hoc or mesh link, and there is no access point; add one, such as "
             f"net.addLink({station}, cls=adhoc, intf='{station}-wlan0')"
         )
-    shown = json.loads(station.pexec(["ip", "-json", "address", "show", "dev", name])[0] or "[{}]")[0]
-    ips = [one["local"] for one in shown.get("addr_info", ()) if one["family"] == "inet"]
+    link = json.loads(station.pexec(["ip", "-json", "address", "show", "dev", name])[0] or "[{}]")[0]
+    ips = [one["local"] for one in link.get("addr_info", ()) if one["family"] == "inet"]
     if not ips:
         raise Failed(
             f"station {station} has no interface {name} with an IPv4 address; give it one, or name another interface "
             "in the station's parameter roamcast_interface"
         )
-    return {"name": name, "mac": shown.get("address", "").replace(":", ""), "ip": ips[0]}
+    return {"name": name, "mac": link.get("address", "").replace(":", ""), "ip": ips[0]}
 
 
 def position(station: Any) -> list[float] | None:
-    """[x, y, z] in m, or None for a station that has no position."""
+    """Return [x, y, z] in meters, or None for a station without a position."""
     place = getattr(station, "position", None)
     return None if place is None else [*map(float, place), 0.0][:3]
 
 
 def survey(net: Any, stations: list[Any]) -> dict[str, Any]:
-    """Where the stations are, and either the medium's settings or why the radio links are "unknown" (links.py)."""
+    """Return the stations' positions, and either the medium's settings or why the links are "unknown" (links.py)."""
     from mn_wifi.propagationModels import PropagationModel as model
 
-    found: dict[str, Any] = {"places": [position(station) for station in stations]}
-    if unknown := next(doubts(net, stations), None):
-        return {**found, "unknown": unknown}
+    state: dict[str, Any] = {"places": [position(station) for station in stations]}
+    if unknown := next(unknown_link_reasons(net, stations), None):
+        return {**state, "unknown": unknown}
     radios = [station.wintfs[0] for station in stations]
-    found["cells"] = [f"{radio.freq} {radio.ssid}" for radio in radios]
+    state["cells"] = [f"{radio.freq} {radio.ssid}" for radio in radios]
     if net.wmediumd_mode.__name__ == "error_prob":
         number = {station: k for k, station in enumerate(stations)}
-        return {**found, "errors": [[number[a.node], number[b.node], float(p)] for a, b, p in net.wlinks]}
+        return {**state, "errors": [[number[a.node], number[b.node], float(p)] for a, b, p in net.wlinks]}
     return {
-        **found,
+        **state,
         "radios": [[int(radio.txpower), int(radio.antennaGain), float(radio.freq)] for radio in radios],
         "noise": int(net.noise_th),
         "exponent": round(model.exp, 1) if model.model == "logDistance" else 2.0,
@@ -212,8 +219,8 @@ def survey(net: Any, stations: list[Any]) -> dict[str, Any]:
     }
 
 
-def doubts(net: Any, stations: list[Any]) -> Iterator[str]:
-    """Reasons why the radio links between the hosts cannot be computed, or are not their only paths."""
+def unknown_link_reasons(net: Any, stations: list[Any]) -> Iterator[str]:
+    """Yield the reasons why the hosts' radio links cannot be computed, or are not their only paths."""
     from mn_wifi.propagationModels import PropagationModel as model
     from mn_wifi.wmediumdConnector import w_server
 
@@ -238,14 +245,14 @@ def doubts(net: Any, stations: list[Any]) -> Iterator[str]:
 
 # ---- during the run ------------------------------------------------------------------------------
 def move(stations: list[Any], places: list[tuple[int, float, float, float]]) -> None:
-    """Tell wmediumd where stations are. Raises Failed."""
+    """Send station positions to wmediumd. Raises Failed."""
     from mn_wifi.wmediumdConnector import w_server
 
     try:
         if w_server.connected and not w_server.sock.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT):
             raise Failed("wmediumd has ended")
     except BlockingIOError:
-        pass  # it has nothing to say, as it should be
+        pass  # still connected
     except OSError as error:
         raise Failed(f"wmediumd has ended ({error.strerror})") from None
     for number, x, y, z in places:
@@ -256,7 +263,7 @@ def move(stations: list[Any], places: list[tuple[int, float, float, float]]) -> 
 
 
 def switch(stations: list[Any], number: int, on: bool) -> None:
-    """A station's radio on, joined again, or off."""
+    """Switch a station's radio off, or on and back into the network."""
     if on:
         stations[number].wintfs[0].configureAdhoc()
     else:
@@ -264,43 +271,43 @@ def switch(stations: list[Any], number: int, on: bool) -> None:
 
 
 def receive(channel: socket.socket) -> dict[str, Any]:
-    """The next message; empty when the run has ended."""
+    """Return the next message, or {} once the run has ended."""
     try:
-        return dict(json.loads(channel.recv(LONGEST) or b"{}"))
+        return dict(json.loads(channel.recv(MAX_MESSAGE_BYTES) or b"{}"))
     except ConnectionError:
         return {}
 
 
 @contextlib.contextmanager
 def reporting(channel: socket.socket) -> Iterator[None]:
-    """Send failures to the run. "refused" means that the sentence is all there is to know."""
+    """Send exceptions to the run. "refused" marks those for which no log needs to be kept."""
     try:
         yield
     except Failed as error:
         channel.send(json.dumps({"failed": str(error), "refused": True}).encode())
     except (Exception, SystemExit) as error:
-        said = f"Mininet-WiFi failed ({type(error).__name__}: {error}); its output is in hosts.log"
+        message = f"Mininet-WiFi failed ({type(error).__name__}: {error}); its output is in hosts.log"
         with contextlib.suppress(OSError):
             traceback.print_exc()  # first, because the run kills this process once it has the message
-        channel.send(json.dumps({"failed": said}).encode())
+        channel.send(json.dumps({"failed": message}).encode())
 
 
 def serve(channel: socket.socket, net: Any, stations: list[Any], custom: bool) -> None:
-    """Hand the stations to the run, and answer it until it ends. `custom`: it is a user's network."""
+    """Send the stations to the run and serve its requests. `custom` is true for a user's network."""
     with reporting(channel), contextlib.suppress(ConnectionError):
-        notes = widen_wmediumd()
+        notes = enlarge_wmediumd_buffers()
         for number, station in enumerate(stations):
             message = {"station": number, "notes": notes, "interface": interface(net, station) if custom else None}
-            with open(f"/proc/{station.pid}/ns/net") as space:
-                socket.send_fds(channel, [json.dumps(message).encode()], [space.fileno()])
-        while order := receive(channel):
-            with _turn:
-                if "at" in order:
-                    move(stations, order["at"])
+            with open(f"/proc/{station.pid}/ns/net") as namespace:
+                socket.send_fds(channel, [json.dumps(message).encode()], [namespace.fileno()])
+        while request := receive(channel):
+            with _lock:
+                if "at" in request:
+                    move(stations, request["at"])
                 else:
-                    switch(stations, *order["radio"])
-                answer = {"done": order.get("radio"), "survey": survey(net, stations) if custom else None}
-            channel.send(json.dumps(answer).encode())
+                    switch(stations, *request["radio"])
+                reply = {"done": request.get("radio"), "survey": survey(net, stations) if custom else None}
+            channel.send(json.dumps(reply).encode())
 
 
 def prompt(net: Any, listener: socket.socket) -> None:
@@ -311,7 +318,7 @@ def prompt(net: Any, listener: socket.socket) -> None:
     class Prompt(CLI):  # type: ignore[misc]
         def onecmd(self, line: str) -> Any:
             try:
-                with _turn if self.parseline(line)[0] in ("py", "px") else contextlib.nullcontext():
+                with _lock if self.parseline(line)[0] in ("py", "px") else contextlib.nullcontext():
                     return super().onecmd(line)
             except Exception as error:  # a mistyped command must not end the run
                 print(f"{type(error).__name__}: {error}", flush=True)
@@ -333,16 +340,16 @@ def prompt(net: Any, listener: socket.socket) -> None:
 
 
 def main(*descriptors: int) -> None:
-    """`descriptors`: of the socket to the run and, if there is to be a prompt, the one that listens for its client."""
+    """Build and serve a network. `descriptors` are the run's socket and, optionally, the prompt's listener."""
     channel, *listeners = (socket.socket(fileno=descriptor) for descriptor in descriptors)
-    for opened in (channel, *listeners):
-        opened.set_inheritable(False)
+    for sock in (channel, *listeners):
+        sock.set_inheritable(False)
     os.dup2(2, 1)  # what Mininet-WiFi prints goes to the log
     with reporting(channel):
-        order = receive(channel)
+        request = receive(channel)
         load()
-        net, stations = build_topology(order) if order["topology"] else build(order)
-        serving = threading.Thread(target=serve, args=(channel, net, stations, order["custom"]))
+        net, stations = build_topology(request) if request["topology"] else build(request)
+        serving = threading.Thread(target=serve, args=(channel, net, stations, request["custom"]))
         serving.start()
         if listeners:
             prompt(net, listeners[0])  # in the main thread, which gets the signals

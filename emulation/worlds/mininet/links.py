@@ -11,38 +11,38 @@ from typing import Any
 
 import numpy as np
 
-from roamcast.emulation.worlds.mininet.wmediumd import FIRST, LEAST
+from roamcast.emulation.worlds.mininet.wmediumd import MIN_SNR, REFERENCE_LOSS
 from roamcast.topologies.schema.radio import LINK_EXISTS
 
 CHANNEL_1 = 2.412  # GHz
 LINGER = 1.0  # s after a link has ended in which its frames may still be read
-UNLIKELY = 1e-6  # a series of losses with this probability contradicts a link
-BEST = 0.75  # highest delivery probability assumed for that, because frames also interfere
+SIGNIFICANCE = 1e-6  # a series of losses with this probability contradicts a link
+MAX_DELIVERY = 0.75  # highest delivery probability assumed for that, because frames also interfere
 
 
 def delivery(survey: Mapping[str, Any]) -> np.ndarray:
-    """The probability that a broadcast of a host (row) reaches another (column), from a `driver.survey`."""
+    """Return the broadcast delivery probabilities of a `driver.survey`, by sender (row) and receiver (column)."""
     cells = np.array(survey["cells"])
     if "errors" in survey:
-        found = np.zeros((len(cells), len(cells)))
+        probability = np.zeros((len(cells), len(cells)))
         for a, b, error in survey["errors"]:
-            found[a, b] = found[b, a] = round(1.0 - error, 6)
+            probability[a, b] = probability[b, a] = round(1.0 - error, 6)
     else:
         places = np.array(survey["places"])
         power, gain, frequency = np.array(survey["radios"]).T
         distance = np.maximum(np.linalg.norm(places[:, None] - places, axis=2), 1e-3)
-        loss = FIRST + 20 * np.log10(frequency / CHANNEL_1) + 10 * np.log10(survey["system_loss"])
+        loss = REFERENCE_LOSS + 20 * np.log10(frequency / CHANNEL_1) + 10 * np.log10(survey["system_loss"])
         loss = np.trunc(loss + 10 * survey["exponent"] * np.log10(distance))
         # wmediumd keeps one value per pair: the one for the power of the later station
-        later = np.tril((power + gain)[:, None] + gain - loss - survey["noise"] >= LEAST)
-        found = (later | later.T).astype(float)
-    found[cells[:, None] != cells] = 0.0
-    np.fill_diagonal(found, 0.0)
-    return found
+        later = np.tril((power + gain)[:, None] + gain - loss - survey["noise"] >= MIN_SNR)
+        probability = (later | later.T).astype(float)
+    probability[cells[:, None] != cells] = 0.0
+    np.fill_diagonal(probability, 0.0)
+    return probability
 
 
 class Links:
-    """Records radio_up and radio_down like emulation.neighborhood.Neighborhood, but from surveys."""
+    """Records radio_up and radio_down like the simulator's `Neighborhood`, but from surveys."""
 
     def __init__(
         self, names: Sequence[str], now: Callable[[], float], record: Callable[..., None], down: Iterable[int] = ()
@@ -58,7 +58,7 @@ class Links:
         self._silence = np.ones(shape)  # the probability of losing all broadcasts since the last that arrived
 
     def follow(self, survey: Mapping[str, Any]) -> None:
-        """The network is now as this `driver.survey` describes it."""
+        """Update the links from a `driver.survey`."""
         self.unknown = self.unknown or survey.get("unknown")
         self._last[self._delivery > 0] = self._now()
         self._delivery = np.zeros_like(self._delivery) if self.unknown else delivery(survey)
@@ -73,18 +73,18 @@ class Links:
         self._refresh()
 
     def sent(self, sender: int) -> None:
-        """A host has sent a broadcast."""
-        for receiver in np.flatnonzero(self._silence[sender] < UNLIKELY).tolist():
-            self._contradicted(receiver, "did not hear", sender)
-        self._silence[sender] *= 1.0 - np.minimum(self._delivery[sender], BEST) * self._recorded[sender]
+        """Account for a broadcast by `sender`."""
+        for receiver in np.flatnonzero(self._silence[sender] < SIGNIFICANCE).tolist():
+            self._invalidate(receiver, "did not hear", sender)
+        self._silence[sender] *= 1.0 - np.minimum(self._delivery[sender], MAX_DELIVERY) * self._recorded[sender]
 
     def heard(self, sender: int, receiver: int) -> None:
-        """A host has received another's frame."""
+        """Account for a received frame."""
         self._silence[sender, receiver] = 1.0
         if not self._delivery[sender, receiver] and self._now() - self._last[sender, receiver] > LINGER:
-            self._contradicted(receiver, "heard", sender)
+            self._invalidate(receiver, "heard", sender)
 
-    def _contradicted(self, receiver: int, verb: str, sender: int) -> None:
+    def _invalidate(self, receiver: int, verb: str, sender: int) -> None:
         self.unknown = self.unknown or (
             f"host {self._names[receiver]} {verb} host {self._names[sender]} at {self._now():.1f} s, which "
             "contradicts Mininet-WiFi's settings"

@@ -30,7 +30,7 @@ FLOOR = -91  # dBm: wmediumd reports the signal-to-noise ratio plus this, whatev
 
 
 def path_loss(scenario: Scenario) -> PathLoss | None:
-    """The signals that wmediumd should report; None if the user controls its model or the stations."""
+    """Return wmediumd's path loss model, or None if the user controls the model or the stations."""
     if scenario.mininet or not isinstance(scenario.radio, UnitDiskRadio):
         return None
     exponent, noise = wmediumd.path_loss(scenario.radio.range)
@@ -47,8 +47,8 @@ def add(interface: str) -> None:
 class Monitors:
     """Writes captures/N.air.pcap for each station, unless the scenario disables captures."""
 
-    def __init__(self, plan: Plan, spaces: list[int]) -> None:
-        """`spaces`: each host's network namespace. Registers the descriptors in `hosts` with `plan.poll`."""
+    def __init__(self, plan: Plan, namespaces: list[int]) -> None:
+        """`namespaces`: each host's network namespace. Registers the descriptors in `hosts` with `plan.poll`."""
         self.hosts: dict[int, int] = {}  # by descriptor
         self.files: dict[int, AppendOnlyFile] = {}  # by host
         self.missing: list[int] = []  # hosts without a monitor
@@ -58,8 +58,8 @@ class Monitors:
         if not plan.scenario.run.capture:
             return
         home = os.open("/proc/self/ns/net", os.O_RDONLY)
-        for host, space in enumerate(spaces):
-            kernel.setns(space, kernel.CLONE_NEWNET)
+        for host, namespace in enumerate(namespaces):
+            kernel.setns(namespace, kernel.CLONE_NEWNET)
             self._open(plan, host)
         kernel.setns(home, kernel.CLONE_NEWNET)
         os.close(home)
@@ -68,16 +68,16 @@ class Monitors:
 
     def _open(self, plan: Plan, host: int) -> None:
         try:
-            opened, _ = open_ring(INTERFACE, BLOCKS)
+            sock, _ = open_ring(INTERFACE, BLOCKS)
         except SnifferError:
             self.missing.append(host)
             return
-        self.hosts[opened.fileno()] = host
-        self._rings[host] = Ring(opened, BLOCKS)
+        self.hosts[sock.fileno()] = host
+        self._rings[host] = Ring(sock, BLOCKS)
         self.files[host] = AppendOnlyFile(
             plan.path / "captures" / f"{host}{AIR}", file_header(RADIOTAP), plan.scenario.run.capture_most
         )
-        plan.poll.register(opened, select.EPOLLIN)
+        plan.poll.register(sock, select.EPOLLIN)
 
     @property
     def dropped(self) -> int:
@@ -89,7 +89,7 @@ class Monitors:
         self._epoch = epoch
 
     def discard(self) -> None:
-        """Forget what was dropped before the run."""
+        """Reset the drop counts at the start of the run."""
         for descriptor, host in self.hosts.items():
             self.read(descriptor)
             self._rings[host].dropped = 0
@@ -103,12 +103,12 @@ class Monitors:
             self._off[host] = time.time(), math.inf
 
     def read(self, descriptor: int) -> None:
-        """Take the frames that wait at one of the descriptors in `hosts`. Raises DiskFull."""
+        """Capture the pending frames of a descriptor in `hosts`. Raises DiskFull."""
         host = self.hosts[descriptor]
         ring, (since, until) = self._rings[host], self._off.get(host, (0.0, 0.0))
         ring.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)  # or an interface that went down stays readable
-        for head, data in ring.records():
-            seconds, nanoseconds = struct.unpack_from("<II", head)
+        for header, data in ring.records():
+            seconds, nanoseconds = struct.unpack_from("<II", header)
             at = seconds + nanoseconds * 1e-9
             if at >= self._epoch and not since <= at < until and not radiotap.is_beacon_copy(data):
-                self.files[host].append(head + data)
+                self.files[host].append(header + data)

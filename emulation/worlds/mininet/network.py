@@ -1,8 +1,7 @@
-"""Has Mininet-WiFi make the stations of a run, in namespaces that end with the run.
+"""Starting Mininet-WiFi and receiving its stations.
 
-Its process is a child of the supervisor, in a network namespace of its own, where the radios are made, and with mounts
-of its own: its /proc is the run's, its /run is empty. So neither radios nor programs of the machine are touched,
-wmediumd serves this run alone, and the kernel takes everything away with the supervisor, whatever that dies of.
+Mininet-WiFi runs as a child of the supervisor, in its own network and mount namespaces. It therefore cannot disturb the
+machine's radios or processes, and the kernel removes the whole network when the supervisor ends.
 """
 
 from __future__ import annotations
@@ -19,14 +18,14 @@ from roamcast.emulation.realtime.plan import Interface, Plan
 from roamcast.emulation.realtime.processes import Failed, Refused, fork
 from roamcast.emulation.worlds.hwsim import radio
 from roamcast.emulation.worlds.mininet import driver, installation, prompt, real_devices
-from roamcast.emulation.worlds.mininet.wmediumd import Moves, broadcast_rate, path_loss
+from roamcast.emulation.worlds.mininet.wmediumd import PositionUpdates, broadcast_rate, path_loss
 from roamcast.topologies.schema.radio import UnitDiskRadio
 
 LOCK = Path("/run/lock/roamcast-mininet")
 DRIVER = Path(__file__).with_name("driver.py")
-CELL = "02:72:6f:61:6d:63"
-BEACONS = 1000  # units of 1.024 ms: in ad hoc mode each radio of hwsim sends all of its own
-PATIENCE, EACH = 60.0, 10.0  # s for the stations to be made: for all, and for each besides
+BSSID = "02:72:6f:61:6d:63"
+BEACONS = 1000  # interval in units of 1.024 ms; long, because hwsim radios never suppress their beacons
+BUILD_TIMEOUT, BUILD_TIMEOUT_PER_HOST = 60.0, 10.0  # s
 MOUNTS = (("proc", "/proc"), ("sysfs", "/sys"), ("debugfs", "/sys/kernel/debug"), ("tmpfs", "/run"))
 
 
@@ -40,40 +39,41 @@ def missing() -> list[str]:
 
 
 def begin(plan: Plan) -> None:
-    """Have the stations made: `plan.stations` are their namespaces, `plan.network` is the way to Mininet-WiFi. Raises
-    Failed."""
-    _alone()
+    """Create the stations, and set `plan.stations` and `plan.network`. Raises Failed."""
+    _acquire_lock()
     custom = plan.scenario.mininet
     if custom and custom.attached:
-        plan.network = _script(custom.attached)
+        plan.network = _connect_script(custom.attached)
     else:
         interpreter, _ = installation.find_python(plan.cwd)
-        _, plan.network = fork(lambda channel: _become(interpreter, plan.cwd, channel, bool(custom and custom.cli)))
-        plan.network.send(_order(plan))
-    patience = PATIENCE + EACH * plan.hosts
+        _, plan.network = fork(
+            lambda channel: _exec_driver(interpreter, plan.cwd, channel, bool(custom and custom.cli))
+        )
+        plan.network.send(_build_request(plan))
+    timeout = BUILD_TIMEOUT + BUILD_TIMEOUT_PER_HOST * plan.hosts
     for host in range(plan.hosts):
-        answer = plan.network.receive(patience)
-        if answer and answer.get("refused"):
-            raise Refused(answer["failed"])
-        if not answer or "station" not in answer:
+        reply = plan.network.receive(timeout)
+        if reply and reply.get("refused"):
+            raise Refused(reply["failed"])
+        if not reply or "station" not in reply:
             raise Failed(
-                (answer or {}).get("failed")
+                (reply or {}).get("failed")
                 or (
-                    f"Mininet-WiFi did not create the stations in {patience:g} s; see hosts.log"
-                    if answer == {}
+                    f"Mininet-WiFi did not create the stations in {timeout:g} s; see hosts.log"
+                    if reply == {}
                     else "Mininet-WiFi's process ended; see hosts.log"
                 )
             )
         plan.stations += plan.network.descriptors
-        plan.notes = answer.get("notes", [])
+        plan.notes = reply.get("notes", [])
         if custom and custom.script:
-            plan.interfaces[host] = Interface(**answer["interface"])
+            plan.interfaces[host] = Interface(**reply["interface"])
     for host, interface in plan.ports.items():
         real_devices.move(host, interface, plan.stations[host])
 
 
-def _script(name: str) -> Channel:
-    """The connection to the script that called `attach`. Raises Refused."""
+def _connect_script(name: str) -> Channel:
+    """Connect to the script that called `attach`. Raises Refused."""
     end = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     try:
         end.connect(os.environ[driver.SOCKET])
@@ -85,12 +85,12 @@ def _script(name: str) -> Channel:
     return Channel(end)
 
 
-def _alone() -> None:
-    """Hold the machine's one place for Mininet-WiFi until this process ends. Raises Failed."""
+def _acquire_lock() -> None:
+    """Hold the machine-wide Mininet-WiFi lock until this process ends. Raises Refused."""
     LOCK.parent.mkdir(parents=True, exist_ok=True)
-    held = os.open(LOCK, os.O_CREAT | os.O_RDWR | os.O_CLOEXEC, 0o600)
+    lock = os.open(LOCK, os.O_CREAT | os.O_RDWR | os.O_CLOEXEC, 0o600)
     try:
-        fcntl.flock(held, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
         raise Refused(
             "another run in world mininet is active here, and Mininet-WiFi serves one at a time: wait "
@@ -98,14 +98,14 @@ def _alone() -> None:
         ) from None
 
 
-def _order(plan: Plan) -> dict[str, object]:
-    """What the driver is told first."""
+def _build_request(plan: Plan) -> dict[str, object]:
+    """Return the driver's first message, which describes the network."""
     scenario = plan.scenario.radio
-    assert isinstance(scenario, UnitDiskRadio)  # as topologies.check has seen to
+    assert isinstance(scenario, UnitDiskRadio)  # ensured by the scenario's validation
     exponent, noise = path_loss(scenario.range)
     stations = [
-        [addresses.mac(host).hex(":"), f"{addresses.ipv4(host)}/{addresses.IPV4_PREFIX}", place]
-        for host, *place in Moves(plan.movement).moved(0.0)
+        [addresses.mac(host).hex(":"), f"{addresses.ipv4(host)}/{addresses.IPV4_PREFIX}", position]
+        for host, *position in PositionUpdates(plan.movement).moved(0.0)
     ]
     return {
         "stations": stations,
@@ -115,14 +115,14 @@ def _order(plan: Plan) -> dict[str, object]:
         "exponent": exponent,
         "noise": noise,
         "ssid": "roamcast",
-        "cell": CELL,
+        "cell": BSSID,
         "beacons": BEACONS,
         "rate": broadcast_rate(scenario.base_rate),
     }
 
 
-def _become(interpreter: str, cwd: Path, channel: Channel, cli: bool) -> None:
-    """Be Mininet-WiFi's process, in namespaces of its own. Raises kernel.Unsupported and OSError."""
+def _exec_driver(interpreter: str, cwd: Path, channel: Channel, cli: bool) -> None:
+    """Replace this process with the driver, in new namespaces. Raises kernel.Unsupported and OSError."""
     descriptors = [channel.fileno()]
     if cli:
         listener = socket.socket(socket.AF_UNIX)
@@ -133,8 +133,8 @@ def _become(interpreter: str, cwd: Path, channel: Channel, cli: bool) -> None:
     kernel.make_network()
     kernel.make_mounts()
     hidden = {folder: os.open(folder, os.O_PATH) for folder in programs.search_folders_under(cwd, "/run")}
-    for kind, at in MOUNTS:
-        kernel.mount(kind, at, kind)
+    for kind, target in MOUNTS:
+        kernel.mount(kind, target, kind)
     for folder, descriptor in hidden.items():
         folder.mkdir(parents=True, exist_ok=True)
         kernel.mount(f"/proc/self/fd/{descriptor}", str(folder), "none", kernel.MS_BIND | kernel.MS_REC)

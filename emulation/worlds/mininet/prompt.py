@@ -21,18 +21,18 @@ def relay(connection: socket.socket, terminal: int) -> None:
 
     Piped input is passed on one line per prompt, or a running command would consume the lines after it.
     """
-    typed, shown = os.isatty(0), b""
+    interactive, tail = os.isatty(0), b""
     with open(0, "rb", buffering=0, closefd=False) as source, open(1, "wb", closefd=False) as screen:
         while True:
-            wanted = [0] if typed or shown == PROMPT else []
-            ready = select.select([terminal, connection.fileno(), *wanted], [], [])[0]
+            inputs = [0] if interactive or tail == PROMPT else []
+            ready = select.select([terminal, connection.fileno(), *inputs], [], [])[0]
             if 0 in ready:
-                keys = source.read(1024) if typed else (source.readline(4000) or b"exit").rstrip(b"\n") + b"\n"
+                keys = source.read(1024) if interactive else (source.readline(4000) or b"exit").rstrip(b"\n") + b"\n"
                 os.write(terminal, keys or END_OF_INPUT)
-                shown = b""
+                tail = b""
             if terminal in ready:
                 output = os.read(terminal, 4096)
-                shown = (shown + output)[-len(PROMPT) :]
+                tail = (tail + output)[-len(PROMPT) :]
                 screen.write(output)
                 screen.flush()
             elif connection.fileno() in ready:

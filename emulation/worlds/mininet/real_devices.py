@@ -1,8 +1,7 @@
-"""A real device in a station's place: an interface of this machine moves into the station's namespace.
+"""Moving a real device's interface into a station's namespace.
 
-The kernel moves wired interfaces by rtnetlink and radios, with all of their interfaces, by nl80211. A radio leaves its
-network when it moves. When the namespace ends the kernel gives back what is hardware; a virtual interface would end
-with it.
+Wired interfaces move through rtnetlink, and radios through nl80211. A radio leaves its network when it moves. When the
+namespace ends, the kernel returns physical interfaces but destroys virtual ones.
 """
 
 from __future__ import annotations
@@ -19,13 +18,13 @@ IFLA_NET_NS_FD = 28
 NL80211, SET_WIPHY_NETNS, WIPHY, NETNS_FD = "nl80211", 49, 1, 219
 
 
-def move(host: int, interface: str, space: int) -> None:
-    """Into the namespace behind a descriptor. Raises Failed."""
-    target = struct.pack("=I", space)
+def move(host: int, interface: str, namespace: int) -> None:
+    """Move an interface into the namespace with this descriptor. Raises Failed."""
+    target = struct.pack("=I", namespace)
     try:
         if (phy := Path("/sys/class/net", interface, "phy80211", "index")).exists():
             with genetlink.open_socket() as control:
-                genetlink.ask(
+                genetlink.request(
                     control,
                     genetlink.family(control, NL80211),
                     SET_WIPHY_NETNS,
@@ -40,8 +39,8 @@ def move(host: int, interface: str, space: int) -> None:
         ) from None
 
 
-def back(interface: str, home: int) -> None:
-    """From this namespace into the one behind a descriptor, if it is there and no radio, which comes back by itself."""
+def move_back(interface: str, home: int) -> None:
+    """Return an interface to the namespace `home`, if possible. Radios return when their namespace ends."""
     try:
         netlink.change(socket.if_nametoindex(interface), attribute(IFLA_NET_NS_FD, struct.pack("=I", home)))
     except OSError:
@@ -49,5 +48,5 @@ def back(interface: str, home: int) -> None:
 
 
 def switch_on(interface: str) -> None:
-    """The interface in this namespace. Raises OSError."""
+    """Bring up an interface in this namespace. Raises OSError."""
     netlink.change(socket.if_nametoindex(interface), up=True)

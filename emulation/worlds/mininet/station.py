@@ -1,4 +1,4 @@
-"""A host of the world mininet: the process that enters a station's namespace, once its radio has joined the network."""
+"""Preparing a Mininet-WiFi station to act as a host."""
 
 from __future__ import annotations
 
@@ -8,22 +8,22 @@ from roamcast.emulation import addresses
 from roamcast.emulation.capture.sniffer import open_ring
 from roamcast.emulation.linux import kernel, netlink
 from roamcast.emulation.realtime.plan import Plan
-from roamcast.emulation.worlds.hwsim.radio import PATIENCE, NotJoined, await_carrier
+from roamcast.emulation.worlds.hwsim.radio import JOIN_TIMEOUT, NotJoined, await_carrier
 from roamcast.emulation.worlds.mininet import monitors, real_devices
 
-BLOCKS = 8  # of 256 KiB, which a host's frames wait in
-RETIRE, PORT_RETIRE = 50, 2  # ms that a frame waits there at most; where it has to go on to a device
+BLOCKS = 8  # of 256 KiB each, in the capture ring
+RETIRE, PORT_RETIRE = 50, 2  # the ring's block timeout in ms; shorter when forwarding to a real device
 
 
 def make(plan: Plan, host: int) -> int:
-    """Enter the station and give it its addresses; a ring that is filled with its frames from now on.
+    """Enter the station, assign its addresses, and return the descriptor of a capture ring for its frames.
 
     Raises NotJoined, SnifferError and OSError.
     """
     kernel.setns(plan.stations[host], kernel.CLONE_NEWNET)
     interface = plan.interface(host).name
     try:
-        await_carrier(interface, PATIENCE)
+        await_carrier(interface, JOIN_TIMEOUT)
     except NotJoined:
         if host not in plan.interfaces:  # a user's station may reach its access point later
             raise
@@ -33,14 +33,13 @@ def make(plan: Plan, host: int) -> int:
         address(plan, host)
     if plan.scenario.run.capture:
         monitors.add(interface)
-    opened, _ = open_ring(interface, BLOCKS, PORT_RETIRE if host in plan.ports else RETIRE)
-    opened.setblocking(False)
-    return opened.detach()
+    sock, _ = open_ring(interface, BLOCKS, PORT_RETIRE if host in plan.ports else RETIRE)
+    sock.setblocking(False)
+    return sock.detach()
 
 
 def address(plan: Plan, host: int) -> None:
-    """The addresses of the interface in this namespace, all but that of Ethernet, which it must have had when it
-    joined."""
+    """Assign the host's IP addresses. The MAC address must not change after the radio has joined."""
     index = socket.if_nametoindex(addresses.INTERFACE)
     neighbors = netlink.permanent_neighbors(plan.hosts, index) if plan.neighbors else b""
     netlink.set_up(host, neighbors, index, ethernet=False)

@@ -1,7 +1,6 @@
-"""Where stations are, for wmediumd, and how its radio is given the scenario's range.
+"""Translating a scenario's positions, range and rate into wmediumd's settings.
 
-Positions are those of the trace at a time of the run, between its waypoints too, whenever they are asked for: nothing
-adds up, so that a run that falls behind is late and does not drift.
+Positions are interpolated from the trace at the time of each update, so a run that falls behind does not drift.
 """
 
 from __future__ import annotations
@@ -15,68 +14,69 @@ from roamcast.emulation.realtime.probe import places
 from roamcast.mobility import Movement
 from roamcast.node.schema.air import DSSS, OFDM
 
-MOVED = 0.01  # m from what was told last; a smaller step is not told
-GRID = 0.1  # m to which Mininet-WiFi rounds the first places
-# wmediumd's log-distance loss in dB at d meters: FIRST + 10 exponent log10(d), whole dB; its file has one decimal of
-# the exponent
-FIRST = 20.0 * math.log10(4.0 * math.pi * 2.412e9 / 299_792_458.0)
+MIN_STEP = 0.01  # m; smaller movements are not sent
+GRID = 0.1  # m; Mininet-WiFi rounds initial positions to this
+# wmediumd's loss at d meters is REFERENCE_LOSS + 10 exponent log10(d), truncated to whole dB.
+# Its configuration file keeps one decimal of the exponent.
+REFERENCE_LOSS = 20.0 * math.log10(4.0 * math.pi * 2.412e9 / 299_792_458.0)
 EXPONENTS = [k / 10 for k in range(20, 51)]
 TX_POWER, GAIN = 14, 5  # dBm, dB at both ends: Mininet-WiFi's defaults
-LEAST = 1  # dB above the noise with which wmediumd delivers
+MIN_SNR = 1  # dB
 RATES = sorted(rate / 1e6 for rate in (*DSSS, *OFDM))  # Mbit/s, of 802.11g
 
 
-class Moves:
-    """The movement of a run, told in steps: what has moved since it was told last."""
+class PositionUpdates:
+    """Turns a movement into incremental position updates."""
 
     def __init__(self, movement: Movement) -> None:
         self._movement = movement
         self.positions = np.full((len(movement), 3), np.inf)
         self._cells: dict[int, tuple[int, ...]] = {}  # host -> where it was put, in GRID
-        self._taken: set[tuple[int, ...]] = set()  # these cells
+        self._occupied: set[tuple[int, ...]] = set()
 
     def moved(self, t: float) -> list[tuple[int, float, float, float]]:
-        """(host, x, y, z) in m at `t` s, of each host that is not where it was told to be."""
+        """Return (host, x, y, z) in meters at `t` seconds, for each host that moved since its last update."""
         now = np.zeros_like(self.positions)
         at = places(self._movement, t)
         now[:, : at.shape[1]] = at
-        far = np.abs(now - self.positions).max(axis=1) > MOVED
-        self.positions[far] = now[far]
-        return [(host, *self._apart(host, now[host]).tolist()) for host in np.flatnonzero(far).tolist()]
+        changed = np.abs(now - self.positions).max(axis=1) > MIN_STEP
+        self.positions[changed] = now[changed]
+        return [(host, *self._free_position(host, now[host]).tolist()) for host in np.flatnonzero(changed).tolist()]
 
-    def _apart(self, host: int, place: np.ndarray) -> np.ndarray:
-        """The place, or a free one beside it: wmediumd takes the logarithm of a distance of 0, and finds no link."""
-        self._taken.discard(self._cells.get(host, ()))
-        steps = (step for most in count(1) for step in product(range(most), repeat=3))
-        for beside in (place + GRID * np.array(step) for step in steps):
-            if (cell := tuple(round(round(axis, 1) / GRID) for axis in beside.tolist())) not in self._taken:
+    def _free_position(self, host: int, position: np.ndarray) -> np.ndarray:
+        """Return this position or a free one nearby, because wmediumd finds no link at distance 0."""
+        self._occupied.discard(self._cells.get(host, ()))
+        steps = (step for size in count(1) for step in product(range(size), repeat=3))
+        for candidate in (position + GRID * np.array(step) for step in steps):
+            if (cell := tuple(round(round(axis, 1) / GRID) for axis in candidate.tolist())) not in self._occupied:
                 self._cells[host] = cell
-                self._taken.add(cell)
-                return np.asarray(beside)
+                self._occupied.add(cell)
+                return np.asarray(candidate)
         raise AssertionError("the steps have no end")
 
 
 def path_loss(reach: float) -> tuple[float, int]:
-    """(exponent, noise in dBm) with which wmediumd delivers up to `reach` m and not beyond, as nearly as it can."""
-    found = []
+    """Return the (exponent, noise in dBm) for which wmediumd's range is closest to `reach` meters."""
+    candidates = []
     for exponent in EXPONENTS:
         for last in (math.floor(loss(exponent, reach)), math.ceil(loss(exponent, reach))):
-            noise = TX_POWER + 2 * GAIN - LEAST - (last - 1)  # whole dB: a loss below `last` counts as last - 1
-            found.append((abs(edge(exponent, noise) - reach), -exponent, noise))
-    _, exponent, noise = min(found)
+            noise = TX_POWER + 2 * GAIN - MIN_SNR - (last - 1)  # whole dB: a loss below `last` counts as last - 1
+            candidates.append((abs(edge(exponent, noise) - reach), -exponent, noise))
+    _, exponent, noise = min(candidates)
     return -exponent, noise
 
 
 def loss(exponent: float, distance: float) -> float:
-    return FIRST + 10.0 * exponent * math.log10(distance)
+    """Return the path loss in dB at `distance` meters."""
+    return REFERENCE_LOSS + 10.0 * exponent * math.log10(distance)
 
 
 def edge(exponent: float, noise: int) -> float:
-    """The distance, in m, at which wmediumd ceases to deliver."""
-    last = TX_POWER + 2 * GAIN - LEAST - noise + 1
-    return math.pow(10.0, (last - FIRST) / (10.0 * exponent))
+    """Return the distance in meters at which wmediumd stops delivering."""
+    last = TX_POWER + 2 * GAIN - MIN_SNR - noise + 1
+    return math.pow(10.0, (last - REFERENCE_LOSS) / (10.0 * exponent))
 
 
 def broadcast_rate(rate: float) -> float:
-    """Mbit/s: the fastest of 802.11g that is no faster than `rate` bit/s, else the slowest."""
+    """Return the fastest 802.11g rate up to `rate` bit/s, or else the slowest, in Mbit/s."""
     return max((known for known in RATES if known * 1e6 <= rate), default=RATES[0])

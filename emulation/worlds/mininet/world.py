@@ -1,20 +1,20 @@
-"""The world itself: hosts are Mininet-WiFi's stations, and wmediumd carries their frames."""
+"""The world mininet: hosts are Mininet-WiFi's stations, and wmediumd carries their frames."""
 
 from __future__ import annotations
 
 from roamcast.emulation.realtime.launcher import RealTimeWorld
-from roamcast.emulation.realtime.plan import Fabric
+from roamcast.emulation.realtime.plan import Backend
 from roamcast.emulation.worlds.mininet import monitors, network, station
-from roamcast.emulation.worlds.mininet.carrier import Watcher
+from roamcast.emulation.worlds.mininet.carrier import WmediumdCarrier
 
-FABRIC = Fabric(
+BACKEND = Backend(
     network.missing,
     station.make,
-    Watcher,
+    WmediumdCarrier,
     network.begin,
-    inside=True,
-    switches=True,
+    moves_ports=True,
+    switches_interfaces=True,
     edge=0.03,
     path_loss=monitors.path_loss,
 )
-WORLD = RealTimeWorld(FABRIC)
+WORLD = RealTimeWorld(BACKEND)

@@ -1,4 +1,4 @@
-"""The world itself: a host's device is a TAP, whose other end the medium reads and writes."""
+"""The world netns: each host has a TAP device, which the medium reads and writes."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import os
 from roamcast.emulation import addresses
 from roamcast.emulation.linux import kernel, netlink
 from roamcast.emulation.realtime.launcher import RealTimeWorld
-from roamcast.emulation.realtime.plan import Fabric, Plan
+from roamcast.emulation.realtime.plan import Backend, Plan
 from roamcast.emulation.worlds.netns.taps import carrier
 
 
@@ -21,8 +21,7 @@ def missing() -> list[str]:
 
 
 def make(plan: Plan, host: int) -> int:
-    """A namespace for this process and the TAP of a host in it; its descriptor. Raises kernel.Unsupported and
-    OSError."""
+    """Enter a new namespace and return the descriptor of the host's TAP. Raises kernel.Unsupported and OSError."""
     kernel.make_network()
     tap = _open()
     netlink.set_up(host, plan.neighbors)
@@ -33,5 +32,5 @@ def _open() -> int:
     return kernel.open_tap(addresses.INTERFACE, addresses.INDEX)
 
 
-FABRIC = Fabric(missing, make, carrier, compares=True)
-WORLD = RealTimeWorld(FABRIC)
+BACKEND = Backend(missing, make, carrier, counts_datagrams=True)
+WORLD = RealTimeWorld(BACKEND)

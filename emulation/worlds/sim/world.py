@@ -167,7 +167,7 @@ class SimRun:
             scenario, self._movement, directory, self._clock, self._progress, make_broker, captures
         )
 
-    def told(self) -> dict[str, object]:
+    def manifest_entries(self) -> dict[str, object]:
         """Return the manifest's entries for simulation speed and workload counts."""
         seconds, simulated = time.perf_counter() - self._start, self._simulated
         fidelity = {

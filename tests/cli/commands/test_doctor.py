@@ -27,7 +27,12 @@ def bare_machine(tmp_path, monkeypatch):
     monkeypatch.setattr("sys.executable", str(tmp_path / "python/bin/python3"))
     monkeypatch.setattr(programs, "SYSTEM_PATH", ())
     monkeypatch.setattr("roamcast.analysis.machine.check", lambda: None)
-    for name, value in {"PATH": "bin", "PYTHONPATH": "lib", "XDG_CACHE_HOME": str(tmp_path), cache.CHOICE: ""}.items():
+    for name, value in {
+        "PATH": "bin",
+        "PYTHONPATH": "lib",
+        "XDG_CACHE_HOME": str(tmp_path),
+        cache.KIND_VARIABLE: "",
+    }.items():
         monkeypatch.setenv(name, value)
 
 

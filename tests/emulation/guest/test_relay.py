@@ -17,7 +17,7 @@ def test_the_relay_carries_more_than_its_window_and_answers_after_a_half_close(t
     threads = [threading.Thread(target=lambda: (client.sendall(CONTENT), client.shutdown(socket.SHUT_WR)))]
     for end, names in ((near, "ab"), (far, "ba")):
         boxes = [Mailbox(tmp_path, name) for name in names]
-        threads.append(threading.Thread(target=relay.carry, args=(end, *boxes, threading.Event())))
+        threads.append(threading.Thread(target=relay.forward, args=(end, *boxes, threading.Event())))
     for thread in threads:
         thread.start()
     with server, server.makefile("rb") as request:

@@ -35,7 +35,7 @@ def empty_cache(tmp_path, monkeypatch):
     monkeypatch.setattr(installation, "missing", list)
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     monkeypatch.setenv("no_proxy", "127.0.0.1")
-    monkeypatch.delenv(cache.CHOICE, raising=False)
+    monkeypatch.delenv(cache.KIND_VARIABLE, raising=False)
     monkeypatch.chdir(tmp_path)
     Path("s.toml").write_text(PAIR)
 
@@ -52,16 +52,16 @@ def refused(capsys):
 @x86
 def test_a_build_without_a_compiler_suggests_qemu(refused, monkeypatch):
     monkeypatch.setattr(cache.programs, "which", lambda program: None)
-    said = refused("guest", "build")
-    assert "apt install gcc make" in said and "--qemu" in said and not cache.root().exists()
+    output = refused("guest", "build")
+    assert "apt install gcc make" in output and "--qemu" in output and not cache.root().exists()
 
 
 @x86
 @pytest.mark.parametrize(("space", "sign"), [(10**18, "free some space"), (0, "check the network")])
-def test_a_build_without_space_or_network_leaves_nothing(refused, monkeypatch, space, sign):
+def test_a_build_without_space_or_network_leaves_nothing(refused, monkeypatch, space, fragment):
     monkeypatch.setattr(uml, "TOOLS", {})
     monkeypatch.setattr(uml, "DISK_SPACE", space)
-    assert sign in refused("guest", "build") and not any(cache.root().glob("*"))
+    assert fragment in refused("guest", "build") and not any(cache.root().glob("*"))
 
 
 @x86
@@ -88,8 +88,8 @@ def test_a_failed_build_names_its_error_and_the_next_one_continues(refused, monk
     ("words", "sign"),
     [((), "with world sim"), (("--seeds", "1-2"), "with --seeds"), (("--world", "netns"), "`roamcast guest build`")],
 )
-def test_virtual_time_is_refused_where_it_cannot_work(refused, words, sign):
-    assert sign in refused("run", "s.toml", "--virtual-time", "--no-analysis", *words) and not Path("runs").exists()
+def test_virtual_time_is_refused_where_it_cannot_work(refused, words, fragment):
+    assert fragment in refused("run", "s.toml", "--virtual-time", "--no-analysis", *words) and not Path("runs").exists()
 
 
 @x86
@@ -105,11 +105,16 @@ def test_a_cache_that_make_cannot_use_is_refused_before_the_download(refused, mo
 @pytest.mark.parametrize(
     ("kernel", "sign"), [("/bin/false", "(exit code 1)"), ("/dev/null", "Permission denied"), ("gone", "No such file")]
 )
-def test_a_damaged_guest_is_named_and_leaves_nothing(refused, words, kernel, sign):
+def test_a_damaged_guest_is_named_and_leaves_nothing(refused, words, kernel, fragment):
     cache.folder(uml).mkdir(parents=True)
     (cache.folder(uml) / "linux").symlink_to(kernel)
-    said = refused(*words)
-    assert sign in said and f"{cache.folder(uml)} is damaged" in said and "--qemu" in said and not Path("run").exists()
+    output = refused(*words)
+    assert (
+        fragment in output
+        and f"{cache.folder(uml)} is damaged" in output
+        and "--qemu" in output
+        and not Path("run").exists()
+    )
 
 
 @pytest.mark.parametrize("words", [RUN, COMMAND])
@@ -134,12 +139,12 @@ def test_a_file_that_the_guest_cannot_see_is_refused(refused):
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can act as two users")
 def test_exec_tells_another_users_guest_nothing():
     os.mkdir("control")
-    with socket.socket(socket.AF_UNIX) as door:
-        door.bind(session.DOOR)
+    with socket.socket(socket.AF_UNIX) as listener:
+        listener.bind(session.SOCKET)
         listen = "import os, socket; os.setuid(65534); socket.socket(fileno=0).listen()"
-        subprocess.run([sys.executable, "-S", "-c", listen], stdin=door, check=True)
+        subprocess.run([sys.executable, "-S", "-c", listen], stdin=listener, check=True)
         end = session.connect(Path())
-        with door.accept()[0] as stranger:
+        with listener.accept()[0] as stranger:
             stranger.shutdown(socket.SHUT_WR)
             with pytest.raises(NotLive, match="belongs to user 65534"):
                 session.attach(end, ["true"], {})

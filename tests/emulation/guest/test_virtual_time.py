@@ -20,7 +20,7 @@ from roamcast.analysis.local import Local
 from roamcast.cli.main import main
 from roamcast.emulation.guest import GuestError, cache, machine
 from roamcast.emulation.guest.relay import Mailbox
-from tests.support.guest import CLI, NOBODY, PATIENCE, environment, ordinary_user, require_mininet, roamcast
+from tests.support.guest import CLI, NOBODY, TIMEOUT, environment, ordinary_user, require_mininet, roamcast
 
 SCENARIO = """
 [run]
@@ -60,7 +60,7 @@ def recorded(folder: Path, world: str, *words: str, **options) -> dict[str, byte
 
 
 def until(condition) -> None:
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + TIMEOUT
     while not condition():
         assert time.monotonic() < deadline
         time.sleep(0.1)
@@ -89,8 +89,10 @@ def signal_watchers(caller: subprocess.Popen, number: int) -> None:
 def live(folder: Path, world: str):
     """The process of a long run that has begun, and its kernel's pid. Afterwards, checks that the guest is gone."""
     (folder / "s.toml").write_text(PAIR)
-    with (folder / "said").open("w") as said:
-        caller = subprocess.Popen([*CLI, *RUN, "--world", world, "--watch"], cwd=folder, env=environment(), stderr=said)
+    with (folder / "said").open("w") as output:
+        caller = subprocess.Popen(
+            [*CLI, *RUN, "--world", world, "--watch"], cwd=folder, env=environment(), stderr=output
+        )
     try:
         until(lambda: "neighbors" in (folder / "said").read_text() or caller.poll() is not None)
         assert caller.poll() is None, (folder / "said").read_text()
@@ -147,14 +149,14 @@ def test_exec_pub_sub_and_ctrl_c_reach_a_live_run_and_a_stall_does_not(tmp_path)
             os.kill(kernel, number)
             time.sleep(pause)
         caller.send_signal(signal.SIGINT)
-        assert caller.wait(PATIENCE) == 130
+        assert caller.wait(TIMEOUT) == 130
     assert manifest(tmp_path)["outcome"] == "interrupted" and manifest(tmp_path)["fidelity"]["valid"]
     assert not (tmp_path / "run/control").exists()
     assert roamcast(tmp_path, "exec", "run", 1, "--", "true").returncode == 2
 
 
 @pytest.mark.wifi
-def test_killing_the_caller_ends_the_guest_even_if_its_watchers_are_told_to_stop(tmp_path):
+def test_killing_the_caller_ends_the_guest_even_if_its_watchers_are_reported_to_stop(tmp_path):
     with live(tmp_path, "netns") as (caller, _):
         signal_watchers(caller, signal.SIGTERM)
         caller.kill()
@@ -163,7 +165,7 @@ def test_killing_the_caller_ends_the_guest_even_if_its_watchers_are_told_to_stop
 
 
 @pytest.mark.wifi
-def test_a_guest_without_its_watchers_is_still_told_to_end(tmp_path):
+def test_a_guest_without_its_watchers_is_still_reported_to_end(tmp_path):
     with live(tmp_path, "netns") as (caller, kernel):
         scratch = Path(f"/proc/{kernel}/cwd").readlink()
         signal_watchers(caller, signal.SIGKILL)
@@ -180,7 +182,7 @@ def test_a_guest_without_its_watchers_is_still_told_to_end(tmp_path):
 def test_killing_the_guest_fails_the_run_and_keeps_its_records(tmp_path):
     with live(tmp_path, "netns") as (caller, kernel):
         os.killpg(kernel, signal.SIGKILL)
-        assert caller.wait(PATIENCE) == 1
+        assert caller.wait(TIMEOUT) == 1
     assert "the guest stopped unexpectedly (signal 9)" in manifest(tmp_path)["reason"]
     assert manifest(tmp_path)["fidelity"]["valid"] is False and (tmp_path / "run/nodes/0.jsonl").stat().st_size
 
@@ -214,7 +216,7 @@ def test_ctrl_c_goes_to_the_command(tmp_path, terminal):
             os.write(ours, b"\x03")
         else:
             guest.send_signal(signal.SIGINT)
-        assert guest.wait(PATIENCE) == (40 if terminal else 41)
+        assert guest.wait(TIMEOUT) == (40 if terminal else 41)
     finally:
         guest.kill()
         os.close(ours)
@@ -223,20 +225,20 @@ def test_ctrl_c_goes_to_the_command(tmp_path, terminal):
 
 @pytest.mark.wifi
 def test_the_output_of_a_job_that_crashes_is_kept():
-    with machine.created(cache.find()) as guest:
+    with machine.create(cache.find()) as guest:
         guest.boot([], [CLI[0], "-S", "-c", "print('before'); 1 / 0"], machine.MEMORY, 0)
-        until(lambda: guest.attend() or any(Mailbox(guest.scratch, "exit").received()))
-        assert "before" in guest.output() and guest.last_words(1) == "ZeroDivisionError: division by zero"
+        until(lambda: guest.poll() or any(Mailbox(guest.scratch, "exit").received()))
+        assert "before" in guest.output() and guest.error_summary(1) == "ZeroDivisionError: division by zero"
 
 
 @pytest.mark.wifi
 def test_a_program_that_never_waits_ends_the_guest(monkeypatch):
-    with machine.created(cache.find()) as guest:
+    with machine.create(cache.find()) as guest:
         guest.boot([], ["/bin/sh", "-c", "echo spinning; while :; do :; done"], machine.MEMORY, 0)
-        until(lambda: guest.attend() or "spinning" in guest.output())
-        monkeypatch.setattr(machine, "STUCK", 1.0)
+        until(lambda: guest.poll() or "spinning" in guest.output())
+        monkeypatch.setattr(machine, "STALL_TIMEOUT", 1.0)
         with pytest.raises(GuestError, match="clock stood still for 1 s"):
-            until(guest.attend)
+            until(guest.poll)
 
 
 @pytest.mark.wifi

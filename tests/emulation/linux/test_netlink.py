@@ -9,7 +9,7 @@ from roamcast.emulation.linux import netlink
 
 def test_messages_for_the_kernel_are_cut_between_messages():
     whole = netlink.permanent_neighbors(500)
-    pieces = list(netlink._pieces(whole))
+    pieces = list(netlink._batches(whole))
     assert len(pieces) > 1 and sum(map(len, pieces)) == len(whole)
     for piece in pieces:
         at, flags = 0, 0

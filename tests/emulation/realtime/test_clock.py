@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import time
 
-from roamcast.emulation.realtime.clock import RealTime
+from roamcast.emulation.realtime.clock import RealTimeScheduler
 
 
-def test_actions_run_in_order_at_their_own_times_and_lateness_is_told():
+def test_actions_run_in_order_at_their_own_times_and_lateness_is_reported():
     late, ran = [], []
-    scheduler = RealTime(late.append)
+    scheduler = RealTimeScheduler(late.append)
     for at in (0.02, 0.01, 0.03, 0.01):
         scheduler.call_at(at, lambda at=at: ran.append((at, scheduler.now())))
     scheduler.call_at(0.02, lambda: scheduler.call_at(0.025, lambda: ran.append((0.025, scheduler.now()))))
@@ -22,7 +22,7 @@ def test_actions_run_in_order_at_their_own_times_and_lateness_is_told():
 
 
 def test_time_never_goes_back_and_nothing_is_early():
-    scheduler = RealTime(lambda seconds: None)
+    scheduler = RealTimeScheduler(lambda seconds: None)
     scheduler.began = time.monotonic()
     ran = []
     scheduler.call_at(1000.0, lambda: ran.append("early"))

@@ -15,11 +15,11 @@ from tests.support import runs
 from tests.support.netns import (
     LIMITS,
     NETNS_MARKS,
-    PATIENCE,
+    TIMEOUT,
     clique,
     deliveries,
     family,
-    going,
+    running,
     supervisor,
     until,
 )
@@ -98,18 +98,18 @@ STRICT = LIMITS.replace("stall = 60", "stall = 1.5")
 
 
 @pytest.mark.parametrize("goes_on", [True, False])
-def test_a_node_that_stands_still_is_named(tmp_path, goes_on):
+def test_a_node_that_stalls_is_named(tmp_path, goes_on):
     out = tmp_path / "run"
-    with going(clique(tmp_path, {}, limits=STRICT, duration=6), out) as process:
+    with running(clique(tmp_path, {}, limits=STRICT, duration=6), out) as process:
         victim = node_of(out, 4)
         time.sleep(1.0)
         os.kill(victim, signal.SIGSTOP)
         if goes_on:
             time.sleep(2.0)
             os.kill(victim, signal.SIGCONT)
-        _, loud = process.communicate(timeout=PATIENCE)
-    assert process.returncode == 3 and "host 4's node stalled for " in loud
-    assert "host 4's node was stopped from outside (SIGSTOP) from " in loud and (goes_on or " s to the end" in loud)
+        _, stderr = process.communicate(timeout=TIMEOUT)
+    assert process.returncode == 3 and "host 4's node stalled for " in stderr
+    assert "host 4's node was stopped from outside (SIGSTOP) from " in stderr and (goes_on or " s to the end" in stderr)
     assert runs.manifest(out)["fidelity"]["latest_node"] == 4
 
 
@@ -122,9 +122,9 @@ def test_what_the_scenario_freezes_may_stand_still(tmp_path):
     assert not [reason for reason in fidelity["invalid_because"] if "host 4" in reason or "host 5" in reason]
 
 
-def test_a_supervisor_or_a_command_that_stands_still_is_named(tmp_path):
+def test_a_supervisor_or_a_command_that_stalls_is_named(tmp_path):
     out = tmp_path / "run"
-    with going(
+    with running(
         clique(tmp_path, {0: "kill -STOP $$", 1: "exec sleep 300"}, limits=STRICT, duration=6),
         out,
         "--allow-commands",
@@ -134,15 +134,15 @@ def test_a_supervisor_or_a_command_that_stands_still_is_named(tmp_path):
         os.kill(first, signal.SIGSTOP)
         time.sleep(3.0)  # its next task may be a second away, and only that can be late
         os.kill(first, signal.SIGCONT)
-        _, loud = process.communicate(timeout=PATIENCE)
-    assert process.returncode == 3 and "supervisor, which carries out the faults, stalled for " in loud
-    assert "host 0's command was stopped from outside (SIGSTOP) from " in loud and "host 1" not in loud
+        _, stderr = process.communicate(timeout=TIMEOUT)
+    assert process.returncode == 3 and "supervisor, which carries out the faults, stalled for " in stderr
+    assert "host 0's command was stopped from outside (SIGSTOP) from " in stderr and "host 1" not in stderr
 
 
 def test_captures_end_at_their_cap_and_the_run_goes_on(tmp_path):
     out = tmp_path / "run"
-    with going(clique(tmp_path, {}, duration=4), out, "--capture-most", "2000") as process:
-        process.communicate(timeout=PATIENCE)
+    with running(clique(tmp_path, {}, duration=4), out, "--capture-most", "2000") as process:
+        process.communicate(timeout=TIMEOUT)
     manifest = runs.manifest(out)
     assert manifest["outcome"] == "complete" and manifest["captures_cut"] == 6
     assert any("run.capture_most" in note for note in manifest["notes"])

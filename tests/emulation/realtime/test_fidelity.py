@@ -15,10 +15,10 @@ from roamcast.topologies.schema.worlds import Fidelity
 
 @given(st.lists(st.floats(2e-6, 100.0), min_size=1, max_size=200))
 def test_percentiles_are_known_to_a_tenth(values):
-    tallies = fidelity.tallies(2)
+    processes = fidelity.allocate_stats(2)
     for k, value in enumerate(values):
-        tallies[k % 2].late(value)
-    found, ordered = fidelity.lateness(tallies), sorted(values)
+        processes[k % 2].late(value)
+    found, ordered = fidelity.lateness(processes), sorted(values)
     assert found["samples"] == len(values)
     assert found["worst"] == pytest.approx(ordered[-1], abs=2e-6)
     for name, share in (("median", 0.5), ("p99", 0.99)):
@@ -26,15 +26,15 @@ def test_percentiles_are_known_to_a_tenth(values):
         assert exact * 0.99 - 2e-6 <= found[name] <= exact * fidelity.GROWTH * 1.01 + 2e-6
 
 
-def test_tallies_are_shared_by_forked_processes():
-    tallies = fidelity.tallies(1)
+def test_statistics_are_shared_by_forked_processes():
+    processes = fidelity.allocate_stats(1)
     if (child := os.fork()) == 0:
-        tallies[0].late(0.5, 7.25)
+        processes[0].late(0.5, 7.25)
         os.kill(os.getpid(), 9)
     os.waitpid(child, 0)
-    found = fidelity.lateness(tallies)
+    found = fidelity.lateness(processes)
     assert found["worst"] == pytest.approx(0.5) and found["worst_from"] == pytest.approx(7.25)
-    assert fidelity.lateness(fidelity.tallies(1)) == {
+    assert fidelity.lateness(fidelity.allocate_stats(1)) == {
         "samples": 0,
         "median": None,
         "p99": None,
@@ -44,15 +44,15 @@ def test_tallies_are_shared_by_forked_processes():
 
 
 def test_that_the_scenario_froze_a_host_does_not_make_it_late():
-    (tally,) = fidelity.tallies(1)
-    tally.words[fidelity.THAWED] = 30 * 10**9
-    tally.late_at(30.5, 10.0)  # due at 20.5 s, while it was frozen
-    assert tally.worst == pytest.approx(0.5) and tally.worst_from == pytest.approx(30.0)
-    tally.late_at(50.0, 2.0)
-    assert tally.worst == pytest.approx(2.0) and tally.worst_from == pytest.approx(48.0)
+    (stats,) = fidelity.allocate_stats(1)
+    stats.counters[fidelity.THAWED] = 30 * 10**9
+    stats.late_at(30.5, 10.0)  # due at 20.5 s, while it was frozen
+    assert stats.worst == pytest.approx(0.5) and stats.worst_from == pytest.approx(30.0)
+    stats.late_at(50.0, 2.0)
+    assert stats.worst == pytest.approx(2.0) and stats.worst_from == pytest.approx(48.0)
 
 
-def test_one_process_that_stands_still_or_is_always_late_is_named_whatever_the_others_did():
+def test_one_process_that_stalls_or_is_always_late_is_named_whatever_the_others_did():
     calm = {"median": 0.001, "p99": 0.002, "worst": 0.1, "samples": 9}
     measured = {
         "medium": calm,
@@ -63,36 +63,43 @@ def test_one_process_that_stands_still_or_is_always_late_is_named_whatever_the_o
         "receptions": 1000,
         "records_lost": 0,
     }
-    tallies = fidelity.tallies(12)
-    for tally in tallies:
+    processes = fidelity.allocate_stats(12)
+    for stats in processes:
         for _ in range(1000):
-            tally.late(0.001)
-    tallies[0].late(0.9)  # once
-    (few,) = fidelity.tallies(1)
+            stats.late(0.001)
+    processes[0].late(0.9)  # once
+    (few,) = fidelity.allocate_stats(1)
     few.late(0.9)
-    parts = [fidelity.Part(f"host {k}'s node", tally, host=True) for k, tally in enumerate([*tallies, few])]
-    assert fidelity.judge(measured, Fidelity(), [], parts) == []
+    parts = [fidelity.Process(f"host {k}'s node", stats, host=True) for k, stats in enumerate([*processes, few])]
+    assert fidelity.violations(measured, Fidelity(), [], parts) == []
     for _ in range(200):
-        tallies[4].late(0.3)
-    tallies[7].late(9.97, 12.0)
-    assert fidelity.judge(measured, Fidelity(), [], parts) == [
+        processes[4].late(0.3)
+    processes[7].late(9.97, 12.0)
+    assert fidelity.violations(measured, Fidelity(), [], parts) == [
         "the 99th percentile of how late host 4's node ran is 300 ms, more than run.fidelity.host = 250 ms",
         "host 7's node stalled for 9.97 s from 12.0 s on, more than run.fidelity.stall = 1 s",
     ]
-    assert fidelity.judge(measured, Fidelity(host=0.5, stall=10), [], parts) == []
-    for tally in tallies:
-        tally.late(20.0)
-    assert fidelity.judge(measured, Fidelity(), [], parts)[-1] == "and 2 more hosts were as late"
+    assert fidelity.violations(measured, Fidelity(host=0.5, stall=10), [], parts) == []
+    for stats in processes:
+        stats.late(20.0)
+    assert fidelity.violations(measured, Fidelity(), [], parts)[-1] == "and 2 more hosts were as late"
 
 
 def test_datagrams_that_a_host_takes_are_counted():
-    words = fidelity.tallies(1)[0].words
-    for k, count in ((fidelity.REACHED, 1000), (fidelity.HEARD, 950), (fidelity.CALLED, 300), (fidelity.TAKEN, 290)):
-        words[k] = count
-    assert fidelity.lost_inside("host 3", words, 1, 0) == []
-    words[fidelity.HEARD], words[fidelity.TAKEN] = 500, 100
-    assert fidelity.lost_inside("host 3", words, 1, 500)[0].startswith("200 of 300 datagrams that host 3's node sent")
-    came, sent = fidelity.lost_inside("host 3", words, 1, 0)
+    counters = fidelity.allocate_stats(1)[0].counters
+    for k, count in (
+        (fidelity.INTERFACE_RECEIVED, 1000),
+        (fidelity.NODE_RECEIVED, 950),
+        (fidelity.BROADCASTS_SENT, 300),
+        (fidelity.BROADCASTS_READ, 290),
+    ):
+        counters[k] = count
+    assert fidelity.internal_losses("host 3", counters, 1, 0) == []
+    counters[fidelity.NODE_RECEIVED], counters[fidelity.BROADCASTS_READ] = 500, 100
+    assert fidelity.internal_losses("host 3", counters, 1, 500)[0].startswith(
+        "200 of 300 datagrams that host 3's node sent"
+    )
+    came, sent = fidelity.internal_losses("host 3", counters, 1, 0)
     assert came.startswith("500 of 1000 datagrams that reached host 3's interface did not reach its node")
 
 
@@ -107,12 +114,12 @@ def test_judgement_names_what_is_past_its_limit():
         "receptions": 1000,
         "records_lost": 0,
     }
-    assert fidelity.judge(measured, Fidelity(), []) == []
-    for change, words in (
+    assert fidelity.violations(measured, Fidelity(), []) == []
+    for change, counters in (
         ({"medium": {**calm, "p99": 0.02}}, "how late the medium ran is 20 ms, more than run.fidelity.medium = 10 ms"),
         ({"socket_drops": 5}, "5 frames were dropped"),
         ({"records_lost": 1}, "1 records were lost"),
     ):
-        because = fidelity.judge({**measured, **change}, Fidelity(), [])
-        assert len(because) == 1 and words in because[0]
-    assert fidelity.judge(measured, Fidelity(), ["host 3 was killed"]) == ["host 3 was killed"]
+        because = fidelity.violations({**measured, **change}, Fidelity(), [])
+        assert len(because) == 1 and counters in because[0]
+    assert fidelity.violations(measured, Fidelity(), ["host 3 was killed"]) == ["host 3 was killed"]

@@ -1,5 +1,4 @@
-"""What the medium tells of frames: of each try who got it and why others did not, and once of each that it is done
-with."""
+"""The medium logs every transmission attempt and completes every frame once."""
 
 from __future__ import annotations
 
@@ -8,7 +7,7 @@ from collections import Counter
 
 import pytest
 
-from roamcast.emulation.realtime.frame_log import Decisions
+from roamcast.emulation.realtime.frame_log import FrameLog
 from tests.support.air import Air, line
 
 FRAMES = 400
@@ -16,7 +15,7 @@ FRAMES = 400
 
 @pytest.mark.parametrize("radio", [{}, {"loss": 0.3, "retries": 2}, {"links": [(1, 2, 1.0)], "loss": 0.1}])
 def test_every_try_is_accounted_for_and_every_frame_done_once(tmp_path, radio):
-    decisions, done = Decisions(tmp_path / "medium.jsonl"), []
+    decisions, done = FrameLog(tmp_path / "medium.jsonl"), []
     air = Air(line(5), tried=decisions.tried, done=done.append, **radio)  # hidden terminals, and hosts out of reach
     for k in range(FRAMES):
         to = None if k % 2 else (k // 2 + 1 + k % 3) % 5

@@ -5,7 +5,7 @@ from __future__ import annotations
 from roamcast.emulation.realtime.ipc import Channel
 
 
-def test_what_was_said_before_an_end_is_heard():
+def test_messages_sent_before_closing_are_received():
     here, there = Channel.pair()
     here.send({"unread": 1})
     there.send({"last": 2})

@@ -1,4 +1,4 @@
-"""Whose Ethernet address is whose: the plan's, those that hosts give themselves, and real devices behind ports."""
+"""The table of MAC addresses: planned, changed by hosts, and learned from real devices."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ def test_the_plan_holds_until_a_host_gives_itself_another_address():
     stations = Stations(3, {})
     assert [stations.owner(frame(mac(host))) for host in range(4)] == [0, 1, 2, NOBODY]
     assert stations.owner(frame(b"\xff" * 6)) is None and stations.owner(frame(OTHER)) == NOBODY
-    stations.give(1, OTHER)
-    assert stations.owner(frame(OTHER)) == 1 and stations.own(1) == OTHER and stations.own(2) == mac(2)
+    stations.set_mac(1, OTHER)
+    assert stations.owner(frame(OTHER)) == 1 and stations.mac(1) == OTHER and stations.mac(2) == mac(2)
     assert stations.owner(frame(mac(1))) == NOBODY and stations.owner(frame(mac(2))) == 2
-    stations.give(2, OTHER)  # which is host 1's
+    stations.set_mac(2, OTHER)  # which is host 1's
     assert stations.owner(frame(OTHER)) == 1
-    stations.give(1, mac(1))
+    stations.set_mac(1, mac(1))
     assert stations.owner(frame(mac(1))) == 1 and stations.owner(frame(OTHER)) == NOBODY
 
 
@@ -36,7 +36,7 @@ def test_a_port_has_the_device_that_was_heard_last():
     assert stations.owner(frame(THIRD)) == 2 and stations.owner(frame(OTHER)) == NOBODY
     stations.went_down(2, 3.25)
     stations.went_down(2, 9.0)
-    assert stations.told() == {"2": {"interface": "eth7", "device": THIRD.hex(":"), "down_at": 3.25}}
+    assert stations.manifest_entries() == {"2": {"interface": "eth7", "device": THIRD.hex(":"), "down_at": 3.25}}
     assert stations.disturbances() == ["host 2's interface eth7 went down at 3.2 s"]
 
 

@@ -27,10 +27,10 @@ from roamcast.node.client import Client, ClientError
 NODES, ROUNDS = 10, 5
 PACE = 0.25  # s between two events: one processor is that of all ten hosts
 FOLDER = Path("/tmp/field")
-PATIENCE = 60.0  # s
+TIMEOUT = 60.0  # s
 RESTARTED, INTERRUPTED = 3, 5
 CLONE_NEWNS = 0x20000  # unshare(2)
-CELL = "02:ca:fe:00:00:01"
+BSSID = "02:ca:fe:00:00:01"
 
 
 def command(*words: str) -> None:
@@ -41,7 +41,7 @@ def make_radios(count: int) -> None:
     """wlan0, wlan1, ... in this namespace; the guest starts without radios."""
     with genetlink.open_socket() as port:
         for _ in range(count):
-            genetlink.ask(port, genetlink.family(port, radio.HWSIM), radio.NEW_RADIO)
+            genetlink.request(port, genetlink.family(port, radio.HWSIM), radio.NEW_RADIO)
 
 
 def fork(number: int, log: str, *words: str) -> int:
@@ -77,7 +77,7 @@ def radio_up(number: int) -> None:
         "--channel",
         "1",
         "--bssid",
-        CELL,
+        BSSID,
         "--address",
         f"10.77.0.{number + 1}/24",
     )
@@ -104,10 +104,10 @@ def start(number: int) -> int:
 
 
 def client(number: int) -> Client:
-    end = time.monotonic() + PATIENCE
+    end = time.monotonic() + TIMEOUT
     while True:
         try:
-            return Client(FOLDER / f"{number}.sock", PATIENCE)
+            return Client(FOLDER / f"{number}.sock", TIMEOUT)
         except ClientError:
             if time.monotonic() > end:
                 raise
@@ -133,7 +133,7 @@ def phase(name: str) -> dict[str, object]:
 
         begun, settled = time.monotonic(), {(number, 0) for number in range(NODES)}
         while not all(settled <= found for found in heard):
-            if time.monotonic() - begun > PATIENCE:
+            if time.monotonic() - begun > TIMEOUT:
                 missing = {number: sorted(settled - found) for number, found in enumerate(heard) if settled - found}
                 return {"settled": None, "missing": missing}
             for number, one in enumerate(clients):

@@ -29,7 +29,7 @@ PREFIXES = {"ipv4": "10.77.0.", "ipv6": "fe80::77:"}
 ORDER = (DEAF, THERE, DEAF, DEAF, THERE)
 
 
-class Told:
+class Recorder:
     def __init__(self) -> None:
         self.reports: list[tuple[int, bool]] = []
 
@@ -44,7 +44,7 @@ class Told:
 
 
 async def reports(family: str) -> list[tuple[int, bool]]:
-    told = Told()
+    told = Recorder()
     with closing(Radio(Settings(0, "wlan0", family=family))) as radio:
         for counter, to in enumerate(ORDER):
             radio._known.remember(to, f"{PREFIXES[family]}{to + 1}")

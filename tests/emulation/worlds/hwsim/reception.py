@@ -38,7 +38,7 @@ class Bin(NamedTuple):
     variance: float
 
 
-class Found(NamedTuple):
+class Comparison(NamedTuple):
     bins: list[Bin]
     first: int  # receptions that the stack did not pass on because it did not know the sender yet
     lost: int  # other receptions that the medium decided and the node did not get
@@ -46,7 +46,7 @@ class Found(NamedTuple):
     decided: int
 
 
-def compare(run: Path) -> Found:
+def compare(run: Path) -> Comparison:
     """From a run directory with journal and captures."""
     scenario = topologies.load(run / "scenario.toml")
     movement = scenario.movement()
@@ -75,7 +75,7 @@ def compare(run: Path) -> Found:
                     entry = bins[int(distance / BIN)]
                     for k, more in enumerate((1, heard, chance, chance * (1.0 - chance))):
                         entry[k] += more
-    return Found([Bin(k * BIN, *bins[k]) for k in sorted(bins)], first, lost, invented, total)
+    return Comparison([Bin(k * BIN, *bins[k]) for k in sorted(bins)], first, lost, invented, total)
 
 
 def _known(run: Path) -> dict[tuple[int, int], float]:

@@ -18,7 +18,7 @@ from roamcast.emulation.linux import genetlink
 from roamcast.emulation.radio.medium import Frame, Medium
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.hwsim import frames, radio
-from roamcast.emulation.worlds.hwsim.ends import RadioFrame
+from roamcast.emulation.worlds.hwsim.devices import RadioFrame
 from roamcast.topologies.schema.radio import LogDistanceRadio, RadioLink, UnitDiskRadio
 from tests.support.air import line, standing
 
@@ -61,7 +61,7 @@ def fields(message: bytes) -> tuple[int, int, dict[int, bytes]]:
 def data_frame(sender: int, to: int | None, size: int = 100) -> bytes:
     """An 802.11 data frame of an IBSS."""
     address = b"\xff" * 6 if to is None else addresses.mac(to)
-    return struct.pack("<HH", 0x0008, 0) + address + addresses.mac(sender) + frames.CELL + bytes(2) + bytes(size)
+    return struct.pack("<HH", 0x0008, 0) + address + addresses.mac(sender) + frames.BSSID + bytes(2) + bytes(size)
 
 
 @given(st.binary(min_size=10, max_size=2000), st.integers(0, 7), st.integers(0, 2**64 - 1))
@@ -118,7 +118,7 @@ def test_frames_of_real_devices_cross_both_ways(both, kind, payload):
     data = frames.from_ethernet(ethernet)
     seen = RadioTap(radiotap.header(6_000_000, 5180) + data)
     assert bytes.fromhex(seen.addr1.replace(":", "")) + bytes.fromhex(seen.addr2.replace(":", "")) == both
-    assert seen.addr3 == frames.CELL.hex(":") and seen.type == 2 and seen.subtype == 0
+    assert seen.addr3 == frames.BSSID.hex(":") and seen.type == 2 and seen.subtype == 0
     assert frames.to_ethernet(data) == ethernet
     with_service = bytes([0x88]) + data[1:24] + b"\x05\0" + data[24:]
     assert frames.to_ethernet(with_service) == ethernet
@@ -147,7 +147,7 @@ def test_rates_are_the_nearest_that_are_not_faster():
 
 
 def test_joining_names_network_cell_channel_and_rates():
-    found, at, whole = {}, 0, radio.joining(5, UnitDiskRadio(base_rate=12e6, data_rate=36e6))
+    found, at, whole = {}, 0, radio.join_attributes(5, UnitDiskRadio(base_rate=12e6, data_rate=36e6))
     while at < len(whole):
         size, name = struct.unpack_from("=HH", whole, at)
         found[name] = whole[at + 4 : at + size]
@@ -231,10 +231,10 @@ def test_what_is_in_hand_or_queued_when_a_radio_goes_off_is_reported_as_lost():
 
 
 def test_signals_are_those_of_the_model():
-    loud = Radios(standing((0, 0), (10, 0), (40, 0)), LogDistanceRadio, shadowing=0.0)
-    loud.send(1.0, 0, None)
-    loud.clock.run(2.0)
-    assert {receiver: signal for receiver, _, signal in loud.got} == {
+    stderr = Radios(standing((0, 0), (10, 0), (40, 0)), LogDistanceRadio, shadowing=0.0)
+    stderr.send(1.0, 0, None)
+    stderr.clock.run(2.0)
+    assert {receiver: signal for receiver, _, signal in stderr.got} == {
         1: round(16 - 46.7 - 25),
         2: round(16 - 46.7 - 40.05),
     }

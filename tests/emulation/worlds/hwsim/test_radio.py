@@ -13,13 +13,13 @@ from tests.support.namespace import elsewhere
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root, to make a network namespace")
-def test_a_radio_that_never_joins_is_told():
-    said = elsewhere(lambda: radio.await_carrier("lo", 0.1))  # down, as it is in a new namespace
-    assert said.startswith("NotJoined: its radio lo did not join the ad hoc network in 0.1 s") and "netns" in said
+def test_a_radio_that_never_joins_is_reported():
+    output = elsewhere(lambda: radio.await_carrier("lo", 0.1))  # down, as it is in a new namespace
+    assert output.startswith("NotJoined: its radio lo did not join the ad hoc network in 0.1 s") and "netns" in output
     radio.await_carrier("lo", 0.1)
 
 
-absent = pytest.mark.skipif(radio._there(), reason="mac80211_hwsim is loaded here")
+absent = pytest.mark.skipif(radio._is_loaded(), reason="mac80211_hwsim is loaded here")
 
 
 @absent
@@ -35,7 +35,7 @@ absent = pytest.mark.skipif(radio._there(), reason="mac80211_hwsim is loaded her
         ("#!/bin/sh\nexit 0\n", "is loaded but does not answer"),
     ],
 )
-def test_a_kernel_without_the_module_suggests_the_guest(tmp_path, monkeypatch, modprobe, sign):
+def test_a_kernel_without_the_module_suggests_the_guest(tmp_path, monkeypatch, modprobe, fragment):
     if modprobe is not None:
         (tmp_path / "modprobe").write_text(modprobe)
         (tmp_path / "modprobe").chmod(0o755)
@@ -44,4 +44,4 @@ def test_a_kernel_without_the_module_suggests_the_guest(tmp_path, monkeypatch, m
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     done = here("run", runs.LIBRARY / "chain-5.toml", "--world", "hwsim", "--no-analysis", "--out", "run", cwd=tmp_path)
     assert done.returncode == 2 and not (tmp_path / "run").exists()
-    assert sign in done.stderr and "`roamcast guest build`" in done.stderr
+    assert fragment in done.stderr and "`roamcast guest build`" in done.stderr

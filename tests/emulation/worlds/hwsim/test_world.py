@@ -66,10 +66,10 @@ iw dev > left
 def test_who_heard_whom_is_what_the_radio_model_says(tmp_path):
     run = tmp_path / "run"
     options = "--world", "hwsim", "--virtual-time", "--no-analysis", "--out", run
-    said = roamcast(tmp_path, "run", HERE / "stations.toml", *options).stderr
+    output = roamcast(tmp_path, "run", HERE / "stations.toml", *options).stderr
     manifest = json.loads((run / "manifest.json").read_text())
     fidelity = manifest["fidelity"]
-    print(said, json.dumps(fidelity, indent=1))
+    print(output, json.dumps(fidelity, indent=1))
     assert manifest["outcome"] == "complete" and manifest["world"] == "hwsim"
     assert fidelity["tap_drops"] == fidelity["tap_refused"] == fidelity["socket_drops"] == 0
     assert fidelity["valid"], fidelity["invalid_because"]

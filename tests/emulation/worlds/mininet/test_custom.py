@@ -24,8 +24,8 @@ def scenario(tmp_path):
 def test_a_topology_script_needs_consent(scenario, tmp_path, capsys):
     assert main(["check", str(scenario)]) == 0
     assert main(["run", str(scenario), "--no-analysis", "--out", str(tmp_path / "run")]) == 2
-    for said in capsys.readouterr():
-        assert str(tmp_path / "mine.py") in said and "--allow-commands" in said
+    for output in capsys.readouterr():
+        assert str(tmp_path / "mine.py") in output and "--allow-commands" in output
     assert not (tmp_path / "ran").exists() and not (tmp_path / "run").exists()
 
 
@@ -47,8 +47,8 @@ def test_the_script_of_a_base_is_found_next_to_the_base(scenario, tmp_path):
         ("hosts.2.interface", "eth1", "a real device in your own network"),
     ],
 )
-def test_what_does_not_go_with_a_script_is_refused(scenario, key, value, sign):
-    with pytest.raises(topologies.ScenarioError, match=sign):
+def test_what_does_not_go_with_a_script_is_refused(scenario, key, value, fragment):
+    with pytest.raises(topologies.ScenarioError, match=fragment):
         topologies.load(scenario, {key: value})
 
 

@@ -18,7 +18,7 @@ from roamcast.emulation.worlds.mininet import driver
 )
 def test_an_error_in_a_script_is_one_sentence_with_its_line(tmp_path, text):
     (path := tmp_path / "mine.py").write_text(text)
-    with pytest.raises(driver.Failed, match=r"^\S+mine.py: .*line 2.*script$"), driver.blamed(str(path)):
+    with pytest.raises(driver.Failed, match=r"^\S+mine.py: .*line 2.*script$"), driver.script_errors(str(path)):
         runpy.run_path(str(path))
 
 
@@ -37,6 +37,6 @@ def test_only_the_netlink_socket_of_another_process_is_widened():
         with subprocess.Popen(["cat"], stdin=-1, stdout=-1, pass_fds=[netlink.fileno(), other.fileno()]) as process:
             os.write(process.stdin.fileno(), b"\n")
             process.stdout.readline()  # it has started
-            driver.widen(process.pid)
+            driver.enlarge_buffers(process.pid)
         wide, narrow = (one.getsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF) for one in (netlink, other))
     assert wide >= driver.RECEIVE_BUFFER > narrow

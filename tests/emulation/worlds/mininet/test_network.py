@@ -26,7 +26,7 @@ from tests.support import runs
 from tests.support.checkout import ROOT
 from tests.support.namespace import elsewhere
 
-PATIENCE = 300.0  # s
+TIMEOUT = 300.0  # s
 root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root, as Mininet-WiFi does")
 SCENARIO = """
 [run]
@@ -55,7 +55,7 @@ every = 0.25
 """
 
 
-def test_an_ordinary_user_is_told(monkeypatch):
+def test_an_ordinary_user_is_reported(monkeypatch):
     monkeypatch.setattr(network.installation, "missing", list)
     monkeypatch.setattr(os, "geteuid", lambda: 1000)
     assert network.missing() == ["Mininet-WiFi needs root; use sudo, or add --virtual-time"]
@@ -66,40 +66,42 @@ def test_one_run_at_a_time(monkeypatch, tmp_path):
     with (tmp_path / "lock").open("w") as held:
         fcntl.flock(held, fcntl.LOCK_EX)
         with pytest.raises(Failed, match="another run in world mininet is active here"):
-            network._alone()
-    network._alone()
+            network._acquire_lock()
+    network._acquire_lock()
 
 
 @root
-def test_an_interface_in_the_loop_that_is_not_there_is_told(tmp_path):
+def test_an_interface_in_the_loop_that_is_not_there_is_reported(tmp_path):
     text = SCENARIO.format(duration=5).replace("hosts = [1]", "hosts = [0]") + '[hosts.1]\ninterface = "nosuch0"\n'
     with pytest.raises(WorldError, match="host 1: there is no interface nosuch0 for a host's radio; there are lo"):
         WORLD.check(topologies.load(runs.scenario_file(tmp_path, text)))
 
 
 @root
-def test_an_interface_that_cannot_move_is_told():
+def test_an_interface_that_cannot_move_is_reported():
     def job() -> None:
         with open(f"/proc/{os.getppid()}/ns/net") as space:
             real_devices.move(3, "lo", space.fileno())
 
-    said = elsewhere(job)
-    assert said.startswith("Failed: host 3: lo cannot be moved into its station") and "ip link" in said
+    output = elsewhere(job)
+    assert output.startswith("Failed: host 3: lo cannot be moved into its station") and "ip link" in output
 
 
 @root
-def test_a_station_that_never_joins_is_told(monkeypatch):
-    monkeypatch.setattr(station, "PATIENCE", 0.1)
+def test_a_station_that_never_joins_is_reported(monkeypatch):
+    monkeypatch.setattr(station, "JOIN_TIMEOUT", 0.1)
 
     def job() -> None:
         tap = kernel.open_tap(addresses.INTERFACE, addresses.INDEX)  # down, as a radio without a network
         with open("/proc/self/ns/net") as space:
             scenario = topologies.load(runs.LIBRARY / "chain-5.toml")
-            station.make(Plan(WORLD.fabric, scenario, scenario.movement(), ROOT, ROOT, stations=[space.fileno()]), 0)
+            station.make(Plan(WORLD.backend, scenario, scenario.movement(), ROOT, ROOT, stations=[space.fileno()]), 0)
         os.close(tap)
 
-    said = elsewhere(job)
-    assert said.startswith("NotJoined: its radio wlan0 did not join the ad hoc network in 0.1 s") and "netns" in said
+    output = elsewhere(job)
+    assert (
+        output.startswith("NotJoined: its radio wlan0 did not join the ad hoc network in 0.1 s") and "netns" in output
+    )
 
 
 def command(*words: str) -> list[str]:
@@ -120,13 +122,13 @@ def start(folder: Path, duration: float, more: str = "") -> subprocess.Popen:
 @root
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
-def test_a_run_moves_captures_and_strikes_its_faults(tmp_path):
+def test_a_run_moves_captures_and_injects_its_faults(tmp_path):
     more = '[[faults]]\nat = 2\naction = "crash"\nhost = 2\n[[faults]]\nat = 2.6\naction = "start"\nhost = 2\n'
     process = start(tmp_path, 4.5, more)
-    _, said = process.communicate(timeout=PATIENCE)
+    _, output = process.communicate(timeout=TIMEOUT)
     out = tmp_path / "run"
     log = (out / "hosts.log").read_text() if (out / "hosts.log").exists() else ""
-    assert process.returncode == 0, said + log
+    assert process.returncode == 0, output + log
     manifest = runs.manifest(out)
     fidelity = manifest["fidelity"]
     (note,) = fidelity["notes"]  # none about the radio, which the scenario's own faults switch
@@ -151,7 +153,7 @@ def test_a_run_moves_captures_and_strikes_its_faults(tmp_path):
 def test_a_kill_leaves_nothing(tmp_path, victim):
     process = start(tmp_path, 60)
     live = tmp_path / "run" / "live.json"
-    end = time.monotonic() + PATIENCE
+    end = time.monotonic() + TIMEOUT
     while not live.exists():
         assert process.poll() is None and time.monotonic() < end
         time.sleep(0.05)
@@ -160,10 +162,10 @@ def test_a_kill_leaves_nothing(tmp_path, victim):
     driver = min((pid for pid, words in inside.items() if b"serve(socket" in words), key=runs.inner_pid)
     assert len(inside) >= 2 + 2 * 3  # supervisor, the process in the medium's place; stations and nodes
     os.kill({"caller": process.pid, "supervisor": supervisor, "stations": driver}[victim], signal.SIGKILL)
-    told, said = process.communicate(timeout=PATIENCE)
-    assert process.returncode == (-9 if victim == "caller" else 1), said
+    told, output = process.communicate(timeout=TIMEOUT)
+    assert process.returncode == (-9 if victim == "caller" else 1), output
     assert victim != "stations" or "Mininet-WiFi's process was killed" in told
-    end = time.monotonic() + PATIENCE
+    end = time.monotonic() + TIMEOUT
     while left := [pid for pid in inside if os.path.exists(f"/proc/{pid}")]:
         assert time.monotonic() < end, left
         time.sleep(0.05)

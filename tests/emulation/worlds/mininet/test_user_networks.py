@@ -151,9 +151,9 @@ def test_a_network_that_relays_frames_makes_distant_stations_neighbors(tmp_path,
         ("net.configureNodes(); link(a); link(b)", "station sta2 has no ad hoc or mesh link"),
     ],
 )
-def test_a_bad_topology_is_one_sentence_and_leaves_nothing(tmp_path, body, sign):
+def test_a_bad_topology_is_one_sentence_and_leaves_nothing(tmp_path, body, fragment):
     done = run_topology(tmp_path, body)
-    assert done.returncode == 2 and sign in done.stderr.splitlines()[-1] and "Traceback" not in done.stderr
+    assert done.returncode == 2 and fragment in done.stderr.splitlines()[-1] and "Traceback" not in done.stderr
     assert not (tmp_path / "run").exists()
 
 
@@ -196,12 +196,12 @@ def test_nodes_attach_to_the_stock_ad_hoc_example_one_run_at_a_time(tmp_path, py
     runs.scenario_file(tmp_path, SCENARIO.replace("duration = 14", "duration = 24").replace("[2]", '["sta3"]'))
     (tmp_path / "example.py").write_text(EXAMPLE)
     done = start(tmp_path, *CLI, "guest", "run", "--", python, "example.py")
-    found, said = analysed(tmp_path, done), done.stdout + done.stderr
+    found, output = analysed(tmp_path, done), done.stdout + done.stderr
     assert contacts(found) == CHAIN and list(found.run.hosts.values()) == ["sta1", "sta2", "sta3"]
     assert 0.1 < found.numbers["bound"] < 0.9
     assert found.numbers["ratio"] == pytest.approx(found.numbers["bound"], abs=0.05)
     movement = topologies.load(tmp_path / "run" / "scenario.toml").movement()
     assert [movement.positions(t)[2][0] for t in (0, 23)] == [90, 300]
     assert all((tmp_path / "run" / "captures" / f"{host}.pcap").stat().st_size > 1000 for host in range(3))
-    assert "another run in world mininet is active" in said and "second: the run did not start" in said
-    assert not (tmp_path / "second").exists() and "bytes from 10.0.0.2" in said
+    assert "another run in world mininet is active" in output and "second: the run did not start" in output
+    assert not (tmp_path / "second").exists() and "bytes from 10.0.0.2" in output

@@ -22,18 +22,18 @@ from tests.support import runs
 @given(times=st.lists(st.floats(0.0, 120.0), min_size=1, max_size=12))
 def test_places_are_those_of_the_trace_at_any_time_however_late(name, times):
     movement = _movement(name)
-    told, told_by = np.full((len(movement), 3), np.nan), wmediumd.Moves(movement)
+    told, told_by = np.full((len(movement), 3), np.nan), wmediumd.PositionUpdates(movement)
     for t in times:  # in any order, with any gaps: nothing adds up
         for host, *place in told_by.moved(t):
             told[host] = place
         at = probe.places(movement, t)
-        assert np.abs(told[:, : at.shape[1]] - at).max() <= wmediumd.MOVED
+        assert np.abs(told[:, : at.shape[1]] - at).max() <= wmediumd.MIN_STEP
     assert told_by.moved(times[-1]) == []
 
 
 def test_no_two_stations_are_put_in_the_same_place():
     meet = [Trajectory(np.array([0.0, 1.0]), np.array([[x, 0.0], [0.0, 0.0]])) for x in (0.0, 0.04, *range(1, 26))]
-    moves, told = wmediumd.Moves(Movement([str(k) for k in range(27)], meet, 2.0)), {}
+    moves, told = wmediumd.PositionUpdates(Movement([str(k) for k in range(27)], meet, 2.0)), {}
     for t in (0.0, 0.5, 1.0):
         told |= {host: place for host, *place in moves.moved(t)}
         assert len({"{:.1f} {:.1f} {:.1f}".format(*place) for place in told.values()}) == 27
@@ -57,7 +57,7 @@ def test_wmediumd_delivers_up_to_the_range_and_not_beyond(reach):
     for distance, arrives in ((edge * 0.999, True), (edge * 1.001, False)):
         # as wmediumd reckons
         above = wmediumd.TX_POWER + 2 * wmediumd.GAIN - int(wmediumd.loss(exponent, distance)) - noise
-        assert (above >= wmediumd.LEAST) == arrives
+        assert (above >= wmediumd.MIN_SNR) == arrives
 
 
 def test_broadcasts_go_out_at_a_rate_that_the_radio_has():

@@ -22,7 +22,7 @@ from roamcast.topologies import load
 from tests.emulation.worlds.netns.test_real_devices import device, node, publish
 from tests.support import runs
 
-PATIENCE = 300.0  # s: a station takes seconds to make on a slow machine
+TIMEOUT = 300.0  # s: a station takes seconds to make on a slow machine
 RANGE = 150.0
 RADIOS = Path("/sys/kernel/debug/ieee80211")
 LOOSE = "[run.fidelity]\nnodes = 1\npositions = 1\nhost = 5\nstall = 10\n"
@@ -63,11 +63,11 @@ filter = 'kind = "temp"'
 PUBLISH = '[[workload.publish]]\nhosts = [2]\nevent = { kind = "temp" }\nat = 2\nevery = 0.25\n'
 
 
-def _why_not() -> str:
+def _skip_reason() -> str:
     return "needs Mininet-WiFi, root and mac80211_hwsim" if radio.missing() or network.missing() else ""
 
 
-pytestmark = [pytest.mark.skipif(bool(_why_not()), reason=_why_not() or "it can"), pytest.mark.real_time]
+pytestmark = [pytest.mark.skipif(bool(_skip_reason()), reason=_skip_reason() or "it can"), pytest.mark.real_time]
 
 
 def radios() -> list[str]:
@@ -76,7 +76,7 @@ def radios() -> list[str]:
 
 
 def gone(condition) -> None:
-    end = time.monotonic() + PATIENCE
+    end = time.monotonic() + TIMEOUT
     while condition():
         assert time.monotonic() < end, condition()
         time.sleep(0.1)
@@ -107,7 +107,7 @@ def started(folder: Path, text: str) -> subprocess.Popen:
         stderr=subprocess.PIPE,
         env={**os.environ, "PYTHONPATH": f"{runs.ROOT}/src:{runs.ROOT}"},
     )
-    end = time.monotonic() + PATIENCE
+    end = time.monotonic() + TIMEOUT
     while not (folder / "run" / "live.json").exists():
         assert process.poll() is None and time.monotonic() < end, process.communicate()
         time.sleep(0.1)
@@ -193,8 +193,8 @@ def test_a_kill_leaves_nothing(tmp_path, victim):
     wmediumd = next(pid for pid, command in inside.items() if command.startswith("wmediumd"))
     assert sum("mininet:sta" in command for command in inside.values()) == 3 and len(radios()) >= 3
     os.kill({"caller": process.pid, "supervisor": supervisor, "wmediumd": wmediumd}[victim], signal.SIGKILL)
-    told, said = process.communicate(timeout=PATIENCE)
-    assert process.returncode == (-9 if victim == "caller" else 1), said
+    told, output = process.communicate(timeout=TIMEOUT)
+    assert process.returncode == (-9 if victim == "caller" else 1), output
     assert victim != "wmediumd" or "wmediumd has ended" in told
     gone(lambda: [pid for pid in inside if os.path.exists(f"/proc/{pid}")])
 
@@ -207,8 +207,8 @@ def test_a_real_device_takes_a_stations_place(tmp_path):
     with device(port, addresses.mac(2).hex(":")) as space, node(space, tmp_path):
         process = started(tmp_path, text)
         publish(space, tmp_path)
-        _, said = process.communicate(timeout=PATIENCE)
-        assert process.returncode == 0, said
+        _, output = process.communicate(timeout=TIMEOUT)
+        assert process.returncode == 0, output
         gone(lambda: not Path("/sys/class/net", port).exists())  # it is back
     manifest = runs.manifest(tmp_path / "run")
     assert manifest["fidelity"]["ports"] == {

@@ -14,7 +14,7 @@ from roamcast.emulation.worlds.mininet import installation, network, world
 radio.load_module = lambda: None  # or the run would move into the guest
 installation.find_python = lambda cwd: (sys.executable, [])
 network.DRIVER = Path(__file__).with_name("wired_stations.py")
-world.WORLD = RealTimeWorld(dataclasses.replace(world.FABRIC, missing=list))
+world.WORLD = RealTimeWorld(dataclasses.replace(world.BACKEND, missing=list))
 
 if __name__ == "__main__":
     sys.exit(main(sys.argv[1:]))

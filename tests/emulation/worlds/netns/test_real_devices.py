@@ -20,11 +20,11 @@ import pytest
 from roamcast.emulation import addresses
 from roamcast.emulation.capture import pcap
 from roamcast.emulation.linux import kernel
-from roamcast.emulation.worlds.netns.world import FABRIC
+from roamcast.emulation.worlds.netns.world import BACKEND
 from tests.node import field_hosts
 from tests.support import runs
 
-PATIENCE = 300.0  # s
+TIMEOUT = 300.0  # s
 SIOCETHTOOL, SET_TX_CHECKSUMS = 0x8946, 0x17
 PORT = f"rc-{os.getpid()}"
 SCENARIO = """
@@ -53,14 +53,14 @@ filter = 'kind = "temp"'
 """
 
 
-def _supported() -> str:
+def _skip_reason() -> str:
     if os.geteuid() != 0:
         return "needs root, for an interface of this machine"
-    return "; ".join(FABRIC.missing())
+    return "; ".join(BACKEND.missing())
 
 
 pytestmark = [
-    pytest.mark.skipif(bool(_supported()), reason=_supported() or "supported"),
+    pytest.mark.skipif(bool(_skip_reason()), reason=_skip_reason() or "supported"),
     pytest.mark.needs("ip", "nsenter"),
     pytest.mark.real_time,
 ]
@@ -151,7 +151,7 @@ def node(space: str, folder: Path):
         yield process
     finally:
         process.send_signal(signal.SIGTERM)
-        process.communicate(timeout=PATIENCE)
+        process.communicate(timeout=TIMEOUT)
 
 
 def publish(folder: Path) -> None:
@@ -165,7 +165,7 @@ def publish(folder: Path) -> None:
 
 
 def until(condition) -> None:
-    end = time.monotonic() + PATIENCE
+    end = time.monotonic() + TIMEOUT
     while not condition():
         assert time.monotonic() < end
         time.sleep(0.02)
@@ -202,7 +202,7 @@ def test_a_real_device_is_a_host_among_others(tmp_path):
     assert {frame[6:12] for frame in at_port} == {bytes.fromhex(address.replace(":", "")), addresses.mac(1)}
 
 
-def test_a_port_that_goes_down_is_told_and_the_run_goes_on(tmp_path):
+def test_a_port_that_goes_down_is_reported_and_the_run_goes_on(tmp_path):
     scenario = runs.scenario_file(tmp_path, SCENARIO.format(port=PORT, duration=5))
     with device():
         breaker = os.fork()
@@ -227,7 +227,7 @@ def test_an_interface_that_is_not_there_is_one_sentence(tmp_path):
         env={**os.environ, "PYTHONPATH": f"{runs.ROOT}/src:{runs.ROOT}"},
         capture_output=True,
         text=True,
-        timeout=PATIENCE,
+        timeout=TIMEOUT,
     )
     assert done.returncode == 2 and not (tmp_path / "run").exists()
     assert done.stderr.splitlines()[-1].startswith(

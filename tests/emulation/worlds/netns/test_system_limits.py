@@ -1,5 +1,4 @@
-"""The world netns on systems that lack something, as an ordinary user meets them: each is a sentence, and what was
-recorded is kept. The conditions are real ones, made with namespaces and limits of the test's own."""
+"""The world netns on restricted systems, reproduced with real namespaces and resource limits."""
 
 from __future__ import annotations
 
@@ -16,7 +15,7 @@ import pytest
 from roamcast.emulation.linux import kernel
 from roamcast.emulation.realtime import processes
 from tests.support import runs
-from tests.support.netns import CHAIN, NETNS_MARKS, PATIENCE, environment
+from tests.support.netns import CHAIN, NETNS_MARKS, TIMEOUT, environment
 
 pytestmark = NETNS_MARKS
 
@@ -66,7 +65,7 @@ def run(
         env=environment(),
         capture_output=True,
         text=True,
-        timeout=PATIENCE,
+        timeout=TIMEOUT,
         check=False,
         **options,
     )

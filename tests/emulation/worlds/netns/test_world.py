@@ -1,4 +1,4 @@
-"""Whole runs in the world netns: what they leave behind, what befalls them, and that nothing outlives them."""
+"""Complete runs in the world netns: output, faults, host commands and cleanup."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from roamcast.node import schema, wire
 from roamcast.node.schema.air import AROUND, DIFS, ETHERNET_BYTES
 from roamcast.topologies.schema.radio import UnitDiskRadio
 from tests.support import runs
-from tests.support.netns import CHAIN, LIMITS, NETNS_MARKS, PATIENCE, environment, family, going, supervisor, until
+from tests.support.netns import CHAIN, LIMITS, NETNS_MARKS, TIMEOUT, environment, family, running, supervisor, until
 
 LATE = 0.2  # s: later than that and it is the machine that a run shows
 TCP_BYTES = 20 + 32  # of the headers of IPv4 and TCP, with its time stamps
@@ -54,7 +54,7 @@ def command(*words: str) -> subprocess.CompletedProcess:
         env=environment(),
         capture_output=True,
         text=True,
-        timeout=PATIENCE,
+        timeout=TIMEOUT,
     )
 
 
@@ -91,7 +91,7 @@ def test_a_run_leaves_what_the_simulator_leaves(tmp_path):
     told = runs.manifest(ours)
     assert told["outcome"] == "complete" and told["world"] == "netns"
     assert told["fidelity"]["valid"] and told["fidelity"]["real_time"]
-    assert 5 <= told["seconds"] < 5 + PATIENCE and told["ended"] == pytest.approx(5, abs=0.01)
+    assert 5 <= told["seconds"] < 5 + TIMEOUT and told["ended"] == pytest.approx(5, abs=0.01)
 
     def events(directory: Path, kind: str) -> list[tuple]:
         return [(record["node"], record["event"]) for record in runs.of_kind(directory, kind)]
@@ -195,7 +195,7 @@ def test_a_kill_leaves_nothing(tmp_path, victim):
     scenario = runs.scenario_file(tmp_path, CHAIN.replace("duration = 5", "duration = 300"))
     named = set(Path("/var/run/netns").iterdir()) if Path("/var/run/netns").is_dir() else set()
     before = runs.interfaces()
-    with going(scenario, out) as process:
+    with running(scenario, out) as process:
         pid = supervisor(out)
         processes = family(pid)
         spaces = set(processes.values())
@@ -205,7 +205,7 @@ def test_a_kill_leaves_nothing(tmp_path, victim):
         os.kill({"caller": process.pid, "supervisor": pid, "medium": medium_of(out)}[victim], signal.SIGKILL)
         until(lambda: gone(processes), "processes that outlive the run")
         if victim != "caller":
-            told, _ = process.communicate(timeout=PATIENCE)
+            told, _ = process.communicate(timeout=TIMEOUT)
             assert process.returncode == 1 and "killed" in told
             manifest = runs.manifest(out)
             assert manifest["outcome"] == "failed" and "killed" in manifest["reason"]
@@ -221,12 +221,12 @@ def test_a_kill_leaves_nothing(tmp_path, victim):
 
 def test_two_runs_side_by_side_and_ctrl_c(tmp_path):
     scenario = runs.scenario_file(tmp_path, CHAIN.replace("duration = 5", "duration = 300"))
-    with going(scenario, tmp_path / "a") as first, going(scenario, tmp_path / "b") as second:
+    with running(scenario, tmp_path / "a") as first, running(scenario, tmp_path / "b") as second:
         processes = {**family(supervisor(tmp_path / "a")), **family(supervisor(tmp_path / "b"))}
         time.sleep(1.5)
         for process, out in ((first, tmp_path / "a"), (second, tmp_path / "b")):
             process.send_signal(signal.SIGINT)
-            told, _ = process.communicate(timeout=PATIENCE)
+            told, _ = process.communicate(timeout=TIMEOUT)
             assert process.returncode == 130 and "Interrupted" in told, told
             manifest = runs.manifest(out)
             assert manifest["outcome"] == "interrupted" and 1 < manifest["ended"] < 60
@@ -238,27 +238,27 @@ def test_two_runs_side_by_side_and_ctrl_c(tmp_path):
         assert gone(processes)
 
 
-def test_a_host_killed_from_outside_is_told(tmp_path):
+def test_a_host_killed_from_outside_is_reported(tmp_path):
     out = tmp_path / "run"
-    with going(runs.scenario_file(tmp_path, CHAIN), out, "--watch") as process:
+    with running(runs.scenario_file(tmp_path, CHAIN), out, "--watch") as process:
         pid = supervisor(out)
         strangers = {pid, medium_of(out)}
         victim = max(set(family(pid)) - strangers, key=runs.inner_pid)
         os.kill(victim, signal.SIGKILL)
-        told, loud = process.communicate(timeout=PATIENCE)
-        assert process.returncode == 3 and "NOT VALID" in loud and "killed from outside (signal 9)" in loud
-        assert re.search(r"^roamcast: expected load: about 0\.\d of", loud, re.MULTILINE)
-        watched = [line.split()[:2] for line in loud.splitlines() if line.endswith(" 0")]
+        told, stderr = process.communicate(timeout=TIMEOUT)
+        assert process.returncode == 3 and "NOT VALID" in stderr and "killed from outside (signal 9)" in stderr
+        assert re.search(r"^roamcast: expected load: about 0\.\d of", stderr, re.MULTILINE)
+        watched = [line.split()[:2] for line in stderr.splitlines() if line.endswith(" 0")]
         assert ["0", "up"] in watched and any(state == "down" for _, state in watched)
     assert [r["how"] for r in runs.of_kind(out, "host_down")] == ["died"]
     assert not runs.manifest(out)["fidelity"]["valid"]
 
 
 @pytest.mark.needs("ip")
-def test_people_at_a_host(tmp_path):
+def test_exec_pub_and_sub_reach_a_host(tmp_path):
     out, heard = tmp_path / "run", tmp_path / "heard"
     text = CHAIN.replace("duration = 5", "duration = 300") + "[hosts]\nnames = ['ann', 'bob', 'carl']\n"
-    with going(runs.scenario_file(tmp_path, text), out):
+    with running(runs.scenario_file(tmp_path, text), out):
         shown = command("exec", str(out), "bob", "--", "ip", "-4", "-o", "address", "show", "wlan0")
         assert shown.returncode == 0 and f"inet {addresses.ipv4(1)}/8" in shown.stdout
         assert command("exec", str(out), "1", "--", "sh", "-c", "exit 7").returncode == 7
@@ -292,7 +292,7 @@ def test_people_at_a_host(tmp_path):
             ).returncode
             == 0
         )
-        assert "hello" in listener.communicate(timeout=PATIENCE)[0]
+        assert "hello" in listener.communicate(timeout=TIMEOUT)[0]
         published = command("pub", "--run", str(out), "--host", "ann", "kind=x")
         assert published.returncode == 0 and published.stdout.startswith("0.1."), published
         with heard.open("w") as file:
@@ -306,7 +306,7 @@ def test_people_at_a_host(tmp_path):
             "carl hears nothing of ann",
         )
         subscriber.terminate()
-        assert subscriber.wait(PATIENCE) == 0 and json.loads(heard.read_text().splitlines()[0])["attributes"] == {
+        assert subscriber.wait(TIMEOUT) == 0 and json.loads(heard.read_text().splitlines()[0])["attributes"] == {
             "kind": "x"
         }
         wrong = command("exec", str(out), "dora", "--", "true")
@@ -388,7 +388,7 @@ def test_the_self_check_names_a_pair(tmp_path, monkeypatch, places, told):
     elsewhere = mobility.Movement(
         ["0", "1", "2"], [mobility.Trajectory(np.zeros(1), np.array([place], dtype=float)) for place in places], 5.0
     )
-    monkeypatch.setattr(probe, "standing", lambda movement: elsewhere)
+    monkeypatch.setattr(probe, "freeze", lambda movement: elsewhere)
     with pytest.raises(WorldError, match="the self-check disagrees") as caught:
         runs.run(runs.scenario_file(tmp_path, CHAIN), tmp_path / "run")
     assert told in str(caught.value).replace("host 1 does not hear host 2", "host 2 does not hear host 1")
@@ -398,16 +398,16 @@ def test_the_self_check_names_a_pair(tmp_path, monkeypatch, places, told):
 def test_an_overloaded_run_says_so(tmp_path):
     """The medium is kept from running for a while, as by a machine that has too much to do."""
     out = tmp_path / "run"
-    with going(runs.scenario_file(tmp_path, CHAIN.replace(LIMITS, "")), out) as process:
+    with running(runs.scenario_file(tmp_path, CHAIN.replace(LIMITS, "")), out) as process:
         medium = medium_of(out)
         for _ in range(3):
             os.kill(medium, signal.SIGSTOP)
             time.sleep(0.7)
             os.kill(medium, signal.SIGCONT)
             time.sleep(0.3)
-        _, loud = process.communicate(timeout=PATIENCE)
-    assert process.returncode == 3 and "THIS RUN IS NOT VALID" in loud
-    assert "how late the medium ran is" in loud and "run.fidelity.medium = 10 ms" in loud
+        _, stderr = process.communicate(timeout=TIMEOUT)
+    assert process.returncode == 3 and "THIS RUN IS NOT VALID" in stderr
+    assert "how late the medium ran is" in stderr and "run.fidelity.medium = 10 ms" in stderr
     fidelity = runs.manifest(out)["fidelity"]
     assert not fidelity["valid"] and 0.3 < fidelity["medium"]["p99"] <= fidelity["medium"]["worst"]
 
@@ -422,7 +422,7 @@ def test_a_full_disk_ends_the_run_and_keeps_what_was_written(tmp_path):
         env=environment(),
         capture_output=True,
         text=True,
-        timeout=PATIENCE,
+        timeout=TIMEOUT,
         check=False,
         preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_FSIZE, (limit, limit)),
     )
@@ -474,12 +474,12 @@ def test_an_unmodified_routing_daemon_over_the_moving_radio(tmp_path):
             in (out / "programs" / "0.log").read_text()
         )
 
-    with going(scenario, out, "--allow-commands") as process:
+    with running(scenario, out, "--allow-commands") as process:
         until(lambda: (out / "programs" / "0.log").exists() and routed(1), "no route along the row")
         assert not routed(3)
         until(lambda: routed(3), "the route does not follow the host")
         process.send_signal(signal.SIGINT)
-        process.communicate(timeout=PATIENCE)
+        process.communicate(timeout=TIMEOUT)
     assert process.returncode == 130
     assert not runs.of_kind(out, "node_started") and runs.of_kind(out, "host_up")
 
@@ -509,10 +509,10 @@ def test_the_radios_rate_bounds_what_a_program_gets(tmp_path):
     """,
     )
     out = tmp_path / "run"
-    with going(scenario, out, "--allow-commands") as process:
+    with running(scenario, out, "--allow-commands") as process:
         until((out / "done").exists, "iperf3 does not end")
         process.send_signal(signal.SIGINT)
-        process.communicate(timeout=PATIENCE)
+        process.communicate(timeout=TIMEOUT)
     assert runs.manifest(out)["fidelity"]["invalid_because"] == []
     flow = json.loads((out / "flow.json").read_text())
     segment, radio = flow["start"]["tcp_mss_default"], UnitDiskRadio()
