@@ -1,18 +1,19 @@
-"""`roamcast reproduce`: an evaluation run again, drawn, and laid beside what its paper states; or one run of its
-simulator."""
+"""`roamcast reproduce`: repeat a paper's evaluation and check its claims, or run its simulator once."""
 
 from __future__ import annotations
 
 import argparse
+import importlib
+import json
 import sys
 import time
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
-from roamcast.cli import overlay_run
 from roamcast.cli.arguments import add_verbosity
-from roamcast.cli.console import raw
-from roamcast.cli.errors import UserError
+from roamcast.cli.commands._batch import batch_help, run_batch
+from roamcast.cli.console import raw, warn
+from roamcast.cli.errors import FAILED, UserError
 from roamcast.cli.progress import for_runs
 
 if TYPE_CHECKING:
@@ -20,8 +21,8 @@ if TYPE_CHECKING:
     from roamcast.emulation.reproduction.runner import Outcome
 
 HELP = "repeat a paper's evaluation, or one run of the papers' simulator"
-SHORT = 1  # exit code: some runs are missing
-PAPERS = {  # name -> what it is, its figures
+OVERLAY_HELP = "run the papers' simulator once: a given tree, links replaced on a schedule"
+PAPERS = {  # name -> description, figures
     "dynamic-topology": ("cugola-frey-murphy-picco-dynamic-topology, section V", "12 to 29"),
     "epidemic": (
         "recovery by the algorithms of costa-epidemic-reliability",
@@ -48,7 +49,7 @@ PAPERS = {  # name -> what it is, its figures
         "3.2, 3.3, 3.9 to 3.12, 3.14 to 3.18",
     ),
 }
-READINGS = {  # option -> the evaluations that leave it open, its choices, its help
+OPTIONS = {  # option -> the evaluations that leave it open, its choices, its help
     "replacement": (
         ("dynamic-topology", "epidemic"),
         ("uniform", "shared", "seeker", "any_two", "end_any"),
@@ -74,22 +75,17 @@ READINGS = {  # option -> the evaluations that leave it open, its choices, its h
 class Arguments(argparse.Namespace):
     what: str
     out: Path | None
-    figure: list[str]  # of an evaluation, as the next four
+    figure: list[str]
     seeds: int
-    replacement: str | None
-    memory: str | None
-    events: str | None
-    parameters: list[str]  # of overlay, as the next two
+    parameters: list[str]
     json: bool
     batch: str | None
-    quiet: bool  # of an evaluation
-    verbose: bool
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    what = parser.add_subparsers(dest="what", required=True, metavar="WHAT", parser_class=type(parser))
-    for name, (about, figures) in PAPERS.items():
-        paper = what.add_parser(name, help=about, description=about)
+    subparsers = parser.add_subparsers(dest="what", required=True, metavar="WHAT", parser_class=type(parser))
+    for name, (summary, figures) in PAPERS.items():
+        paper = subparsers.add_parser(name, help=summary, description=summary)
         paper.add_argument(
             "--figure",
             action="append",
@@ -98,8 +94,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
             help=f"one of {figures}; may be repeated (default: all)",
         )
         paper.add_argument("--seeds", type=int, default=30, metavar="N", help="runs per point (default: 30)")
-        for option, (papers, choices, told) in READINGS.items():  # where it says nothing, it is refused with the reason
-            paper.add_argument(f"--{option}", choices=choices, help=told if name in papers else argparse.SUPPRESS)
+        for option, (papers, choices, description) in OPTIONS.items():
+            if name in papers:
+                paper.add_argument(f"--{option}", choices=choices, help=description)
         paper.add_argument(
             "--out",
             type=Path,
@@ -108,87 +105,140 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
             f"reproduction/{name})",
         )
         add_verbosity(paper)
-    overlay_run.add_arguments(what.add_parser("overlay", help=overlay_run.ABOUT, description=overlay_run.ABOUT))
+    _add_overlay_arguments(subparsers.add_parser("overlay", help=OVERLAY_HELP, description=OVERLAY_HELP))
 
 
 def run(args: Arguments) -> int:
-    """0: done; 1: some runs are missing, the page says which; 2: nothing could be started; 130: Ctrl-C."""
-    if args.what == "overlay":
-        return overlay_run.run(args.parameters, args.json, args.batch, args.out)
-    if args.memory and args.what != "dynamic-topology":
-        raise UserError(
-            f"--memory {args.memory}: in {args.what} dispatchers remember the subscriptions they sent, as nodes do; "
-            "leave it out."
-        )
-    if args.replacement and args.what not in READINGS["replacement"][0]:
-        why = {"mobile": "radios decide which link comes next", "self-stabilizing": "the tree never changes"}.get(
-            args.what, "no link breaks"
-        )
-        raise UserError(f"--replacement {args.replacement}: in {args.what} {why}; leave it out.")
-    if args.events and args.what != "planned":
-        raise UserError(f"--events {args.events}: in {args.what} the number of events is fixed; leave it out.")
-    readings = {key: value for key in READINGS if (value := getattr(args, key))}
-    return _repeat(args.what, args.out or Path("reproduction") / args.what, args.figure, args.seeds, readings)
+    """Return 0, or 1 if some runs failed. Raises UserError if nothing could be started."""
+    return _run_overlay(args) if args.what == "overlay" else _run_evaluation(args)
 
 
-def _repeat(paper: str, out: Path, figures: list[str], seeds: int, readings: dict[str, str]) -> int:
+def _run_evaluation(args: Arguments) -> int:
     from roamcast.analysis import AnalysisError
     from roamcast.emulation.reproduction.runner import reproduce
 
-    evaluation = _evaluation(paper)
-    began = time.monotonic()
+    name = args.what.replace("-", "_")
+    evaluation = getattr(importlib.import_module(f"roamcast.emulation.reproduction.papers.{name}"), name.upper())
+    options = {key: value for key in OPTIONS if (value := getattr(args, key, None))}
+    out = args.out or Path("reproduction") / args.what
+    start = time.monotonic()
     try:
-        with for_runs(raw(sys.stderr)) as report:
-            found = reproduce(evaluation, out, figures, seeds, readings, report)
+        with for_runs(raw(sys.stderr)) as progress:
+            outcome = reproduce(evaluation, out, args.figure, args.seeds, options, progress)
     except AnalysisError as error:
         raise UserError(str(error)) from None
-    _tell(found, evaluation, time.monotonic() - began)
-    if seeds == 1:
-        print("note: one seed gives no intervals, so a verdict on measured numbers may be chance")
-    return SHORT if found.tables.missing else 0
+    _print_outcome(outcome, evaluation, time.monotonic() - start)
+    if args.seeds == 1:
+        print("warning:one seed gives no intervals, so a verdict on measured numbers may be chance")
+    return FAILED if outcome.tables.missing else 0
 
 
-def _evaluation(paper: str) -> Evaluation:
-    if paper == "dynamic-topology":
-        from roamcast.emulation.reproduction.papers.dynamic_topology import DYNAMIC_TOPOLOGY
-
-        return DYNAMIC_TOPOLOGY
-    if paper == "epidemic":
-        from roamcast.emulation.reproduction.papers.epidemic import EPIDEMIC
-
-        return EPIDEMIC
-    if paper == "layered":
-        from roamcast.emulation.reproduction.papers.layered import LAYERED
-
-        return LAYERED
-    if paper == "planned":
-        from roamcast.emulation.reproduction.papers.planned import PLANNED
-
-        return PLANNED
-    if paper == "self-optimizing":
-        from roamcast.emulation.reproduction.papers.self_optimizing import SELF_OPTIMIZING
-
-        return SELF_OPTIMIZING
-    if paper == "self-stabilizing":
-        from roamcast.emulation.reproduction.papers.self_stabilizing import SELF_STABILIZING
-
-        return SELF_STABILIZING
-    from roamcast.emulation.reproduction.papers.mobile import MOBILE
-
-    return MOBILE
-
-
-def _tell(found: Outcome, evaluation: Evaluation, seconds: float) -> None:
+def _print_outcome(outcome: Outcome, evaluation: Evaluation, seconds: float) -> None:
     print(
-        f"{found.done} runs in {seconds:.0f} s"
-        + (f", {found.damaged} of them because their result was damaged" if found.damaged else "")
-        + (f", {found.retried} that had failed" if found.retried else "")
+        f"{outcome.done} runs in {seconds:.0f} s"
+        + (f", {outcome.damaged} of them because their result was damaged" if outcome.damaged else "")
+        + (f", {outcome.retried} that had failed" if outcome.retried else "")
     )
-    for note in found.tables.notes:
-        print(f"note: {note}")
-    for figure, says, measured, verdict in found.verdicts:
+    for note in outcome.tables.notes:
+        print(f"warning:{note}")
+    for figure, claim, measured, verdict in outcome.verdicts:
         place = f"figure {figure}" if figure in map(str, evaluation.figures) else figure
-        print(f"{verdict:<10} {place}: {says}\n{'':<11}ours: {measured}")
-    for line in found.tables.missing[:5]:
+        print(f"{verdict:<10} {place}: {claim}\n{'':<11}ours: {measured}")
+    for line in outcome.tables.missing[:5]:
         print(f"missing: {line}", file=sys.stderr)
-    print(f"Page: {found.page}")
+    print(f"Page: {outcome.page}")
+
+
+def _add_overlay_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.epilog = f"{_describe_defaults()}more in docs/reproduction.md"
+    parser.add_argument(
+        "parameters",
+        nargs="*",
+        metavar="KEY=VALUE",
+        help="parameter, such as protocol=informed rate=30 (default: Table I without events)",
+    )
+    parser.add_argument("--json", action="store_true", help="print all counts as JSON")
+    parser.add_argument("--batch", metavar="FILE", help=batch_help('{"key": "a", "parameters": {"rate": 30, ...}}'))
+    parser.add_argument("--out", type=Path, metavar="DIR", help="folder for the KEY.json files of a batch")
+
+
+def _describe_defaults() -> str:
+    """Return the keys and their defaults, or "" if help is requested before the dependencies are installed."""
+    try:
+        from roamcast.emulation.reproduction.overlay import Parameters
+    except ModuleNotFoundError:
+        return ""
+    defaults = ", ".join(f"{key}={str(value).lower()}" for key, value in Parameters().as_dict().items())
+    return f"keys and their defaults: {defaults}; "
+
+
+def _run_overlay(args: Arguments) -> int:
+    from roamcast.emulation.reproduction import overlay
+    from roamcast.emulation.reproduction.overlay.network import Storm
+    from roamcast.emulation.reproduction.simulators import OVERLAY
+
+    if args.batch is not None:
+        if args.out is None or args.parameters or args.json:
+            raise UserError("--batch FILE goes with --out DIR, and with nothing else")
+        return run_batch(args.batch, args.out, OVERLAY)
+    if args.out is not None:
+        raise UserError("--out DIR goes with --batch FILE; a single run is printed (in full with --json)")
+    try:
+        parameters = overlay.Parameters.of(_parse_assignments(args.parameters))
+        for warning in parameters.warnings():
+            warn(warning)
+        result = overlay.run(parameters)
+    except overlay.OverlayError as error:
+        raise UserError(str(error)) from None
+    except Storm as error:
+        raise UserError(f"{error}; use a shorter duration, fewer dispatchers or a lower publish") from None
+    print(json.dumps(result) if args.json else _format_result(result))
+    return 0
+
+
+def _parse_assignments(parameters: list[str]) -> dict[str, object]:
+    values: dict[str, object] = {}
+    for assignment in parameters:
+        key, equals, value = assignment.partition("=")
+        if not key or not equals:
+            raise UserError(f"{assignment}: not a parameter; write KEY=VALUE, such as protocol=informed")
+        if key in values:
+            raise UserError(f"{key}: found twice, as {values[key]!r} and {value!r}; give it once")
+        values[key] = value
+    return values
+
+
+def _format_result(result: dict[str, Any]) -> str:
+    from roamcast.emulation.reproduction.papers.dynamic_topology import cost
+
+    parameters, changes = result["parameters"], result["reconfigurations"]
+    heading = "per reconfiguration" if changes else f"from {parameters['first']:g} s on"
+    lines = [
+        f"{parameters['protocol']}, {parameters['dispatchers']} dispatchers, seed {parameters['seed']}: "
+        f"{result['reconfigurations']} reconfigurations, {result['link_messages']:,} messages, "
+        f"{result['cpu']:.2f} s"
+    ]
+    lines += ["", f"{heading:<20}{'messages':>10}{'normalized':>12}"]
+    for name, messages, weighted in cost.parts(result):
+        lines.append(f"{name:<20}{messages / (changes or 1):>10.2f}{weighted / (changes or 1):>12.2f}")
+    lines.append(f"{'all':<20}{'':>10}{cost.normalized(result) / (changes or 1):>12.2f}")
+    if parameters["core"] < 1 and parameters["churn"]:
+        lines.append("these include what subscribers outside the core send when they change their patterns")
+    if changes:
+        lines.append(f"dispatchers involved: {100 * cost.involved(result):.1f} %")
+    if sum(result["due"]):
+        lines.append(f"delivered, in the whole run: {sum(result['made']):,} of {sum(result['due']):,}")
+    if result["recovery"]:
+        lines += _format_recovery(result)
+    lines.append("tables at the end: right" if not result["wrong"] else f"wrong entries: {result['wrong']}")
+    return "\n".join(lines)
+
+
+def _format_recovery(result: dict[str, Any]) -> list[str]:
+    lines = ["", f"{'recovery':<20}{'messages':>10}{'kbit':>12}"]
+    lines += [
+        f"{name:<20}{counts['messages']:>10,}{counts['bits'] / 1000:>12,.0f}"
+        for name, counts in result["recovery"].items()
+    ]
+    late = f", half of them within {result['late'][0]:.2f} s" if result["late"] else ""
+    return [*lines, f"recovered: {sum(result['recovered']):,}{late}"]

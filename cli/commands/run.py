@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any
 
 from roamcast.cli import progress, scenarios
 from roamcast.cli.arguments import add_master, add_verbosity, integer
-from roamcast.cli.batch import batch_help, run_batch
+from roamcast.cli.commands._batch import batch_help, run_batch
 from roamcast.cli.commands.analyse import add_full, analyse, check_analysis, print_summary
 from roamcast.cli.console import info, is_quiet, print_error, raw, warn
 from roamcast.cli.errors import FAILED, INTERRUPTED, INVALID, UserError
@@ -141,10 +141,12 @@ def run(args: Arguments) -> int:
     if args.json and not args.measure:
         raise UserError("--json needs --measure; other runs write their numbers to summary.json")
     if args.batch is not None:
+        from roamcast.emulation.studies.backends import MEASURE
+
         if args.out is None:
             raise UserError("--batch FILE goes with --out DIR, the folder for its KEY.json files")
         _refuse_with("--batch", args, "world", "seed", "seeds", "values", "journal", "virtual_time", "watch", "cli")
-        return run_batch(args.batch, args.out, "measure", args.jobs)
+        return run_batch(args.batch, args.out, MEASURE, args.jobs)
     if args.measure:
         _refuse_with("--measure", args, "out", "seeds", "journal")
         return _measure(args)
@@ -196,10 +198,10 @@ def _load(args: Arguments, seed: int | None) -> Scenario:
 
 def _measure(args: Arguments) -> int:
     from roamcast.analysis.summary import Summary
-    from roamcast.emulation.studies.measure import Measure, notes
+    from roamcast.emulation.studies.backends import Measure, warnings
 
     scenario = _load(args, args.seed)
-    result = Measure().measured(scenario, notes(scenario))
+    result = Measure().run(scenario, warnings(scenario))
     numbers = {key: math.nan if value is None else value for key, value in result["numbers"].items()}
     title = f"{scenario.run.name}: {len(scenario.names)} hosts, {scenario.run.duration:g} s, seed {scenario.run.seed}"
     summary = Summary(title, [numbers], result["notes"])
@@ -222,10 +224,10 @@ def _run_seeds(args: Arguments, text: str) -> int:
         seeds = parse_seeds(text)
     except ValueError as error:
         raise UserError(f"--seeds: {error}") from None
-    if len(seeds) > replications.MOST:
+    if len(seeds) > replications.MAX_SEEDS:
         raise UserError(
             f"--seeds: found {len(seeds):,} runs; each needs a run directory, so give at most "
-            f"{replications.MOST:,}, or use `roamcast sweep`, which keeps only metrics"
+            f"{replications.MAX_SEEDS:,}, or use `roamcast sweep`, which keeps only metrics"
         )
     scenario = _load(args, seeds[0])
     try:

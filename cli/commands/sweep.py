@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from roamcast.cli.arguments import add_master, add_verbosity, integer
 from roamcast.cli.console import escape, hint, info, raw, warn
-from roamcast.cli.errors import UserError
+from roamcast.cli.errors import FAILED, UserError
 from roamcast.cli.progress import for_runs
 from roamcast.cli.tracetext import say_units
 
@@ -19,15 +19,14 @@ if TYPE_CHECKING:
     from roamcast.topologies.study import Study
 
 HELP = "run a study: every setting with every seed, into one table of metrics"
-SHORT = 1  # exit code: some runs failed
-MOST_AT_ONCE = 4096
-MOST_TOLD = 5  # failed runs, and notes
+MAX_JOBS = 4096
+MAX_PRINTED = 5  # messages of each kind
 
 
 class Arguments(argparse.Namespace):
     study: Path
     out: Path | None
-    at_once: int | None
+    jobs: int | None
     master: str | None
     quiet: bool
     verbose: bool
@@ -46,7 +45,14 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="DIR",
         help="folder for the table and one file per run; existing runs are not repeated (default: studies/NAME)",
     )
-    add_engine(parser)
+    parser.add_argument(
+        "-j",
+        dest="jobs",
+        type=integer(1, MAX_JOBS, "runs at once"),
+        metavar="N",
+        help="number of parallel runs (default: one per processor)",
+    )
+    add_master(parser)
     add_verbosity(parser)
     parser.epilog = (
         "exit codes: 0 done; 1 some runs failed or violated safety, and the table names them; 2 nothing "
@@ -54,104 +60,88 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def add_engine(parser: argparse.ArgumentParser) -> None:
-    """Where runs are done, and how many at once."""
-    parser.add_argument(
-        "-j",
-        dest="at_once",
-        type=integer(1, MOST_AT_ONCE, "runs at once"),
-        metavar="N",
-        help="number of parallel runs (default: one per processor)",
-    )
-    add_master(parser)
-
-
 def run(args: Arguments) -> int:
-    """0: done; 1: some runs failed or violated safety; 2: nothing was started; 130: Ctrl-C, and what is done is
-    kept."""
+    """Return 0, or 1 if some runs failed or violated safety. Raises UserError if nothing could be started."""
     from roamcast.analysis import AnalysisError
     from roamcast.cli.commands.analyse import check_analysis
     from roamcast.emulation.studies.study import sweep
 
-    study = load(args.study)
+    study = _load(args.study)
     check_analysis(args.master)
-    info(f"{study.name}: {counted(study)} ...")
+    info(f"{study.name}: {_describe_size(study)} ...")
     out = args.out or Path("studies") / study.name
     try:
-        with for_runs(raw(sys.stderr)) as report:
-            found = sweep(study, out, report, args.at_once, args.master)
+        with for_runs(raw(sys.stderr)) as progress:
+            outcome = sweep(study, out, progress, args.jobs, args.master)
     except AnalysisError as error:
         raise UserError(str(error)) from None
-    return _tell(study, found, out)
+    return _print_outcome(study, outcome, out)
 
 
-def load(path: Path) -> Study:
-    """The checked study, the units of its traces and its notes told. Raises UserError with every problem."""
+def _load(path: Path) -> Study:
+    """Load and validate a study, and print its warnings. Raises UserError."""
     from roamcast import topologies
-    from roamcast.emulation.studies.study import StudyError, notes
+    from roamcast.emulation.studies.study import StudyError, check
     from roamcast.emulation.workload.validation import WorkloadError
     from roamcast.topologies import study
 
     try:
-        found = study.load(path)
-        say_units(setting.scenario for setting in found.settings)
-        for note in notes(found):
-            warn(note)
+        loaded = study.load(path)
+        say_units(setting.scenario for setting in loaded.settings)
+        for warning in check(loaded):
+            warn(warning)
     except (topologies.ScenarioError, StudyError) as error:
         raise UserError(str(error)) from None
     except WorkloadError as error:
         raise UserError(f"{path}: {error}") from None
-    return found
+    return loaded
 
 
-def counted(study: Study) -> str:
-    some = f"{len(study.settings)} setting{'s' if len(study.settings) > 1 else ''}"
+def _describe_size(study: Study) -> str:
+    settings = f"{len(study.settings)} setting{'s' if len(study.settings) > 1 else ''}"
     return (
-        f"{some}, {'up to ' if study.stop else ''}{len(study.seeds)} seed{'s' * (len(study.seeds) != 1)} each: "
+        f"{settings}, {'up to ' if study.stop else ''}{len(study.seeds)} seed{'s' * (len(study.seeds) != 1)} each: "
         f"{'at most ' if study.stop else ''}{study.runs:,} runs"
     )
 
 
-def _tell(study: Study, found: Outcome, out: Path) -> int:
+def _print_outcome(study: Study, outcome: Outcome, out: Path) -> int:
     from roamcast.analysis.summary import SAFETY
-    from roamcast.emulation.studies.study import alike
+    from roamcast.emulation.studies.study import ineffective_keys
 
-    failed = [row for row in found.table.rows if row.failed]
-    other = f", {found.other_code} of them because the code has changed" if found.other_code else ""
-    print(f"{found.done} runs done{other}; {found.found} results reused")
+    failed = [row for row in outcome.table.rows if row.failed]
+    other = f", {outcome.other_code} of them because the code has changed" if outcome.other_code else ""
+    print(f"{outcome.done} runs done{other}; {outcome.reused} results reused")
     if study.stop is not None:
-        width = "no interval yet" if math.isinf(found.widest) else f"± {found.widest:.3g}"
+        width = "no interval yet" if math.isinf(outcome.widest) else f"± {outcome.widest:.3g}"
         reached = (
             ""
-            if found.widest <= study.stop.half_width
+            if outcome.widest <= study.stop.half_width
             else f", still wider than the requested {study.stop.half_width:g}, with no seeds left"
         )
-        print(f"{found.seeds} seeds each: {study.stop.metric} {width} at the widest{reached}")
-    _first("failed", [f"{row.setting}, seed {row.seed}: {row.failed}" for row in failed], "failed")
-    wrong = [row for row in found.table.rows if not row.failed and any(row.numbers.get(key, 0) for key in SAFETY)]
-    _first(
-        "safety VIOLATED",
-        [
-            f"{row.setting}, seed {row.seed}: "
-            f"{', '.join(f'{row.numbers[key]:g} {key}' for key in SAFETY if row.numbers[key])}"
-            for row in wrong
-        ],
-        ", ".join(SAFETY),
-    )
-    _first(
-        "note",
-        [f"{row.setting}, seed {row.seed}: {note}" for row in found.table.rows for note in row.notes.splitlines()],
-        "notes",
-    )
-    for note in alike(found.table):
-        print(escape(f"note: {note}"), file=sys.stderr)
-    print(f"Table: {out / 'runs.parquet'}, {out / 'runs.csv'} ({len(found.table.rows)} rows; columns.csv has units)")
+        print(f"{outcome.seeds} seeds each: {study.stop.metric} {width} at the widest{reached}")
+    _print_first("failed", [f"{row.setting}, seed {row.seed}: {row.failed}" for row in failed], "failed")
+    unsafe = [row for row in outcome.table.rows if not row.failed and any(row.numbers.get(key, 0) for key in SAFETY)]
+    violations = [
+        f"{row.setting}, seed {row.seed}: {row.numbers[key]:g} {key}"
+        for row in unsafe
+        for key in SAFETY
+        if row.numbers[key]
+    ]
+    _print_first("safety VIOLATED", violations, ", ".join(SAFETY))
+    warnings = [
+        f"{row.setting}, seed {row.seed}: {line}" for row in outcome.table.rows for line in row.notes.splitlines()
+    ]
+    _print_first("warning", warnings, "notes")
+    for warning in ineffective_keys(outcome.table):
+        warn(warning)
+    print(f"Table: {out / 'runs.parquet'}, {out / 'runs.csv'} ({len(outcome.table.rows)} rows; columns.csv has units)")
     hint(f"Draw it: roamcast plot {out}")
-    return SHORT if failed or wrong else 0
+    return FAILED if failed or unsafe else 0
 
 
-def _first(what: str, said: list[str], column: str) -> None:
-    for text in said[:MOST_TOLD]:
-        print(escape(f"{what}: {text}"), file=sys.stderr)
-    if more := len(said[MOST_TOLD:]):
-        print(f"{what}: and {more} more, in the table ({column})", file=sys.stderr)
+def _print_first(prefix: str, messages: list[str], column: str) -> None:
+    for text in messages[:MAX_PRINTED]:
+        print(escape(f"{prefix}: {text}"), file=sys.stderr)
+    if more := len(messages[MAX_PRINTED:]):
+        print(f"{prefix}: and {more} more, in the table ({column})", file=sys.stderr)

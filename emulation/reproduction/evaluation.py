@@ -1,24 +1,23 @@
-"""What one evaluation is made of. The sweep, the points, the drawings and the page are the same for all.
+"""The definition of an evaluation: its panels, the quantities that they show, and the paper's claims.
 
-An evaluation is data and a few functions: its charts (panels of curves over a swept parameter), the quantities
-that they show, and what its paper claims. A run is the parameters that it is given: those of `roamcast reproduce
-overlay`, or the dotted keys of a scenario for `roamcast run --measure`, of which the seed's is one
-(simulators.ASKED_BY).
+A run is identified by its parameters: those of a paper's simulator, or the dotted keys of a scenario.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from roamcast.emulation.reproduction.points import Swept, Tables
+from roamcast.emulation.studies import store
+from roamcast.emulation.studies.engine import Params, Result
 
-Given = dict[str, Any]  # the parameters of a run, as JSON holds them
-Result = dict[str, Any]  # of one run, as the command that does it writes it
 Figure = int | str
 Sweep = tuple[str, tuple[Swept, ...]]  # a parameter and its values
-Claim = tuple[str, str, Callable[[Tables], tuple[str, str]]]  # figure, what is stated, check: measured and verdict
+Finding = tuple[str, str]  # a description of the measurement, and the verdict
+Check = Callable[[Tables], Finding]
+Claim = tuple[str, str, Check]  # figure, statement, check
 STEPS = 500  # of a formula's curve
 
 
@@ -26,7 +25,7 @@ class Series(NamedTuple):
     """One curve. `quantity` is that of the panel unless given."""
 
     name: str
-    overrides: Given
+    overrides: Params
     quantity: str = ""
 
 
@@ -38,7 +37,7 @@ class Formula(NamedTuple):
 
 
 class Panel(NamedTuple):
-    """One chart. `quantity` is one of the evaluation's; those over time have `x` the time, not `sweep`."""
+    """One chart. If `quantity` is a time series, the x axis is the time instead of the swept parameter."""
 
     figure: Figure
     letter: str
@@ -48,20 +47,20 @@ class Panel(NamedTuple):
     sweep: Sweep
     xlabel: str
     series: tuple[Series, ...]
-    base: Given = {}
-    log: bool = False  # the axis of x
+    base: Params = {}
+    log: bool = False  # logarithmic x axis
     ylog: bool = False
-    dots: tuple[float, ...] = ()  # lines at values of x that the text speaks of
-    bars: bool = False  # a bar for each value of x, in layers, and no curves
-    drawn: bool = True  # False: measured for a claim, and no figure
-    seed: str = "seed"  # the parameter; "run.seed" where the runs are scenarios
+    vlines: tuple[float, ...] = ()  # vertical lines at values of x that the paper discusses
+    bars: bool = False  # stacked bars instead of curves
+    drawn: bool = True  # False if only a claim uses the points
+    seed: str = "seed"  # the name of the seed parameter, a key of simulators.BACKENDS
     formulas: tuple[Formula, ...] = ()
     trimmed: bool = False  # curves end at their last point above zero
     top: float | None = None  # where the y axis of a chart with formulas ends
-    over: str = "time"  # what x is, for a quantity over time
+    over: str = "time"  # the name of x in a time series
 
     def computed(self, formula: Formula) -> list[tuple[float, float]]:
-        """(x, y) of a formula, in even steps over the swept range."""
+        """Return (x, y) of a formula in even steps over the swept range."""
         first, last = float(self.sweep[1][0]), float(self.sweep[1][-1])
         return [(x, formula.value(x)) for x in (first + (last - first) * step / STEPS for step in range(STEPS + 1))]
 
@@ -71,66 +70,87 @@ class Panel(NamedTuple):
 
 
 class Quantities(NamedTuple):
-    """From one run to numbers. Those of `relative` compare a run with its rival of the same seed (in %); those
-    `over_time` give a value for each bin of time."""
+    """The functions that reduce a result to numbers. `over_time` quantities give a value per time bin."""
 
-    scalar: Callable[[str, Result], float | None]  # None where there is nothing to tell
-    names: tuple[str, ...]  # scalar ones that are cheap to take all at once when a file is read
-    relative: dict[str, str] = {}  # -> what is compared
+    scalar: Callable[[str, Result], float | None]  # None if the quantity is undefined in a run
+    names: tuple[str, ...]  # cheap scalars, computed together when a file is read
+    relative: dict[str, str] = {}  # name -> the scalar whose reduction from the baseline (%) is shown
     over_time: dict[str, Callable[[Result], list[tuple[float, float]]]] = {}
-    apart: dict[str, str] = {}  # -> the scalar whose absolute difference from the rival's it is
+    differences: dict[str, str] = {}  # name -> the scalar whose absolute difference from the baseline is shown
 
 
 def counts(result: Result, name: str) -> list[int]:
-    """What a run counted under this name, for each bin of time or each of what there were several."""
-    found: list[int] = result[name]
-    return found
+    """Return a list of counts from a result, such as one per time bin."""
+    values: list[int] = result[name]
+    return values
 
 
 def parameter(result: Result, name: str) -> float:
-    """A number that a run was given."""
-    found: float = result["parameters"][name]
-    return found
+    """Return a numeric parameter of a run."""
+    value: float = result["parameters"][name]
+    return value
 
 
-class Look(NamedTuple):
-    """How a series is drawn."""
+class Style(NamedTuple):
+    """The appearance of a series."""
 
     color: str
     marker: str = "."
-    label: str = ""  # its name unless given
+    label: str = ""  # defaults to the name of the series
 
 
-def itself(given: Given) -> Given:
-    return given
+def _identity(params: Params) -> Params:
+    return params
 
 
 @dataclass(frozen=True)
 class Evaluation:
-    """`claims` are (figure, what is stated, check); see verdicts.py."""
+    """The figures and claims of one paper."""
 
     name: str
     title: str  # of the page
-    place: str  # what the figures belong to, as an error says it: "section V"
+    section: str  # for error messages, such as "section V"
     panels: tuple[Panel, ...]
     quantities: Quantities
     claims: tuple[Claim, ...]
-    looks: dict[str, Look]
-    expense: Callable[[Given], float]  # about how many s a run takes, for batches of like size
-    rival: Callable[[Given], Given] = itself  # the run that a run is compared with
-    plain: Callable[[Given], Given] = itself  # without parameters that change nothing: equal runs are one run
-    # of the simulator, what all runs are given
-    readings: Given = field(default_factory=lambda: {"replacement": "seeker"})
+    styles: dict[str, Style]
+    priority: Callable[[Params], float]  # higher values start first; usually the estimated run time in s
+    baseline: Callable[[Params], Params] = _identity  # returns the run to compare with
+    normalize: Callable[[Params], Params] = _identity  # drops parameters without effect, so that runs are shared
+    # Defaults for the choices that the paper leaves open, passed to every run.
+    options: Params = field(default_factory=lambda: {"replacement": "seeker"})
     shared: dict[str, frozenset[Figure]] = field(default_factory=dict)  # panels measured in the runs of several figures
     rule: str = ""  # how verdicts are computed, if not as in verdicts.py
 
     @property
     def figures(self) -> tuple[Figure, ...]:
-        """In the order of the page."""
+        """The figures, in the order of the report."""
         return tuple(dict.fromkeys(panel.figure for panel in self.panels if panel.drawn))
 
-    def of(self, figures: tuple[Figure, ...]) -> tuple[Panel, ...]:
-        """Their panels, and what else is measured in the same runs."""
+    def panels_of(self, figures: tuple[Figure, ...]) -> tuple[Panel, ...]:
+        """Return the panels of the figures, and the panels that share their runs."""
         return tuple(
             panel for panel in self.panels if self.shared.get(panel.name, frozenset((panel.figure,))) & set(figures)
         )
+
+
+def run_params(panel: Panel, series: Series, x: Swept, seed: int, options: Params) -> Params:
+    """Return the parameters of one run of a curve. The evaluation's `options` do not apply to scenarios."""
+    common = options if panel.seed != "run.seed" else {}
+    return common | panel.base | {panel.sweep[0]: x} | series.overrides | {panel.seed: seed}
+
+
+def required_runs(evaluation: Evaluation, panels: Iterable[Panel], seeds: int, options: Params) -> list[Params]:
+    """Return the distinct runs that the panels need, including baselines."""
+    runs: dict[str, Params] = {}
+    compared = evaluation.quantities.relative | evaluation.quantities.differences
+    for panel in panels:
+        for seed in range(1, seeds + 1):
+            for x in panel.sweep[1]:
+                for series in panel.series:
+                    params = evaluation.normalize(run_params(panel, series, x, seed, options))
+                    runs[store.key(params)] = params
+                    if (series.quantity or panel.quantity) in compared:
+                        baseline = evaluation.baseline(params)
+                        runs[store.key(baseline)] = baseline
+    return list(runs.values())

@@ -1,4 +1,4 @@
-"""The figures drawn: means over seeds, with their 95% confidence intervals as bars or bands."""
+"""Plots of panels: means over seeds, with 95% confidence intervals as bars or bands."""
 
 from __future__ import annotations
 
@@ -9,14 +9,12 @@ from itertools import cycle
 from pathlib import Path
 
 import matplotlib
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
 
-matplotlib.use("agg")
-from matplotlib.axes import Axes  # noqa: E402  the backend must be chosen first
-from matplotlib.figure import Figure  # noqa: E402
-
-from roamcast.emulation.reproduction.evaluation import Evaluation, Look, Panel  # noqa: E402
-from roamcast.emulation.reproduction.points import Point, Tables  # noqa: E402
-from roamcast.util.atomic_write import write_atomic  # noqa: E402
+from roamcast.emulation.reproduction.evaluation import Evaluation, Panel, Style
+from roamcast.emulation.reproduction.points import Point, Tables
+from roamcast.util.atomic_write import write_atomic
 
 
 def _style() -> AbstractContextManager[None]:
@@ -43,14 +41,15 @@ def draw(evaluation: Evaluation, panel: Panel, tables: Tables, folder: Path) -> 
     """Write figure-NAME.svg and .png; returns the SVG."""
     with _style():
         figure = chart(evaluation, panel, tables)
-        for name, more in (("svg", {"metadata": {"Date": None}}), ("png", {"dpi": 150})):
-            drawn = io.BytesIO()
-            figure.savefig(drawn, format=name, **more)
-            write_atomic(folder / f"figure-{panel.name}.{name}", drawn.getvalue())
+        for name, options in (("svg", {"metadata": {"Date": None}}), ("png", {"dpi": 150})):
+            buffer = io.BytesIO()
+            figure.savefig(buffer, format=name, **options)
+            write_atomic(folder / f"figure-{panel.name}.{name}", buffer.getvalue())
     return folder / f"figure-{panel.name}.svg"
 
 
 def chart(evaluation: Evaluation, panel: Panel, tables: Tables) -> Figure:
+    """Return the Matplotlib figure of a panel."""
     with _style():
         figure = Figure(figsize=(6.0, 4.2), layout="constrained")
         axes = figure.subplots()
@@ -60,9 +59,9 @@ def chart(evaluation: Evaluation, panel: Panel, tables: Tables) -> Figure:
             _formulas(axes, panel, tables)
         else:
             _curves(axes, evaluation, panel, tables)
-        named = axes.get_legend_handles_labels()
-        if named[1]:  # below the chart, where it covers nothing
-            figure.legend(*named, loc="outside lower center", ncols=2 if max(map(len, named[1])) > 20 else 4)
+        legend = axes.get_legend_handles_labels()
+        if legend[1]:  # below the chart, where it covers nothing
+            figure.legend(*legend, loc="outside lower center", ncols=2 if max(map(len, legend[1])) > 20 else 4)
         axes.set_title(f"Figure {panel.name}: {panel.title}", fontsize=9, loc="left")
     return figure
 
@@ -76,23 +75,23 @@ def _curves(axes: Axes, evaluation: Evaluation, panel: Panel, tables: Tables) ->
             points.pop()
         if not points:
             continue
-        protocol, _, rate = name.partition(" ") if over_time and name not in evaluation.looks else (name, "", "")
-        look = evaluation.looks.get(protocol) or evaluation.looks.get(name) or Look("#111827")
+        protocol, _, rate = name.partition(" ") if over_time and name not in evaluation.styles else (name, "", "")
+        style = evaluation.styles.get(protocol) or evaluation.styles.get(name) or Style("#111827")
         xs, means = [x for x, _ in points], [point.mean for _, point in points]
-        label = (look.label or name) + (f", ρ = {rate}" if rate else "")
+        label = (style.label or name) + (f", ρ = {rate}" if rate else "")
         dashes = "--" if rate == "3" else "-"
         axes.plot(
-            xs, means, dashes, color=look.color, label=label, markersize=3.5, marker="" if over_time else look.marker
+            xs, means, dashes, color=style.color, label=label, markersize=3.5, marker="" if over_time else style.marker
         )
         if not any(math.isnan(point.low) for _, point in points):
             axes.fill_between(
-                xs, [p.low for _, p in points], [p.high for _, p in points], color=look.color, alpha=0.12, linewidth=0
+                xs, [p.low for _, p in points], [p.high for _, p in points], color=style.color, alpha=0.12, linewidth=0
             )
-    for x in panel.dots:
+    for x in panel.vlines:
         axes.axvline(x, color="#9ca3af", linewidth=0.8, linestyle=":")
     if panel.log:
         axes.set_xscale("log")
-        axes.set_xticks(panel.sweep[1], [f"{x:g}" for x in panel.sweep[1]])  # what was swept, not powers of ten
+        axes.set_xticks(panel.sweep[1], [f"{x:g}" for x in panel.sweep[1]])
         axes.minorticks_off()
     shown = [
         point.mean for (name, _, _), point in tables.points.items() if name == panel.name and not math.isnan(point.mean)
@@ -100,10 +99,10 @@ def _curves(axes: Axes, evaluation: Evaluation, panel: Panel, tables: Tables) ->
     if panel.ylog:
         axes.set_yscale("symlog", linthresh=1)
         axes.set_ylim(bottom=0 if panel.trimmed else None)
-    elif shown:  # few seeds have bands wider than the means are apart
-        least = min(shown) if panel.quantity == "delivery" else min(0.0, *shown)
-        room = 0.08 * (max(shown) - least) or 1.0
-        axes.set_ylim(least - room * (least != 0), max(shown) + 2 * room)
+    elif shown:  # scale to the means, because the bands of few seeds are very wide
+        bottom = min(shown) if panel.quantity == "delivery" else min(0.0, *shown)
+        margin = 0.08 * (max(shown) - bottom) or 1.0
+        axes.set_ylim(bottom - margin * (bottom != 0), max(shown) + 2 * margin)
     axes.set(xlabel=panel.xlabel, ylabel=panel.ylabel)
 
 
@@ -112,8 +111,8 @@ def _formulas(axes: Axes, panel: Panel, tables: Tables) -> None:
     for formula, marker in zip(panel.formulas, cycle("os^vDP")):
         (line,) = axes.plot(*zip(*panel.computed(formula)), label=formula.name, linewidth=1.1)
         if points := [(x, point.mean, point.high - point.mean) for x, point in tables.curve(panel.name, formula.name)]:
-            xs, means, halves = zip(*points)
-            bars = [0.0 if math.isnan(half) else half for half in halves]
+            xs, means, half_widths = zip(*points)
+            bars = [0.0 if math.isnan(half) else half for half in half_widths]
             axes.errorbar(xs, means, bars, fmt=marker, color=line.get_color(), markersize=3, capsize=2, elinewidth=0.8)
     key = " (lines: analysis; points: simulation, with 95% intervals)" if panel.series else ""
     axes.set(xlabel=panel.xlabel + key, ylabel=panel.ylabel, ylim=(0, panel.top))
@@ -123,28 +122,28 @@ def _formulas(axes: Axes, panel: Panel, tables: Tables) -> None:
 
 def _bars(axes: Axes, panel: Panel, tables: Tables) -> None:
     """Figure 13: for each protocol two bars, messages and normalized cost, in layers by message type."""
-    places, labels = [], []
-    shades: dict[str, str] = {}
+    ticks, labels = [], []
+    colors: dict[str, str] = {}
     at = 0.0
     for rule in panel.sweep[1]:
         for protocol in dict.fromkeys(series.overrides["protocol"] for series in panel.series):
-            for how in ("messages", "normalized"):
+            for measure in ("messages", "normalized"):
                 bottom = 0.0
                 for series in panel.series:
-                    if not series.name.startswith(f"{protocol} ") or not series.name.endswith(how):
+                    if not series.name.startswith(f"{protocol} ") or not series.name.endswith(measure):
                         continue
                     kind = series.name.split()[1]
                     point: Point = tables.at(panel.name, series.name, rule)
                     if math.isnan(point.mean):
                         continue
-                    new = kind not in shades
-                    color = shades.setdefault(kind, f"C{len(shades)}")
+                    new = kind not in colors
+                    color = colors.setdefault(kind, f"C{len(colors)}")
                     axes.bar(at, point.mean, 0.8, bottom=bottom, color=color, label=kind if new else None)
                     bottom += point.mean
                 at += 1
-            places.append(at - 1.5)
+            ticks.append(at - 1.5)
             labels.append(f"{protocol}\n{rule}")
             at += 0.5
-    axes.set_xticks(places, labels, fontsize=7)
+    axes.set_xticks(ticks, labels, fontsize=7)
     axes.set(ylabel="messages (left), normalized cost (right)")
     axes.grid(axis="x", visible=False)

@@ -1,4 +1,4 @@
-"""One page beside each other: the figures, what the paper states of them, what we measure, a verdict."""
+"""The HTML report of an evaluation: figures, the paper's claims, our measurements and the verdicts."""
 
 from __future__ import annotations
 
@@ -9,20 +9,15 @@ from pathlib import Path
 import jinja2
 
 from roamcast import analysis
-from roamcast.emulation.reproduction.evaluation import Evaluation, Given, Panel
+from roamcast.emulation.reproduction.evaluation import Evaluation, Panel
+from roamcast.emulation.reproduction.overlay.parameters import REPLACEMENTS
 from roamcast.emulation.reproduction.points import Tables
 from roamcast.emulation.reproduction.verdicts import Verdict
+from roamcast.emulation.studies.engine import Params
 from roamcast.util.atomic_write import write_atomic
 
 _TEMPLATES = Path(__file__).resolve().parent / "templates"
-_STYLE = Path(analysis.__file__).resolve().parent / "templates" / "report.css"  # that of the report of a run
-RULES = {
-    "uniform": "any link that reconnects, equally likely",
-    "shared": "any link that shares an old end with it, equally likely",
-    "seeker": "one that a random old end finds on the other side",
-    "any_two": "any link between any two parts, equally likely",
-    "end_any": "one that a random old end finds in any other part",
-}
+_STYLE = Path(analysis.__file__).resolve().parent / "templates" / "report.css"  # shared with run reports
 MEMORIES = {
     "none": "subscriptions sent to neighbors are not remembered, as in the paper's figures",
     "told": "subscriptions sent to neighbors are remembered, and only differences are sent",
@@ -41,15 +36,15 @@ def write(
     verdicts: list[Verdict],
     tables: Tables,
     seeds: int,
-    readings: Given,
+    options: Params,
 ) -> None:
-    """The page is one file; the drawings are inside."""
+    """Write the report as a single file with inline figures."""
     simulated = any(panel.seed == "seed" for panel in panels)
-    read = [f"a link is replaced by {RULES[readings['replacement']]}"] if simulated else []
-    if simulated and "memory" in readings:
-        read.append(MEMORIES[readings["memory"]])
-    if "events" in readings:
-        read.append(EVENTS[readings["events"]])
+    assumptions = [f"a link is replaced by {REPLACEMENTS[options['replacement']]}"] if simulated else []
+    if simulated and "memory" in options:
+        assumptions.append(MEMORIES[options["memory"]])
+    if "events" in options:
+        assumptions.append(EVENTS[options["events"]])
     drawn = [panel for panel in panels if panel.name in drawings]
     numbers = list(dict.fromkeys(panel.figure for panel in drawn))
     figures = [
@@ -57,7 +52,7 @@ def write(
             "number": number,
             "title": next(panel.title for panel in drawn if panel.figure == number),
             "drawings": [_svg(drawings[panel.name]) for panel in drawn if panel.figure == number],
-            "claims": [one for one in verdicts if one.figure == str(number)],
+            "claims": [verdict for verdict in verdicts if verdict.figure == str(number)],
         }
         for number in numbers
     ]
@@ -71,20 +66,20 @@ def write(
             figures=figures,
             tables=tables,
             seeds=seeds,
-            read=read,
+            assumptions=assumptions,
             rule=evaluation.rule,
-            general=[one for one in verdicts if one.figure not in map(str, evaluation.figures)],
-            counts=Counter(one.verdict for one in verdicts).most_common(),
+            general=[verdict for verdict in verdicts if verdict.figure not in map(str, evaluation.figures)],
+            counts=Counter(verdict.verdict for verdict in verdicts).most_common(),
             style=_STYLE.read_text(),
         ),
     )
 
 
 def _svg(path: Path) -> str:
-    """The drawing as an element whose ids are its own."""
+    """Return an SVG element whose ids are unique within the page."""
     text = path.read_text(encoding="utf-8")
     text = text[text.index("<svg") :]
-    salt = path.stem + "-"
-    text = re.sub(r'\bid="', f'id="{salt}', text)
-    text = text.replace("url(#", f"url(#{salt}").replace('href="#', f'href="#{salt}')
+    prefix = path.stem + "-"
+    text = re.sub(r'\bid="', f'id="{prefix}', text)
+    text = text.replace("url(#", f"url(#{prefix}").replace('href="#', f'href="#{prefix}')
     return re.sub(r"<metadata>.*?</metadata>", "", text, flags=re.S)

@@ -1,7 +1,7 @@
-"""The whole way: which runs are missing, the sweep, the points, the drawings, the page.
+"""Runs an evaluation from end to end. A second start executes only the missing, failed or corrupt runs.
 
-Everything is in one folder: evaluation (its name), results/ (a file a run), figure-*.csv, figure-*.svg,
-figure-*.png, verdicts.csv and reproduction.html. Starting again does only what is missing or damaged.
+The output folder holds `evaluation` (the name), results/ (one file per run), figure-*.csv, figure-*.svg, figure-*.png,
+verdicts.csv and reproduction.html.
 """
 
 from __future__ import annotations
@@ -9,31 +9,29 @@ from __future__ import annotations
 import csv
 import io
 from collections.abc import Iterable
-from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
 from roamcast.analysis.errors import AnalysisError
-from roamcast.emulation.reproduction import plots, sweep, tables, verdicts
-from roamcast.emulation.reproduction import report as page
-from roamcast.emulation.reproduction.evaluation import Evaluation, Figure, Given
+from roamcast.emulation.reproduction import aggregate, plots, report, simulators, verdicts
+from roamcast.emulation.reproduction.evaluation import Evaluation, Figure, required_runs
 from roamcast.emulation.reproduction.points import Tables
-from roamcast.emulation.reproduction.sweep import Report
-from roamcast.emulation.studies import results
-from roamcast.emulation.studies.folder import alone
+from roamcast.emulation.studies import engine, store
+from roamcast.emulation.studies.engine import Params, Progress, Result
+from roamcast.emulation.studies.store import locked_folder
 from roamcast.util.atomic_write import write_atomic
 from roamcast.util.stages import stage
 
-MOST_SEEDS = 1000  # a point; all runs are listed before the first
+MAX_SEEDS = 1000  # per point
 
 
 class Outcome(NamedTuple):
     page: Path
     verdicts: list[verdicts.Verdict]
     tables: Tables
-    done: int  # runs made now
-    damaged: int  # of them because their file was damaged
-    retried: int  # of them because they had failed before
+    done: int  # newly executed runs
+    damaged: int  # of `done`, runs whose file was corrupt
+    retried: int  # of `done`, runs that had failed
 
 
 def reproduce(
@@ -41,88 +39,87 @@ def reproduce(
     out: Path,
     figures: Iterable[Figure] = (),
     seeds: int = 30,
-    readings: Given | None = None,
-    report: Report = lambda done, of, failed: None,
+    options: Params | None = None,
+    progress: Progress = lambda done, of, failed: None,
 ) -> Outcome:
-    """Figures of an evaluation, all unless given, into `out`. `readings`: parameters of the simulator that are not the
-    evaluation's. `report` hears of the runs. Raises AnalysisError, one line."""
-    chosen = _chosen(evaluation, figures)
-    if not 1 <= seeds <= MOST_SEEDS:
-        raise AnalysisError(f"seeds: found {seeds}; give 1 to {MOST_SEEDS}, at least 2 for confidence intervals")
-    common = evaluation.readings | (readings or {})
-    if common.keys() != evaluation.readings.keys():
-        raise AnalysisError(
-            f"{', '.join(common.keys() - evaluation.readings.keys())}: {evaluation.name} does not leave it open"
-        )
-    _refuse_unused(evaluation, chosen, common)
+    """Reproduce the figures (by default all) in `out`. `options` override the evaluation's. Raises AnalysisError."""
+    selected = _select_figures(evaluation, figures)
+    if not 1 <= seeds <= MAX_SEEDS:
+        raise AnalysisError(f"seeds: found {seeds}; give 1 to {MAX_SEEDS}, at least 2 for confidence intervals")
+    all_options = evaluation.options | (options or {})
     try:
-        with alone(out, "evaluation", evaluation.name, "page") as folder:
-            return _reproduce(evaluation, out, folder, chosen, seeds, common, report)
+        with locked_folder(out, "evaluation", evaluation.name, "page") as folder:
+            return _reproduce(evaluation, out, folder, selected, seeds, all_options, progress)
     except OSError as error:
         raise AnalysisError(
             f"{error.filename or out}: cannot be written: {error.strerror}; finished runs are kept"
         ) from None
 
 
-def _refuse_unused(evaluation: Evaluation, chosen: tuple[Figure, ...], common: Given) -> None:
-    """A reading other than the evaluation's that changes no run of these figures. Raises AnalysisError."""
-    runs = partial(sweep.runs, evaluation, evaluation.of(chosen), 1)
-    for key, usual in evaluation.readings.items():
-        if common[key] != usual and runs(common) == runs(common | {key: usual}):
-            raise AnalysisError(
-                f"--{key} {common[key]}: found together with figure {' and '.join(map(str, chosen))}, where it changes "
-                "nothing; leave it out"
-            )
-
-
 def _reproduce(
     evaluation: Evaluation,
     out: Path,
     folder: Path,
-    chosen: tuple[Figure, ...],
+    selected: tuple[Figure, ...],
     seeds: int,
-    common: Given,
-    report: Report,
+    all_options: Params,
+    progress: Progress,
 ) -> Outcome:
-    panels = evaluation.of(chosen)
-    todo, damaged, failed = results.missing(folder, sweep.runs(evaluation, panels, seeds, common))
-    if todo:
-        report(0, len(todo), 0)
+    panels = evaluation.panels_of(selected)
+    pending, damaged, failed = store.missing(folder, required_runs(evaluation, panels, seeds, all_options))
+    if pending:
         with stage("runs"):
-            sweep.sweep(evaluation, todo, folder, report)
+            _execute(evaluation, pending, folder, progress)
     with stage("compute points and verdicts"):
-        found = tables.build(evaluation, panels, seeds, common, folder)
-        judged = _judged(evaluation, chosen, found)
+        points = aggregate.build(evaluation, panels, seeds, all_options, folder)
+        judgments = _judge(evaluation, selected, points)
     drawings = {}
     with stage("draw the figures"):
         for panel in panels:
-            tables.write(evaluation, panel, found, out / f"figure-{panel.name.replace(' ', '-')}.csv")
+            aggregate.write_csv(evaluation, panel, points, out / f"figure-{panel.name.replace(' ', '-')}.csv")
             if panel.drawn:
-                drawings[panel.name] = plots.draw(evaluation, panel, found, out)
+                drawings[panel.name] = plots.draw(evaluation, panel, points, out)
     lines = io.StringIO()
-    csv.writer(lines, lineterminator="\n").writerows([verdicts.Verdict._fields, *judged])
+    csv.writer(lines, lineterminator="\n").writerows([verdicts.Verdict._fields, *judgments])
     write_atomic(out / "verdicts.csv", lines.getvalue())
-    page.write(out / "reproduction.html", evaluation, panels, drawings, judged, found, seeds, common)
-    return Outcome(out / "reproduction.html", judged, found, len(todo), damaged, failed)
+    report.write(out / "reproduction.html", evaluation, panels, drawings, judgments, points, seeds, all_options)
+    return Outcome(out / "reproduction.html", judgments, points, len(pending), damaged, failed)
 
 
-def _judged(evaluation: Evaluation, chosen: tuple[Figure, ...], found: Tables) -> list[verdicts.Verdict]:
-    """What is claimed of these figures, and of the whole as far as they tell."""
-    own, all_figures = set(map(str, chosen)), set(map(str, evaluation.figures))
+def _execute(evaluation: Evaluation, runs: list[Params], folder: Path, progress: Progress) -> None:
+    """Execute and store the runs. The longest start first, so that no worker is left alone with one at the end."""
+    finished = failed = 0
+
+    def save(params: Params, result: Result) -> None:
+        nonlocal finished, failed
+        key = store.key(params)
+        store.write(folder / f"{key}.json", result | {"key": key})
+        finished, failed = finished + 1, failed + ("failed" in result)
+        progress(finished, len(runs), failed)
+
+    progress(0, len(runs), 0)
+    engine.run_all(simulators.execute, sorted(runs, key=evaluation.priority, reverse=True), save)
+
+
+def _judge(evaluation: Evaluation, selected: tuple[Figure, ...], points: Tables) -> list[verdicts.Verdict]:
+    """Judge the claims about the selected figures, and the general claims that their runs can decide."""
+    names, all_figures = set(map(str, selected)), set(map(str, evaluation.figures))
     return [
-        one
-        for one in verdicts.judge(evaluation.claims, found)
-        if one.figure in own or one.figure not in all_figures and (one.verdict != "unmeasured" or own == all_figures)
+        verdict
+        for verdict in verdicts.judge(evaluation.claims, points)
+        if verdict.figure in names
+        or verdict.figure not in all_figures
+        and (verdict.verdict != "unmeasured" or names == all_figures)
     ]
 
 
-def _chosen(evaluation: Evaluation, figures: Iterable[Figure]) -> tuple[Figure, ...]:
-    """Figures as the evaluation names them."""
+def _select_figures(evaluation: Evaluation, figures: Iterable[Figure]) -> tuple[Figure, ...]:
+    """Return the evaluation's figures with these names. Raises AnalysisError for an unknown name."""
     known = {str(figure): figure for figure in evaluation.figures}
-    asked = [str(figure) for figure in figures]
-    for figure in asked:
+    requested = [str(figure) for figure in figures]
+    for figure in requested:
         if figure not in known:
             names = list(known)
-            there = f"{names[0]} to {names[-1]}" if all(map(str.isdigit, names)) else ", ".join(names)
-            raise AnalysisError(f"figure {figure}: {evaluation.place} has {there}")
-    return tuple(known[figure] for figure in asked or known)
+            choices = f"{names[0]} to {names[-1]}" if all(map(str.isdigit, names)) else ", ".join(names)
+            raise AnalysisError(f"figure {figure}: {evaluation.section} has {choices}")
+    return tuple(known[figure] for figure in requested or known)

@@ -1,8 +1,8 @@
-"""Does many runs on Spark, each a task: the one way in which sweeps, evaluations, batches and several seeds are run.
+"""Parallel execution of runs on Spark, for sweeps, evaluations, batches and lists of seeds.
 
-The tasks are jobs of their own, started from threads here, so that a result is kept as soon as its run ends, and a run
-that takes its process with it is one failed run. Results come back through Spark: workers on other machines need the
-code and the traces under the same path, and no common folder.
+Each run is a Spark job of its own, submitted from a thread. A result can thus be stored as soon as its run ends, and a
+crashed worker fails only one run. Results return through Spark: remote workers need the code and the traces under the
+same paths, but no shared folder.
 """
 
 from __future__ import annotations
@@ -17,43 +17,46 @@ from roamcast.analysis.errors import AnalysisError
 if TYPE_CHECKING:
     from pyspark import SparkContext
 
-Given = dict[str, Any]
+Params = dict[str, Any]
 Result = dict[str, Any]
-AHEAD = 2  # jobs for each place of the embedded Spark: the next one is there when a run ends
-MOST = 64  # jobs at once on another master, which knows its places
-DIED = ("Python worker exited unexpectedly", "ExecutorLostFailure", "Python worker failed")  # as Spark says it
+Progress = Callable[[int, int, int], None]  # numbers of finished, planned and failed runs
+JOBS_PER_CORE = 2  # on the embedded Spark, so that the next job is queued when a run ends
+MAX_REMOTE_JOBS = 64  # submitted at once to another master, which schedules them
+WORKER_DIED = ("Python worker exited unexpectedly", "ExecutorLostFailure", "Python worker failed")
 
 
-def work(
-    run: Callable[[Given], Result],
-    todo: Sequence[Given],
-    ended: Callable[[Given, Result], None],
-    at_once: int | None = None,
+def run_all(
+    run: Callable[[Params], Result],
+    runs: Sequence[Params],
+    on_result: Callable[[Params, Result], None],
+    jobs: int | None = None,
     master: str | None = None,
 ) -> None:
-    """Do all runs; `ended(given, result)` hears of each when it ends, in this thread, in any order.
+    """Execute the runs, and call `on_result(params, result)` in this thread as each one finishes.
 
-    `run` must be a function of a module, and raise nothing. A process that dies leaves {"failed": why}. `at_once`:
-    runs, the machine's processors unless given. Raises AnalysisError when Spark cannot go on, and lets through what
-    `ended` raises and a KeyboardInterrupt: runs that go on are given up.
+    `run` must be picklable and must not raise. If a worker dies, the result is {"failed": reason}. `jobs` is the number
+    of parallel runs, by default one per processor. Raises AnalysisError if Spark fails. Any exception, including
+    KeyboardInterrupt, cancels the remaining runs.
     """
-    if not todo:
+    if not runs:
         return
     from roamcast.analysis import session
 
-    # a Spark that runs in this process already is of others, too, and stays
-    embedded = at_once and master is None and not session.runs()
+    # A session that is already running has other users, so its size is left alone.
+    embedded = jobs and master is None and not session.runs()
     handler = signal.getsignal(signal.SIGINT)
-    context = session.context(f"local[{at_once}]" if embedded else master)
+    context = session.context(f"local[{jobs}]" if embedded else master)
     if signal.getsignal(signal.SIGINT) is not handler:  # PySpark has taken Ctrl-C, but we cancel our jobs ourselves
         signal.signal(signal.SIGINT, handler)
-    local = str(context.master).startswith("local") and (embedded or not at_once)
-    pool = ThreadPoolExecutor(min(len(todo), AHEAD * context.defaultParallelism if local else at_once or MOST))
-    waiting: dict[Future[Result], Given] = {}
+    local = str(context.master).startswith("local") and (embedded or not jobs)
+    pool = ThreadPoolExecutor(
+        min(len(runs), JOBS_PER_CORE * context.defaultParallelism if local else jobs or MAX_REMOTE_JOBS)
+    )
+    waiting: dict[Future[Result], Params] = {}
     try:
-        waiting.update((pool.submit(_one, context, run, given), given) for given in todo)
+        waiting.update((pool.submit(_submit, context, run, params), params) for params in runs)
         for future in as_completed(waiting):
-            ended(waiting.pop(future), future.result())
+            on_result(waiting.pop(future), future.result())
     except BaseException:
         pool.shutdown(wait=False, cancel_futures=True)
         with session.reaching(master):
@@ -63,21 +66,21 @@ def work(
         pool.shutdown()
 
 
-def _one(context: SparkContext, run: Callable[[Given], Result], given: Given) -> Result:
+def _submit(context: SparkContext, run: Callable[[Params], Result], params: Params) -> Result:
     from roamcast.analysis.session import reaching
 
     try:
         with reaching(context.master):
-            [result] = context.parallelize([given], 1).map(run).collect()
+            [result] = context.parallelize([params], 1).map(run).collect()
     except AnalysisError:
         raise
     except Exception as error:
-        told = [line.strip() for line in str(error).splitlines() if line.strip()]
-        if any(sign in str(error) for sign in DIED):
-            return {"parameters": given, "failed": "the process died: it was killed, or the machine ran out of memory"}
-        what = next(
-            (line for line in reversed(told) if "Error" in line and not line.startswith("at ")),
-            (told or [type(error).__name__])[0],
+        lines = [line.strip() for line in str(error).splitlines() if line.strip()]
+        if any(sign in str(error) for sign in WORKER_DIED):
+            return {"parameters": params, "failed": "the process died: it was killed, or the machine ran out of memory"}
+        reason = next(
+            (line for line in reversed(lines) if "Error" in line and not line.startswith("at ")),
+            (lines or [type(error).__name__])[0],
         )
-        raise AnalysisError(f"Spark cannot do the runs: {what[:300]}") from error
+        raise AnalysisError(f"Spark cannot do the runs: {reason[:300]}") from error
     return result

@@ -1,4 +1,4 @@
-"""What a scenario's filtering will save, estimated for `roamcast check` without a run.
+"""An estimate of the messages that filtering saves in a scenario, for `roamcast check`.
 
 This applies the recursive form of jaeger-self-managing-thesis, section 3.5.4, to the scenario's own movement and
 workload. docs/reproduction.md lists the assumptions and compares the estimate with runs.
@@ -33,12 +33,12 @@ COVERED = {  # by the model; covering and merging route events as identity does
 }
 SNAPSHOTS = 8  # of the network, spread evenly over the measured window
 # These limits keep `check` quick.
-MOST_HOSTS = 500
-MOST_CHANGES = 40_000  # subscriptions and unsubscriptions
-MOST_FILTERS = 1000
-MOST_MATCHED = 2000  # events; of more, a random sample is matched
+MAX_HOSTS = 500
+MAX_CHANGES = 40_000  # subscriptions and unsubscriptions
+MAX_FILTERS = 1000
+MAX_MATCHED = 2000  # events; of more, a random sample is matched
 MOVEMENT_FACTOR = 200  # generating the movement may take this many times fewer steps than a run allows
-NEVER = 1e-12  # in place of probability 0, which has no logarithm
+MIN_PROBABILITY = 1e-12  # in place of probability 0, which has no logarithm
 
 
 class NoEstimate(Exception):
@@ -59,12 +59,12 @@ class Estimate(NamedTuple):
 
 
 def describe(scenario: Scenario) -> str:
-    """The estimate and its main assumptions in one line, or why there is none."""
+    """Return one line with the estimate and its main assumptions, or with the reason why there is none."""
     try:
-        found = estimate(scenario)
+        result = estimate(scenario)
     except (NoEstimate, TraceError) as reason:
         return f"filtering: savings not estimated, because {reason}"
-    (unfiltered, events, control), saved = found, found.saved
+    (unfiltered, events, control), saved = result, result.saved
     return (
         f"filtering: about {abs(saved):.0f} % {'fewer' if saved >= 0 else 'more'} messages than sending every event "
         f"over the whole tree ({events:,.1f} events and {control:,.1f} subscription messages per second, against "
@@ -74,7 +74,7 @@ def describe(scenario: Scenario) -> str:
 
 
 def estimate(scenario: Scenario) -> Estimate:
-    """Raises NoEstimate and mobility.TraceError."""
+    """Estimate the message rates without a run. Raises NoEstimate or mobility.TraceError."""
     _check(scenario)
     node = scenario.node
     filters, load, arrivals = _subscriptions(scenario)
@@ -107,8 +107,8 @@ def _check(scenario: Scenario) -> None:
     if scenario.radio_overrides:
         raise NoEstimate("the model needs the same range for all hosts")
     changes = sum(row.expected_changes(duration) * len(row.hosts or range(hosts)) for row in plan.subscribe)
-    _limit(hosts, MOST_HOSTS, "hosts")
-    _limit(hosts * plan.subscriptions + changes, MOST_CHANGES, "subscriptions and unsubscriptions")
+    _limit(hosts, MAX_HOSTS, "hosts")
+    _limit(hosts * plan.subscriptions + changes, MAX_CHANGES, "subscriptions and unsubscriptions")
     _limit(scenario.expected_events, MAX_COUNTED_EVENTS, "publications")
     if isinstance(scenario.mobility, Model) and scenario.mobility.speeds():
         try:
@@ -117,19 +117,19 @@ def _check(scenario: Scenario) -> None:
             raise NoEstimate("generating the movement would take too long") from None
 
 
-def _limit(found: float, most: int, what: str) -> None:
-    if found > most:
-        raise NoEstimate(f"it would take too long with more than {most:,} {what}")
+def _limit(count: float, maximum: int, noun: str) -> None:
+    if count > maximum:
+        raise NoEstimate(f"it would take too long with more than {maximum:,} {noun}")
 
 
-def _holdings(scenario: Scenario) -> Iterator[tuple[int, schedule.SubscriptionPeriod]]:
+def _subscription_periods(scenario: Scenario) -> Iterator[tuple[int, schedule.SubscriptionPeriod]]:
     """Each host's subscriptions, as the run will draw them."""
     plan, seed, end = scenario.workload, scenario.run.seed, scenario.run.duration
-    everybody = range(len(scenario.names))
-    for host in everybody if plan.hosts is None else plan.hosts:
+    all_hosts = range(len(scenario.names))
+    for host in all_hosts if plan.hosts is None else plan.hosts:
         yield host, schedule.SubscriptionPeriod(plan.start, None, tuple(generate(plan, host, seed, end)[0]))
     for number, row in enumerate(plan.subscribe):
-        hosts = everybody if row.hosts is None else row.hosts
+        hosts = all_hosts if row.hosts is None else row.hosts
         for host in hosts:
             yield from (
                 (host, held) for held in schedule.subscription_periods(row, number, host, len(hosts), seed, end)
@@ -143,19 +143,19 @@ def _subscriptions(scenario: Scenario) -> tuple[list[Filter], Array, Array]:
     """
     low, high = scenario.run.window
     spans = defaultdict(list)
-    for host, (begin, until, texts) in _holdings(scenario):
+    for host, (begin, until, texts) in _subscription_periods(scenario):
         for text in texts:
             spans[text].append((host, begin, math.inf if until is None else until))
-    _limit(len(spans), MOST_FILTERS, "filters")
+    _limit(len(spans), MAX_FILTERS, "filters")
     columns: dict[Filter, int] = {}
     held, toggles = np.zeros((2, len(scenario.names), len(spans)))
-    for text, own in spans.items():
+    for text, periods in spans.items():
         column = columns.setdefault(parse(text), len(columns))
-        for host, begin, end in own:
+        for host, begin, end in periods:
             held[host, column] += max(min(end, high) - max(begin, low), 0)
             toggles[host, column] += (low < begin < high) + (low < end < high)
-    empty = np.maximum(1 - held / (high - low), NEVER)
-    arrivals = np.where(empty > NEVER, toggles / (high - low) / (2 * empty), 0)
+    empty = np.maximum(1 - held / (high - low), MIN_PROBABILITY)
+    arrivals = np.where(empty > MIN_PROBABILITY, toggles / (high - low) / (2 * empty), 0)
     return list(columns), -np.log(empty[:, : len(columns)]), arrivals[:, : len(columns)]
 
 
@@ -168,10 +168,10 @@ def _events(scenario: Scenario, filters: list[Filter]) -> tuple[Array, Array]:
     events = [(host, event[1]) for _, host, event in all_events(scenario) if low <= event[0] < high]
     if not events:
         raise NoEstimate("the workload publishes nothing in the measured window")
-    sample = keyed_random.stream(scenario.run.seed, "savings").sample(events, min(len(events), MOST_MATCHED))
+    sample = keyed_random.stream(scenario.run.seed, "savings").sample(events, min(len(events), MAX_MATCHED))
     index = Index()
-    for row, one in enumerate(filters):
-        index.add(one, row)
+    for row, filter in enumerate(filters):
+        index.add(filter, row)
     classes: dict[frozenset[int], Counter[int]] = defaultdict(Counter)
     for host, attributes in sample:
         classes[frozenset(cast("set[int]", index.match(cast(Attributes, attributes))))][host] += 1
@@ -185,20 +185,20 @@ def _events(scenario: Scenario, filters: list[Filter]) -> tuple[Array, Array]:
 def _trees(scenario: Scenario) -> Iterator[tuple[list[int], list[int]]]:
     """The hosts and `parents` of each connected part in each snapshot. As in `maodv`, the lowest id is the root."""
     radio, movement, (low, high) = scenario.radio, scenario.movement(), scenario.run.window
-    reach = half_range(radio, radio.sensitivity) if isinstance(radio, LogDistanceRadio) else radio.range
+    radius = half_range(radio, radio.sensitivity) if isinstance(radio, LogDistanceRadio) else radio.range
     for snapshot in range(SNAPSHOTS):
-        near = _in_range(movement, reach, low + (high - low) * (snapshot + 0.5) / SNAPSHOTS)
-        graph, left = csr_array(near, dtype=float), set(np.flatnonzero(near.any(axis=0)).tolist())
-        while left:
-            order, before = breadth_first_order(graph, min(left))
+        adjacent = _in_range(movement, radius, low + (high - low) * (snapshot + 0.5) / SNAPSHOTS)
+        graph, unvisited = csr_array(adjacent, dtype=float), set(np.flatnonzero(adjacent.any(axis=0)).tolist())
+        while unvisited:
+            order, predecessors = breadth_first_order(graph, min(unvisited))
             numbers = {host: number for number, host in enumerate(order.tolist())}
-            left -= numbers.keys()
-            yield list(numbers), [numbers[parent] for parent in before[order[1:]].tolist()]
+            unvisited -= numbers.keys()
+            yield list(numbers), [numbers[parent] for parent in predecessors[order[1:]].tolist()]
 
 
-def _in_range(movement: Movement, reach: float, time: float) -> np.ndarray:
-    """(hosts, hosts) of bool: which different hosts are within `reach` (m) of each other at `time` (s)."""
-    near = np.zeros((len(movement), len(movement)), dtype=bool)
-    contacts = movement.contacts(reach, time, time + 1e-6)
-    near[contacts.i, contacts.j] = near[contacts.j, contacts.i] = True
-    return near
+def _in_range(movement: Movement, radius: float, time: float) -> np.ndarray:
+    """(hosts, hosts) of bool: which different hosts are within `radius` (m) of each other at `time` (s)."""
+    adjacent = np.zeros((len(movement), len(movement)), dtype=bool)
+    contacts = movement.contacts(radius, time, time + 1e-6)
+    adjacent[contacts.i, contacts.j] = adjacent[contacts.j, contacts.i] = True
+    return adjacent

@@ -10,7 +10,7 @@ from roamcast.analysis import run as runs
 from roamcast.analysis.findings import findings
 from roamcast.analysis.local import Local
 from roamcast.emulation import runner
-from roamcast.emulation.studies.measure import Measure
+from roamcast.emulation.studies.backends import Measure
 
 
 def scenario(**subscription: float) -> topologies.Scenario:
@@ -29,7 +29,7 @@ def scenario(**subscription: float) -> topologies.Scenario:
 
 @pytest.mark.parametrize("at, until, expected", [(5.9, 6.6, 2), (7.9, 8.7, 3), (8.3, 9.1, 3)])
 def test_a_subscription_from_the_grace_to_the_deadline_is_enough(at, until, expected):
-    assert Measure().measured(scenario(at=at, until=until))["numbers"]["expected"] == expected
+    assert Measure().run(scenario(at=at, until=until))["numbers"]["expected"] == expected
 
 
 def test_regular_events_fill_the_bins_evenly_up_to_the_end_of_the_window(tmp_path):

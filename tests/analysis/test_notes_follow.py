@@ -28,7 +28,7 @@ from roamcast.cli.commands import dissect
 from roamcast.cli.commands.runs import read_run
 from roamcast.emulation import runner
 from roamcast.emulation.reproduction.points import Tables
-from roamcast.emulation.studies.measure import Measure
+from roamcast.emulation.studies.backends import Measure
 from roamcast.util.checksums import CHECKSUM_KEY, CHUNK, fingerprint, fingerprint_unpacked, with_checksum
 from tests.analysis import test_compare, test_signals
 from tests.analysis.rundirs import summarize
@@ -75,7 +75,7 @@ def notes_in(file: Path) -> str:
 )
 def test_a_measured_run_has_the_notes_of_its_analysis(tmp_path, more, said):
     scenario = topologies.build(PAIR | more)
-    measured = Measure().measured(scenario, runner.notes(scenario))["notes"]
+    measured = Measure().run(scenario, runner.notes(scenario))["notes"]
     assert measured == findings(Local(), runs.read(runner.run(scenario, tmp_path / "run"))).notes
     assert any(note.startswith(said) for note in measured)
 

@@ -220,8 +220,9 @@ def test_no_file_of_the_folder_of_a_sweep_runs(tmp_path):
     folder.mkdir()
     poisoned(folder, marker := tmp_path / "ran")
     code = (
-        "from pathlib import Path; from roamcast.emulation.studies import engine, results, simulators\n"
-        "engine.work(simulators.done, [{'dispatchers': 12, 'available': 12, 'seed': 1}], "
+        "from pathlib import Path; from roamcast.emulation.studies import engine\n"
+        "from roamcast.emulation.reproduction import simulators\n"
+        "engine.run_all(simulators.execute, [{'dispatchers': 12, 'available': 12, 'seed': 1}], "
         "lambda given, result: results.keep(Path('a.json'), result))"
     )
     done = subprocess.run(

@@ -175,4 +175,4 @@ def test_a_dead_spark_ends_a_sweep_with_a_sentence(monkeypatch):
     dead.parallelize.side_effect = dead.cancelAllJobs.side_effect = ConnectionRefusedError
     monkeypatch.setattr("roamcast.analysis.session.context", lambda master: dead)
     with pytest.raises(AnalysisError, match="^Spark no longer answers"):
-        engine.work(dict, [{}], print)
+        engine.run_all(dict, [{}], print)

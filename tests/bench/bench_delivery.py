@@ -18,7 +18,8 @@ from typing import NamedTuple
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from roamcast.emulation.studies import engine, results, simulators  # noqa: E402
+from roamcast.emulation.reproduction import simulators  # noqa: E402
+from roamcast.emulation.studies import engine, store
 from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "protocols.md", "tests/bench/bench_delivery.py --write"
@@ -81,18 +82,18 @@ def measure(rows: list[Row], seeds: range, folder: Path) -> str:
     """The lines of the table. Does the runs whose results are not in the folder yet."""
 
     def file(given: dict[str, object]) -> Path:
-        return folder / f"{results.key(given)}.json"
+        return folder / f"{store.key(given)}.json"
 
     def numbers(given: dict[str, object]) -> dict[str, float]:
-        result = results.read(file(given))
-        if "failed" in result or result["code"] != simulators.simulator("measure").code:
+        result = store.read(file(given))
+        if "failed" in result or result["code"] != simulators.backend_for(given).code:
             sys.exit(f"{file(given)}: {result.get('failed', 'made by other code; remove it')}")
         return result["numbers"]
 
     folder.mkdir(parents=True, exist_ok=True)
     runs = [row.parameters(setting, seed) for seed in seeds for row in rows for setting in row.settings]
-    todo, _, _ = results.missing(folder, runs)
-    engine.work(simulators.done, todo, lambda given, result: results.keep(file(given), result))
+    todo, _, _ = store.missing(folder, runs)
+    engine.run_all(simulators.execute, todo, lambda given, result: store.write(file(given), result))
     return "\n".join(
         line(row, setting, [numbers(row.parameters(setting, seed)) for seed in seeds])
         for row in rows

@@ -17,7 +17,7 @@ sys.path.insert(0, str(ROOT))
 
 from roamcast.analysis.statistics import estimate  # noqa: E402
 from roamcast.analysis.summary import show  # noqa: E402
-from roamcast.emulation.studies.analysed import analysed  # noqa: E402
+from roamcast.emulation.studies.backends import run_and_analyse  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "stabilization.md", "tests/bench/bench_healing.py --write"
@@ -45,7 +45,7 @@ def scenario(hosts: int, cure: str, seed: int) -> dict:
 
 
 def row(hosts: int, cure: str, seeds: int) -> str:
-    runs = [analysed({"scenario": scenario(hosts, cure, seed)})["numbers"] for seed in range(1, seeds + 1)]
+    runs = [run_and_analyse({"scenario": scenario(hosts, cure, seed)})["numbers"] for seed in range(1, seeds + 1)]
     times = [run["heal_tables"] for run in runs if run["heal_tables"] is not None]
     cells = [
         show(estimate(run["bytes_per_host_second"] for run in runs), "rate"),

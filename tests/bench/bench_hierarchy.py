@@ -18,7 +18,7 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
 from roamcast.analysis.markov import CompleteTree  # noqa: E402
-from roamcast.emulation.reproduction.overlay.hierarchy import Hierarchy, Parameters  # noqa: E402
+from roamcast.emulation.reproduction.thesis.hierarchy import Hierarchy, Parameters  # noqa: E402
 from roamcast.emulation.worlds.sim.world import reduced_gc  # noqa: E402
 from tests.bench import measured  # noqa: E402
 

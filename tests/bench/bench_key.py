@@ -20,7 +20,7 @@ from typing import Any
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from roamcast.emulation.studies import simulators  # noqa: E402
+from roamcast.emulation.reproduction import simulators  # noqa: E402
 from roamcast.node import wire  # noqa: E402
 from roamcast.node.station import Station  # noqa: E402
 from tests.bench import measured  # noqa: E402
@@ -50,7 +50,7 @@ SCENARIO = tomllib.loads((ROOT / "topologies" / "park-30.toml").read_text())
 def numbers(changes: dict[str, object]) -> dict[str, Any]:
     """Of one run of park-30 with these changes."""
     given = {f"{name}.{key}": value for name, table in SCENARIO.items() for key, value in table.items()}
-    result = simulators.done(given | {"run.capture": False} | changes)
+    result = simulators.execute(given | {"run.capture": False} | changes)
     if "failed" in result:
         sys.exit(str(result["failed"]))
     if wrong := [key for key in ("twice", "unpublished", "unsubscribed") if result["numbers"][key]]:

@@ -18,10 +18,10 @@ sys.path.insert(0, str(ROOT))
 from roamcast import topologies  # noqa: E402
 from roamcast.cli.progress import for_runs  # noqa: E402
 from roamcast.emulation.reproduction.papers.layered import LAYERED  # noqa: E402
+from roamcast.emulation.reproduction.points import mean  # noqa: E402
 from roamcast.emulation.reproduction.runner import reproduce  # noqa: E402
-from roamcast.emulation.reproduction.tables import mean  # noqa: E402
-from roamcast.emulation.reproduction.verdicts import told  # noqa: E402
-from roamcast.emulation.studies.measure import Measure  # noqa: E402
+from roamcast.emulation.reproduction.verdicts import format_point  # noqa: E402
+from roamcast.emulation.studies.backends import Measure  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 DOCS, COMMAND = ROOT / "docs", "tests/bench/bench_layered.py --write"
@@ -44,8 +44,10 @@ def over_radio(seeds: int) -> str:
     lines = [f"| tree and routing | {' | '.join(COLUMNS)} |", "|---" * (len(COLUMNS) + 1) + "|"]
     for name, node in NODES.items():
         scenarios = [park | {"node": node, "run": park["run"] | {"seed": seed}} for seed in range(1, seeds + 1)]
-        runs = [measure.measured(topologies.build(scenario))["numbers"] for scenario in scenarios]
-        cells = [told(mean([factor * run[key] for run in runs]), digits) for key, factor, digits in COLUMNS.values()]
+        runs = [measure.run(topologies.build(scenario))["numbers"] for scenario in scenarios]
+        cells = [
+            format_point(mean([factor * run[key] for run in runs]), digits) for key, factor, digits in COLUMNS.values()
+        ]
         lines.append(f"| {name} | {' | '.join(cells)} |")
     return f"`topologies/park-12.toml`, {seeds} seeds, with 95% intervals.\n\n" + "\n".join(lines) + "\n"
 

@@ -18,7 +18,8 @@ from typing import Any, NamedTuple
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from roamcast.emulation.studies import results, simulators  # noqa: E402
+from roamcast.emulation.reproduction import simulators  # noqa: E402
+from roamcast.emulation.studies import store
 from tests.bench import measured  # noqa: E402
 from tests.bench.bench_delivery import COMMON, HOSTS, SIDE  # noqa: E402
 
@@ -76,11 +77,11 @@ BY_NAME = [Row(300, 20, 1, 30)]  # not in the page: it takes too long
 
 def numbers(given: dict[str, object], folder: Path) -> dict[str, Any]:
     """Of one run, which is done unless the folder has its result."""
-    file = folder / f"{results.key(given)}.json"
+    file = folder / f"{store.key(given)}.json"
     if not file.exists():
-        results.keep(file, simulators.done(given))
-    result = results.read(file)
-    if "failed" in result or result["code"] != simulators.simulator("measure").code:
+        store.write(file, simulators.execute(given))
+    result = store.read(file)
+    if "failed" in result or result["code"] != simulators.backend_for(given).code:
         sys.exit(f"{file}: {result.get('failed', 'made by other code; remove it')}")
     if wrong := [key for key in ("twice", "unpublished", "unsubscribed") if result["numbers"][key]]:
         sys.exit(f"{file}: events were delivered {wrong[0]}")

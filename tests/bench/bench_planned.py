@@ -15,9 +15,10 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
 from roamcast.cli.progress import for_runs  # noqa: E402
+from roamcast.emulation.reproduction import simulators  # noqa: E402
 from roamcast.emulation.reproduction.papers.planned import PLANNED  # noqa: E402
 from roamcast.emulation.reproduction.runner import reproduce  # noqa: E402
-from roamcast.emulation.studies import results, simulators  # noqa: E402
+from roamcast.emulation.studies import store
 from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_planned.py --write"
@@ -42,11 +43,11 @@ def full_rate(folder: Path) -> str:
     )
     for algorithm, name in ALGORITHMS.items():
         given = {"algorithm": algorithm, "events": "all", "exchanges": FULL, "exchanges.seed": 1}
-        path = folder / f"{results.key(given)}.json"
-        if results.missing(folder, [given])[0]:
-            results.keep(path, simulators.done(given))
-        result = results.read(path)
-        if "failed" in result or result["wrong"] or result["code"] != simulators.simulator("exchanges").code:
+        path = folder / f"{store.key(given)}.json"
+        if store.missing(folder, [given])[0]:
+            store.write(path, simulators.execute(given))
+        result = store.read(path)
+        if "failed" in result or result["wrong"] or result["code"] != simulators.backend_for(given).code:
             sys.exit(f"{path}: the run failed, left wrong tables or comes from other code")
         total = {key: sum(one[key] for one in result["exchanges"]) for key in result["exchanges"][0]}
         counts = " | ".join(f"{total[key]:,}" for key in ("due", "lost", "duplicates", "misordered", "queued"))

@@ -20,12 +20,15 @@ ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
 from roamcast.cli.progress import for_runs  # noqa: E402
-from roamcast.emulation.reproduction import sweep  # noqa: E402
-from roamcast.emulation.reproduction.evaluation import Evaluation, Given  # noqa: E402
-from roamcast.emulation.reproduction.overlay.optimizing import DEFAULTS, SEED  # noqa: E402
+from roamcast.emulation.reproduction.evaluation import (
+    Evaluation,
+    required_runs,  # noqa: E402
+)
 from roamcast.emulation.reproduction.papers.self_optimizing import SELF_OPTIMIZING  # noqa: E402
 from roamcast.emulation.reproduction.runner import reproduce  # noqa: E402
-from roamcast.emulation.studies import results  # noqa: E402
+from roamcast.emulation.reproduction.thesis.optimizing import DEFAULTS, SEED  # noqa: E402
+from roamcast.emulation.studies import store  # noqa: E402
+from roamcast.emulation.studies.engine import Params  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_self_optimizing.py --write"
@@ -50,18 +53,18 @@ SAMPLE = replace(
 )
 
 
-def runs(evaluation: Evaluation, figures: tuple[str, ...], seeds: int) -> list[Given]:
-    return sweep.runs(evaluation, evaluation.of(figures), seeds, {})
+def runs(evaluation: Evaluation, figures: tuple[str, ...], seeds: int) -> list[Params]:
+    return required_runs(evaluation, evaluation.panels_of(figures), seeds, {})
 
 
-def seconds(given: Given, done: list[dict]) -> float:
+def seconds(given: Params, done: list[dict]) -> float:
     """The processor time of a run: the mean of the same run over seeds, or interpolated along a thinned sweep.
 
     Beyond the last point it is that of the last, which is too little for higher TTLs.
     """
 
     def alike(*but: str) -> list[dict]:
-        def rest(one: Given) -> Given:
+        def rest(one: Params) -> Params:
             return {key: value for key, value in one.items() if key not in (SEED, *but)}
 
         return [result for result in done if rest(result["parameters"]) == rest(given)]
@@ -77,14 +80,14 @@ def costs(evaluation: Evaluation, plan: dict[tuple[str, ...], int], folder: Path
     """What was run, and what all points would take with 50 seeds. A shared run counts in its first row."""
     rows, done, counted, spent, needed = "", {}, set(), 0.0, 0.0
     for figures, seeds in plan.items():
-        keys = [key for key in map(results.key, runs(evaluation, figures, seeds)) if key not in done]
-        done |= {key: results.read(folder / f"{key}.json") for key in keys}
-        whole = {results.key(given): given for given in runs(SELF_OPTIMIZING, figures, 1)}
+        keys = [key for key in map(store.key, runs(evaluation, figures, seeds)) if key not in done]
+        done |= {key: store.read(folder / f"{key}.json") for key in keys}
+        whole = {store.key(given): given for given in runs(SELF_OPTIMIZING, figures, 1)}
         per_seed = sum(seconds(given, list(done.values())) for key, given in whole.items() if key not in counted)
         counted |= whole.keys()
         cpu = sum(done[key]["cpu"] for key in keys)
         spent, needed = spent + cpu, needed + per_seed
-        thinned = dict(one.sweep for one in evaluation.of(figures) if one not in SELF_OPTIMIZING.panels)
+        thinned = dict(one.sweep for one in evaluation.panels_of(figures) if one not in SELF_OPTIMIZING.panels)
         points = "; ".join(f"{name} {', '.join(f'{x:g}' for x in xs)}" for name, xs in thinned.items()) or "all"
         rows += f"| {', '.join(figures)} | {seeds} | {points} | {len(keys)} | {cpu:,.0f} s | {per_seed:,.0f} s |\n"
     least = "at least " if evaluation is SAMPLE else ""

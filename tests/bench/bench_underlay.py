@@ -15,9 +15,9 @@ import numpy as np
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT))
 
-from roamcast.emulation.reproduction.overlay.underlay import Underlay, generate  # noqa: E402
-from roamcast.emulation.reproduction.tables import mean  # noqa: E402
-from roamcast.emulation.reproduction.verdicts import told  # noqa: E402
+from roamcast.emulation.reproduction.points import mean  # noqa: E402
+from roamcast.emulation.reproduction.thesis.underlay import Underlay, generate  # noqa: E402
+from roamcast.emulation.reproduction.verdicts import format_point  # noqa: E402
 from tests.bench import measured  # noqa: E402
 
 PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_underlay.py --write FILE.brite ..."
@@ -73,7 +73,7 @@ def main() -> None:
         columns["BRITE"] = [describe(read(path), chance) for path in args.files]
     rows = [["mean ± 95 % interval", *(f"{name}, {len(found)} underlays" for name, found in columns.items())]]
     rows += [
-        [row, *(told(mean([float(one[row]) for one in found])) for found in columns.values())]
+        [row, *(format_point(mean([float(one[row]) for one in found])) for found in columns.values())]
         for row in columns["ours"][0]
     ]
     lines = [f"| {' | '.join(row)} |\n" for row in rows]

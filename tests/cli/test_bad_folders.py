@@ -14,7 +14,7 @@ from roamcast import topologies
 from roamcast.analysis import serve, stored, table
 from roamcast.cli.main import main
 from roamcast.emulation import runner
-from roamcast.emulation.studies import results
+from roamcast.emulation.studies import store
 
 CHAIN = Path(__file__).resolve().parents[2] / "topologies" / "chain-5.toml"
 
@@ -123,9 +123,9 @@ def test_a_sweep_replaces_no_file_of_somebody_else(said, name):
 
 
 def test_a_sweep_removes_only_its_own_scratch(tmp_path):
-    for name in ("trial.1", "film.part", ".0123.part", f"{results.key({})}.4711"):
+    for name in ("trial.1", "film.part", ".0123.part"):
         (tmp_path / name).touch()
-    results.remove_scratch(tmp_path)
+    store.remove_temporary_files(tmp_path)
     assert {path.name for path in tmp_path.iterdir()} == {"trial.1", "film.part"}
 
 

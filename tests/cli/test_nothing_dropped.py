@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import pickle
 from pathlib import Path
 
 import pytest
@@ -14,8 +13,7 @@ from roamcast.cli.commands import node, radio, reproduce, run, runs
 from roamcast.cli.errors import UserError
 from roamcast.emulation import runner
 from roamcast.emulation.field.collect import collect
-from roamcast.emulation.reproduction.overlay import OverlayError
-from roamcast.emulation.studies import batch, measure
+from roamcast.emulation.studies import backends
 from roamcast.emulation.studies import study as sweep
 from roamcast.topologies import ScenarioError, loader, study
 from tests.support.command import here
@@ -93,36 +91,16 @@ def test_flags_of_the_radio_override_its_file_key_by_key(more, name):
     assert (network.name, network.channel, network.country) == (name, 6, "DE")
 
 
-def test_a_batch_refuses_pairs_in_place_of_an_object():
-    with pytest.raises(OverlayError):
-        batch._read(['{"key": "a", "parameters": [["x", 1], ["x", 2]]}'])
-
-
 def test_a_reading_that_none_of_the_figures_uses_is_refused(monkeypatch):
     monkeypatch.setattr("roamcast.emulation.reproduction.runner._reproduce", lambda *_: pytest.fail("it runs"))
     with pytest.raises(UserError, match="--replacement uniform: found together with figure radio"):
         reproduce.run(arguments(reproduce, "epidemic --figure radio --replacement uniform"))
 
 
-def test_a_batch_refuses_a_path_that_names_another_file_next_to_it():
-    line = '{"key": "a", "parameters": {"workload": {"log": "a.csv"}}}'
-    write("a.csv", "")
-    assert batch._read([line], Path("study")) == batch._read([line], Path())
-    write("study/a.csv", "")
-    with pytest.raises(UserError, match="line 1: workload.log: found 'a.csv' both in the current folder and next"):
-        run.run_batch(str(write("study/runs.jsonl", line)), Path("out"), "measure")
-
-
 def test_a_result_repeats_the_parameters_as_they_were_given():
     text = """{"run.duration": 1, "run.deadline": 0.1, "mobility.area": [9, 9], "hosts.names": ["1", "2"],
         "hosts.numbers": "names", "faults": [{"at": 0.5, "action": "crash", "host": 2}]}"""
-    assert measure.Measure()(json.loads(text))["parameters"] == json.loads(text)
-
-
-def test_a_batch_rounds_no_attribute():
-    found = batch._read(['{"key": "a", "parameters": {"workload.event.a": 9007199254740993.0}}'])
-    with pytest.raises(ScenarioError, match="more digits"):
-        measure.Measure()(pickle.loads(pickle.dumps(found["a"])))
+    assert backends.Measure()(json.loads(text))["parameters"] == json.loads(text)
 
 
 def test_files_next_to_a_linked_trace_are_read():

@@ -17,7 +17,7 @@ from roamcast.analysis.frames.pcapng import BYTE_ORDER, FILTERED, SECTION
 from roamcast.analysis.run import Run
 from roamcast.cli.commands import collect, dissect, pub, radio, run
 from roamcast.cli.errors import UserError
-from roamcast.emulation.studies import measure
+from roamcast.emulation.studies import backends
 from roamcast.emulation.studies import study as sweep
 from roamcast.node import lines
 from roamcast.topologies import ScenarioError, study
@@ -43,7 +43,7 @@ def test_a_name_in_quotes_is_one_name(quoted, name):
     for text in (f"[grid]\n{key} = [3]", f"[[settings]]\n{key} = 3"):
         assert settings(text)[1][0]["workload"]["event"] == {name: 3}
     assert topologies.load("x.toml", run._overrides(arguments(run, f"x --set {key}=3"))).workload.event == {name: 3}
-    assert measure.tables_of({key: 3}) == {"workload": {"event": {name: 3}}}
+    assert backends.tables_of({key: 3}) == {"workload": {"event": {name: 3}}}
 
 
 @pytest.mark.parametrize("words", ['workload.event."a=1', "workload.event.a=12#3", 'run."seed"=1 --seed 2'])

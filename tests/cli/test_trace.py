@@ -13,9 +13,10 @@ import pytest
 from roamcast import mobility
 from roamcast.analysis import run, setting, traceplot
 from roamcast.cli import tracetext
-from roamcast.cli.batch import run_batch
 from roamcast.cli.commands import sweep
+from roamcast.cli.commands._batch import run_batch
 from roamcast.emulation.studies import engine
+from roamcast.emulation.studies.backends import MEASURE
 from roamcast.mobility import statistics
 from tests.support.command import ROOT, here
 
@@ -103,13 +104,15 @@ def test_a_sweep_says_once_for_each_way_to_read_a_trace_which_units_it_assumes(t
 
 
 def test_a_batch_says_once_for_each_way_to_read_a_trace_which_units_it_assumes(tmp_path, capsys, monkeypatch):
-    monkeypatch.setattr(engine, "work", lambda run, todo, ended, _: [ended(one, run(one)) for one in todo])  # no Spark
+    monkeypatch.setattr(
+        engine, "run_all", lambda run, todo, ended, _: [ended(one, run(one)) for one in todo]
+    )  # no Spark
     (tmp_path / "x.contacts").write_text("0 1 0 1\n")
     given = {"run.duration": 12, "mobility.trace": str(tmp_path / "x.contacts")}
     units = enumerate(("min", "min", "h"))
     runs = ({"key": f"r{k}", "parameters": given | {"mobility.time_unit": unit}} for k, unit in units)
     (tmp_path / "runs").write_text("\n".join(map(json.dumps, runs)))
-    assert run_batch(str(tmp_path / "runs"), tmp_path / "out", "measure") == 0
+    assert run_batch(str(tmp_path / "runs"), tmp_path / "out", MEASURE) == 0
     assert re.findall("in x.contacts, times without a unit are read as (.*)", capsys.readouterr().err) == ["min", "h"]
 
 

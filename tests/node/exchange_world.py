@@ -12,7 +12,7 @@ import random
 from collections import Counter, deque
 from itertools import count
 
-from roamcast.emulation.reproduction.overlay.scripted import Script, Scripted
+from roamcast.emulation.reproduction.overlay.scripted_tree import Script, Scripted
 from roamcast.node import exchange, reconcile
 from roamcast.node.broker import RECONCILERS
 from roamcast.node.clients import Clients

@@ -8,9 +8,9 @@ from itertools import pairwise
 import pytest
 
 from roamcast import topologies
-from roamcast.emulation.reproduction.overlay.colors import CLIENT, CURRENT, NEW, Overlay
-from roamcast.emulation.reproduction.papers.layered import runs
-from roamcast.emulation.reproduction.papers.layered.runs import FILTERS, LONGEST, SHORTEST, bound, config, settled
+from roamcast.emulation.reproduction.thesis import layered
+from roamcast.emulation.reproduction.thesis.colored_overlay import CLIENT, CURRENT, NEW, Overlay
+from roamcast.emulation.reproduction.thesis.layered import FILTERS, LONGEST, SHORTEST, bound, config, settled
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.ids import LinkId, Peer
@@ -42,7 +42,7 @@ def test_the_bound_is_that_of_the_thesis():
 def test_a_wrong_entry_in_the_new_table_lasts_three_periods():
     world = chain(3)
     world.brokers[2].routing.new.inner.restore(up(world, 2), {FILTERS[0].hash: FILTERS[0]})
-    assert 2.8 <= runs.healing_time(world) / world.config.lease <= 3
+    assert 2.8 <= layered.healing_time(world) / world.config.lease <= 3
 
 
 def test_a_recolor_does_not_circle_forever():
@@ -55,14 +55,14 @@ def test_a_recolor_does_not_circle_forever():
     for tree in (one, three):
         tree.corrupt_pointers(world.draw, 0.0)
     world.send(3, ring, wire.Recolor(0, 1, ()))
-    assert 0 < runs.healing_time(world) <= bound(world.config)
+    assert 0 < layered.healing_time(world) <= bound(world.config)
 
 
 def test_corrupt_colors_and_a_corrupt_parent_of_the_root_heal_without_a_join():
     world = chain(3)
     world.brokers[1].tree.color = (world.root.tree.color + 1) % 3
     world.root.tree.new.parent = LinkId(0, 2, 7)
-    assert 0 < runs.healing_time(world) <= bound(world.config) and not world.lost["no_leader"]
+    assert 0 < layered.healing_time(world) <= bound(world.config) and not world.lost["no_leader"]
 
 
 def with_a_silent_child():
@@ -275,7 +275,7 @@ def test_a_forged_message_is_counted_and_has_no_effect(name):
     else:
         world.send(sender, up(world, max(sender, 1)), message)
     world.run(3 * LONGEST)
-    assert runs.healing_time(world, 3) == 0 and world.parents(NEW) == before and world.dropped == {reason: 1}
+    assert layered.healing_time(world, 3) == 0 and world.parents(NEW) == before and world.dropped == {reason: 1}
 
 
 def test_exchanges_that_nobody_proposed_are_limited_and_change_nothing():
@@ -283,7 +283,7 @@ def test_exchanges_that_nobody_proposed_are_limited_and_change_nothing():
     before = world.parents(NEW)
     for nonce in range(MOST + 5):
         world.send(1, up(world, 1), wire.Proposed(world.root.tree.color, nonce, True, 0))
-    assert runs.healing_time(world, 3) == 0 and world.parents(NEW) == before
+    assert layered.healing_time(world, 3) == 0 and world.parents(NEW) == before
     assert world.dropped == {"no_exchange": 5} and not world.root.tree.proposals.ready
 
 

@@ -7,8 +7,8 @@ from functools import partial
 
 import pytest
 
-from roamcast.emulation.reproduction.papers.layered import runs
-from roamcast.emulation.reproduction.papers.layered.runs import (
+from roamcast.emulation.reproduction.thesis import layered
+from roamcast.emulation.reproduction.thesis.layered import (
     KINDS,
     LONGEST,
     SHORTEST,
@@ -45,7 +45,7 @@ def heal(seed):
     """Returns the share of the bound that healing took."""
     world = random_overlay(seed)
     corrupt(world, KINDS, world.draw.choice((0.1, 0.3, 1.0)))
-    share = runs.healing_time(world, 6) / bound(world.config)
+    share = layered.healing_time(world, 6) / bound(world.config)
     assert share <= 1, f"seed {seed}"
     world.lost.clear()
     load = Load(world)

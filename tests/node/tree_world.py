@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections import deque
 
-from roamcast.emulation.reproduction.overlay.scripted import Script, Scripted
+from roamcast.emulation.reproduction.overlay.scripted_tree import Script, Scripted
 from roamcast.node import reconcile
 from roamcast.node.clients import Clients
 from roamcast.node.config import NodeConfig

@@ -17,7 +17,7 @@ from roamcast.analysis.findings import findings
 from roamcast.analysis.local import Local
 from roamcast.analysis.summary import Summary
 from roamcast.emulation import runner
-from roamcast.emulation.studies import analysed as swept
+from roamcast.emulation.studies import backends
 from roamcast.mobility import Trajectory
 from tests.emulation.worlds.netns import test_world
 from tests.support import runs
@@ -55,7 +55,7 @@ def test_a_run_over_the_contacts_of_a_movement_is_the_run_over_the_movement(tmp_
 
     found = findings(Local(), analysed.read(met))
     assert len(found.moves) and found.moves["speed"].isna().all()
-    numbers = swept.analysed({"scenario": tomllib.loads(meeting.to_toml())})["numbers"]
+    numbers = backends.run_and_analyse({"scenario": tomllib.loads(meeting.to_toml())})["numbers"]
     assert numbers["delivered"] == found.numbers["delivered"] > 0
     page = report.write(found, Summary("contacts", [found.numbers], found.notes)).read_text()
     assert "no positions, so there is no map" in page and '<canvas id="map"' not in page and "range 150 m" not in page

@@ -16,7 +16,7 @@ from roamcast.analysis.place import place
 from roamcast.emulation import runner
 from roamcast.emulation.realtime import probe
 from roamcast.emulation.studies import study
-from roamcast.emulation.studies.measure import Measure
+from roamcast.emulation.studies.backends import Measure
 from roamcast.mobility import Movement, Trajectory
 from roamcast.mobility.geo import Origin
 from roamcast.topologies.schema.obstacles import Obstacles
@@ -94,7 +94,7 @@ def test_frames_do_not_collide_through_a_building_that_blocks_them(example, wall
 def test_the_bound_follows_the_walls(example):
     def bound(height):
         values = {"mobility.positions": [[0, height], [70, height]], "workload.kinds": 2}
-        return Measure().measured(topologies.load(example, values))["numbers"]["bound"]
+        return Measure().run(topologies.load(example, values))["numbers"]["bound"]
 
     assert (bound(20), bound(0)) == (1, 0)
 
@@ -181,7 +181,7 @@ class TestInNamespaces:
 
 
 def test_the_worked_example_delivers_around_the_house(example):
-    numbers = Measure().measured(topologies.load(example))["numbers"]
+    numbers = Measure().run(topologies.load(example))["numbers"]
     assert numbers["ratio"] == 1 and numbers["hops_mean"] > 1
 
 

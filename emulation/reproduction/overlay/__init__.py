@@ -8,6 +8,6 @@ thesis's evaluation of leases, and optimizing.py for that of trees that optimize
 from __future__ import annotations
 
 from roamcast.emulation.reproduction.overlay.parameters import OverlayError, Parameters
-from roamcast.emulation.reproduction.overlay.run import run
+from roamcast.emulation.reproduction.overlay.simulation import run
 
 __all__ = ["OverlayError", "Parameters", "run"]

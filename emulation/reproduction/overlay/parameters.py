@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from difflib import get_close_matches
 from typing import Any
 
-from roamcast.node.schema import config, doubts
+from roamcast.node.schema import config
 from roamcast.node.schema.keys import Keys
 
 NODE = Keys()  # with its defaults
@@ -40,9 +40,6 @@ RECOVERY = ("recovery", *config.used("recovery"))  # keys that a node's configur
 
 
 BIN = 0.1  # s, of what is told over time
-LAST = 7.0  # s, at which the paper's reconfigurations end
-MOST_CHANGES = 1e7  # reconfigurations times dispatchers: each looks for a path through them
-MOST_SUBSCRIPTIONS = 1e6  # they are all drawn before the run
 WANTED = {int: "a whole number", float: "a number", bool: "true or false", str: "a text"}
 
 
@@ -76,7 +73,7 @@ class Parameters:
     tree: str = "balanced"  # at the start: TREES
     duration: float = 8.0
     first: float = 3.0  # reconfigurations begin ...
-    last: float = LAST  # ... and end: later ones do not start
+    last: float = 7.0  # ... and end: later ones do not start
     settled: float = 2.0  # the stable core subscribes before, and not after
     core: float = 1.0  # share of the dispatchers that are the stable core
     bandwidth: float = 1e7
@@ -156,7 +153,6 @@ class Parameters:
                 f"first: found {_shown(self.first)} with duration {_shown(self.duration)}; at least {BIN} less, as "
                 "counting begins there"
             )
-        self._bounded()
         for key, what, cure in config.mismatches(
             config.defaults() | {"strategy": self.strategy, "recovery": self.recovery}
         ):
@@ -189,24 +185,6 @@ class Parameters:
                 "no recovery"
             )
 
-    def _bounded(self) -> None:
-        """Each key in its bounds may still make a run that takes days, or all memory, before its first message."""
-        changes = self.rate * (self.last - self.first)
-        if changes * self.dispatchers > MOST_CHANGES:
-            raise OverlayError(
-                f"rate: found {_shown(self.rate)}, so {changes:,.0f} reconfigurations among "
-                f"{self.dispatchers} dispatchers; at most {MOST_CHANGES / self.dispatchers:,.0f}: a "
-                "lower rate, or last nearer to first"
-            )
-        subscribers = self.subscribers * self.dispatchers
-        drawn = subscribers * (self.patterns + (1 - self.core) * self.churn * self.duration)
-        if drawn > MOST_SUBSCRIPTIONS:
-            raise OverlayError(
-                f"patterns: found {self.patterns}, with churn {_shown(self.churn)} {drawn:,.0f} "
-                f"subscriptions; at most {MOST_SUBSCRIPTIONS:,.0f}: fewer patterns, subscribers or "
-                "dispatchers, or less churn"
-            )
-
     @classmethod
     def of(cls, values: Mapping[str, object]) -> Parameters:
         """From keys and values, as a batch has them; texts are converted. OverlayError for what does not fit."""
@@ -229,39 +207,22 @@ class Parameters:
                 raise OverlayError(f"{key}: found {value!r}; {WANTED[kind]}")
         return cls(**chosen)
 
-    def notes(self) -> Iterator[str]:
+    def warnings(self) -> Iterator[str]:
         """A sentence for each parameter that differs from its default and has no effect, or spoils a count."""
         chosen = {"strategy": self.strategy, "reconcile": self.protocol, "recovery": self.recovery}
         idle = [
             (keys, without.replace("node.reconcile", "protocol").replace("node.", ""))
             for keys, without in config.idle(config.defaults() | chosen)
         ]
-        idle += [(keys, without) for keys, without, is_missing in self._needs() if is_missing]
+        if not self.publish:
+            idle.append((("loss", "letters", "event_bits"), "events; give publish"))
         changed = {field.name for field in dataclasses.fields(self) if getattr(self, field.name) != field.default}
         reasons = {key: without for keys, without in reversed(idle) for key in keys}
         yield from (f"{key}: has no effect without {why}" for key, why in reasons.items() if key in changed)
-        shared = {key: getattr(self, key) for key in ("flush", *RECOVERY) if (key, self.flush) != ("flush", "none")}
-        for key, told in doubts.doubts(config.defaults() | shared | chosen, roaming=False):
-            if key not in reasons:
-                yield f"{key}: {told.replace('reconcile', 'protocol')}"
         if self.rate and not self.changes:
             yield f"rate: {self.rate:g} a second for {self.last - self.first:g} s rounds to no reconfiguration"
-        yield from self._rounded()
         if self.changes:
             yield from self._ending()
-
-    def _rounded(self) -> Iterator[str]:
-        """Shares that leave a group of subscribers empty; script.py rounds them."""
-        inside = round(self.core * self.dispatchers)
-        steady, others = (round(self.subscribers * size) for size in (inside, self.dispatchers - inside))
-        if not self.subscribers:
-            return
-        if not steady + others:
-            yield f"subscribers: {self.subscribers:g} of {self.dispatchers} dispatchers rounds to no subscriber"
-        elif self.core < 1 and not others:
-            yield f"core: {self.core:g} leaves no subscriber outside the core, so none changes its patterns"
-        elif self.publish and not steady:
-            yield f"core: {self.core:g} leaves no subscriber in the core, and only deliveries to the core are counted"
 
     def _ending(self) -> Iterator[str]:
         """A run that ends before its last reconfiguration does, or long after it."""
@@ -276,37 +237,6 @@ class Parameters:
                 f"{key}: {what} at {late:g} s, but the run ends at {self.duration:g} s, so the cost per "
                 "reconfiguration is too low; use a longer duration"
             )
-        if self.publish and self.last == LAST and self.duration - self.last > self.last - self.first:
-            yield (
-                f"duration: links break only until last = {self.last:g} s, but deliveries count until "
-                f"{self.duration:g} s, so most happen on a stable tree; raise last too"
-            )
-
-    def _needs(self) -> Iterator[tuple[tuple[str, ...], str, bool]]:
-        """Keys, what they need, and whether that is missing."""
-        timers = ("unsubscription_timer", "subscription_timer")
-        kept = ("lost_patience", "cache_bytes", "cache_lifetime", "cache_eviction")
-        passed_on = ("gossip_forward", "gossip_subscribers")
-        lossy = ("loss",) if self.recovery == "none" else ()  # gossip is lost, too
-        yield ("letters", *lossy, "event_bits", *kept, *passed_on), "events; give publish", not self.publish
-        repairs = ("protocol", "flush", *timers, "repair", "replacement", "entries")
-        yield repairs, "reconfigurations; give rate", not self.changes
-        yield ("last",), "reconfigurations or events; give rate", not self.rate and not self.publish
-        is_whole = bool(self.publish) and not self.loss and not self.changes and self.core == 1
-        yield (*kept, *passed_on), "lost events; give loss or rate", is_whole and self.recovery not in ("none", "push")
-        yield ("memory",), "a protocol that defers unsubscriptions", self.protocol == "strawman"
-        yield ("number_bits",), "recovery", self.recovery == "none"
-        yield ("pattern_bits", "control_bits"), 'strategy = "subscription"', self.strategy != "subscription"
-        is_plain = self.recovery == "none" and (self.protocol in ("strawman", "timed") or not self.changes)
-        yield ("control_bits",), "messages besides SUB and UNSUB; give another protocol, and a rate", is_plain
-        yield ("patterns", "available", "settled", "core", "churn"), "subscribers", not self.subscribers
-        is_routed = self.strategy == "subscription"
-        yield (*lossy, "event_bits"), "subscribers, to whom events travel", is_routed and not self.subscribers
-        has_traffic = self.subscribers if is_routed else self.publish
-        yield ("bandwidth",), "messages; give subscribers or publish", is_plain and not has_traffic
-        yield ("available", "settled"), 'events or strategy = "subscription"', not is_routed and not self.publish
-        yield ("churn",), "dispatchers outside the core; give a core below 1", self.core == 1
-        yield ("churn",), "patterns to change to; give fewer than are available", self.patterns == self.available
 
     @property
     def changes(self) -> int:

@@ -7,7 +7,7 @@ import json
 import pytest
 
 from roamcast import topologies
-from roamcast.emulation.studies import batch, engine, measure
+from roamcast.emulation.studies import backends, batch, engine
 from roamcast.emulation.studies import study as sweep
 from roamcast.emulation.studies.study import _key, _tables, _values
 from roamcast.topologies import study
@@ -54,7 +54,7 @@ def park(tmp_path):
 
 
 def test_numbers_alone_keep_no_journal(park):
-    assert measure.notes(topologies.load(park, {"run.journal": True})) == [
+    assert backends.warnings(topologies.load(park, {"run.journal": True})) == [
         "run.journal: has no effect without a run directory"
     ]
 
@@ -66,13 +66,13 @@ def of_study(park, text):
 
 def test_a_note_of_a_study_says_for_which_settings_it_holds(park):
     grid = 'seeds = "1-2"\n[grid]\nnode.gossip_interval = [2, 3]\nnode.recovery = ["none"%s]'
-    [some], [every] = (sweep.notes(of_study(park, grid % more)) for more in (', "push"', ""))
+    [some], [every] = (sweep.check(of_study(park, grid % more)) for more in (', "push"', ""))
     assert some == f'{every} (in the setting "gossip_interval=2, recovery=none" and 1 more of 4)'
 
 
 def test_a_sweep_says_that_it_keeps_no_journal(park):
     park.write_text("run = { duration = 60, journal = true }\nmobility.positions = [[0, 0], [90, 5]]")
-    notes = sweep.notes(of_study(park, 'seeds = "1-2"\n[grid]\nradio.loss = [0]'))
+    notes = sweep.check(of_study(park, 'seeds = "1-2"\n[grid]\nradio.loss = [0]'))
     assert "run.journal: has no effect without a run directory" in notes
 
 

@@ -4,24 +4,25 @@ from __future__ import annotations
 
 import math
 
-from roamcast.emulation.reproduction.evaluation import Evaluation, Given, Look
+from roamcast.emulation.reproduction.evaluation import Evaluation, Style
 from roamcast.emulation.reproduction.papers.dynamic_topology.claims import CLAIMS
 from roamcast.emulation.reproduction.papers.dynamic_topology.figures import PANELS
 from roamcast.emulation.reproduction.papers.dynamic_topology.quantities import QUANTITIES
+from roamcast.emulation.studies.engine import Params
 
 
-def strawman(given: Given) -> Given:
+def strawman(given: Params) -> Params:
     """The baseline for this run. Strawman has no timers or FLUSH and sends the same messages with or without memory, so
     one run serves a whole sweep over those parameters."""
-    rival = given | {"protocol": "strawman"}
+    baseline = given | {"protocol": "strawman"}
     return {
         name: value
-        for name, value in rival.items()
+        for name, value in baseline.items()
         if name not in ("unsubscription_timer", "subscription_timer", "memory", "entries", "flush")
     }
 
 
-def plain(given: Given) -> Given:
+def normalize(given: Params) -> Params:
     """Path remembers what its own figure says, and event forwarding has nothing to remember."""
     if given.get("protocol") == "strawman":
         return strawman(given)
@@ -30,7 +31,7 @@ def plain(given: Given) -> Given:
     return given
 
 
-def expense(given: Given) -> float:
+def priority(given: Params) -> float:
     """The estimated run time in seconds, used to balance batches."""
     count: float = given.get("dispatchers", 100) / 100
     events: float = given.get("publish", 0) * count * (0.6 if given.get("strategy") == "event" else 0.08)
@@ -39,39 +40,39 @@ def expense(given: Given) -> float:
     return 0.05 + 0.05 * count**2 + events * math.sqrt(count) * density + rate * count * 0.003
 
 
-LOOKS = {
-    "strawman": Look("#6b7280", "x", "Strawman"),
-    "timed": Look("#d97706", "s", "Timed deferred unsubscription"),
-    "notified": Look("#b91c1c", "D", "Notified deferred unsubscription"),
-    "informed": Look("#1d4ed8", "o", "Informed link activation"),
-    "path": Look("#047857", "^", "Reconfiguration path"),
-    "timed, told": Look("#fbbf24", "s", "Timed, told is remembered"),
-    "notified, told": Look("#f87171", "D", "Notified, told is remembered"),
-    "informed, told": Look("#60a5fa", "o", "Informed, told is remembered"),
-    "timed, kept": Look("#92400e", "s", "Timed, entries kept"),
-    "notified, kept": Look("#7f1d1d", "D", "Notified, entries kept"),
-    "informed, kept": Look("#1e3a8a", "o", "Informed, entries kept"),
-    "informed, timers": Look("#1d4ed8", "o", "Informed on timers, ρ = 30"),
-    "informed, timers, kept": Look("#1e3a8a", "v", "... entries kept"),
-    "informed, timers, ρ = 3": Look("#047857", "^", "Informed on timers, ρ = 3"),
-    "informed, timers, kept, ρ = 3": Look("#0f766e", "D", "... entries kept"),
-    "event": Look("#7c3aed", "v", "Event forwarding"),
-    "events": Look("#111827"),
-    "misrouted events": Look("#b91c1c"),
-    "subscriptions": Look("#1d4ed8"),
+STYLES = {
+    "strawman": Style("#6b7280", "x", "Strawman"),
+    "timed": Style("#d97706", "s", "Timed deferred unsubscription"),
+    "notified": Style("#b91c1c", "D", "Notified deferred unsubscription"),
+    "informed": Style("#1d4ed8", "o", "Informed link activation"),
+    "path": Style("#047857", "^", "Reconfiguration path"),
+    "timed, told": Style("#fbbf24", "s", "Timed, told is remembered"),
+    "notified, told": Style("#f87171", "D", "Notified, told is remembered"),
+    "informed, told": Style("#60a5fa", "o", "Informed, told is remembered"),
+    "timed, kept": Style("#92400e", "s", "Timed, entries kept"),
+    "notified, kept": Style("#7f1d1d", "D", "Notified, entries kept"),
+    "informed, kept": Style("#1e3a8a", "o", "Informed, entries kept"),
+    "informed, timers": Style("#1d4ed8", "o", "Informed on timers, ρ = 30"),
+    "informed, timers, kept": Style("#1e3a8a", "v", "... entries kept"),
+    "informed, timers, ρ = 3": Style("#047857", "^", "Informed on timers, ρ = 3"),
+    "informed, timers, kept, ρ = 3": Style("#0f766e", "D", "... entries kept"),
+    "event": Style("#7c3aed", "v", "Event forwarding"),
+    "events": Style("#111827"),
+    "misrouted events": Style("#b91c1c"),
+    "subscriptions": Style("#1d4ed8"),
 }
 
 DYNAMIC_TOPOLOGY = Evaluation(
     name="dynamic-topology",
     title="Content-based routing on a dynamic topology, section V, reproduced",
-    place="section V",
+    section="section V",
     panels=PANELS,
     quantities=QUANTITIES,
     claims=CLAIMS,
-    looks=LOOKS,
-    expense=expense,
-    rival=strawman,
-    plain=plain,
+    styles=STYLES,
+    priority=priority,
+    baseline=strawman,
+    normalize=normalize,
     shared={"2": frozenset((21, 22, 24))},
-    readings={"replacement": "seeker", "memory": "none"},
+    options={"replacement": "seeker", "memory": "none"},
 )

@@ -6,22 +6,22 @@ cugola-frey-murphy-picco-dynamic-topology, section V and the abstract.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
-from roamcast.emulation.reproduction.evaluation import Claim
+from roamcast.emulation.reproduction.evaluation import Check, Claim, Finding
 from roamcast.emulation.reproduction.papers.dynamic_topology.figures import PROTOCOLS
 from roamcast.emulation.reproduction.points import Point, Swept, Tables
 from roamcast.emulation.reproduction.verdicts import (
     Unmeasured,
+    ascending,
     at,
     average,
     curve,
+    format_point,
     holds,
     near,
+    near_percent,
     number,
-    points,
-    rising,
-    told,
     worst,
 )
 
@@ -33,18 +33,19 @@ TOLD, KEPT = (
 RIVALS = DEFERRED + CONFINED
 
 
-def equation(tables: Tables) -> tuple[str, str]:
+def equation(tables: Tables) -> Finding:
     formula = 0.2 * (1 - ((96 - 7) / 96) ** 9)
     found = at(tables, "2", "strawman", 1.0)
     return (
-        f"the formula gives {formula:.4f}; the events of the runs with Table I reached {told(found, 4)} of the "
+        f"the formula gives {formula:.4f}; the events of the runs with Table I reached "
+        f"{format_point(found, 4)} of the "
         "dispatchers before the first reconfiguration",
         worst(holds(round(formula, 4) == 0.0988), near(0.0988, found)),
     )
 
 
-def settles(names: Sequence[str]) -> Callable[[Tables], tuple[str, str]]:
-    def check(tables: Tables) -> tuple[str, str]:
+def settles(names: Sequence[str]) -> Check:
+    def check(tables: Tables) -> Finding:
         found = {
             f"{name} {rate}": (_whole(tables, f"{name} due", rate), _whole(tables, f"{name} made", rate))
             for name in names
@@ -69,7 +70,7 @@ def _whole(tables: Tables, series: str, rate: int) -> int:
     return round(point.mean * point.runs)
 
 
-def steady(tables: Tables) -> tuple[str, str]:
+def steady(tables: Tables) -> Finding:
     low, high = (
         [point.mean for name in PROTOCOLS for x, point in tables.curve("12", f"{name} {rate}") if 3 <= number(x) < 7]
         for rate in (3, 30)
@@ -80,27 +81,27 @@ def steady(tables: Tables) -> tuple[str, str]:
     return f"{slow:.1f} % at ρ = 3, {fast:.1f} % at ρ = 30, from 3 to 7 s", holds(slow > 90 and fast < slow - 5)
 
 
-def rec(panel: str, x: str, kind: str = "REC") -> Callable[[Tables], tuple[str, str]]:
+def rec(panel: str, x: str, kind: str = "REC") -> Check:
     """Counted by `kind`. Each REC of the head path and over the new link carries patterns and is acknowledged; those of
     the tail carry none, so REC_ACK counts those that weigh something."""
 
-    def check(tables: Tables) -> tuple[str, str]:
+    def check(tables: Tables) -> Finding:
         messages, cost = at(tables, panel, f"path {kind} messages", x), at(tables, panel, "path REC normalized", x)
         return (
-            f"{told(messages, 2)} REC, {told(cost)} normalized: {cost.mean / messages.mean:.1f} patterns each",
+            f"{format_point(messages, 2)} REC, {format_point(cost)} normalized: {cost.mean / messages.mean:.1f} patterns each",
             worst(near(3.44, messages), near(90.9, cost)),
         )
 
     return check
 
 
-def ordered(panel: str, x: Swept, names: Sequence[str], digits: int = 1) -> Callable[[Tables], tuple[str, str]]:
+def ordered(panel: str, x: Swept, names: Sequence[str], digits: int = 1) -> Check:
     """The first of the names has least."""
 
-    def check(tables: Tables) -> tuple[str, str]:
+    def check(tables: Tables) -> Finding:
         found = [at(tables, panel, name, x) for name in names]
-        text = ", ".join(f"{name} {told(point, digits)}" for name, point in zip(names, found))
-        return text, rising(found)
+        text = ", ".join(f"{name} {format_point(point, digits)}" for name, point in zip(names, found))
+        return text, ascending(found)
 
     return check
 
@@ -112,16 +113,16 @@ def over(panels: dict[str, Sequence[str]]) -> list[tuple[str, str]]:
     return [(panel, name) for panel, names in panels.items() for name in names]
 
 
-def best_of_scale(curves: Curves) -> Callable[[Tables], tuple[str, str]]:
-    def check(tables: Tables) -> tuple[str, str]:
+def best_of_scale(curves: Curves) -> Check:
+    def check(tables: Tables) -> Finding:
         best, name = max((point.mean, name) for panel, name in curves for _, point in curve(tables, panel, name))
-        return f"the largest improvement overall is {best:.1f} %, for {name}", points(best, 75)
+        return f"the largest improvement overall is {best:.1f} %, for {name}", near_percent(best, 75)
 
     return check
 
 
-def gap_of_deferred(confined: Curves, deferred: Curves) -> Callable[[Tables], tuple[str, str]]:
-    def check(tables: Tables) -> tuple[str, str]:
+def gap_of_deferred(confined: Curves, deferred: Curves) -> Check:
+    def check(tables: Tables) -> Finding:
         ahead, behind = (
             sum(average(tables, panel, [name]) for panel, name in curves) / len(curves)
             for curves in (confined, deferred)
@@ -129,49 +130,49 @@ def gap_of_deferred(confined: Curves, deferred: Curves) -> Callable[[Tables], tu
         return (
             f"over all N, {' and '.join(name for _, name in confined)} {ahead:.1f} %, the deferred {behind:.1f} %: "
             f"a gap of {ahead - behind:.1f} points",
-            points(ahead - behind, 20),
+            near_percent(ahead - behind, 20),
         )
 
     return check
 
 
-def alike(tables: Tables) -> tuple[str, str]:
+def alike(tables: Tables) -> Finding:
     off = [abs(average(tables, "14b", [a]) - average(tables, "14b", [b])) for a, b in (DEFERRED, CONFINED)]
     return (
         f"timed and notified are {off[0]:.1f} points apart, informed and path {off[1]:.1f}",
-        worst(points(off[0], 0), points(off[1], 0)),
+        worst(near_percent(off[0], 0), near_percent(off[1], 0)),
     )
 
 
-def random_trees(names: Sequence[str], stated: float) -> Callable[[Tables], tuple[str, str]]:
-    def check(tables: Tables) -> tuple[str, str]:
+def random_trees(names: Sequence[str], stated: float) -> Check:
+    def check(tables: Tables) -> Finding:
         before, after = average(tables, "14b", names), average(tables, "15b", names)
-        return f"{before:.1f} % on balanced, {after:.1f} % on random trees: {after - before:+.1f} points", points(
+        return f"{before:.1f} % on balanced, {after:.1f} % on random trees: {after - before:+.1f} points", near_percent(
             after - before, stated
         )
 
     return check
 
 
-def grown(tree: str, names: Sequence[str], stated: float) -> Callable[[Tables], tuple[str, str]]:
-    def check(tables: Tables) -> tuple[str, str]:
+def grown(tree: str, names: Sequence[str], stated: float) -> Check:
+    def check(tables: Tables) -> Finding:
         before, after = (
             sum(at(tables, "15 trees", name, kind).mean for name in names) / len(names) for kind in ("balanced", tree)
         )
         return (
             f"N = 100: {before:.1f} % on balanced, {after:.1f} % on {tree} trees: {after - before:+.1f} points",
-            points(after - before, stated),
+            near_percent(after - before, stated),
         )
 
     return check
 
 
-def costlier(tables: Tables) -> tuple[str, str]:
+def costlier(tables: Tables) -> Finding:
     ratios = {name: average(tables, "15a", [name]) / average(tables, "14a", [name]) for name in PROTOCOLS}
     return ", ".join(f"{name} {ratio:.2f} times" for name, ratio in ratios.items()), holds(min(ratios.values()) > 1)
 
 
-def grows_with_patterns(tables: Tables) -> tuple[str, str]:
+def grows_with_patterns(tables: Tables) -> Finding:
     ends = {name: [curve(tables, "16b", name)[i][1].mean for i in (0, -1)] for name in RIVALS}
     return (
         ", ".join(f"{name} from {first:.0f} to {last:.0f} %" for name, (first, last) in ends.items()),
@@ -179,15 +180,15 @@ def grows_with_patterns(tables: Tables) -> tuple[str, str]:
     )
 
 
-def everyone(name: str, stated: float, panel: str = "17b") -> Callable[[Tables], tuple[str, str]]:
-    def check(tables: Tables) -> tuple[str, str]:
+def everyone(name: str, stated: float, panel: str = "17b") -> Check:
+    def check(tables: Tables) -> Finding:
         found = at(tables, panel, name, 1.0)
-        return f"{name} {told(found)} %", near(stated, found, percent=True)
+        return f"{name} {format_point(found)} %", near(stated, found, percent=True)
 
     return check
 
 
-def overtakes(tables: Tables) -> tuple[str, str]:
+def overtakes(tables: Tables) -> Finding:
     pairs = [
         (x, at(tables, "18a", "timed", x).mean, at(tables, "18a", "notified", x).mean)
         for x, _ in curve(tables, "18a", "timed")
@@ -200,8 +201,8 @@ def overtakes(tables: Tables) -> tuple[str, str]:
     )
 
 
-def always_beat(panel: str, names: Sequence[str]) -> Callable[[Tables], tuple[str, str]]:
-    def check(tables: Tables) -> tuple[str, str]:
+def always_beat(panel: str, names: Sequence[str]) -> Check:
+    def check(tables: Tables) -> Finding:
         gains = {
             x: min((tables.at(panel, name, x).mean, name) for name in names) for x, _ in curve(tables, panel, names[0])
         }
@@ -216,10 +217,10 @@ def always_beat(panel: str, names: Sequence[str]) -> Callable[[Tables], tuple[st
     return check
 
 
-def never_above(panel: str, names: Sequence[str]) -> Callable[[Tables], tuple[str, str]]:
+def never_above(panel: str, names: Sequence[str]) -> Check:
     """As always_beat, from costs."""
 
-    def check(tables: Tables) -> tuple[str, str]:
+    def check(tables: Tables) -> Finding:
         gains = {
             x: min((100 - 100 * at(tables, panel, name, x).mean / point.mean, name) for name in names)
             for x, point in curve(tables, panel, "strawman")
@@ -235,24 +236,24 @@ def never_above(panel: str, names: Sequence[str]) -> Callable[[Tables], tuple[st
     return check
 
 
-def rises_and_falls(tables: Tables) -> tuple[str, str]:
+def rises_and_falls(tables: Tables) -> Finding:
     texts, true = [], True
     for name in ("strawman", *DEFERRED, "informed"):
-        points = curve(tables, "18a", name)
-        top = max(points, key=lambda pair: pair[1].mean)
-        true &= top[0] not in (points[0][0], points[-1][0])
-        texts.append(f"{name} {points[0][1].mean:.0f}, {top[1].mean:.0f} at {top[0]}, {points[-1][1].mean:.0f}")
+        series = curve(tables, "18a", name)
+        top = max(series, key=lambda pair: pair[1].mean)
+        true &= top[0] not in (series[0][0], series[-1][0])
+        texts.append(f"{name} {series[0][1].mean:.0f}, {top[1].mean:.0f} at {top[0]}, {series[-1][1].mean:.0f}")
     return "first, highest, last: " + "; ".join(texts), holds(true)
 
 
-def steps_up(names: Sequence[str], below: float, above: float) -> Callable[[Tables], tuple[str, str]]:
+def steps_up(names: Sequence[str], below: float, above: float) -> Check:
     return step("19c", names, below, above, up=True)
 
 
-def step(panel: str, names: Sequence[str], below: float, above: float, up: bool) -> Callable[[Tables], tuple[str, str]]:
+def step(panel: str, names: Sequence[str], below: float, above: float, up: bool) -> Check:
     """A step of at least a tenth between two values of x."""
 
-    def check(tables: Tables) -> tuple[str, str]:
+    def check(tables: Tables) -> Finding:
         texts, true = [], True
         for name in names:
             before, after = at(tables, panel, name, below).mean, at(tables, panel, name, above).mean
@@ -263,7 +264,7 @@ def step(panel: str, names: Sequence[str], below: float, above: float, up: bool)
     return check
 
 
-def like_deferred(tables: Tables) -> tuple[str, str]:
+def like_deferred(tables: Tables) -> Finding:
     informed, timed, best = (
         at(tables, "20a", name, x).mean for name, x in (("informed", 0.0), ("timed", 0.0), ("informed", 0.4))
     )
@@ -273,7 +274,7 @@ def like_deferred(tables: Tables) -> tuple[str, str]:
     )
 
 
-def negligible(tables: Tables) -> tuple[str, str]:
+def negligible(tables: Tables) -> Finding:
     shares = {name: 100 * at(tables, "22", name, 1.0).mean / at(tables, "21a", name, 1.0).mean for name in PROTOCOLS}
     return (
         "share of the overhead: " + ", ".join(f"{name} {share:.1f} %" for name, share in shares.items()),
@@ -281,10 +282,8 @@ def negligible(tables: Tables) -> tuple[str, str]:
     )
 
 
-def ratio(
-    name: str, stated: float, panel: str = "24a", what: str = "messages a second"
-) -> Callable[[Tables], tuple[str, str]]:
-    def check(tables: Tables) -> tuple[str, str]:
+def ratio(name: str, stated: float, panel: str = "24a", what: str = "messages a second") -> Check:
+    def check(tables: Tables) -> Finding:
         events, overhead = at(tables, panel, "events", 1.0), at(tables, panel, name, 1.0)
         found = events.mean / overhead.mean
         return (
@@ -295,21 +294,21 @@ def ratio(
     return check
 
 
-def in_all(name: str, stated: float) -> Callable[[Tables], tuple[str, str]]:
+def in_all(name: str, stated: float) -> Check:
     return ratio(name, stated, "24 totals", "messages in the run")
 
 
 def burst_levels(tables: Tables) -> dict[tuple[str, bool], float]:
     found = {}
     for name in ("event", "informed"):
-        points = curve(tables, "26a", name)
+        series = curve(tables, "26a", name)
         for inside in (False, True):
-            values = [point.mean for x, point in points if (5 <= x < 5.6) == inside]
+            values = [point.mean for x, point in series if (5 <= x < 5.6) == inside]
             found[name, inside] = sum(values) / len(values)
     return found
 
 
-def twice(tables: Tables) -> tuple[str, str]:
+def twice(tables: Tables) -> Finding:
     found = burst_levels(tables)
     event, informed = found["event", False], found["informed", False]
     return (
@@ -318,7 +317,7 @@ def twice(tables: Tables) -> tuple[str, str]:
     )
 
 
-def less_inside(tables: Tables) -> tuple[str, str]:
+def less_inside(tables: Tables) -> Finding:
     found = burst_levels(tables)
     event, informed = found["event", True], found["informed", True]
     return f"event forwarding {event:.0f}, informed {informed:.0f} messages a second from 5 to 5.6 s", holds(
@@ -326,7 +325,7 @@ def less_inside(tables: Tables) -> tuple[str, str]:
     )
 
 
-def always_preferable(tables: Tables) -> tuple[str, str]:
+def always_preferable(tables: Tables) -> Finding:
     rates = [x for x, _ in curve(tables, "26b", "event")]
     most = [x for x in rates if at(tables, "26b", "informed", x).mean < at(tables, "26b", "event", x).mean]
     return f"informed sends less than event forwarding at ρ = {', '.join(map(str, most)) or 'none'} of {rates}", holds(
@@ -334,18 +333,18 @@ def always_preferable(tables: Tables) -> tuple[str, str]:
     )
 
 
-def half_involved(tables: Tables) -> tuple[str, str]:
+def half_involved(tables: Tables) -> Finding:
     gains = {name: average(tables, "27b", [name]) for name in RIVALS}
     return (", ".join(f"{name} {gain:.1f} % fewer" for name, gain in gains.items()), holds(min(gains.values()) > 50))
 
 
-def ninety(tables: Tables) -> tuple[str, str]:
+def ninety(tables: Tables) -> Finding:
     gain = average(tables, "27b", CONFINED)
-    return f"informed and path {gain:.1f} % fewer, over all N", points(gain, 90)
+    return f"informed and path {gain:.1f} % fewer, over all N", near_percent(gain, 90)
 
 
-def flat(panel: str) -> Callable[[Tables], tuple[str, str]]:
-    def check(tables: Tables) -> tuple[str, str]:
+def flat(panel: str) -> Check:
+    def check(tables: Tables) -> Finding:
         spans = {}
         for name in ("strawman", *CONFINED):
             values = [point.mean for _, point in curve(tables, panel, name)]
@@ -358,22 +357,20 @@ def flat(panel: str) -> Callable[[Tables], tuple[str, str]]:
     return check
 
 
-def up_to(
-    names: Sequence[str], stated: float, panels: Sequence[str] = ("14b", "15b", "16b", "17b")
-) -> Callable[[Tables], tuple[str, str]]:
-    def check(tables: Tables) -> tuple[str, str]:
+def up_to(names: Sequence[str], stated: float, panels: Sequence[str] = ("14b", "15b", "16b", "17b")) -> Check:
+    def check(tables: Tables) -> Finding:
         best = max(
             (point.mean, name, panel, x)
             for panel in panels
             for name in names
             for x, point in curve(tables, panel, name)
         )
-        return f"at most {best[0]:.1f} %, for {best[1]} in figure {best[2]} at {best[3]}", points(best[0], stated)
+        return f"at most {best[0]:.1f} %, for {best[1]} in figure {best[2]} at {best[3]}", near_percent(best[0], stated)
 
     return check
 
 
-def grows_with_timer(tables: Tables) -> tuple[str, str]:
+def grows_with_timer(tables: Tables) -> Finding:
     grown = {}
     for name in (*DEFERRED, "informed"):
         grown[name] = at(tables, "25a", name, 0.4).mean - at(tables, "25a", name, 0.11).mean

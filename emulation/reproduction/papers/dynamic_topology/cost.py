@@ -9,7 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from roamcast.analysis.weights import weights
-from roamcast.emulation.reproduction.evaluation import Result, counts, parameter
+from roamcast.emulation.reproduction.evaluation import counts, parameter
+from roamcast.emulation.studies.engine import Result
 
 
 def parts(result: Result) -> Iterator[tuple[str, float, float]]:
@@ -25,10 +26,6 @@ def parts(result: Result) -> Iterator[tuple[str, float, float]]:
 def normalized(result: Result) -> float:
     """Of the whole run."""
     return sum(row[2] for row in parts(result))
-
-
-def absolute(result: Result) -> float:
-    return sum(row[1] for row in parts(result))
 
 
 def misrouted(result: Result) -> int:

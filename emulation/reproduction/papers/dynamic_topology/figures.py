@@ -122,7 +122,7 @@ def against_traffic(rate: float) -> tuple[Series, ...]:
     )
 
 
-def readings(name: str, sweep: Sweep, base: dict[str, object]) -> Panel:
+def variant_panel(name: str, sweep: Sweep, base: dict[str, object]) -> Panel:
     """Strawman's cost, and how much less all readings cost and involve than it; not drawn."""
     rivals = read("literal", *HELD) + BESIDE + curves("path")
     return Panel(
@@ -158,7 +158,7 @@ PANELS: tuple[Panel, ...] = (
         "time (s)",
         curves(),
         HALF_CORE,
-        dots=(3.0, 7.0),
+        vlines=(3.0, 7.0),
     ),
     Panel(
         12,
@@ -198,9 +198,9 @@ PANELS: tuple[Panel, ...] = (
         split("path"),
         bars=True,
     ),
-    readings("Table I", ("replacement", RULES), {}),
-    readings("random trees", ("replacement", RULES), {"tree": "recursive"}),
-    readings("all subscribed", ("replacement", RULES), {"subscribers": 1.0}),
+    variant_panel("Table I", ("replacement", RULES), {}),
+    variant_panel("random trees", ("replacement", RULES), {"tree": "recursive"}),
+    variant_panel("all subscribed", ("replacement", RULES), {"subscribers": 1.0}),
     *pair(14, "Cost and system scale", SCALE, N, base={"available": 200}),
     Panel(
         14,
@@ -268,7 +268,7 @@ PANELS: tuple[Panel, ...] = (
         drawn=False,
     ),
     *stressed(
-        19, "Cost and unsubscription timer at ρ = 30", T_U, TU, *STRAWMAN_ONCE, base={"rate": 30}, dots=(0.1, 0.25)
+        19, "Cost and unsubscription timer at ρ = 30", T_U, TU, *STRAWMAN_ONCE, base={"rate": 30}, vlines=(0.1, 0.25)
     ),
     Panel(
         19,
@@ -286,9 +286,9 @@ PANELS: tuple[Panel, ...] = (
                 for one in read("timers", "informed", rate=3) + read("timers, kept", "informed", rate=3)
             ),
         ),
-        dots=(0.1, 0.25),
+        vlines=(0.1, 0.25),
     ),
-    *pair(20, "Cost and subscription timer", T_S, TS, dots=(0.05,)),
+    *pair(20, "Cost and subscription timer", T_S, TS, vlines=(0.05,)),
     Panel(
         20,
         "c",
@@ -301,7 +301,7 @@ PANELS: tuple[Panel, ...] = (
             one._replace(name=f"{one.name}, ρ = 3")
             for one in read("timers", "informed") + read("timers, kept", "informed")
         ),
-        dots=(0.05,),
+        vlines=(0.05,),
     ),
     *pair(21, "Cost and publications", PUBLISH, EPSILON, log=True),
     Panel(
@@ -370,7 +370,7 @@ PANELS: tuple[Panel, ...] = (
         ),
         drawn=False,
     ),
-    *pair(25, "Cost and unsubscription timer at ε = 50", T_U_COARSE, TU, base={"publish": 50.0}, dots=(0.1,)),
+    *pair(25, "Cost and unsubscription timer at ε = 50", T_U_COARSE, TU, base={"publish": 50.0}, vlines=(0.1,)),
     Panel(
         26,
         "a",
@@ -381,7 +381,7 @@ PANELS: tuple[Panel, ...] = (
         "time (s)",
         (Series("event", {"strategy": "event"}), *curves("informed")),
         BURST | {"first": 5.0, "last": 5.5},
-        dots=(5.0, 5.5),
+        vlines=(5.0, 5.5),
     ),
     Panel(
         26,

@@ -10,8 +10,9 @@ import math
 from collections.abc import Callable
 
 from roamcast.analysis.weights import weights
-from roamcast.emulation.reproduction.evaluation import Quantities, Result, counts, parameter
+from roamcast.emulation.reproduction.evaluation import Quantities, counts, parameter
 from roamcast.emulation.reproduction.papers.dynamic_topology import cost
+from roamcast.emulation.studies.engine import Result
 
 
 def _changes(result: Result) -> int:

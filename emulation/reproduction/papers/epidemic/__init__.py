@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import math
 
-from roamcast.emulation.reproduction.evaluation import Evaluation, Given, Look
+from roamcast.emulation.reproduction.evaluation import Evaluation, Style
 from roamcast.emulation.reproduction.papers.epidemic.claims import CLAIMS
 from roamcast.emulation.reproduction.papers.epidemic.figures import PANELS
 from roamcast.emulation.reproduction.papers.epidemic.quantities import QUANTITIES
+from roamcast.emulation.studies.engine import Params
 
 TUNED = ("gossip_interval", "gossip_adaptive", "cache_bytes", "cache_eviction", "gossip_forward", "gossip_subscribers")
 
 
-def plain(given: Given) -> Given:
+def normalize(given: Params) -> Params:
     """Without recovery there is nothing to tune, so one run serves a sweep over it. Without reconfigurations no link
     is replaced."""
     if given.get("rate") == 0 and "replacement" in given:
@@ -22,7 +23,7 @@ def plain(given: Given) -> Given:
     return {name: value for name, value in given.items() if name not in TUNED}
 
 
-def expense(given: Given) -> float:
+def priority(given: Params) -> float:
     if "run.seed" in given:
         return 5.0 if given["node.recovery"] == "none" else 9.0
     if given["recovery"] == "none":
@@ -33,24 +34,24 @@ def expense(given: Given) -> float:
     return 1.0 + 2.0 * math.pow(0.05 / interval, 0.7) * subscribers + 0.01 * rate
 
 
-LOOKS = {
-    "none": Look("#6b7280", "x", "No recovery"),
-    "push": Look("#1d4ed8", "o", "Push"),
-    "push, adaptive": Look("#60a5fa", "v", "Push, adaptive interval"),
-    "subscriber_pull": Look("#d97706", "s", "Subscriber pull"),
-    "publisher_pull": Look("#b91c1c", "D", "Publisher pull"),
-    "combined": Look("#047857", "^", "Combined pull"),
-    "bound": Look("#111827", "", "Physical bound"),
+STYLES = {
+    "none": Style("#6b7280", "x", "No recovery"),
+    "push": Style("#1d4ed8", "o", "Push"),
+    "push, adaptive": Style("#60a5fa", "v", "Push, adaptive interval"),
+    "subscriber_pull": Style("#d97706", "s", "Subscriber pull"),
+    "publisher_pull": Style("#b91c1c", "D", "Publisher pull"),
+    "combined": Style("#047857", "^", "Combined pull"),
+    "bound": Style("#111827", "", "Physical bound"),
 }
 
 EPIDEMIC = Evaluation(
     name="epidemic",
     title="Epidemic algorithms for reliable content-based publish-subscribe, evaluated",
-    place="the evaluation of recovery",
+    section="the evaluation of recovery",
     panels=PANELS,
     quantities=QUANTITIES,
     claims=CLAIMS,
-    looks=LOOKS,
-    expense=expense,
-    plain=plain,
+    styles=STYLES,
+    priority=priority,
+    normalize=normalize,
 )

@@ -10,9 +10,7 @@ bound).
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
-from roamcast.emulation.reproduction.evaluation import Claim
+from roamcast.emulation.reproduction.evaluation import Check, Claim, Finding
 from roamcast.emulation.reproduction.papers.epidemic.figures import (
     ALGORITHMS,
     BASE,
@@ -24,7 +22,7 @@ from roamcast.emulation.reproduction.papers.epidemic.figures import (
     SUBSCRIBERS,
 )
 from roamcast.emulation.reproduction.points import Swept, Tables
-from roamcast.emulation.reproduction.verdicts import at, curve, holds, near, told, worst
+from roamcast.emulation.reproduction.verdicts import at, curve, format_point, holds, near, worst
 
 ALIKE = 5.0  # points
 
@@ -37,19 +35,19 @@ def closed(tables: Tables, panel: str, name: str, x: Swept) -> float:
 
 
 def told_all(tables: Tables, panel: str, x: Swept, names: tuple[str, ...] = ALGORITHMS) -> str:
-    return ", ".join(f"{name.replace('_', ' ')} {told(at(tables, panel, name, x))}" for name in names)
+    return ", ".join(f"{name.replace('_', ' ')} {format_point(at(tables, panel, name, x))}" for name in names)
 
 
-def lossy(tables: Tables) -> tuple[str, str]:
+def lossy(tables: Tables) -> Finding:
     texts, verdicts = [], []
     for x, point in curve(tables, "loss-delivery", "none"):
         said = at(tables, "loss-said", "none", x).mean
-        texts.append(f"at {x:g} {told(point)} (computed {said:.1f})")
+        texts.append(f"at {x:g} {format_point(point)} (computed {said:.1f})")
         verdicts.append(near(said, point, percent=True))
     return "delivered " + ", ".join(texts), worst(*verdicts)
 
 
-def improves(tables: Tables) -> tuple[str, str]:
+def improves(tables: Tables) -> Finding:
     loss = BASE["loss"]
     shares = {name: closed(tables, "loss-delivery", name, loss) for name in ALGORITHMS[1:]}
     return (
@@ -59,7 +57,7 @@ def improves(tables: Tables) -> tuple[str, str]:
     )
 
 
-def limited(tables: Tables) -> tuple[str, str]:
+def limited(tables: Tables) -> Finding:
     loss = BASE["loss"]
     found = {name: at(tables, "loss-bits", name, loss).mean for name in ALGORITHMS[1:]}
     return (
@@ -69,7 +67,7 @@ def limited(tables: Tables) -> tuple[str, str]:
     )
 
 
-def neither_alone(tables: Tables) -> tuple[str, str]:
+def neither_alone(tables: Tables) -> Finding:
     """Each of the pulls is behind push, behind their combination, by more than `ALIKE`, where much is lost."""
     loss = BASE["loss"]
     push, both = (at(tables, "loss-delivery", name, loss).mean for name in ("push", "combined"))
@@ -80,7 +78,7 @@ def neither_alone(tables: Tables) -> tuple[str, str]:
     )
 
 
-def best_of_pulls(tables: Tables) -> tuple[str, str]:
+def best_of_pulls(tables: Tables) -> Finding:
     gains = [
         (
             at(tables, "loss-delivery", "combined", x).mean
@@ -94,8 +92,8 @@ def best_of_pulls(tables: Tables) -> tuple[str, str]:
     ), holds(all(gain > 0 for gain, _ in gains))
 
 
-def like_push(panel: str, upto: float) -> Callable[[Tables], tuple[str, str]]:
-    def check(tables: Tables) -> tuple[str, str]:
+def like_push(panel: str, upto: float) -> Check:
+    def check(tables: Tables) -> Finding:
         off = [
             (at(tables, panel, "combined", x).mean - at(tables, panel, "push", x).mean, x)
             for x, _ in curve(tables, panel, "push")
@@ -112,7 +110,7 @@ def like_push(panel: str, upto: float) -> Callable[[Tables], tuple[str, str]]:
 RAREST, OFTENEST = RATE[1][0], RATE[1][-1]
 
 
-def cheaper_when_rare(tables: Tables) -> tuple[str, str]:
+def cheaper_when_rare(tables: Tables) -> Finding:
     found = {x: [at(tables, "interval-bits", name, x).mean for name in ("combined", "push")] for x in RATE[1]}
     return (
         "combined to push, by reconfigurations a second: "
@@ -121,7 +119,7 @@ def cheaper_when_rare(tables: Tables) -> tuple[str, str]:
     )
 
 
-def reactive(tables: Tables) -> tuple[str, str]:
+def reactive(tables: Tables) -> Finding:
     ends = {
         name: [at(tables, "interval-bits", name, x).mean for x in (RAREST, OFTENEST)] for name in ("push", "combined")
     }
@@ -133,24 +131,25 @@ def reactive(tables: Tables) -> tuple[str, str]:
     )
 
 
-def adaptive(tables: Tables) -> tuple[str, str]:
+def adaptive(tables: Tables) -> Finding:
     spent = [at(tables, "interval-bits", name, RAREST) for name in ("push", "push, adaptive")]
     brought = {
         x: [closed(tables, "interval-delivery", name, x) for name in ("push", "push, adaptive")]
         for x in (RAREST, RATE[1][-2])
     }
     return (
-        f"at {RAREST:g} reconfigurations a second {told(spent[0])} % fixed, {told(spent[1])} % adaptive; of the "
+        f"at {RAREST:g} reconfigurations a second {format_point(spent[0])} % fixed, "
+        f"{format_point(spent[1])} % adaptive; of the "
         "missing events, they recover "
         + ", ".join(f"{fixed:.0f} and {fitted:.0f} % at {x:g}" for x, (fixed, fitted) in brought.items()),
         holds(spent[1].mean < 0.5 * spent[0].mean),
     )
 
 
-def suffers(panel: str, name: str, other: str, mild: float, hard: float) -> Callable[[Tables], tuple[str, str]]:
+def suffers(panel: str, name: str, other: str, mild: float, hard: float) -> Check:
     """From a mild to a hard setting the first closes more than `ALIKE` points less, and loses more than the other."""
 
-    def check(tables: Tables) -> tuple[str, str]:
+    def check(tables: Tables) -> Finding:
         shares = {one: [closed(tables, panel, one, x) for x in (mild, hard)] for one in (name, other)}
         falls = {one: first - last for one, (first, last) in shares.items()}
         return (
@@ -164,7 +163,7 @@ def suffers(panel: str, name: str, other: str, mild: float, hard: float) -> Call
     return check
 
 
-def trades(tables: Tables) -> tuple[str, str]:
+def trades(tables: Tables) -> Finding:
     """More buffer delivers more, and so does more gossip, which costs."""
     small, large = (at(tables, "buffer-delivery", "push", x).mean for x in (BUFFER[1][0], BUFFER[1][-1]))
     often, seldom = (at(tables, "gossip-delivery", "push", x).mean for x in (GOSSIP[1][0], GOSSIP[1][-1]))
@@ -176,10 +175,10 @@ def trades(tables: Tables) -> tuple[str, str]:
     )
 
 
-def gap(figure: str) -> Callable[[Tables], tuple[str, str]]:
+def gap(figure: str) -> Check:
     """The share of the gap to the physical bound that each algorithm closes, and its bytes."""
 
-    def check(tables: Tables) -> tuple[str, str]:
+    def check(tables: Tables) -> Finding:
         panel, texts, best = f"{figure}-delivery", [], []
         for x, none in curve(tables, panel, "none"):
             bound, sent = at(tables, panel, "bound", x), at(tables, f"{figure}-bytes", "none", x).mean
@@ -190,7 +189,7 @@ def gap(figure: str) -> Callable[[Tables], tuple[str, str]]:
                 parts.append(f"{name.replace('_', ' ')} {share:.0f} % for {more:+.0f} B")
                 best.append(share)
             texts.append(
-                f"at {x:g} ({told(none)} of {bound.mean:.1f}, {sent:.0f} B per host and s): {', '.join(parts)}"
+                f"at {x:g} ({format_point(none)} of {bound.mean:.1f}, {sent:.0f} B per host and s): {', '.join(parts)}"
             )
         return "; ".join(texts), holds(max(best) > 10)
 

@@ -9,14 +9,15 @@ over radio, a scenario's keys.
 
 from __future__ import annotations
 
-from roamcast.emulation.reproduction.evaluation import Given, Panel, Series, Sweep
+from roamcast.emulation.reproduction.evaluation import Panel, Series, Sweep
+from roamcast.emulation.studies.engine import Params
 
 ALGORITHMS = ("none", "push", "subscriber_pull", "publisher_pull", "combined")
 PULLS = ("subscriber_pull", "publisher_pull")
 
 # 100 dispatchers, each with 2 of 70 patterns; an event has 3 letters, so 8 dispatchers want it. Measured are events
 # from 1 to 2.5 s, which have 3 to 4.5 s (60 to 90 gossip intervals) to be recovered in while others are published.
-BASE: Given = {
+BASE: Params = {
     "available": 70,
     "patterns": 2,
     "letters": 3,
@@ -58,7 +59,7 @@ def three(
     about: str,
     sweep: Sweep,
     xlabel: str,
-    base: Given = BASE,
+    base: Params = BASE,
     log: bool = False,
     more: tuple[Series, ...] = (),
 ) -> tuple[Panel, ...]:
@@ -74,7 +75,7 @@ def three(
 
 
 # As topologies/park-30.toml, half as long; an event may come within a minute.
-PARK: Given = {
+PARK: Params = {
     "hosts.count": 30,
     "mobility.model": "random_waypoint",
     "mobility.area": [600, 600],

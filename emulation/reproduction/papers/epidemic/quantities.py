@@ -8,7 +8,8 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 
-from roamcast.emulation.reproduction.evaluation import Quantities, Result, counts, parameter
+from roamcast.emulation.reproduction.evaluation import Quantities, counts, parameter
+from roamcast.emulation.studies.engine import Result
 
 
 def _span(result: Result) -> slice:

@@ -5,23 +5,23 @@ The section has no evaluation, so the figures are ours. They put its claims to t
 
 from __future__ import annotations
 
-from roamcast.emulation.reproduction.evaluation import Evaluation, Look, Quantities
+from roamcast.emulation.reproduction.evaluation import Evaluation, Quantities, Style
 from roamcast.emulation.reproduction.papers.layered.claims import CLAIMS, RULE
 from roamcast.emulation.reproduction.papers.layered.figures import PANELS, scalar
 
 LAYERED = Evaluation(
     name="layered",
     title="Layered self-stabilization with colored trees",
-    place="the evaluation",
+    section="the evaluation",
     panels=PANELS,
     quantities=Quantities(scalar, ()),
     claims=CLAIMS,
-    looks={
-        **dict.fromkeys(("everything", "causal"), Look("#dc2626", "o")),
-        **dict.fromkeys(("the tree", "fifo"), Look("#2563eb", "s")),
-        **dict.fromkeys(("the tables", "none"), Look("#059669", "^")),
+    styles={
+        **dict.fromkeys(("everything", "causal"), Style("#dc2626", "o")),
+        **dict.fromkeys(("the tree", "fifo"), Style("#2563eb", "s")),
+        **dict.fromkeys(("the tables", "none"), Style("#059669", "^")),
     },
-    expense=lambda given: 1.0,  # all runs are short
-    readings={},
+    priority=lambda given: 1.0,  # all runs are short
+    options={},
     rule=RULE,
 )

@@ -4,17 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from roamcast.emulation.reproduction.evaluation import Claim
+from roamcast.emulation.reproduction.evaluation import Claim, Finding
 from roamcast.emulation.reproduction.papers.layered.figures import ORDERS, OURS, PRINTED, PROPOSALS, SIZES
-from roamcast.emulation.reproduction.papers.layered.runs import DAMAGE, Parameters, bound, config
 from roamcast.emulation.reproduction.points import Tables
-from roamcast.emulation.reproduction.verdicts import at, curve, holds, rising, told
+from roamcast.emulation.reproduction.thesis.layered import DAMAGE, Parameters, bound, config
+from roamcast.emulation.reproduction.verdicts import ascending, at, curve, format_point, holds
 
 RULE = (
     "A guarantee agrees only if no run violates it. An order of means is unsure if only means with overlapping "
     "intervals contradict it."
 )
-Judged = tuple[str, str]  # what we found, and the verdict
 
 
 def _total(tables: Tables, panel: str, series: Sequence[str] = ORDERS) -> int:
@@ -22,18 +21,18 @@ def _total(tables: Tables, panel: str, series: Sequence[str] = ORDERS) -> int:
     return round(sum(point.mean * point.runs for name in series for _, point in curve(tables, panel, name)))
 
 
-def _healing(tables: Tables) -> Judged:
+def _healing(tables: Tables) -> Finding:
     late = _total(tables, "healing-late", list(DAMAGE))
     runs = sum(point.runs for name in DAMAGE for _, point in curve(tables, "healing", name))
     size = SIZES[-1]
     return (
         f"{late} of {runs} runs took longer; {size} brokers with everything corrupted took "
-        f"{told(at(tables, 'healing', 'everything', size))} s, and the bound is {bound(config(size)):.0f} s",
+        f"{format_point(at(tables, 'healing', 'everything', size))} s, and the bound is {bound(config(size)):.0f} s",
         holds(not late),
     )
 
 
-def _service(tables: Tables) -> Judged:
+def _service(tables: Tables) -> Finding:
     lost, twice, unwanted, deliveries, exchanges = (
         _total(tables, f"order-{name}") for name in ("lost", "twice", "unwanted", "deliveries", "exchanges")
     )
@@ -44,7 +43,7 @@ def _service(tables: Tables) -> Judged:
     )
 
 
-def _containment(tables: Tables) -> Judged:
+def _containment(tables: Tables) -> Finding:
     unasked, timeouts = _total(tables, "order-unasked"), _total(tables, "order-timeouts")
     return (
         f"{unasked} links differ from those asked for, and {timeouts} were lost to timeouts",
@@ -52,7 +51,7 @@ def _containment(tables: Tables) -> Judged:
     )
 
 
-def _timeout(tables: Tables) -> Judged:
+def _timeout(tables: Tables) -> Finding:
     (links, lost), (our_links, our_lost) = (
         [_total(tables, f"order-constant-{name}", [series]) for name in ("timeouts", "lost")]
         for series in (PRINTED, OURS)
@@ -64,26 +63,26 @@ def _timeout(tables: Tables) -> Judged:
     )
 
 
-def _unordered(tables: Tables) -> Judged:
+def _unordered(tables: Tables) -> Finding:
     fifo, causal = (_total(tables, f"order-{name}", ["none"]) for name in ("fifo", "causal"))
     return f"{fifo:,} deliveries out of FIFO order, {causal:,} out of causal order", "agrees" if fifo else "unsure"
 
 
-def _fifo(tables: Tables) -> Judged:
+def _fifo(tables: Tables) -> Finding:
     fifo, causal = (_total(tables, f"order-{name}", ["fifo"]) for name in ("fifo", "causal"))
     return f"{fifo} deliveries out of FIFO order, and {causal} out of causal order", holds(not fifo)
 
 
-def _causal(tables: Tables) -> Judged:
+def _causal(tables: Tables) -> Finding:
     causal = _total(tables, "order-causal", ["causal"])
     return f"{causal} deliveries out of causal order", holds(not causal)
 
 
-def _delay(tables: Tables) -> Judged:
+def _delay(tables: Tables) -> Finding:
     points = [at(tables, "delay", name, PROPOSALS[-1]) for name in ORDERS]
-    means = ", ".join(f"{name} {told(point, 2)} s" for name, point in zip(ORDERS, points))
+    means = ", ".join(f"{name} {format_point(point, 2)} s" for name, point in zip(ORDERS, points))
     period = config(Parameters(0).brokers).lease
-    return f"at {PROPOSALS[-1]} proposals per period of {period:.1f} s: {means}", rising(points)
+    return f"at {PROPOSALS[-1]} proposals per period of {period:.1f} s: {means}", ascending(points)
 
 
 CLAIMS: tuple[Claim, ...] = (

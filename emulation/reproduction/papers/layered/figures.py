@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from roamcast.emulation.reproduction.evaluation import Panel, Result, Series, Sweep
-from roamcast.emulation.reproduction.papers.layered.runs import DAMAGE, LONGEST, bound, config
+from roamcast.emulation.reproduction.evaluation import Panel, Series, Sweep
+from roamcast.emulation.reproduction.thesis.layered import DAMAGE, LONGEST, bound, config
+from roamcast.emulation.studies.engine import Result
 
 SEED = "layered.seed"
 SIZES = (5, 10, 25, 50, 100)  # brokers

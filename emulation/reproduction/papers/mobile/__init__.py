@@ -9,17 +9,18 @@ from __future__ import annotations
 
 import math
 
-from roamcast.emulation.reproduction.evaluation import Evaluation, Given, Look
+from roamcast.emulation.reproduction.evaluation import Evaluation, Style
 from roamcast.emulation.reproduction.papers.mobile.claims import CLAIMS
 from roamcast.emulation.reproduction.papers.mobile.figures import FLOOD, PANELS
 from roamcast.emulation.reproduction.papers.mobile.quantities import QUANTITIES
+from roamcast.emulation.studies.engine import Params
 
 KINDS = 20  # of events
 SIDE, HOSTS = 600.0, 30  # m: park-30's density, five neighbors a host
-STANDARD: Given = {"hosts": 50, "speed": 2, "publications": 6, "wanted": 10, "protocol": "strawman"}
+STANDARD: Params = {"hosts": 50, "speed": 2, "publications": 6, "wanted": 10, "protocol": "strawman"}
 
 
-def plain(given: Given) -> Given:
+def normalize(given: Params) -> Params:
     """A run's scenario, as dotted keys. Movement and workload depend on the seed, not on the protocol."""
     given = STANDARD | given
     hosts, speed, protocol = given["hosts"], given["speed"], given["protocol"]
@@ -42,38 +43,38 @@ def plain(given: Given) -> Given:
     }
 
 
-def rival(given: Given) -> Given:
+def baseline(given: Params) -> Params:
     """Strawman's run of the same seed."""
     return {key: value for key, value in given.items() if not key.startswith("node.")} | {"node.reconcile": "strawman"}
 
 
-def expense(given: Given) -> float:
+def priority(given: Params) -> float:
     """The estimated run time in seconds; equal for all protocols with one seed, so that they stay together."""
     hosts: int = given["hosts.count"]
     interval: float = given["workload.publish_interval"]
     return 0.6 * math.pow(hosts / 25, 1.4) * (0.7 + 3 / interval)
 
 
-LOOKS = {
-    "strawman": Look("#6b7280", "x", "Strawman"),
-    "timed": Look("#d97706", "s", "Timed deferred unsubscription"),
-    "notified": Look("#b91c1c", "D", "Notified deferred unsubscription"),
-    "informed": Look("#1d4ed8", "o", "Informed link activation"),
-    "path": Look("#047857", "^", "Reconfiguration path"),
-    FLOOD: Look("#7c3aed", "v", "Flooding, no tree"),
-    "bound": Look("#111827", ".", "Physical bound"),
+STYLES = {
+    "strawman": Style("#6b7280", "x", "Strawman"),
+    "timed": Style("#d97706", "s", "Timed deferred unsubscription"),
+    "notified": Style("#b91c1c", "D", "Notified deferred unsubscription"),
+    "informed": Style("#1d4ed8", "o", "Informed link activation"),
+    "path": Style("#047857", "^", "Reconfiguration path"),
+    FLOOD: Style("#7c3aed", "v", "Flooding, no tree"),
+    "bound": Style("#111827", ".", "Physical bound"),
 }
 
 MOBILE = Evaluation(
     name="mobile",
     title="Reconciliation on a tree repaired over radio",
-    place="the study",
+    section="the study",
     panels=PANELS,
     quantities=QUANTITIES,
     claims=CLAIMS,
-    looks=LOOKS,
-    expense=expense,
-    rival=rival,
-    plain=plain,
-    readings={},
+    styles=STYLES,
+    priority=priority,
+    baseline=baseline,
+    normalize=normalize,
+    options={},
 )

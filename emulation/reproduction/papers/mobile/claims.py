@@ -4,13 +4,12 @@ wrong."""
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
 from contextlib import suppress
 
-from roamcast.emulation.reproduction.evaluation import Claim
+from roamcast.emulation.reproduction.evaluation import Check, Claim, Finding
 from roamcast.emulation.reproduction.papers.mobile.figures import FLOOD, PROTOCOLS
 from roamcast.emulation.reproduction.points import Point, Swept, Tables
-from roamcast.emulation.reproduction.verdicts import Unmeasured, average, curve, holds, points
+from roamcast.emulation.reproduction.verdicts import Unmeasured, average, curve, holds, near_percent
 
 DEFERRED, CONFINED = ("timed", "notified"), ("informed", "path")
 SWEPT = ("hosts", "speed")
@@ -30,22 +29,22 @@ def swept(tables: Tables, figures: tuple[str, ...], quantity: str, name: str) ->
     return found
 
 
-def up_to(names: tuple[str, ...], stated: float) -> Callable[[Tables], tuple[str, str]]:
-    def check(tables: Tables) -> tuple[str, str]:
+def up_to(names: tuple[str, ...], stated: float) -> Check:
+    def check(tables: Tables) -> Finding:
         best = max(
             (point.mean, name, figure, x) for name in names for figure, x, point in swept(tables, SWEPT, "gain", name)
         )
-        return f"at most {best[0]:.1f} %, for {best[1]} in figure {best[2]} at {best[3]}", points(best[0], stated)
+        return f"at most {best[0]:.1f} %, for {best[1]} in figure {best[2]} at {best[3]}", near_percent(best[0], stated)
 
     return check
 
 
-def all_beat_strawman(tables: Tables) -> tuple[str, str]:
+def all_beat_strawman(tables: Tables) -> Finding:
     least = min((point.mean, name, x) for name in DEFERRED + CONFINED for x, point in curve(tables, "speed-gain", name))
     return f"the smallest improvement is {least[0]:.1f} %, for {least[1]} at {least[2]} m/s", holds(least[0] > 0)
 
 
-def fewer_involved(tables: Tables) -> tuple[str, str]:
+def fewer_involved(tables: Tables) -> Finding:
     strawman = average(tables, "hosts-involved", ["strawman"])
     shares = {name: average(tables, "hosts-involved", [name]) / strawman for name in DEFERRED + CONFINED}
     return (
@@ -55,7 +54,7 @@ def fewer_involved(tables: Tables) -> tuple[str, str]:
     )
 
 
-def few_misrouted(tables: Tables) -> tuple[str, str]:
+def few_misrouted(tables: Tables) -> Finding:
     most = {name: max(point.mean for *_, point in swept(tables, SWEPT, "misrouted", name)) for name in PROTOCOLS}
     return (
         "of the event messages at most " + ", ".join(f"{name} {share:.1f} %" for name, share in most.items()),
@@ -63,8 +62,8 @@ def few_misrouted(tables: Tables) -> tuple[str, str]:
     )
 
 
-def none(quantity: str, names: tuple[str, ...]) -> Callable[[Tables], tuple[str, str]]:
-    def check(tables: Tables) -> tuple[str, str]:
+def none(quantity: str, names: tuple[str, ...]) -> Check:
+    def check(tables: Tables) -> Finding:
         found = {}
         for name in names:
             with suppress(Unmeasured):  # some figures leave some protocols out

@@ -7,17 +7,17 @@ from __future__ import annotations
 
 from roamcast.emulation.reproduction.evaluation import Evaluation
 from roamcast.emulation.reproduction.papers.planned.claims import CLAIMS, RULE
-from roamcast.emulation.reproduction.papers.planned.figures import LOOKS, PANELS, QUANTITIES
+from roamcast.emulation.reproduction.papers.planned.figures import PANELS, QUANTITIES, STYLES
 
 PLANNED = Evaluation(
     name="planned",
     title="The planned exchange of links compared with the strawman",
-    place="section 4.4.3",
+    section="section 4.4.3",
     panels=PANELS,
     quantities=QUANTITIES,
     claims=CLAIMS,
-    looks=LOOKS,
-    expense=lambda given: -given["exchanges.seed"],  # seed by seed: they share an underlay, and the time left is right
-    readings={"events": "sample"},
+    styles=STYLES,
+    priority=lambda given: -given["exchanges.seed"],  # seed by seed: they share an underlay, and the time left is right
+    options={"events": "sample"},
     rule=RULE,
 )

@@ -11,10 +11,10 @@ from functools import partial
 import numpy as np
 from scipy.special import stdtrit
 
-from roamcast.emulation.reproduction.evaluation import Claim
+from roamcast.emulation.reproduction.evaluation import Claim, Finding
 from roamcast.emulation.reproduction.papers.planned.figures import SHORT, SMALLER
 from roamcast.emulation.reproduction.points import Point, Tables
-from roamcast.emulation.reproduction.verdicts import Unmeasured, curve, holds, rising, told, worst
+from roamcast.emulation.reproduction.verdicts import Unmeasured, ascending, curve, format_point, holds, worst
 
 RULE = (
     "A curve rises if the slope of its least-squares line is above zero with 95% confidence; it is unsure if the "
@@ -29,7 +29,6 @@ NEGLIGIBLE = 1.0  # lost deliveries per exchange; the thesis names no limit
 ORDERS = ("fifo", "causal")
 
 Curve = list[tuple[float, Point]]
-Judged = tuple[str, str]  # what we found, and the verdict
 
 
 def _fit(points: Curve, degree: int) -> tuple[Point, np.ndarray]:
@@ -48,16 +47,16 @@ def _above_zero(point: Point) -> str:
 
 def _span(points: Curve, unit: str) -> str:
     (first, low), (last, high) = points[0], points[-1]
-    return f"from {told(low, 0)}{unit} at {first:g} brokers to {told(high, 0)}{unit} at {last:g}"
+    return f"from {format_point(low, 0)}{unit} at {first:g} brokers to {format_point(high, 0)}{unit} at {last:g}"
 
 
-def rises(panel: str, series: str, unit: str, tables: Tables) -> Judged:
+def rises(panel: str, series: str, unit: str, tables: Tables) -> Finding:
     points = curve(tables, panel, series)
     slope, _ = _fit(points, 1)
-    return f"{_span(points, unit)}; slope {told(slope)}", _above_zero(slope)
+    return f"{_span(points, unit)}; slope {format_point(slope)}", _above_zero(slope)
 
 
-def linear(panel: str, series: str, unit: str, tables: Tables) -> Judged:
+def linear(panel: str, series: str, unit: str, tables: Tables) -> Finding:
     points = curve(tables, panel, series)
     (_, line), (square, parabola) = _fit(points, 1), _fit(points, 2)
     found, verdict = rises(panel, series, unit, tables)
@@ -77,10 +76,10 @@ def _pairs(tables: Tables, panel: str, first: str, second: str) -> list[tuple[fl
     return found
 
 
-def below(panel: str, lower: str, upper: str, tables: Tables) -> Judged:
+def below(panel: str, lower: str, upper: str, tables: Tables) -> Finding:
     pairs = _pairs(tables, panel, lower, upper)
     ratios = [low.mean / high.mean for _, low, high in pairs]
-    verdict = worst(*(rising([low, high]) for _, low, high in pairs)) if min(ratios) < 1 else "differs"
+    verdict = worst(*(ascending([low, high]) for _, low, high in pairs)) if min(ratios) < 1 else "differs"
     return (
         f"lower at {sum(ratio < 1 for ratio in ratios)} of {len(pairs)} lengths; "
         f"{min(ratios):.2f} to {max(ratios):.2f} times as much",
@@ -88,12 +87,12 @@ def below(panel: str, lower: str, upper: str, tables: Tables) -> Judged:
     )
 
 
-def saves_most_on_short_cycles(tables: Tables) -> Judged:
+def saves_most_on_short_cycles(tables: Tables) -> Finding:
     pairs = _pairs(tables, "4.14", "coordinated", "strawman")
     shares = [(x, Point(100 * own.mean / other.mean, math.nan, math.nan, own.runs)) for x, own, other in pairs]
     slope, _ = _fit(shares, 1)
     verdict = _above_zero(slope) if shares[0][1].mean < 100 else "differs"
-    return f"its share of the strawman's messages goes {_span(shares, ' %')}; slope {told(slope)}", verdict
+    return f"its share of the strawman's messages goes {_span(shares, ' %')}; slope {format_point(slope)}", verdict
 
 
 def _only(tables: Tables, panel: str, series: str) -> Point:
@@ -105,20 +104,20 @@ def _total(tables: Tables, panel: str, series: str) -> int:
     return round(point.mean * point.runs)
 
 
-def stays_on_the_cycle(tables: Tables) -> Judged:
+def stays_on_the_cycle(tables: Tables) -> Finding:
     own, other = (_total(tables, "4.14-totals", f"{one} outside") for one in ("fifo", "strawman"))
     return f"{own:,} control messages outside the cycle; the strawman sent {other:,}", holds(own == 0)
 
 
-def grows_with(key: str, algorithm: str, tables: Tables) -> Judged:
+def grows_with(key: str, algorithm: str, tables: Tables) -> Finding:
     """Compares the thesis's setting with one that has half as many `key`, on short cycles."""
     fewer, usual = (_only(tables, "4.14-totals", f"{algorithm} short{more}") for more in (f", fewer {key}", ""))
-    found = f"{told(fewer, 0)} with {SMALLER[key]} {key}, {told(usual, 0)} with {2 * SMALLER[key]}"
+    found = f"{format_point(fewer, 0)} with {SMALLER[key]} {key}, {format_point(usual, 0)} with {2 * SMALLER[key]}"
     verdict = "agrees" if fewer.high < usual.low else "differs" if fewer.low >= usual.high else "unsure"
     return f"{found}, on cycles of up to {SHORT}", verdict
 
 
-def not_negligible(tables: Tables) -> Judged:
+def not_negligible(tables: Tables) -> Finding:
     points = [point for _, point in curve(tables, "4.15", "lost")]
     mean = np.average([point.mean for point in points], weights=[point.runs for point in points])
     lost, due = (_total(tables, "4.15-totals", f"strawman {name}") for name in ("lost", "due"))
@@ -128,12 +127,12 @@ def not_negligible(tables: Tables) -> Judged:
     )
 
 
-def never(name: str, algorithms: tuple[str, ...], tables: Tables) -> Judged:
+def never(name: str, algorithms: tuple[str, ...], tables: Tables) -> Finding:
     found, due = (sum(_total(tables, "4.15-totals", f"{one} {what}") for one in algorithms) for what in (name, "due"))
     return f"{found:,} of {due:,} deliveries", holds(found == 0)
 
 
-def strawman_reorders(tables: Tables) -> Judged:
+def strawman_reorders(tables: Tables) -> Finding:
     found, none = never("misordered", ("strawman",), tables)
     return found, "unsure" if none == "agrees" else "agrees"
 

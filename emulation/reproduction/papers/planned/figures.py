@@ -9,8 +9,9 @@ from __future__ import annotations
 from collections import defaultdict
 from functools import partial
 
-from roamcast.emulation.reproduction.evaluation import Given, Look, Panel, Quantities, Result, Series
-from roamcast.emulation.reproduction.overlay.exchanges import SHARES
+from roamcast.emulation.reproduction.evaluation import Panel, Quantities, Series, Style
+from roamcast.emulation.reproduction.thesis.exchanges import SHARES
+from roamcast.emulation.studies.engine import Params, Result
 
 LONGEST = 24  # brokers; longer cycles are too rare for a point, and count only in the totals
 ALGORITHMS = ("strawman", "fifo", "causal")
@@ -51,7 +52,7 @@ QUANTITIES = Quantities(
 )
 
 
-def _series(name: str, algorithm: str, quantity: str = "", more: Given | None = None) -> Series:
+def _series(name: str, algorithm: str, quantity: str = "", more: Params | None = None) -> Series:
     return Series(name, {"algorithm": algorithm} | (more or {}), quantity)
 
 
@@ -119,12 +120,12 @@ PANELS = (
         _series("causal", "causal"),
     ),
 )
-LOOKS = {
-    "strawman": Look("#b91c1c"),
-    "coordinated": Look("#1d4ed8", label="coordinated, out of band as one hop"),
-    "hops": Look("#047857", label="coordinated, every hop along the cycle"),
-    "lost": Look("#b91c1c"),
-    "duplicates": Look("#b45309"),
-    "fifo": Look("#1d4ed8", label="FIFO-publisher order"),
-    "causal": Look("#7e22ce", label="causal order"),
+STYLES = {
+    "strawman": Style("#b91c1c"),
+    "coordinated": Style("#1d4ed8", label="coordinated, out of band as one hop"),
+    "hops": Style("#047857", label="coordinated, every hop along the cycle"),
+    "lost": Style("#b91c1c"),
+    "duplicates": Style("#b45309"),
+    "fifo": Style("#1d4ed8", label="FIFO-publisher order"),
+    "causal": Style("#7e22ce", label="causal order"),
 }

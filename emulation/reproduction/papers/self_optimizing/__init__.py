@@ -7,19 +7,19 @@ from __future__ import annotations
 
 from roamcast.emulation.reproduction.evaluation import Evaluation
 from roamcast.emulation.reproduction.papers.self_optimizing.claims import CLAIMS
-from roamcast.emulation.reproduction.papers.self_optimizing.figures import LOOKS, PANELS, next_cache, plain
+from roamcast.emulation.reproduction.papers.self_optimizing.figures import PANELS, STYLES, next_cache, normalize
 from roamcast.emulation.reproduction.papers.self_optimizing.quantities import QUANTITIES
 
 SELF_OPTIMIZING = Evaluation(
     name="self-optimizing",
     title="Trees that optimize themselves",
-    place="the evaluation",
+    section="the evaluation",
     panels=PANELS,
     quantities=QUANTITIES,
     claims=CLAIMS,
-    looks=LOOKS,
-    expense=lambda given: 1.0,  # in the order of the figures, runs that take alike come together
-    rival=next_cache,
-    plain=plain,
-    readings={},
+    styles=STYLES,
+    priority=lambda given: 1.0,  # in the order of the figures, runs that take alike come together
+    baseline=next_cache,
+    normalize=normalize,
+    options={},
 )

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from functools import partial
 
-from roamcast.emulation.reproduction.evaluation import Claim
+from roamcast.emulation.reproduction.evaluation import Claim, Finding
 from roamcast.emulation.reproduction.papers.self_optimizing.figures import (
     AFTER,
     BEFORE,
@@ -24,9 +24,8 @@ from roamcast.emulation.reproduction.papers.self_optimizing.figures import (
 )
 from roamcast.emulation.reproduction.papers.self_optimizing.quantities import window
 from roamcast.emulation.reproduction.points import Point, Tables
-from roamcast.emulation.reproduction.verdicts import Unmeasured, at, curve, holds, near, rising, told, worst
+from roamcast.emulation.reproduction.verdicts import Unmeasured, ascending, at, curve, format_point, holds, near, worst
 
-Judged = tuple[str, str]  # what we found, and the verdict
 Ticks = tuple[int, int]
 KEYS = HEURISTICS | RIVALS | {"static": "none"}
 RUNS = 50  # behind each point of the thesis
@@ -41,7 +40,7 @@ def _scaled(point: Point, factor: float, plus: float = 0.0) -> Point:
 
 
 def _alike(one: Point, other: Point, within: float) -> str:
-    return worst(rising([one, _scaled(other, 1, within)]), rising([other, _scaled(one, 1, within)]))
+    return worst(ascending([one, _scaled(other, 1, within)]), ascending([other, _scaled(one, 1, within)]))
 
 
 def _mean(tables: Tables, figure: str, heuristic: str, name: str, ticks: Ticks) -> Point:
@@ -65,7 +64,7 @@ def _runs(point: Point) -> str:
 
 
 def _listed(points: dict[str, Point], unit: str = " %") -> str:
-    return ", ".join(f"{name} {told(point)}{unit}" for name, point in points.items())
+    return ", ".join(f"{name} {format_point(point)}{unit}" for name, point in points.items())
 
 
 def _sequence(points: Sequence[Point], digits: int = 1) -> str:
@@ -79,31 +78,31 @@ def _by_ttl(tables: Tables, part: str) -> list[Point]:
     return _swept(tables, "5.6", part)
 
 
-def _best_ttl(tables: Tables) -> Judged:
+def _best_ttl(tables: Tables) -> Finding:
     points = dict(curve(tables, "5.6", "total"))
     best = min(points, key=lambda ttl: points[ttl].mean)
     found = f"lowest at {best:g}, with {points[best].mean:,.0f}; at 3, {at(tables, '5.6', 'total', 3).mean:,.0f}"
-    return found, rising([points[3], points[best]])
+    return found, ascending([points[3], points[best]])
 
 
-def _growing(tables: Tables) -> Judged:
+def _growing(tables: Tables) -> Finding:
     points = _by_ttl(tables, "total")
-    return f"in millions: {_sequence([_scaled(one, 1e-6) for one in points], 2)}", rising(points)
+    return f"in millions: {_sequence([_scaled(one, 1e-6) for one in points], 2)}", ascending(points)
 
 
-def _due_to_broadcasts(tables: Tables) -> Judged:
+def _due_to_broadcasts(tables: Tables) -> Finding:
     curves = _by_ttl(tables, "total"), _by_ttl(tables, "broadcasts")
     total, broadcasts = (points[-1].mean - points[0].mean for points in curves)
     return f"the total changes by {total:+,.0f}, broadcasts by {broadcasts:+,.0f}", holds(0 < total < 2 * broadcasts)
 
 
-def _negligible(tables: Tables) -> Judged:
+def _negligible(tables: Tables) -> Finding:
     pairs = zip(_by_ttl(tables, "reconfigurations"), _by_ttl(tables, "total"))
     shares = [_scaled(part, 100 / total.mean) for part, total in pairs]
-    return f"{_sequence(shares)} %", worst(*(rising([share, _exactly(2)]) for share in shares))
+    return f"{_sequence(shares)} %", worst(*(ascending([share, _exactly(2)]) for share in shares))
 
 
-def _enough_cache(tables: Tables) -> Judged:
+def _enough_cache(tables: Tables) -> Finding:
     points = curve(tables, "5.7", "CI")
     vanished = [(size, point) for size, point in points if not point.mean]
     if not vanished:
@@ -130,72 +129,72 @@ def _parameters() -> Iterator[Claim]:
 # ---- 5.6.3: performance -------------------------------------------------------------------------------
 
 
-def _flat(tables: Tables) -> Judged:
+def _flat(tables: Tables) -> Finding:
     means = [point.mean for _, point in curve(tables, "5.8", "static")]
     off = 100 * max(abs(mean * len(means) / sum(means) - 1) for mean in means)
     return f"within {off:.1f} %", holds(off <= 10)
 
 
-def _lowered(figure: str, ticks: Ticks, tables: Tables) -> Judged:
+def _lowered(figure: str, ticks: Ticks, tables: Tables) -> Finding:
     shares = _shares(tables, figure, ticks)
-    return _listed(shares), worst(*(rising([share, _exactly(90)]) for share in shares.values()))
+    return _listed(shares), worst(*(ascending([share, _exactly(90)]) for share in shares.values()))
 
 
-def _ranked(figure: str, ticks: Ticks, pairs: str, tables: Tables) -> Judged:
+def _ranked(figure: str, ticks: Ticks, pairs: str, tables: Tables) -> Finding:
     """`pairs` is as "CI<lMST CI<lMIT"."""
     shares = _shares(tables, figure, ticks)
-    return _listed(shares), worst(*(rising([shares[name] for name in pair.split("<")]) for pair in pairs.split()))
+    return _listed(shares), worst(*(ascending([shares[name] for name in pair.split("<")]) for pair in pairs.split()))
 
 
-def _overtakes(tables: Tables) -> Judged:
+def _overtakes(tables: Tables) -> Finding:
     own, *others = (curve(tables, "5.8", name) for name in HEURISTICS)
     behind = [time for k, (time, one) in enumerate(own) if any(one.mean >= other[k][1].mean for other in others)]
     since = [time for time, _ in own if time > max(behind, default=0)]
     if not since:
-        return "it is not the lowest at the end", worst(*(rising([own[-1][1], one[-1][1]]) for one in others))
+        return "it is not the lowest at the end", worst(*(ascending([own[-1][1], one[-1][1]]) for one in others))
     return f"from {since[0]:,.0f} on", near(12_000, _exactly(since[0]))
 
 
-def _fastest(figure: str, tables: Tables) -> Judged:
+def _fastest(figure: str, tables: Tables) -> Finding:
     early, settled = _shares(tables, figure, EARLY), _shares(tables, figure, SETTLED)
     if max(share.mean for share in settled.values()) >= 100:
         return f"not all of them save anything: {_listed(settled)}", "differs"
     left = {name: _scaled(_scaled(early[name], 1, -end.mean), 100 / (100 - end.mean)) for name, end in settled.items()}
     found = f"of the final saving, still missing from {EARLY[0]:,} to {EARLY[1]:,}: {_listed(left)}"
-    return found, worst(*(rising([left["lMST"], other]) for other in left.values()))
+    return found, worst(*(ascending([left["lMST"], other]) for other in left.values()))
 
 
-def _nearly_half(tables: Tables) -> Judged:
+def _nearly_half(tables: Tables) -> Finding:
     share = _mean(tables, "5.8", "CI", "share", SETTLED)
-    return f"{told(share)} %", near(50, share, percent=True)
+    return f"{format_point(share)} %", near(50, share, percent=True)
 
 
-def _below_half(tables: Tables) -> Judged:
+def _below_half(tables: Tables) -> Finding:
     share = _mean(tables, "5.9", "CI", "share", SETTLED)
-    return f"{told(share)} %", rising([share, _exactly(50)])
+    return f"{format_point(share)} %", ascending([share, _exactly(50)])
 
 
-def _exploits(name: str, tables: Tables) -> Judged:
+def _exploits(name: str, tables: Tables) -> Finding:
     uniform, varied = (_mean(tables, figure, name, "share", SETTLED) for figure in ("5.8", "5.9"))
-    verdict = _alike(uniform, varied, 3) if name == "lMST" else rising([varied, uniform])
-    return f"{told(uniform)} % if uniform, {told(varied)} % if not", verdict
+    verdict = _alike(uniform, varied, 3) if name == "lMST" else ascending([varied, uniform])
+    return f"{format_point(uniform)} % if uniform, {format_point(varied)} % if not", verdict
 
 
-def _overhead(tables: Tables) -> Judged:
+def _overhead(tables: Tables) -> Finding:
     found = {name: _mean(tables, "5.9", name, "overhead", SETTLED) for name in HEURISTICS}
-    return _listed(found), worst(*(rising([one, _exactly(10)]) for one in found.values()))
+    return _listed(found), worst(*(ascending([one, _exactly(10)]) for one in found.values()))
 
 
-def _spikes(figure: str, quantity: str, name: str, expected: bool, tables: Tables) -> Judged:
+def _spikes(figure: str, quantity: str, name: str, expected: bool, tables: Tables) -> Finding:
     pairs = [[_mean(tables, figure, name, quantity, ticks) for ticks in pair] for pair in zip(BEFORE, AFTER)]
     orders = [[_scaled(before, 1.1), after][:: 1 if expected else -1] for before, after in pairs]
     found = " and ".join(f"from {before.mean:.1f} to {after.mean:.1f}" for before, after in pairs)
-    return found + (" %" if quantity == "share" else ""), worst(*map(rising, orders))
+    return found + (" %" if quantity == "share" else ""), worst(*map(ascending, orders))
 
 
-def _slow_is_better(name: str, tables: Tables) -> Judged:
+def _slow_is_better(name: str, tables: Tables) -> Finding:
     slow, abrupt = (_mean(tables, figure, name, "share", FINAL) for figure in ("5.11", "5.10"))
-    return f"{told(slow)} % against {told(abrupt)} %", rising([slow, abrupt])
+    return f"{format_point(slow)} % against {format_point(abrupt)} %", ascending([slow, abrupt])
 
 
 def _performance() -> Iterator[Claim]:
@@ -230,12 +229,12 @@ def _performance() -> Iterator[Claim]:
 # ---- 5.6.4: characteristics ---------------------------------------------------------------------------
 
 
-def _mostly_small(tables: Tables) -> Judged:
+def _mostly_small(tables: Tables) -> Finding:
     found = {name: at(tables, "5.12-means", "degree 1 or 2", key) for name, key in HEURISTICS.items()}
-    return _listed(found), worst(*(rising([_exactly(200 / 3), one]) for one in found.values()))
+    return _listed(found), worst(*(ascending([_exactly(200 / 3), one]) for one in found.values()))
 
 
-def _highest_degree(name: str, stated: int, tables: Tables) -> Judged:
+def _highest_degree(name: str, stated: int, tables: Tables) -> Finding:
     degree, point = max((degree, point) for degree, point in curve(tables, "5.12", name) if point.mean)
     return f"{degree:g} in {_runs(point)}", _extreme(stated, degree, point.runs)
 
@@ -245,19 +244,19 @@ def _calm(tables: Tables, name: str) -> list[Point]:
     return [_mean(tables, "5.13", name, "exchanges", ticks) for ticks in (*BEFORE, FINAL)]
 
 
-def _settles(name: str, expected: bool, tables: Tables) -> Judged:
+def _settles(name: str, expected: bool, tables: Tables) -> Finding:
     points = _calm(tables, name)
-    return _sequence(points), worst(*(rising([one, _exactly(1)][:: 1 if expected else -1]) for one in points))
+    return _sequence(points), worst(*(ascending([one, _exactly(1)][:: 1 if expected else -1]) for one in points))
 
 
-def _rate(tables: Tables) -> Judged:
+def _rate(tables: Tables) -> Finding:
     points = _calm(tables, "CI")
     return _sequence(points), worst(*(near(83, one) for one in points))
 
 
-def _half_of_ci(figure: str, name: str, tables: Tables) -> Judged:
+def _half_of_ci(figure: str, name: str, tables: Tables) -> Finding:
     own, ci = (_mean(tables, figure, one, "exchanges", FINAL) for one in (name, "CI"))
-    return f"{told(own)} against {told(ci)}", near(ci.mean / 2, own)
+    return f"{format_point(own)} against {format_point(ci)}", near(ci.mean / 2, own)
 
 
 def _rise(tables: Tables, name: str) -> tuple[Point, Point]:
@@ -265,14 +264,16 @@ def _rise(tables: Tables, name: str) -> tuple[Point, Point]:
     return before, during
 
 
-def _most_affected(tables: Tables) -> Judged:
+def _most_affected(tables: Tables) -> Finding:
     rises = {name: _scaled(during, 1, -before.mean) for name in HEURISTICS for before, during in [_rise(tables, name)]}
-    return f"more exchanges: {_listed(rises, '')}", worst(*(rising([one, rises["lMST"]]) for one in rises.values()))
+    return f"more exchanges: {_listed(rises, '')}", worst(*(ascending([one, rises["lMST"]]) for one in rises.values()))
 
 
-def _rises(name: str, least: float, most: float, tables: Tables) -> Judged:
+def _rises(name: str, least: float, most: float, tables: Tables) -> Finding:
     before, during = _rise(tables, name)
-    return f"from {told(before)} to {told(during)}", rising([_scaled(before, least), during, _scaled(before, most)])
+    return f"from {format_point(before)} to {format_point(during)}", ascending(
+        [_scaled(before, least), during, _scaled(before, most)]
+    )
 
 
 def _characteristics() -> Iterator[Claim]:
@@ -296,22 +297,22 @@ def _characteristics() -> Iterator[Claim]:
 # ---- 5.6.5: variations --------------------------------------------------------------------------------
 
 
-def _falls(tables: Tables) -> Judged:
+def _falls(tables: Tables) -> Finding:
     points = _swept(tables, "5.15", "lMST")
-    return f"{_sequence(points)} %", rising(points[::-1])
+    return f"{_sequence(points)} %", ascending(points[::-1])
 
 
-def _constant(figure: str, names: Sequence[str], within: float, tables: Tables) -> Judged:
+def _constant(figure: str, names: Sequence[str], within: float, tables: Tables) -> Finding:
     curves = {name: _swept(tables, figure, name) for name in names}
     found = "; ".join(f"{name} {_sequence(points)} %" for name, points in curves.items())
     return found, worst(*(_alike(min(points), max(points), within) for points in curves.values()))
 
 
-def _mit_overtakes(tables: Tables) -> Judged:
+def _mit_overtakes(tables: Tables) -> Finding:
     pairs = [(at(tables, "5.15", "lMST", x), own) for x, own in curve(tables, "5.15", "lMIT") if x > 0.5]
     if not pairs:
         raise Unmeasured("no runs above α = 0.5")
-    return ", ".join(f"{own.mean:.1f} against {mst.mean:.1f} %" for mst, own in pairs), worst(*map(rising, pairs))
+    return ", ".join(f"{own.mean:.1f} against {mst.mean:.1f} %" for mst, own in pairs), worst(*map(ascending, pairs))
 
 
 def _leads(tables: Tables, figure: str) -> list[Point]:
@@ -322,25 +323,25 @@ def _leads(tables: Tables, figure: str) -> list[Point]:
     ]
 
 
-def _never_behind(tables: Tables) -> Judged:
+def _never_behind(tables: Tables) -> Finding:
     leads = _leads(tables, "5.15")
-    return f"it leads by {_sequence(leads)} points", worst(*(rising([_exactly(-3), one]) for one in leads))
+    return f"it leads by {_sequence(leads)} points", worst(*(ascending([_exactly(-3), one]) for one in leads))
 
 
-def _about_the_same(tables: Tables) -> Judged:
+def _about_the_same(tables: Tables) -> Finding:
     pairs = [(own, at(tables, "5.16", "lMIT", x)) for x, own in curve(tables, "5.16", "lMST")]
     found = f"lMST leads by {_sequence([_scaled(mst, 1, -mit.mean) for mst, mit in pairs])} points"
     return found, worst(*(_alike(*pair, 5) for pair in pairs))
 
 
-def _ten_ahead(tables: Tables) -> Judged:
+def _ten_ahead(tables: Tables) -> Finding:
     leads = _leads(tables, "5.16")
     return f"it leads by {_sequence(leads)} points", worst(*(near(10, one, percent=True) for one in leads))
 
 
-def _benefits(name: str, tables: Tables) -> Judged:
+def _benefits(name: str, tables: Tables) -> Finding:
     none, full = (at(tables, "5.16", name, x) for x in (0, 1))
-    return f"from {told(none)} to {told(full)} %", rising([none, full])
+    return f"from {format_point(none)} to {format_point(full)} %", ascending([none, full])
 
 
 def _variations() -> Iterator[Claim]:
@@ -358,10 +359,10 @@ def _variations() -> Iterator[Claim]:
 # ---- associativity: its paper has no evaluation, so these are its aims and our questions ---------------
 
 
-def _less(quantity: str, rivals: Sequence[str], tables: Tables) -> Judged:
+def _less(quantity: str, rivals: Sequence[str], tables: Tables) -> Finding:
     found = {name: _mean(tables, "associativity", name, quantity, COMPARED) for name in ("associativity", *rivals)}
-    listed = ", ".join(f"{name} {told(point, 2 if point.mean < 100 else 0)}" for name, point in found.items())
-    return listed, worst(*(rising([_scaled(found["associativity"], 1, 1e-9), found[name]]) for name in rivals))
+    listed = ", ".join(f"{name} {format_point(point, 2 if point.mean < 100 else 0)}" for name, point in found.items())
+    return listed, worst(*(ascending([_scaled(found["associativity"], 1, 1e-9), found[name]]) for name in rivals))
 
 
 def _associativity() -> Iterator[Claim]:

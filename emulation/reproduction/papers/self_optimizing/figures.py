@@ -6,24 +6,25 @@ own, because every run charges its events to them as well.
 
 from __future__ import annotations
 
-from roamcast.emulation.reproduction.evaluation import Given, Look, Panel, Series, Sweep
-from roamcast.emulation.reproduction.overlay.jobs import ABRUPT, SLOW
-from roamcast.emulation.reproduction.overlay.optimizing import DEFAULTS, SEED
+from roamcast.emulation.reproduction.evaluation import Panel, Series, Style, Sweep
 from roamcast.emulation.reproduction.papers.self_optimizing.quantities import window
+from roamcast.emulation.reproduction.thesis.jobs import ABRUPT, SLOW
+from roamcast.emulation.reproduction.thesis.optimizing import DEFAULTS, SEED
+from roamcast.emulation.studies.engine import Params
 
 HEURISTICS = {"CI": "ci", "lMST": "mst", "lMIT": "mit"}
 RIVALS = {"associativity": "associativity", "CI": "ci", "lMIT": "mit"}
-LOOKS = {
-    "CI": Look("#2563eb", "o"),
-    "lMST": Look("#d97706", "s"),
-    "lMIT": Look("#059669", "^"),
-    "associativity": Look("#9333ea", "D"),
-    "static": Look("#111827"),
-    "lower bound": Look("#9ca3af"),
-    "total": Look("#111827", "o"),
-    "forwarding": Look("#2563eb", "s"),
-    "broadcasts": Look("#d97706", "^"),
-    "reconfigurations": Look("#059669", "v"),
+STYLES = {
+    "CI": Style("#2563eb", "o"),
+    "lMST": Style("#d97706", "s"),
+    "lMIT": Style("#059669", "^"),
+    "associativity": Style("#9333ea", "D"),
+    "static": Style("#111827"),
+    "lower bound": Style("#9ca3af"),
+    "total": Style("#111827", "o"),
+    "forwarding": Style("#2563eb", "s"),
+    "broadcasts": Style("#d97706", "^"),
+    "reconfigurations": Style("#059669", "v"),
 }
 TTLS = tuple(range(3, 13))
 CACHE_STEP = 256
@@ -42,14 +43,14 @@ COST, TIME, EXCHANGES = "cost per 1,000 ticks", "time (ticks)", "exchanges per 1
 ONCE = ("brokers", (DEFAULTS["brokers"],))  # for figures that sweep nothing
 
 
-def plain(given: Given) -> Given:
+def normalize(given: Params) -> Params:
     """Without the defaults, so that figures share equal runs."""
     return {key: value for key, value in given.items() if key == SEED or value != DEFAULTS[key]}
 
 
-def next_cache(given: Given) -> Given:
+def next_cache(given: Params) -> Params:
     """Experiment 2 compares each run with one whose cache is a step larger."""
-    return plain(given | {"cache": (DEFAULTS | given)["cache"] + CACHE_STEP})
+    return normalize(given | {"cache": (DEFAULTS | given)["cache"] + CACHE_STEP})
 
 
 def _each(heuristics: dict[str, str] = HEURISTICS) -> tuple[Series, ...]:
@@ -60,17 +61,17 @@ def _reference(name: str, quantity: str) -> Series:
     return Series(name, {"heuristic": "ci"}, quantity)
 
 
-def _over_time(figure: str, title: str, quantity: str, ylabel: str, base: Given, *more: Series) -> Panel:
-    dots = {"abrupt": ABRUPT, "slow": (SLOW[0], SLOW[-1])}.get(base.get("change", ""), ())
-    return Panel(figure, "", title, quantity, ylabel, ONCE, TIME, (*_each(), *more), base, dots=dots, seed=SEED)
+def _over_time(figure: str, title: str, quantity: str, ylabel: str, base: Params, *more: Series) -> Panel:
+    vlines = {"abrupt": ABRUPT, "slow": (SLOW[0], SLOW[-1])}.get(base.get("change", ""), ())
+    return Panel(figure, "", title, quantity, ylabel, ONCE, TIME, (*_each(), *more), base, vlines=vlines, seed=SEED)
 
 
-def _costs(figure: str, title: str, base: Given) -> Panel:
+def _costs(figure: str, title: str, base: Params) -> Panel:
     references = _reference("static", "static forwarding"), _reference("lower bound", "bound")
     return _over_time(figure, title, "total", COST, base, *references)
 
 
-def _exchanges(figure: str, how: str, base: Given) -> Panel:
+def _exchanges(figure: str, how: str, base: Params) -> Panel:
     return _over_time(figure, f"Exchanges under {how} changes", "exchanges", EXCHANGES, base)
 
 
@@ -103,7 +104,7 @@ def _parameters() -> tuple[Panel, Panel]:
         sweep=("cache", CACHES),
         xlabel="cache size (ids)",
         series=(Series("CI", {}),),
-        dots=(DEFAULTS["cache"],),
+        vlines=(DEFAULTS["cache"],),
     )
 
 

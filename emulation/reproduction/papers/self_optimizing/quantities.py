@@ -6,9 +6,10 @@ from functools import partial
 
 import numpy as np
 
-from roamcast.emulation.reproduction.evaluation import Quantities, Result
-from roamcast.emulation.reproduction.overlay.costs import Floats
-from roamcast.emulation.reproduction.overlay.meter import BIN
+from roamcast.emulation.reproduction.evaluation import Quantities
+from roamcast.emulation.reproduction.thesis.costs import Floats
+from roamcast.emulation.reproduction.thesis.meter import BIN
+from roamcast.emulation.studies.engine import Result
 
 
 def binned(name: str, result: Result) -> Floats:
@@ -63,5 +64,5 @@ QUANTITIES = Quantities(
         name: partial(_over_time if name in _BINNED else _degrees, name)
         for name in (*_BINNED, "degrees", "static degrees")
     },
-    apart={"difference": window("total", 29_000, 30_000)},
+    differences={"difference": window("total", 29_000, 30_000)},
 )

@@ -12,12 +12,12 @@ from roamcast.emulation.reproduction.papers.self_stabilizing.figures import PANE
 SELF_STABILIZING = Evaluation(
     name="self-stabilizing",
     title="Self-stabilizing routing compared with flooding",
-    place="the evaluation",
+    section="the evaluation",
     panels=PANELS,
     quantities=Quantities(scalar, ("leasing", "toggling", "control")),
     claims=CLAIMS,
-    looks={},
-    expense=lambda given: 1.0,  # all runs are short; leaving them in seed order keeps the time left accurate
-    readings={},
+    styles={},
+    priority=lambda given: 1.0,  # all runs are short; leaving them in seed order keeps the time left accurate
+    options={},
     rule=RULE,
 )

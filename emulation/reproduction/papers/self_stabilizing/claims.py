@@ -12,8 +12,7 @@ import numpy as np
 from scipy.optimize import brentq, minimize_scalar
 from scipy.special import stdtrit
 
-from roamcast.emulation.reproduction.evaluation import Claim, Formula
-from roamcast.emulation.reproduction.overlay.hierarchy import TREE, config
+from roamcast.emulation.reproduction.evaluation import Claim, Finding, Formula
 from roamcast.emulation.reproduction.papers.self_stabilizing.figures import (
     RATES,
     SETTINGS,
@@ -23,6 +22,7 @@ from roamcast.emulation.reproduction.papers.self_stabilizing.figures import (
     spent,
 )
 from roamcast.emulation.reproduction.points import Point, Tables
+from roamcast.emulation.reproduction.thesis.hierarchy import TREE, config
 from roamcast.emulation.reproduction.verdicts import Unmeasured, at, curve, holds
 from roamcast.node.schema import stabilization
 
@@ -38,7 +38,6 @@ SWAPPED = "the text swaps the two settings"
 FEWER_RENEWALS = "(3.26) charges an entry for its whole life, but one that ends before its renewal is due saves it"
 
 Function = Callable[[float], float]
-Judged = tuple[str, str]  # what we found, and the verdict
 
 
 def compare(stated: float, point: Point, widen: float = 1.0) -> str:
@@ -53,7 +52,7 @@ def _number(value: float) -> str:
     return f"{value:,.0f}" if abs(value) >= 10_000 else f"{value:.5g}"
 
 
-def _judged(stated: float, point: Point, why: str = "") -> Judged:
+def _judged(stated: float, point: Point, why: str = "") -> Finding:
     """`why` is added if the numbers differ."""
     verdict = compare(stated, point)
     found = f"{point.mean:,.0f} ± {point.high - point.mean:,.0f}" if point.runs > 1 else _number(point.mean)
@@ -95,14 +94,14 @@ def break_even(tables: Tables, panel: str, rate: int, setting: tuple[int, int]) 
     return Point(size, size - half, size + half, runs)
 
 
-def _crossing(rate: int, setting: tuple[int, int], stated: float, tables: Tables) -> Judged:
+def _crossing(rate: int, setting: tuple[int, int], stated: float, tables: Tables) -> Finding:
     leasing = _through(tables, "3.3-leasing", spent("leasing", *setting))
     adjusted = _root(lambda size: saved(rate).value(size) - spent("toggling", *setting).value(size) - leasing(size))
     why = f"with the simulated renewals in place of (3.26), the equations give {adjusted:,.0f}"
     return _judged(stated, break_even(tables, "3.3", rate, setting), why)
 
 
-def follows(panel: str, line: Formula, why_lower: str, tables: Tables) -> Judged:
+def follows(panel: str, line: Formula, why_lower: str, tables: Tables) -> Finding:
     """Whether the simulated points lie on their formula. `why_lower` is added if all that differ lie below it."""
     points = [(size, at(tables, panel, line.name, size)) for size in SIZES[1:]]
     off = {}
@@ -118,11 +117,11 @@ def follows(panel: str, line: Formula, why_lower: str, tables: Tables) -> Judged
     return f"{found}; {100 * off[size][0]:+.1f} % at {size:,}{why}", off[size][1]
 
 
-def _point(panel: str, line: Formula, size: int, stated: float, tables: Tables) -> Judged:
+def _point(panel: str, line: Formula, size: int, stated: float, tables: Tables) -> Finding:
     return _judged(stated, at(tables, panel, line.name, size))
 
 
-def _hump(refresh: int, tables: Tables) -> Judged:
+def _hump(refresh: int, tables: Tables) -> Finding:
     points = curve(tables, "3.3", spent("control", 60, refresh).name)
     size, top = max(points, key=lambda pair: pair[1].mean)
     return f"highest at {size:,.0f}, with {top.mean:,.0f}/s", holds(0 < size < 200_000)

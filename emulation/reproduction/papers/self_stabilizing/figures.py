@@ -10,8 +10,9 @@ from collections.abc import Callable
 from functools import partial
 
 from roamcast.analysis.markov import CompleteTree
-from roamcast.emulation.reproduction.evaluation import Formula, Given, Panel, Result, Series
-from roamcast.emulation.reproduction.overlay.hierarchy import TREE
+from roamcast.emulation.reproduction.evaluation import Formula, Panel, Series
+from roamcast.emulation.reproduction.thesis.hierarchy import TREE
+from roamcast.emulation.studies.engine import Params, Result
 
 SIZES = (0, 25_000, 50_000, 100_000, 150_000, 200_000, 300_000, 400_000, 500_000)
 RATES = (1000, 100)  # publications per second
@@ -51,7 +52,7 @@ def spent(quantity: str, lifetime: int, refresh: int) -> Formula:
     return Formula(name, formula(quantity, lifetime=lifetime, refresh=refresh))
 
 
-def _given(lifetime: int, refresh: int) -> Given:
+def _given(lifetime: int, refresh: int) -> Params:
     events = EVENTS if (lifetime, refresh) == PUBLISHING else 0
     return {"lifetime": lifetime, "refresh": refresh, "classes": SETTINGS[lifetime, refresh], "events": events}
 

@@ -1,0 +1,196 @@
+"""One run of jaeger-self-managing-thesis, section 5.6: the node's optimizers and planned exchange under a workload.
+
+Every message of a heuristic and of an exchange travels hop by hop. Events do not: the meter charges them to the tree,
+and their ids go straight to the caches of their brokers. Only associativity reads subscriptions, so the routing tables
+stay empty unless a run asks for them.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from functools import cache, partial
+from typing import Any, NamedTuple
+
+from roamcast.emulation.reproduction.overlay.events import CLIENT
+from roamcast.emulation.reproduction.thesis.caches import caches
+from roamcast.emulation.reproduction.thesis.costs import Tree
+from roamcast.emulation.reproduction.thesis.jobs import LONGEST_DELAY, Conditions, Reassignment, Scenario, Workload
+from roamcast.emulation.reproduction.thesis.meter import BIN, Meter
+from roamcast.emulation.reproduction.thesis.world import World
+from roamcast.node import optimize, wire
+from roamcast.node.broker import OPTIMIZERS
+from roamcast.node.config import NodeConfig
+from roamcast.node.filters import Constraint, Filter
+from roamcast.node.ids import NodeId
+from roamcast.node.optimize.ci import CostAndInterest
+from roamcast.node.optimize.consensus import Consensus
+from roamcast.node.optimize.cycle import Heuristic
+from roamcast.node.optimize.mit import MaximumInterestTree
+from roamcast.node.routing.table import SubscriptionTable
+
+SEED = "optimizing.seed"
+TICK = 0.01  # s, as in section 4.4.3
+BROADCAST_INTERVAL = 250  # ticks
+BITS_PER_ID = 12
+EXCHANGE_WAIT = 5.0  # s: longer than a LOCK takes round the longest cycles
+BY_EVENTS: dict[str, Heuristic] = {"ci": CostAndInterest(), "mit": MaximumInterestTree()}  # those that have a cache
+
+
+class Settings(NamedTuple):
+    """The defaults are table 5.2."""
+
+    heuristic: str = "ci"  # a choice of the node's key `optimize`
+    ttl: int = 3
+    cache: int = 4608
+    history: int = 3  # broadcast intervals for which an id stays in the cache; the thesis does not say
+    subscriptions: bool = False  # whether subscribers subscribe, so that exchanges have routing entries to move
+
+    def config(self) -> NodeConfig:
+        return NodeConfig(
+            optimize=self.heuristic,
+            optimize_interval=BROADCAST_INTERVAL * TICK,
+            optimize_lifetime=(BROADCAST_INTERVAL + self.ttl * LONGEST_DELAY + 1) * TICK,
+            optimize_hops=self.ttl,
+            optimize_history=self.history,
+            optimize_cache=self.cache,
+            optimize_filter=self.cache * BITS_PER_ID // 8,
+            exchange_wait=EXCHANGE_WAIT,
+            replay_window=0.0,
+        )
+
+
+DEFAULTS: dict[str, Any] = Scenario._field_defaults | Settings._field_defaults
+
+
+@cache
+def job_filter(job: int) -> Filter:
+    return Filter([Constraint("job", "=", (job,))])
+
+
+class _Costs:
+    """The costs as one broker knows them (`node.optimize.Costs`)."""
+
+    links: list[float]
+    processing: float
+
+    def link_cost(self, other: NodeId) -> float:
+        return self.links[other]
+
+    def processing_cost(self) -> float:
+        return self.processing
+
+
+class Experiment:
+    """The heuristic starts after the first bin. `world.clock` counts seconds, everything else ticks."""
+
+    def __init__(self, scenario: Scenario, settings: Settings) -> None:
+        if settings.heuristic == "associativity" and not settings.subscriptions:
+            raise ValueError("subscriptions: found false; associativity decides by them, so give true")
+        self.workload = workload = Workload(scenario)
+        self.meter, self._settings = Meter(workload), settings
+        delays = workload.conditions[0].delays * TICK
+        self.world = world = World(settings.config(), delays, workload.links, scenario.seed, SubscriptionTable)
+        world.on_sent, world.on_record = self._sent, self._recorded
+        self.records: Counter[str] = Counter()  # by kind, with the outcome or reason if there is one
+        self._costs = [_Costs() for _ in world.brokers]
+        self.optimizers = self.make_optimizers(
+            [
+                optimize.Surroundings(broker, broker, broker.links, broker.exchange, costs, broker.table)
+                for broker, costs in zip(world.brokers, self._costs)
+            ]
+        )
+        for broker, optimizer in zip(world.brokers, self.optimizers):
+            broker.handlers |= optimizer.link_messages
+        self._counts = dict.fromkeys(("broadcasts", "reconfigurations", "control messages", "exchanges"), 0.0)
+        self._newest = next(reversed(world.tree.links))
+        self._change(0, workload.conditions[0])
+        for job, group in enumerate(workload.groups.tolist()):
+            self._move_subscribers(job, [], group[1:])
+        self._schedule()
+
+    def make_optimizers(self, arounds: list[optimize.Surroundings]) -> list[optimize.Optimizer]:
+        """One for each broker, as the node builds them, but with caches that need not be told of each event."""
+        config = self._settings.config()
+        if config.optimize == "none":
+            return []
+        if config.optimize not in BY_EVENTS:
+            return list(map(OPTIMIZERS[config.optimize], arounds))
+        sizes = config.optimize_cache, config.optimize_history, config.optimize_filter
+        filled = caches(self.workload, *sizes, lambda: self.world.clock.time / TICK)
+        return [Consensus(around, BY_EVENTS[config.optimize], cache) for around, cache in zip(arounds, filled)]
+
+    def _schedule(self) -> None:
+        call_at, workload = self.world.clock.call_at, self.workload
+        for optimizer in self.optimizers:
+            call_at(BIN * TICK, optimizer.start)
+        for at, conditions in list(workload.conditions.items())[1:]:
+            call_at(at * TICK, partial(self._change, at, conditions))
+        for change in workload.reassignments:
+            call_at(change.at * TICK, partial(self._reassign, change))
+
+    def run(self) -> dict[str, Any]:
+        """`sums`: a value per bin for each name; `degrees` and `static degrees`: per broker, at the end and start."""
+        static = self.meter.tree.degrees
+        for begin in range(0, self.workload.scenario.ticks, BIN):
+            self.world.clock.run((begin + BIN) * TICK)
+            for name, count in self._counts.items():
+                self.meter.add(name, begin, count)
+                self._counts[name] = 0.0
+        self.meter.settle(self.workload.scenario.ticks)
+        return {
+            "sums": dict(self.meter.sums),
+            "degrees": self.meter.tree.degrees,
+            "static degrees": static,
+            "records": dict(self.records),
+            "link_messages": self.world.messages,
+        }
+
+    # ---- the workload -----------------------------------------------------------------------------
+    def _reassign(self, change: Reassignment) -> None:
+        self._move_subscribers(change.job, self.meter.groups[change.job, 1:].tolist(), change.group[1:].tolist())
+        self.meter.reassign(change)
+
+    def _move_subscribers(self, job: int, old: list[NodeId], new: list[NodeId]) -> None:
+        if not self._settings.subscriptions:
+            return
+        for node in sorted(set(old) ^ set(new)):
+            if node in new:
+                self.world.brokers[node].routing.subscribe(CLIENT, job_filter(job))
+            else:
+                self.world.brokers[node].routing.unsubscribe(CLIENT, job_filter(job).hash)
+            if self.optimizers:
+                self.optimizers[node].subscriptions_changed()
+
+    def _change(self, at: int, now: Conditions) -> None:
+        """A link that is open keeps its delay, and so its order. Only its cost changes."""
+        self.meter.set_costs(at, now.costs)
+        self.world.delays = (now.delays * TICK).tolist()
+        self._prices = (now.costs.links + now.costs.processing).tolist()  # [sender][receiver]
+        for costs, links, processing in zip(self._costs, now.costs.links.tolist(), now.costs.processing.tolist()):
+            costs.links, costs.processing = links, processing
+
+    # ---- the world's hooks ------------------------------------------------------------------------
+    def _sent(self, message: wire.Message, sender: NodeId, receiver: NodeId) -> None:
+        """As in the thesis, a message costs the same whatever its size."""
+        purpose = "broadcasts" if type(message) is wire.CostBroadcast else "reconfigurations"
+        self._counts[purpose] += self._prices[sender][receiver]
+        self._counts["control messages"] += 1
+
+    def _recorded(self, node: NodeId, kind: str, fields: dict[str, Any]) -> None:
+        if kind == "exchange_ended":
+            links = self.world.tree.links
+            if (newest := next(reversed(links))) != self._newest:
+                self._newest = newest
+                tree = Tree(len(self.world.brokers), [(link.low, link.high) for link in links])
+                self.meter.set_tree(self.world.clock.time / TICK, tree)
+            if not fields["initiator"]:
+                return
+            self._counts["exchanges"] += fields["outcome"] == "done"
+        said = fields.get("outcome") or fields.get("reason")
+        self.records[f"{kind}:{said}" if said else kind] += 1
+
+
+def run(**fields: Any) -> dict[str, Any]:
+    """Run the experiment with these fields of `Scenario` and `Settings`, and return its counts."""
+    settings = Settings(**{key: fields.pop(key) for key in Settings._fields if key in fields})
+    return Experiment(Scenario(**fields), settings).run()

@@ -1,0 +1,171 @@
+"""The overlay of the thesis's chapters 4 and 5: any broker can link to any other, and each link has its own delay.
+
+jaeger-self-managing-thesis, section 4.4.3. The brokers run the node's routing and its planned exchange, unchanged, on
+the scripted tree. Links are reliable and FIFO, and their bandwidth has no limit. An experiment watches through the
+world's hooks, and may add parts to its brokers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from functools import partial
+from typing import Any
+
+from roamcast.emulation.radio import keyed_random
+from roamcast.emulation.reproduction.overlay.events import PatternTable
+from roamcast.emulation.reproduction.overlay.scripted_tree import Edge, Script, Scripted
+from roamcast.emulation.reproduction.thesis.underlay import Floats
+from roamcast.emulation.scheduler import Clock, Timer
+from roamcast.node import exchange, wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.event import AnyEvent
+from roamcast.node.exchange.coordinated import Exchange
+from roamcast.node.exchange.gate import Gate
+from roamcast.node.ids import Epoch, LinkId, NodeId, Peer
+from roamcast.node.routes import Route
+from roamcast.node.routing.duplicates import SeenEvents
+from roamcast.node.routing.forwarding import SubscriptionForwarding
+from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.table import SubscriptionTable
+from roamcast.node.seams import LinkMessages
+
+EVENTS = frozenset({wire.Event, wire.Gray})
+
+
+def _ignore(*arguments: object) -> None:
+    """A hook that nobody has set."""
+
+
+class World:
+    """Brokers 0 to n - 1, joined by `edges`. `delays` is (n, n), in s. Time passes in `clock.run`.
+
+    A link that `tree` cuts or joins is reconciled as by the strawman. A message that a broker rejects is recorded as
+    `dropped`, with its `reason`.
+    """
+
+    def __init__(
+        self,
+        config: NodeConfig,
+        delays: Floats,
+        edges: Iterable[Edge],
+        seed: int,
+        table: Callable[[], SubscriptionTable] = PatternTable,
+    ) -> None:
+        self.clock = Clock()
+        self.delays: list[list[float]] = delays.tolist()
+        self.messages = 0  # over links, events included
+        self.on_sent: Callable[[wire.Message, NodeId, NodeId], None] = _ignore  # from, to; not called for events
+        self.on_delivered: Callable[[NodeId, AnyEvent], None] = _ignore
+        self.on_record: Callable[[NodeId, str, dict[str, Any]], None] = _ignore  # kind, fields
+        self.tree = Script(len(delays), self._notice)
+        self.brokers = [Broker(node, config, self, seed, table()) for node in range(len(delays))]
+        for a, b in edges:
+            self.tree.join(a, b)
+
+    def _notice(self, node: NodeId, notice: str, arguments: tuple[Any, ...]) -> None:
+        getattr(self.brokers[node], notice)(*arguments)
+
+
+class _Forgetful(SeenEvents):
+    """The thesis's brokers have no duplicate filter, and the node's would hide an event that an exchange doubled."""
+
+    def first_time(
+        self, source: NodeId, epoch: Epoch, sequence: int, published: float, born: float | None = None
+    ) -> bool:
+        return True
+
+
+class Broker:
+    """The core: port, station, channels and notices of its parts (`node.seams`), wired as in node/broker.py.
+
+    A further part adds its messages to `handlers`.
+    """
+
+    alive = True
+
+    def __init__(self, node: NodeId, config: NodeConfig, world: World, seed: int, table: SubscriptionTable) -> None:
+        self.me, self.config, self.env, self.table = Peer(node, 1), config, self, table
+        self.random = keyed_random.stream(seed, "node", node)
+        self.links: dict[LinkId, None] = {}  # of the tree
+        self._world, self._clock = world, world.clock
+        self._channels: dict[LinkId, tuple[Broker, float]] = {}  # the open ones -> far end, delay
+        tree, gate = Scripted(node, world.tree, self), Gate(self)
+        self.routing = SubscriptionForwarding(Surroundings(self, gate, tree, self, table, _Forgetful(), None, True))
+        self.exchange = Exchange(exchange.Surroundings(self, self, gate, tree, self.routing, table, self))
+        self.handlers: LinkMessages = dict(self.routing.link_messages)
+
+    # ---- channels ---------------------------------------------------------------------------------
+    def open(self, link: LinkId) -> None:
+        far = link.far_end(self.me.node)
+        self._channels[link] = self._world.brokers[far], self._world.delays[self.me.node][far]
+
+    def close(self, link: LinkId) -> None:
+        self._channels.pop(link, None)
+
+    def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
+        world, clock = self._world, self._clock
+        for link in links:
+            if link in self._channels:
+                far, delay = self._channels[link]
+                world.messages += 1
+                if type(message) not in EVENTS:
+                    world.on_sent(message, self.me.node, far.me.node)
+                clock.call_at(clock.time + delay, partial(far.link_message, link, message))
+
+    def link_message(self, link: LinkId, message: wire.Message) -> None:
+        """What was under way when its channel closed is lost."""
+        if link in self._channels and not self.exchange.received(link, message):
+            self.handlers[type(message)](link, message)
+
+    def sent_position(self, link: LinkId) -> int:
+        """Positions matter only to replay and digests, which need a radio."""
+        return 0
+
+    received_position = acknowledged_position = sent_position
+
+    # ---- notices of the tree and of the exchange --------------------------------------------------
+    def gained(self, link: LinkId) -> None:
+        self.open(link)
+        self.adopted(link)
+        self.routing.add_link(link)
+
+    def lost(self, link: LinkId, reason: str) -> None:
+        self.close(link)
+        self.retired(link)
+        self.routing.remove_link(link)
+        self.exchange.lost(link)
+
+    def replaced(self, rid: LinkId, lost: LinkId, new: LinkId, path: Route | None, role: str) -> None:
+        """As in node/reconcile/strawman.py, `lost` and `gained` do all the work."""
+
+    def abandoned(self, rid: LinkId) -> None:
+        """Likewise."""
+
+    def tree_changed(self) -> None:
+        """No part here depends on the root."""
+
+    def adopted(self, link: LinkId) -> None:
+        self.links[link] = None
+
+    def retired(self, link: LinkId) -> None:
+        self.links.pop(link, None)
+
+    # ---- port, station and clients ----------------------------------------------------------------
+    def now(self) -> float:
+        return self._clock.time
+
+    def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
+        return self._clock.timer(self, delay, action)
+
+    def record(self, kind: str, **fields: object) -> None:
+        self._world.on_record(self.me.node, kind, fields)
+
+    def dropped(self, reason: str) -> None:
+        self.record("dropped", reason=reason)
+
+    def broadcast(self, *messages: wire.Message) -> None:
+        raise NotImplementedError("the overlay has no radio")
+
+    def deliver(self, client: str, event: AnyEvent, born: float | None = None) -> bool:
+        self._world.on_delivered(self.me.node, event)
+        return True

@@ -1,0 +1,211 @@
+"""Backends execute one run, and keep its metrics instead of a run directory.
+
+MEASURE counts the main metrics during the simulation (analysis/tally.py). ANALYSE records the run in a temporary folder
+and computes every metric. The evaluations add their own backends.
+"""
+
+from __future__ import annotations
+
+import copy
+import hashlib
+import json
+import math
+import os
+import shutil
+import signal
+import tempfile
+import threading
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from functools import cache
+from pathlib import Path
+from types import FrameType
+from typing import Any, NamedTuple
+
+from roamcast import topologies
+from roamcast.analysis.tally import Known, Tally
+from roamcast.emulation import rundir, runner
+from roamcast.emulation.studies.engine import Params, Result
+from roamcast.emulation.worlds.sim.involvement import Involvement
+from roamcast.emulation.worlds.sim.observe import observe
+from roamcast.topologies import Scenario
+from roamcast.topologies.keys import split_key
+
+TIMEOUT = 1800  # s per run
+_SCRATCH = "roamcast-run-"  # prefix of temporary folders, followed by the user id and the process id
+_PACKAGES = ("node", "mobility", "topologies", "emulation", "analysis")
+
+
+class Backend(NamedTuple):
+    """A simulator. `run` must be a module-level function, because Spark pickles it."""
+
+    run: Callable[[Params], Result]
+    packages: tuple[str, ...] = _PACKAGES  # the folders of roamcast whose code determines the result
+
+    @property
+    def code(self) -> str:
+        """The digest of the source code, which identifies results of other versions."""
+        return source_digest(*(Path(topologies.__file__).parents[1] / name for name in self.packages))
+
+    def execute(self, params: Params) -> Result:
+        """Return the result of a run and `code`. After an exception or TIMEOUT, the key "failed" holds the reason."""
+        code = self.code
+        try:
+            with _time_limit(TIMEOUT):
+                result = self.run(params)
+        except Exception as error:  # the other runs continue
+            result = {"parameters": params, "failed": f"{type(error).__name__}: {error}"}
+        except _Timeout:
+            result = {"parameters": params, "failed": f"it took more than {TIMEOUT} s"}
+        return result | {"code": code}
+
+
+@cache
+def source_digest(*folders: Path) -> str:
+    """Return a digest of the Python and TOML files in the folders, except for the example scenarios."""
+    digest = hashlib.sha256()
+    for folder in folders:
+        for path in sorted(folder.rglob("*")):
+            if path.suffix == ".py" or path.suffix == ".toml" and folder.name != "topologies":
+                digest.update(path.read_bytes())
+    return digest.hexdigest()[:12]
+
+
+class _Timeout(BaseException):
+    """Derives from BaseException so that a simulator's own handlers do not catch it."""
+
+
+@contextmanager
+def _time_limit(seconds: int) -> Iterator[None]:
+    """Raise _Timeout after `seconds`. Only the main thread can receive the signal."""
+
+    def on_alarm(number: int, frame: FrameType | None) -> None:
+        raise _Timeout
+
+    if threading.current_thread() is not threading.main_thread():
+        yield
+        return
+    previous = signal.signal(signal.SIGALRM, on_alarm)
+    signal.alarm(seconds)
+    try:
+        yield
+    finally:
+        signal.alarm(0)
+        signal.signal(signal.SIGALRM, previous)
+
+
+class MeasureError(Exception):
+    """The parameters do not describe a scenario that can be measured."""
+
+
+def require_sim(world: str) -> None:
+    """Raise MeasureError unless the world is `sim`."""
+    if world != "sim":
+        raise MeasureError(f'run.world: found "{world}"; measure takes "sim"')
+
+
+def warnings(scenario: Scenario) -> list[str]:
+    """Return the scenario's warnings, including those about keys that need a run directory."""
+    unused = [f"run.{key}" for key in ("journal", "capture_most") if getattr(scenario.run, key)]
+    return [*map(str, runner.warnings(scenario)), *(f"{key}: has no effect without a run directory" for key in unused)]
+
+
+class Measure:
+    """Measures scenarios in sequence. Runs with the same movement share the computation of the physical bound."""
+
+    def __init__(self) -> None:
+        self._bounds = Known()
+
+    def __call__(self, values: dict[str, Any]) -> dict[str, Any]:
+        """Measure a scenario given as dotted keys. Raises MeasureError and the errors of `topologies.build`."""
+        scenario = topologies.build(tables_of(values))
+        require_sim(scenario.run.world)
+        about = {"units": units} if (units := scenario.units()) else {}
+        return {"parameters": values} | about | self.run(scenario, warnings(scenario))
+
+    def run(self, scenario: Scenario, scenario_warnings: Sequence[str] = ()) -> dict[str, Any]:
+        """Simulate a scenario and return its result.
+
+        `numbers` holds the metrics (None for NaN), `records` the counts by kind, `involved` the number of brokers per
+        link lost after the warm-up, `cpu` the time in s, and `notes` all warnings.
+        """
+        start = time.process_time()
+        tally = Tally(scenario)
+        involvement = None if tally.treeless else Involvement()
+        observe(scenario, tally.record, involvement)
+        metrics = tally.numbers(self._bounds)
+        numbers = {key: None if math.isnan(value) else value for key, value in metrics.items()}
+        return {
+            "numbers": numbers,
+            "records": dict(sorted(tally.counts.items())),
+            "link_messages": numbers["messages"],
+            "involved": involvement.lost(scenario.run.warm_up) if involvement else [],
+            "cpu": round(time.process_time() - start, 3),
+            "notes": [*scenario_warnings, *tally.notes(metrics)],
+        }
+
+
+def tables_of(values: dict[str, Any]) -> dict[str, Any]:
+    """Convert dotted keys to nested tables. Raises MeasureError if keys conflict."""
+    tables: dict[str, Any] = {}
+    for key, value in values.items():
+        *sections, last = split_key(key)
+        table = tables
+        for section in sections:
+            table = table.setdefault(section, {})
+            if not isinstance(table, dict):
+                raise MeasureError(f"{key}: {section!r} is also given as a value; give one of them")
+        if last in table:
+            raise MeasureError(f"{key}: also given as a table; give one of them")
+        table[last] = copy.deepcopy(value)  # `build` modifies the tables, but the result repeats the input
+    return tables
+
+
+def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
+    """Run the tables in params["scenario"]. Return every metric as `numbers` (None for NaN), and `notes`."""
+    from roamcast.analysis import metrics, run, sides
+    from roamcast.analysis.findings import findings
+    from roamcast.analysis.local import Local
+
+    scenario = topologies.build(params["scenario"])
+    with _scratch_folder() as folder:
+        path = runner.run(scenario, folder / "run")
+        if (reason := failure_reason(path)) is not None:
+            raise OSError(reason)
+        analysis = findings(Local(), run.read(path))
+        numbers = analysis.numbers | metrics.numbers(sides.families_sent(analysis.run, analysis.deliveries["remote"]))
+    return {
+        "numbers": {
+            metric.key: None if math.isnan(value := numbers[metric.key]) else value for metric in metrics.METRICS
+        },
+        "notes": analysis.notes,
+    }
+
+
+def failure_reason(path: Path) -> str | None:
+    """Return the reason why a recorded run ended early, or None if it is complete."""
+    manifest = json.loads((path / "manifest.json").read_text())
+    if manifest["outcome"] == rundir.COMPLETE:
+        return None
+    return f"the run ended early: {manifest['outcome']}, {manifest['reason']}"
+
+
+@contextmanager
+def _scratch_folder() -> Iterator[Path]:
+    """Yield a temporary folder, after removing those that killed workers left behind."""
+    for stale in Path(tempfile.gettempdir()).glob(f"{_SCRATCH}{os.getuid()}-*"):
+        with suppress(OSError, ValueError):
+            if not Path("/proc", str(int(stale.name.split("-")[3]))).exists() and stale.lstat().st_uid == os.getuid():
+                shutil.rmtree(stale)
+    with tempfile.TemporaryDirectory(prefix=f"{_SCRATCH}{os.getuid()}-{os.getpid()}-") as path:
+        yield Path(path)
+
+
+def _measure(params: Params) -> Result:
+    return _SHARED_MEASURE(params)
+
+
+_SHARED_MEASURE = Measure()  # one per worker process
+MEASURE = Backend(_measure)
+ANALYSE = Backend(run_and_analyse)

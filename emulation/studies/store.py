@@ -1,0 +1,153 @@
+"""Result files, the folder that holds them, and the input files on which they depend.
+
+Each run has one file, written atomically: the line `roamcast-overlay 1 SHA256`, then the result as JSON. The digest
+covers the JSON, so a truncated or edited file is detected and its run is repeated.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import hashlib
+import json
+import os
+import re
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+from roamcast.analysis.errors import AnalysisError
+from roamcast.mobility.io.detect import files_of
+from roamcast.util.atomic_write import TEMP_SUFFIX, check_destination, write_atomic
+
+# The name and version of the file format, for all backends.
+FORMAT = "roamcast-overlay 1"
+_TEMPORARY = re.compile(rf"\.[0-9a-f]+{re.escape(TEMP_SUFFIX)}")
+
+
+class CorruptResult(ValueError):
+    """A result file whose digest does not match, or that belongs to another run."""
+
+
+def key(parameters: dict[str, Any]) -> str:
+    """Return the file stem of a run, which is a hash of its parameters."""
+    return hashlib.sha256(json.dumps(parameters, sort_keys=True, default=repr).encode()).hexdigest()[:20]
+
+
+def read(path: Path) -> dict[str, Any]:
+    """Return a stored result. Raises FileNotFoundError or CorruptResult."""
+    head, _, body = path.read_text(encoding="utf-8", errors="replace").partition("\n")
+    if head != f"{FORMAT} {hashlib.sha256(body.removesuffix(chr(10)).encode()).hexdigest()}":
+        raise CorruptResult(f"{path.name}: its digest does not match")
+    result = json.loads(body)
+    if not isinstance(result, dict) or result.get("key", path.stem) != path.stem:
+        raise CorruptResult(f"{path.name}: not the result of this run")
+    return result
+
+
+def write(path: Path, result: dict[str, Any]) -> None:
+    """Store a result atomically. Raises OSError."""
+    body = json.dumps(result, separators=(",", ":"), default=str)  # TOML has dates
+    write_atomic(path, f"{FORMAT} {hashlib.sha256(body.encode()).hexdigest()}\n{body}\n")
+
+
+def remove_temporary_files(folder: Path) -> None:
+    """Remove the partial files of a process that was killed while writing."""
+    for path in folder.iterdir():
+        if _TEMPORARY.fullmatch(path.name):
+            path.unlink(missing_ok=True)
+
+
+def missing(folder: Path, runs: Iterable[dict[str, Any]]) -> tuple[list[dict[str, Any]], int, int]:
+    """Return the runs without a good result, and how many of them were corrupt (now removed) or had failed."""
+    pending, damaged, failed = [], 0, 0
+    for parameters in runs:
+        path = folder / f"{key(parameters)}.json"
+        try:
+            if "failed" not in read(path):
+                continue
+            failed += 1
+        except FileNotFoundError:
+            pass
+        except CorruptResult:
+            damaged += 1
+            path.unlink()
+        except OSError as error:
+            raise AnalysisError(f"{path}: cannot be read: {error.strerror}") from None
+        pending.append(parameters)
+    return pending, damaged, failed
+
+
+@contextmanager
+def locked_folder(out: Path, kind: str, name: str, product: str) -> Iterator[Path]:
+    """Create and lock `out`, and yield its results folder.
+
+    `kind` is "study" or "evaluation", and names the lock file, which holds `name`. `product` names the main output in
+    error messages. Raises AnalysisError if the folder is in use or belongs to another name.
+    """
+    folder = out / "results"
+    for other in {"evaluation", "study"} - {kind}:
+        if (out / other).exists():
+            raise AnalysisError(f"{out}: holds the results of another command (its file {other}); give another --out")
+    try:
+        if folder.is_symlink():
+            check_destination(folder)
+        folder.mkdir(parents=True, exist_ok=True)
+        check_destination(out / kind)
+        file = (out / kind).open("a+", encoding="utf-8", errors="replace")
+    except OSError as error:
+        raise AnalysisError(f"{error.filename}: cannot be created: {error.strerror}; give another --out") from None
+    with file:
+        try:
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            raise AnalysisError(
+                f"{out}: another `roamcast {'sweep' if kind == 'study' else 'reproduce'}` is using it; wait until it "
+                "ends, or give another --out"
+            ) from None
+        except OSError:  # a file system that has no locks
+            pass
+        file.seek(0)
+        owner = file.read(1000).strip()
+        if owner not in ("", name):
+            raise AnalysisError(f"{out}: holds the {kind} {owner!r}, whose {product} would be lost; give another --out")
+        if not owner:
+            print(name, file=file, flush=True)
+        remove_temporary_files(folder)
+        yield folder.resolve()
+
+
+class Inputs:
+    """Detects changes to the traces, logs and maps of scenarios, which each run reads anew."""
+
+    def __init__(self, scenarios: Iterable[dict[str, Any]]) -> None:
+        self._stamps = {path: _stamp(path) for scenario in scenarios for path in _files(scenario)}
+
+    def changed(self) -> Path | None:
+        """Return the first file that was modified since this object was created, or None."""
+        return next((path for path, stamp in self._stamps.items() if _stamp(path) != stamp), None)
+
+
+def files_in(value: object) -> Iterator[str]:
+    """Yield the strings in a nested value that name a file or folder, as a plug-in's parameters may."""
+    if isinstance(value, dict | list):
+        for inner in value.values() if isinstance(value, dict) else value:
+            yield from files_in(inner)
+    elif isinstance(value, str) and (os.path.isfile(value) or os.path.isdir(value) and value.strip("./")):
+        yield value
+
+
+def _files(scenario: dict[str, Any]) -> Iterator[Path]:
+    mobility, obstacles = scenario["mobility"], scenario["radio"].get("obstacles", {})
+    if "trace" in mobility:
+        yield from files_of(Path(mobility["trace"]))
+    yield from map(Path, files_in([scenario["workload"].get("log"), obstacles.get("file")]))
+    for name in files_in(mobility.get("parameters")):  # the model may read it as a trace
+        yield from files_of(Path(name))
+
+
+def _stamp(path: Path) -> tuple[int, int] | None:
+    try:
+        return (status := path.stat()).st_mtime_ns, status.st_size
+    except OSError:
+        return None

@@ -1,0 +1,89 @@
+"""`roamcast reproduce`: options, single runs and batches."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+
+from roamcast.emulation.studies import store
+from tests.support.command import here
+
+
+def test_what_the_command_line_offers_is_what_the_simulator_knows():
+    import argparse
+
+    from roamcast.cli.commands import reproduce as command
+    from roamcast.emulation.reproduction import report
+    from roamcast.emulation.reproduction.overlay.parameters import MEMORIES, REPLACEMENTS
+
+    whole = argparse.ArgumentParser()
+    command.add_arguments(whole)
+    parser = whole._subparsers._group_actions[0].choices["dynamic-topology"]
+    assert set(MEMORIES) == set(report.MEMORIES)
+    for option, known in (("--replacement", REPLACEMENTS), ("--memory", MEMORIES)):
+        (choices,) = (action.choices for action in parser._actions if option in action.option_strings)
+        assert list(choices) == sorted(known, key=choices.index) and len(choices) == len(known)
+
+
+def test_the_command_line_of_one_run_and_of_a_batch(tmp_path):
+    done = here(
+        "reproduce", "overlay", "protocol=informed", "dispatchers=12", "available=12", "patterns=2", cwd=tmp_path
+    )
+    assert done.returncode == 0
+    assert re.search(r"^INFORMED_ACTIVATE +\d", done.stdout, re.M) and "tables at the end: right" in done.stdout
+    assert here("reproduce", "overlay", "protocol=inform", cwd=tmp_path).returncode == 2
+    lines = tmp_path / "batch"
+    lines.write_text(
+        '{"key": "a", "parameters": {"dispatchers": 12, "available": 12}}\n{"key": "b", "parameters": {"rho": 3}}\n'
+    )
+    done = here("reproduce", "overlay", "--batch", lines, "--out", "out", cwd=tmp_path)
+    assert done.returncode == 1
+    assert store.read(tmp_path / "out" / "a.json")["reconfigurations"] == 12
+    assert "rho: no such parameter" in store.read(tmp_path / "out" / "b.json")["failed"]
+
+
+@pytest.mark.parametrize(
+    ("paper", "option", "value"),
+    [
+        ("dynamic-topology", "--memory", "some"),
+        ("epidemic", "--memory", "none"),
+        ("mobile", "--replacement", "shared"),
+        ("mobile", "--events", "all"),
+        ("layered", "--figure", "1"),
+        ("planned", "--figure", "4.13"),
+        ("self-optimizing", "--figure", "5.5"),
+        ("self-stabilizing", "--figure", "3.13"),
+    ],
+)
+def test_options_that_do_not_apply_are_refused(tmp_path, paper, option, value):
+    done = here("reproduce", paper, option, value, cwd=tmp_path)
+    assert done.returncode == 2 and option.lstrip("-") in done.stderr and not list(tmp_path.iterdir())
+
+
+@pytest.mark.parametrize(
+    "given, said",
+    [
+        (["rate=1", "rate=2"], "rate: found twice, as '1' and '2'"),
+        (["=1"], "=1: not a parameter; write KEY=VALUE"),
+        (["rate=1", "--out", "out"], "--out DIR goes with --batch"),
+    ],
+)
+def test_what_one_run_is_given_is_used_or_refused(tmp_path, given, said):
+    done = here("reproduce", "overlay", *given, cwd=tmp_path)
+    assert done.returncode == 2 and done.stderr.startswith(f"roamcast: {said}"), done.stderr
+
+
+def test_a_storm_is_told_in_a_line(tmp_path, monkeypatch, capsys):
+    from roamcast.cli.main import main
+
+    monkeypatch.setattr("roamcast.emulation.reproduction.overlay.network.MOST", 200)
+    assert main(["reproduce", "overlay", "dispatchers=20", "available=20"]) == 2
+    assert "more than 200 actions" in (said := capsys.readouterr().err) and "use a shorter duration" in said
+
+
+def test_without_reconfigurations_nothing_is_told_by_them(tmp_path):
+    small = ("dispatchers=12", "available=12", "patterns=2", "publish=1")
+    calm = here("reproduce", "overlay", *small, "rate=0", cwd=tmp_path).stdout
+    assert "from 3 s on" in calm and "reconfiguration " not in calm and "involved" not in calm
+    assert "per reconfiguration" in here("reproduce", "overlay", *small, cwd=tmp_path).stdout

@@ -1,0 +1,208 @@
+"""The dynamic-topology evaluation: its cost model, runs and claims."""
+
+from __future__ import annotations
+
+import math
+
+import pytest
+
+from roamcast.emulation.reproduction import verdicts
+from roamcast.emulation.reproduction.evaluation import required_runs, run_params
+from roamcast.emulation.reproduction.papers.dynamic_topology import DYNAMIC_TOPOLOGY, claims, cost
+from roamcast.emulation.reproduction.points import Point, Tables
+from roamcast.node import schema
+
+
+def result(**sent) -> dict:
+    bins = [0] * 80
+    return {
+        "parameters": {
+            "first": 3.0,
+            "last": 7.0,
+            "settled": 2.0,
+            "repair": 0.1,
+            "dispatchers": 10,
+            "rate": 3.0,
+            "protocol": "timed",
+        },
+        "bin": 0.1,
+        "reconfigurations": 4,
+        "sent": sent,
+        "misrouted": [1] * 80,
+        "events": [10] * 80,
+        "messages": [20] * 80,
+        "involved": [2, 4, 2, 4],
+        "due": bins,
+        "made": bins,
+        "published": bins,
+        "receivers": bins,
+    }
+
+
+def test_weights_are_table_two_and_name_messages_that_exist():
+    weights = cost.weights()
+    assert set(weights) <= set(schema.messages())
+    assert [weights[name] for name in ("EVENT", "FLUSH", "REC_ACK")] == [(1, 0), (0.1, 0), (0.1, 0)]
+    assert weights["SUB"] == weights["UNSUB"] == (0, 1)  # the paper sends one a pattern
+    assert weights["REC"] == weights["INFORMED_ACTIVATE"] == (0, 1)
+    reconciling = {
+        name
+        for name, table in schema.messages().items()
+        if table.family == "reconcile" and table.scope == "link" or name == "INFORMED_ACTIVATE"
+    }
+    assert reconciling <= set(weights), "a message of a reconciler without a weight would be free"
+
+
+def test_normalized_cost_is_counted_by_hand():
+    one = result(
+        SUB={"messages": 7, "patterns": 7},
+        FLUSH={"messages": 30, "patterns": 0},
+        REC={"messages": 3, "patterns": 40},
+        REC_ACK={"messages": 2, "patterns": 0},
+    )
+    assert cost.normalized(one) == pytest.approx(7 + 3 + 40 + 0.2 + 50)  # 50 bins from 3 s on, a misrouted event each
+    assert cost.involved(one) == pytest.approx(0.3)
+    assert cost.good(one) == 40 * 10 - 40
+    assert cost.traffic(one) == 40 * 20
+
+
+def test_figures_are_12_to_29_and_their_parameters_exist():
+    from roamcast.emulation.reproduction.overlay import Parameters
+
+    assert DYNAMIC_TOPOLOGY.figures == tuple(range(12, 30))
+    told = DYNAMIC_TOPOLOGY.options | {"memory": "told"}
+    for panel, options in (
+        (panel, given) for panel in DYNAMIC_TOPOLOGY.panels for given in (DYNAMIC_TOPOLOGY.options, told)
+    ):
+        for x in panel.sweep[1]:
+            for series in panel.series:
+                Parameters.of(DYNAMIC_TOPOLOGY.normalize(run_params(panel, series, x, 1, options)))
+    assert len({panel.name for panel in DYNAMIC_TOPOLOGY.panels}) == len(DYNAMIC_TOPOLOGY.panels)
+
+
+def test_runs_are_shared_between_figures():
+    def runs(*numbers, seeds=1):
+        return required_runs(DYNAMIC_TOPOLOGY, DYNAMIC_TOPOLOGY.panels_of(numbers), seeds, {})
+
+    assert len(runs(16, seeds=2)) == len(runs(28, seeds=2)) == len(runs(16, 28, seeds=2))
+    assert len(runs(14, seeds=2)) == len(runs(14, 27, seeds=2))
+    # strawman has no timers: one run a seed serves all of a sweep over one
+    timers = [run for run in runs(19) if run["protocol"] == "strawman"]
+    assert len(timers) == 1
+
+
+def test_readings_are_of_the_runs_that_they_change():
+    def runs(memory):
+        return required_runs(
+            DYNAMIC_TOPOLOGY, DYNAMIC_TOPOLOGY.panels_of((16, 21, 26)), 1, {"replacement": "seeker", "memory": memory}
+        )
+
+    literal, as_nodes = runs("none"), runs("told")
+    assert as_nodes == required_runs(
+        DYNAMIC_TOPOLOGY, DYNAMIC_TOPOLOGY.panels_of((16, 21, 26)), 1, {"replacement": "seeker"}
+    )
+    assert len(literal) == len(as_nodes)
+    read = [one for one in literal if one not in as_nodes]
+    assert {one["protocol"] for one in read} == {"timed", "notified", "informed"} and all(
+        one["memory"] == "none" for one in read
+    )
+    assert not {one.get("protocol") for one in literal if one in as_nodes} & {"timed", "notified", "informed"}
+    baseline = DYNAMIC_TOPOLOGY.baseline(
+        {"protocol": "informed", "flush": "none", "memory": "none", "entries": "kept", "rate": 30}
+    )
+    assert baseline == {"protocol": "strawman", "rate": 30}
+
+
+def test_every_claim_of_the_issue_is_judged_or_says_what_is_missing():
+    found = verdicts.judge(claims.CLAIMS, Tables())
+    assert {one.verdict for one in found} == {"unmeasured"}
+    about = " ".join(f"{one.figure} {one.says}" for one in found)
+    for said in (
+        "0.0988",
+        "exactly 100 %",
+        "3.44",
+        "90.9",
+        "75 %",
+        "20 points",
+        "10 points",
+        "40 %",
+        "notified becomes worse",
+        "T_u = t_rep",
+        "T_s + t_rep",
+        "misrouted",
+        "1:2",
+        "1:10",
+        "about twice",
+        "less inside",
+        "90 % fewer",
+        "up to 50 %",
+        "up to 80 %",
+    ):
+        assert said in about, said
+
+
+def filled(panel: str, **curves: dict) -> Tables:
+    found = Tables()
+    for name, values in curves.items():
+        for x, value in values.items():
+            found.points[panel, name.replace("__", ", "), x] = Point(value, value, value, 3)
+    return found
+
+
+def test_verdicts_on_readings_can_go_either_way():
+    two, ten = (
+        {"recursive": 50.0, "balanced": 60.0, "labelled": 48.0},
+        {"balanced": 60.0, "labelled": 59.0, "recursive": 50.0},
+    )
+    assert claims.grown("labelled", ("timed",), -10)(filled("15 trees", timed=two))[1] == "agrees"
+    assert claims.grown("labelled", ("timed",), -10)(filled("15 trees", timed=ten))[1] == "close"
+    beats = claims.never_above("18c", ("timed, kept",))
+    assert beats(filled("18c", strawman={3: 10.0, 400: 5.0}, timed__kept={3: 4.0, 400: 4.0}))[1] == "agrees"
+    text, verdict = beats(filled("18c", strawman={3: 10.0, 400: 5.0}, timed__kept={3: 4.0, 400: 6.0}))
+    assert (
+        verdict == "differs"
+        and text == "the smallest improvement is -20.0 %, for timed, kept at 400; at 400: strawman 5, timed, kept 6"
+    )
+    totals = filled("24 totals", events={1.0: 1000.0}, strawman={1.0: 500.0}, informed={1.0: 300.0})
+    assert claims.in_all("strawman", 2)(totals) == ("500 to 1000 messages in the run: 1:2.0", "agrees")
+    assert claims.in_all("informed", 10)(totals)[1] == "differs"
+    gap = claims.gap_of_deferred([("14c", "informed, kept")], [("14c", "timed, told")])
+    assert gap(filled("14c", informed__kept={50: 70.0, 100: 72.0}, timed__told={50: 50.0, 100: 52.0}))[1] == "agrees"
+    assert gap(filled("14c", informed__kept={50: 70.0}, timed__told={50: 66.0}))[1] == "differs"
+
+
+def test_only_rec_that_carry_patterns_are_counted_where_it_says_so():
+    found = filled(
+        "13a",
+        **{
+            "path REC messages": {"seeker": 8.0},
+            "path REC_ACK messages": {"seeker": 3.5},
+            "path REC normalized": {"seeker": 90.0},
+        },
+    )
+    assert claims.rec("13a", "seeker", "REC_ACK")(found) == (
+        "3.50 ± 0.00 REC, 90.0 ± 0.0 normalized: 25.7 patterns each",
+        "agrees",
+    )
+    assert claims.rec("13a", "seeker")(found)[1] == "differs"
+
+
+def test_the_totals_of_a_run_are_its_events_and_what_is_sent_once_links_break():
+    one = result(SUB={"messages": 7, "patterns": 7})
+    scalar = DYNAMIC_TOPOLOGY.quantities.scalar
+    assert scalar("good in all", one) == 80 * 10 - 80 and scalar("overhead in all", one) == 7 + 50
+    assert scalar("good", one) == (40 * 10 - 40) / 4
+
+
+def test_verdicts_on_orders_can_go_either_way():
+    found = Tables()
+    for name, value in zip(("strawman", "path", "informed", "notified", "timed"), (1, 2, 3, 4, 5)):
+        found.points["22", name, 50.0] = Point(value, value, value, 3)
+    says = [claim for claim in claims.CLAIMS if claim[0] == "22" and "from least to most" in claim[1]][0]
+    assert says[2](found)[1] == "agrees"
+    found.points["22", "path", 50.0] = Point(9, 9, 9, 3)
+    assert says[2](found)[1] == "differs"
+    found.points["22", "path", 50.0] = Point(9, 1, 17, 3)
+    assert says[2](found)[1] == "unsure"
+    found.points["22", "path", 50.0] = Point(9, math.nan, math.nan, 1)
+    assert says[2](found)[1] == "unsure"

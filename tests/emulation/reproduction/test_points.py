@@ -1,0 +1,20 @@
+"""Means and confidence intervals."""
+
+from __future__ import annotations
+
+import math
+
+import pytest
+from scipy import stats
+
+from roamcast.emulation.reproduction.points import MISSING, mean, reduction
+
+
+def test_intervals_are_students():
+    values = [3.0, 5.0, 4.0, 8.0]
+    low, high = stats.t.interval(0.95, 3, loc=5.0, scale=stats.sem(values))
+    assert mean(values) == pytest.approx((5.0, low, high, 4))
+    assert math.isnan(mean([1.0]).low)
+    # a ratio that is the same for every seed has no spread, however the seeds differ
+    assert reduction([(10, 40), (20, 80), (5, 20)]) == pytest.approx((75, 75, 75, 3))
+    assert reduction([]) == MISSING or math.isnan(reduction([]).mean)

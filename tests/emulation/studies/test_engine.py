@@ -1,0 +1,117 @@
+"""Parallel runs: crashed workers, timeouts and cleanup."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+import sys
+import time
+from contextlib import suppress
+from pathlib import Path
+
+import pytest
+
+from roamcast.analysis import AnalysisError
+from roamcast.emulation.studies import backends, engine
+from tests.support.command import ENVIRONMENT
+
+
+def result(**sent) -> dict:
+    bins = [0] * 80
+    return {
+        "parameters": {
+            "first": 3.0,
+            "last": 7.0,
+            "settled": 2.0,
+            "repair": 0.1,
+            "dispatchers": 10,
+            "rate": 3.0,
+            "protocol": "timed",
+        },
+        "bin": 0.1,
+        "reconfigurations": 4,
+        "sent": sent,
+        "misrouted": [1] * 80,
+        "events": [10] * 80,
+        "messages": [20] * 80,
+        "involved": [2, 4, 2, 4],
+        "due": bins,
+        "made": bins,
+        "published": bins,
+        "receivers": bins,
+    }
+
+
+def doomed(given: dict) -> dict:
+    """A run in a worker of Spark, whose process may go with it, or which never ends."""
+    if given.get("how") == "forever":
+        with pytest.MonkeyPatch.context() as patch:  # the worker goes on to other tests' runs
+            patch.setattr(backends, "TIMEOUT", 1)
+            return backends.Backend(forever, ()).execute(given)
+    if "how" in given:
+        os.kill(os.getpid(), given["how"])
+    return {"of": given["at"], "by": os.getpid()}
+
+
+def forever(given: dict) -> dict:
+    try:
+        while True:
+            time.sleep(0.001)
+    except Exception:
+        return {}
+
+
+@pytest.mark.parametrize("at_once", [1, 3])
+def test_a_run_that_takes_its_process_with_it_is_one_failed_run(at_once):
+    """The others go on in other processes."""
+    given: list[dict] = [{"at": at} for at in range(8)]
+    for at, how in ((1, signal.SIGKILL), (4, signal.SIGABRT), (6, "forever")):
+        given[at]["how"] = how
+    told = {}
+    engine.run_all(doomed, given, lambda one, result: told.update({one["at"]: result}), at_once)
+    assert [at for at, result in sorted(told.items()) if "failed" in result] == [1, 4, 6] and len(told) == 8
+    assert told[1]["failed"] == told[4]["failed"] == "the process died: it was killed, or the machine ran out of memory"
+    assert told[6]["failed"] == "it took more than 1 s"
+
+
+def broken(given: dict) -> dict:
+    raise ImportError("no such package")
+
+
+def test_what_is_no_fault_of_a_run_ends_the_sweep():
+    with pytest.raises(AnalysisError, match="Spark cannot do the runs: ImportError: no such package"):
+        engine.run_all(broken, [{}, {}], lambda given, result: pytest.fail("was kept"))
+
+
+def descendants(pid: int | str) -> list[str]:
+    own = []
+    with suppress(FileNotFoundError, ProcessLookupError):  # the process has ended meanwhile
+        for thread in Path(f"/proc/{pid}/task").iterdir():
+            with suppress(FileNotFoundError, ProcessLookupError):  # or this thread, as Java's do all the time
+                own += (thread / "children").read_text().split()
+    return own + [one for child in own for one in descendants(child)]
+
+
+def test_the_processes_of_a_sweep_end_behind_their_caller(tmp_path):
+    """However it ends: nothing is left that works for nobody."""
+    program = (
+        "from roamcast.emulation.studies import engine, store\n"
+        "from roamcast.emulation.reproduction import simulators\n"
+        "SMALL = {'dispatchers': 12, 'available': 12, 'patterns': 2, 'subscribers': 0.5}\n"
+        "runs = [SMALL | {'rate': 3, 'publish': 40.0, 'seed': seed} for seed in range(1, 200)]\n"
+        "from pathlib import Path\n"
+        f"engine.run_all(simulators.execute, runs, lambda given, result: store.write(Path({str(tmp_path)!r}, "
+        "store.key(given) + '.json'), result), 2)"
+    )
+    process = subprocess.Popen([sys.executable, "-P", "-c", program], env=ENVIRONMENT, start_new_session=True)
+    until = time.monotonic() + 600
+    while process.poll() is None and time.monotonic() < until and len(list(tmp_path.glob("*.json"))) < 2:
+        time.sleep(0.05)
+    children = descendants(process.pid)
+    assert len(children) >= 3  # Java, and what it has started
+    process.kill()
+    process.wait()
+    while any(Path("/proc", child).exists() for child in children):
+        assert time.monotonic() < until, "a process works on for nobody"
+        time.sleep(0.05)

@@ -1,0 +1,41 @@
+"""`reproduce` and `sweep` in a folder that somebody else has prepared."""
+
+from __future__ import annotations
+
+import subprocess
+
+import pytest
+
+from tests.analysis.test_outputs import ROOT, as_installed, poisoned
+from tests.support.command import ENVIRONMENT, here
+from tests.support.study import STUDY, write_study
+
+SWEEP = "sweep", "mine.toml"
+
+
+@pytest.mark.parametrize("words", [("reproduce", "self-stabilizing", "--figure", "3.10"), SWEEP], ids=lambda w: w[0])
+def test_no_output_is_written_or_quoted_through_a_link(tmp_path, words):
+    write_study(tmp_path, STUDY.replace("1-2", "1-1"))
+    (file := tmp_path / "victim").write_text("root:hush")
+    (folder := tmp_path / "victims").mkdir()
+    assert here(*words, "--out", "out", cwd=tmp_path).returncode == 0
+    assert len(outputs := list((tmp_path / "out").iterdir())) > 4
+    for output in outputs:
+        aside = output.rename(tmp_path / "aside")
+        output.symlink_to(folder if aside.is_dir() else file)
+        done = here(*words, "--out", "out", cwd=tmp_path)
+        assert done.returncode == 2 and "symbolic link" in done.stderr and "hush" not in done.stderr, output
+        assert file.read_text() == "root:hush" and not list(folder.iterdir())
+        output.unlink()
+        aside.rename(output)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("words", [("reproduce", "overlay", "--batch", "batch"), SWEEP], ids=lambda w: w[0])
+def test_no_file_of_the_current_folder_runs(tmp_path, words):
+    (folder := tmp_path / "theirs").mkdir()
+    write_study(poisoned(folder, marker := tmp_path / "ran"))
+    (folder / "batch").write_text('{"key": "a", "parameters": {"dispatchers": 12, "available": 12}}\n')
+    command = [*as_installed(tmp_path), *words, "--out", "out"]
+    subprocess.run(command, cwd=folder, env=ENVIRONMENT | {"PYTHONPATH": f"{ROOT}/src:{ROOT}"}, check=True)
+    assert not marker.exists(), marker.read_text()

@@ -1,0 +1,319 @@
+"""Sweeps: the table, reuse of results, failures and the stopping rule."""
+
+from __future__ import annotations
+
+import signal
+import socket
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pytest
+
+from roamcast import topologies
+from roamcast.analysis import AnalysisError, analyse, table
+from roamcast.analysis.metrics import METRICS
+from roamcast.cli.commands import sweep as sweep_command
+from roamcast.emulation import runner
+from roamcast.emulation.studies import backends, seeds, store, study
+from roamcast.mobility import plugins
+from roamcast.topologies import study as studies
+from tests.support.command import ENVIRONMENT, here, roamcast, start
+from tests.support.study import BASE, STUDY, write_study
+
+FILES = ("runs.parquet", "runs.csv", "columns.csv")
+
+
+def contents(folder: Path) -> list[bytes]:
+    return [(folder / name).read_bytes() for name in FILES]
+
+
+def test_a_sweep_has_every_metric_is_the_same_again_and_is_resumed(tmp_path):
+    given, out = write_study(tmp_path), tmp_path / "out"
+    told = []
+    first = study.sweep(given, out, lambda *counts: told.append(counts))
+    assert (first.done, first.reused, first.other_code) == (4, 0, 0) and told == [(done, 4, 0) for done in range(5)]
+    whole = contents(out)
+    rows = table.read(out).rows
+    assert [(row.values["node.reconcile"], row.seed) for row in rows] == [
+        ("path", 1),
+        ("path", 2),
+        ("strawman", 1),
+        ("strawman", 2),
+    ]
+
+    # the numbers are those of a run with a run directory, analysed by Spark
+    scenario = topologies.load(tmp_path / "base.toml", {"node.reconcile": "path", "run.seed": 2, "run.capture": False})
+    known = analyse(runner.run(scenario, tmp_path / "run"))
+    assert len(known) > 60 and {key: value for key, value in known.items() if value == value} == {
+        key: value for key, value in rows[1].numbers.items() if value == value and key in known
+    }
+    assert set(rows[1].numbers) == {metric.key for metric in METRICS}
+
+    files = sorted((out / "results").iterdir())
+    times = {file: file.stat().st_mtime_ns for file in files}
+    assert (study.sweep(given, out).done, contents(out)) == (0, whole)
+    files[0].unlink()
+    files[1].write_bytes(files[1].read_bytes()[:-30])  # torn
+    old = store.read(files[2]) | {"code": "older"}
+    store.write(files[2], old)
+    again = study.sweep(given, out, jobs=1)
+    assert (again.done, again.reused, again.other_code) == (3, 1, 1) and contents(out) == whole
+    assert files[3].stat().st_mtime_ns == times[files[3]]
+    assert study.sweep(write_study(tmp_path), tmp_path / "second").done == 4 and contents(tmp_path / "second") == whole
+
+    more = study.sweep(write_study(tmp_path, STUDY.replace("1-2", "1-3")), out)
+    assert (more.done, more.reused) == (2, 4)
+    with pytest.raises(AnalysisError, match="out: holds the results of 6 runs, but none belongs to this study"):
+        study.sweep(write_study(tmp_path, base=BASE.replace("20", "21")), out)
+    (tmp_path / "other.toml").write_text(STUDY)
+    with pytest.raises(
+        AnalysisError, match="out: holds the study 'mine', whose table would be lost; give another --out"
+    ):
+        study.sweep(studies.load(tmp_path / "other.toml"), out)
+
+
+def test_a_run_that_a_worker_made_with_other_code_says_so(tmp_path, monkeypatch):
+    monkeypatch.setattr(backends, "source_digest", lambda *_: "another checkout")  # not in Spark's workers
+    one = STUDY.replace('"1-2"', '"1"').replace(', "strawman"', "")
+    [row] = study.sweep(write_study(tmp_path, one), tmp_path / "out").table.rows
+    assert row.notes.startswith(study.OTHER_CODE)
+
+
+def test_runs_are_not_kept_if_their_log_was_changed_during_the_sweep(tmp_path, monkeypatch):
+    def work(run, todo, ended, *_):
+        ended(todo[0], {"numbers": {}})
+        log.write_text("time,host,kind\n5,0,k00\n6,1,k01\n")
+        ended(todo[1], {"numbers": {}})
+
+    monkeypatch.setattr(study.engine, "run_all", work)
+    (log := tmp_path / "log.csv").write_text("time,host,kind\n5,0,k00\n")
+    with pytest.raises(AnalysisError, match="log.csv: changed during the sweep"):
+        study.sweep(write_study(tmp_path, base=BASE + 'log = "log.csv"'), tmp_path / "out")
+    assert len(list((tmp_path / "out" / "results").iterdir())) == 1
+    log.write_text("time,host,kind\n5,0,k00\n")
+    kept, failed = seeds.run(topologies.load(tmp_path / "base.toml"), (1, 2), tmp_path / "runs", lambda *_: None)
+    assert len(kept) == 1 and "log.csv: changed" in failed[2]
+
+
+def test_settings_with_the_same_numbers_are_noted(tmp_path, monkeypatch, capsys):
+    def work(run, todo, ended, *_):
+        for given in todo:
+            node, seed = given["scenario"]["node"], given["scenario"]["run"]["seed"]
+            ratio = node["hello_interval"] * (1 if seed == 1 or node["digest"] else 0.5)
+            ended(given, {"numbers": {"ratio": ratio, "latency_median": None}})
+
+    monkeypatch.setattr(study.engine, "run_all", work)
+    grid = "node.hello_interval = [0.5, 1]\nnode.digest = [true, false]\n"
+    assert not list(
+        study.ineffective_keys(
+            study.sweep(write_study(tmp_path, STUDY.partition("node")[0] + grid), tmp_path / "a").table
+        )
+    )
+    given = write_study(tmp_path, STUDY + grid)
+    sweep_command._print_outcome(given, study.sweep(given, tmp_path / "b"), tmp_path / "b")
+    [note] = [line for line in capsys.readouterr().err.splitlines() if line.startswith("roamcast: warning")]
+    assert note.startswith(
+        'roamcast: warning: node.reconcile: no effect on any number between the settings "reconcile=path, '
+    )
+    assert note.endswith("(and in 3 more pairs)")
+
+
+def test_a_run_that_fails_is_named_and_the_rest_is_kept(tmp_path):
+    """A trace that lost a host after the check."""
+    (tmp_path / "trace.movements").write_text("0 0 0 20 0 0\n0 1 1 20 1 1\n")
+    (tmp_path / "gone.movements").write_text("0 0 0 20 5 5\n0 1 1 20 2 2\n")
+    write_study(
+        tmp_path,
+        STUDY.replace("node.reconcile", "mobility.trace").replace(
+            '"path", "strawman"', '"trace.movements", "gone.movements"'
+        ),
+        BASE.replace("area = [150, 150]\nspeed = [2, 8]", 'trace = "trace.movements"').replace(
+            "count = 5", "count = 2"
+        ),
+    )
+    given = studies.load(tmp_path / "mine.toml")
+    (tmp_path / "gone.movements").write_text("0 0 0 20 5 5\n")  # of one host, where two were checked
+    found = study.sweep(given, tmp_path / "out")
+    assert [bool(row.failed) for row in found.table.rows] == [False, False, True, True]
+    assert "the trace has 1" in found.table.rows[2].failed and "ratio" not in found.table.rows[2].numbers
+    (tmp_path / "gone.movements").write_text("0 0 0 20 5 5\n0 1 1 20 2 2\n")
+    study._digest.cache_clear()
+    again = study.sweep(given, tmp_path / "out")
+    assert (again.done, again.reused) == (2, 2) and not any(row.failed for row in again.table.rows)
+
+
+def test_seeds_are_added_until_the_intervals_are_narrow(tmp_path):
+    text = STUDY.replace("1-2", "1-12") + '[stop]\nmetric = "bytes_per_host_second"\nhalf_width = {}\nleast = 3\n'
+    wide = study.sweep(write_study(tmp_path, text.format(1e9)), tmp_path / "out")
+    assert (wide.seeds, wide.done) == (3, 6) and 0 < wide.widest < 1e9
+    narrow = study.sweep(write_study(tmp_path, text.format(wide.widest / 1.2)), tmp_path / "out")
+    assert 3 < narrow.seeds <= 12 and narrow.reused == 6 and narrow.done == 2 * narrow.seeds - 6
+    never = study.sweep(write_study(tmp_path, text.format(1e-9)), tmp_path / "out")
+    assert never.seeds == 12 and len(never.table.rows) == 24 and never.widest > 1e-9
+    assert (
+        study._next_seed_count(5, 1.1) == 7
+        and study._next_seed_count(5, 100) == study._next_seed_count(5, float("inf")) == 10
+        and study._next_seed_count(5, 1.0001) == 6
+    )
+
+
+@pytest.mark.parametrize(
+    "text, said",
+    [
+        (STUDY.replace("path", "pth"), 'node.reconcile: found "pth"; expected'),
+        (
+            STUDY + "run.capture = [true, false]",
+            "run.capture: found a value for each setting; leave it out; it changes no number",
+        ),
+        (STUDY + 'run.world = ["netns"]', 'run.world: found "netns"; a sweep only simulates, so give "sim"'),
+        (
+            STUDY.replace("1-2", "1-9") + '[stop]\nmetric = "ration"\nhalf_width = 1',
+            'stop.metric: found "ration", which is not a metric; did you mean "ratio"?',
+        ),
+        (STUDY.replace("1-2", "2-1"), 'seeds: found the range "2-1", which runs backwards'),
+    ],
+)
+def test_nothing_is_left_of_a_study_that_is_refused(tmp_path, text, said):
+    (tmp_path / "base.toml").write_text(BASE)
+    (tmp_path / "mine.toml").write_text(text)
+    done = here("sweep", "mine.toml", cwd=tmp_path)
+    assert done.returncode == 2 and done.stdout == "" and done.stderr.startswith(f"roamcast: mine.toml: {said}"), (
+        done.stderr
+    )
+    assert len(done.stderr.splitlines()) == 1 and sorted(path.name for path in tmp_path.iterdir()) == [
+        "base.toml",
+        "mine.toml",
+    ]
+
+
+def test_a_warning_names_a_setting_unless_it_applies_to_all(tmp_path):
+    grid = STUDY.partition("node")[0] + 'node.gossip_interval = [2, 3]\nnode.recovery = ["none"%s]'
+    [some], [every] = (study.check(write_study(tmp_path, grid % more)) for more in (', "push"', ""))
+    assert some == f'{every} (in the setting "gossip_interval=2, recovery=none" and 1 more of 4)'
+
+
+def test_a_sweep_warns_that_it_keeps_no_journal(tmp_path):
+    [warning] = study.check(write_study(tmp_path, base=BASE.replace("[run]", "[run]\njournal = true")))
+    assert warning == "run.journal: has no effect without a run directory"
+
+
+@pytest.mark.parametrize("number", [signal.SIGKILL, pytest.param(signal.SIGINT, marks=pytest.mark.slow)])
+def test_a_sweep_that_is_killed_loses_nothing_that_was_done(tmp_path, number):
+    write_study(tmp_path, STUDY.replace("1-2", "1-5"))
+    process = start("sweep", "mine.toml", "-j", "2", cwd=tmp_path, start_new_session=True)
+    folder, until = tmp_path / "studies" / "mine" / "results", time.monotonic() + 300
+    while time.monotonic() < until and len(list(folder.glob("*.json"))) < 3:
+        time.sleep(0.02)
+    process.send_signal(number)
+    process.communicate(timeout=120)
+    kept = {path: path.stat().st_mtime_ns for path in folder.glob("*.json")}
+    assert 3 <= len(kept) < 10
+    done = roamcast("sweep", "mine.toml", "-j", "2", cwd=tmp_path)
+    assert done.returncode == 0, done.stderr
+    assert f"{10 - len(kept)} runs done; {len(kept)} results reused" in done.stdout and "s left" in done.stderr
+    assert all(path.stat().st_mtime_ns == at for path, at in kept.items()) and len(list(folder.iterdir())) == 10
+
+
+@pytest.mark.slow
+def test_a_standalone_master_gives_the_same_table(tmp_path):
+    """A master and a worker of Spark in processes of their own."""
+    import pyspark
+
+    write_study(tmp_path)
+    with socket.socket() as free:
+        free.bind(("127.0.0.1", 0))
+        port = free.getsockname()[1]
+    home = Path(pyspark.__file__).parent
+    environment = ENVIRONMENT | {
+        "SPARK_HOME": str(home),
+        "SPARK_LOCAL_IP": "127.0.0.1",
+        "PYSPARK_PYTHON": sys.executable,
+    }
+    run = [str(home / "bin" / "spark-class")]
+    master = subprocess.Popen(
+        [
+            *run,
+            "org.apache.spark.deploy.master.Master",
+            "--host",
+            "127.0.0.1",
+            "--port",
+            str(port),
+            "--webui-port",
+            "0",
+        ],
+        cwd=tmp_path,
+        env=environment,
+        stderr=subprocess.DEVNULL,
+    )
+    worker = subprocess.Popen(
+        [
+            *run,
+            "org.apache.spark.deploy.worker.Worker",
+            "--host",
+            "127.0.0.1",
+            "--webui-port",
+            "0",
+            "-c",
+            "2",
+            "-m",
+            "1g",
+            "-d",
+            str(tmp_path / "work"),
+            f"spark://127.0.0.1:{port}",
+        ],
+        cwd=tmp_path,
+        env=environment,
+        stderr=subprocess.DEVNULL,
+    )
+    try:
+        until = time.monotonic() + 60
+        while time.monotonic() < until and socket.socket().connect_ex(("127.0.0.1", port)):
+            time.sleep(0.2)
+        there = roamcast("sweep", "mine.toml", "--out", "there", "--master", f"spark://127.0.0.1:{port}", cwd=tmp_path)
+        alone = roamcast("sweep", "mine.toml", "--out", "here", cwd=tmp_path)
+    finally:
+        for process in (worker, master):
+            process.terminate()
+            process.wait(60)
+    assert there.returncode == alone.returncode == 0, there.stderr + alone.stderr
+    assert contents(tmp_path / "there") == contents(tmp_path / "here")
+
+
+@pytest.mark.parametrize("command", ["run", "check"])
+def test_a_study_is_no_scenario(tmp_path, command):
+    write_study(tmp_path)
+    done = here(command, "mine.toml", cwd=tmp_path)
+    assert (done.returncode, done.stderr) == (
+        2,
+        "roamcast: mine.toml: a study, not a scenario; `roamcast sweep mine.toml` checks and runs it\n",
+    )
+
+
+def test_a_log_or_a_model_of_other_content_is_another_run(tmp_path, monkeypatch):
+    """The same names, other content: what a sweep has kept is not taken for it."""
+    (tmp_path / "x.toml").write_text(
+        '[run]\nduration = 20\n[hosts]\ncount = 2\n[mobility]\nmodel = "outside"\nname = '
+        '"still"\n[workload]\nlog = "log.csv"\n'
+    )
+    monkeypatch.setenv("ROAMCAST_MOBILITY", str(tmp_path / "still.py"))
+    model = (
+        "from roamcast.mobility import Movement, Trajectory\nimport numpy as np\ndef "
+        "still(hosts, duration, seed):\n    return Movement([str(h) for h in range(hosts)], "
+        "[Trajectory(np.zeros(1), np.array([[{}, 0.0]])) for h in range(hosts)], "
+        "duration)\nMODELS = {{'still': still}}\n"
+    )
+    keys = []
+    for place, value in ((1, 1), (2, 1), (2, 2), (2, 2)):
+        (tmp_path / "still.py").write_text(model.format(place))
+        (tmp_path / "log.csv").write_text(f"time,host,a\n1,0,{value}\n")
+        for cached in (plugins.loaded, study._digest):
+            cached.cache_clear()
+        keys.append(study._key(study._tables(topologies.load(tmp_path / "x.toml"))))
+    plugins.loaded.cache_clear()
+    study._digest.cache_clear()
+    assert len(set(keys)) == 3 and keys[2] == keys[3]
+    (tmp_path / "more.py").write_text("METRICS = []\n")
+    monkeypatch.setenv("ROAMCAST_METRICS", str(tmp_path / "more.py"))
+    assert study._key(study._tables(topologies.load(tmp_path / "x.toml"))) not in keys

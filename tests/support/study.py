@@ -1,0 +1,32 @@
+"""A small study for the tests of sweeps."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from roamcast.topologies import study as studies
+
+BASE = """
+[run]
+duration = 20
+warm_up = 3
+deadline = 3
+grace = 1
+[hosts]
+count = 5
+[mobility]
+area = [150, 150]
+speed = [2, 8]
+[radio]
+range = 80
+[workload]
+kinds = 2
+publish_interval = 2
+"""
+STUDY = 'base = "base.toml"\nseeds = "1-2"\n[grid]\nnode.reconcile = ["path", "strawman"]\n'
+
+
+def write_study(folder: Path, text: str = STUDY, base: str = BASE) -> studies.Study:
+    (folder / "base.toml").write_text(base)
+    (folder / "mine.toml").write_text(text)
+    return studies.load(folder / "mine.toml")
