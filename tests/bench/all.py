@@ -1,6 +1,6 @@
 """The speeds at the top of docs/performance.md, measured again; prints its tables in Markdown.
 
-Run by name, on a machine that does nothing else: python tests/bench/all.py [--write [bench_X.py]]
+Run by name, on a machine that does nothing else: python -m tests.bench.all [--write [bench_X.py]]
 With --write they take the place of the tables in the page; with a benchmark's name only the rows that it
 tells more of are measured, and take the place of theirs. Times are of the processor, one core.
 """
@@ -12,13 +12,11 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
+from roamcast.emulation.reproduction import overlay
+from roamcast.node import wire
+from tests.bench import bench_filters, bench_medium, bench_sim, bench_wire, measured
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast.emulation.reproduction import overlay  # noqa: E402
-from roamcast.node import wire  # noqa: E402
-from tests.bench import bench_filters, bench_medium, bench_sim, bench_wire, measured  # noqa: E402
-
 PAGE = ROOT / "docs" / "performance.md"
 COMMAND = "tests/bench/all.py --write"
 Row = tuple[str, str, str, str]  # what, target, measured, the benchmark that tells more

@@ -1,6 +1,6 @@
 """What an attacker whose radio acknowledges nothing does to a chain of three brokers in `sim`.
 
-Run by name: python tests/bench/bench_airtime.py [--write]
+Run by name: python -m tests.bench.bench_airtime [--write]
 --write puts the table into docs/security.md. Time is virtual, so the machine's load changes nothing. It takes about two
 processor minutes.
 """
@@ -8,17 +8,14 @@ processor minutes.
 from __future__ import annotations
 
 import argparse
-import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from tests.bench import measured
+from tests.node.deaf import Chain
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from tests.bench import measured  # noqa: E402
-from tests.node.deaf import Chain  # noqa: E402
-
 PAGE, COMMAND = ROOT / "docs" / "security.md", "tests/bench/bench_airtime.py --write"
 SECONDS, SEEDS = 60, (1, 2, 3)
 HEAD = "| attack | key | events that arrive, before | now | `link_lost` records, before | now |\n" + "|---" * 6 + "|\n"

@@ -1,6 +1,6 @@
 """How long the analysis takes: the wait for the table after a simulation, and the cost of long runs.
 
-Run by name: python tests/bench/bench_analysis.py [--write] [MILLIONS OF RECORDS ...]      (default: 1 3 10)
+Run by name: python -m tests.bench.bench_analysis [--write] [MILLIONS OF RECORDS ...]      (default: 1 3 10)
 A long run is park-30, repeated (long_run.py), with at least one frame for ten records. Processor time and memory are
 sums over all processes of a command, Java and Python, sampled every 0.2 s. --write updates docs/performance.md.
 """
@@ -17,11 +17,9 @@ import tempfile
 import time
 from pathlib import Path
 
+from tests.bench import long_run, measured
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from tests.bench import long_run, measured  # noqa: E402
-
 PAGE, COMMAND = ROOT / "docs" / "performance.md", "tests/bench/bench_analysis.py --write"
 TARGETS = {"chain-5": 3, "park-30": 8}  # s from the end of the simulation to the table
 TRIES = 3

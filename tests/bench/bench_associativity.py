@@ -1,6 +1,6 @@
 """The two metrics and the two rules of associativity, on a tree in which any broker may link to any.
 
-Run by name: python tests/bench/bench_associativity.py [--write]
+Run by name: python -m tests.bench.bench_associativity [--write]
 The brokers run until they are at rest; what an event then costs is computed from the tree. --write puts the table into
 docs/exchange.md.
 """
@@ -9,18 +9,15 @@ from __future__ import annotations
 
 import argparse
 import random
-import sys
 from collections import Counter
 from pathlib import Path
 
+from roamcast.analysis.statistics import estimate
+from tests.bench import measured
+from tests.node.optimize_world import paths_from
+from tests.node.test_associativity import VARIANTS, Network
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast.analysis.statistics import estimate  # noqa: E402
-from tests.bench import measured  # noqa: E402
-from tests.node.optimize_world import paths_from  # noqa: E402
-from tests.node.test_associativity import VARIANTS, Network  # noqa: E402
-
 PAGE, COMMAND = ROOT / "docs" / "exchange.md", "tests/bench/bench_associativity.py --write"
 BROKERS, VALUES, WIDEST, SEEDS = 30, 100, 25, 20
 HEAD = (

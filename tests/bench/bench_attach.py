@@ -1,6 +1,6 @@
 """What one attachment costs: a device meets a broker in `sim`, where every frame takes 20 ms.
 
-Run by name: python tests/bench/bench_attach.py [--write]
+Run by name: python -m tests.bench.bench_attach [--write]
 --write puts the table into docs/security.md. It counts the datagrams from the device's first request to the broker's
 answer. Processor time is that of both hosts and the simulator in the same span, as the median of the seeds.
 """
@@ -8,18 +8,15 @@ answer. Processor time is that of both hosts and the simulator in the same span,
 from __future__ import annotations
 
 import argparse
-import sys
 import time
 from pathlib import Path
 from statistics import median
 
+from roamcast.node.roaming import sealing
+from tests.bench import measured
+from tests.node.roaming_world import World
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast.node.roaming import sealing  # noqa: E402
-from tests.bench import measured  # noqa: E402
-from tests.node.roaming_world import World  # noqa: E402
-
 PAGE, COMMAND = ROOT / "docs" / "security.md", "tests/bench/bench_attach.py --write"
 HEAD = "| attachment | datagrams | UDP payload | first request to ATTACHED | processor time |\n|---|---|---|---|---|"
 SEEDS = range(1, 10)

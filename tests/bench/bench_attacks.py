@@ -1,6 +1,6 @@
 """The twelve attacks on three real nodes over veth, without a key and with one.
 
-Run by name, as root, on an idle machine: python tests/bench/bench_attacks.py [--write]
+Run by name, as root, on an idle machine: python -m tests.bench.bench_attacks [--write]
 --write puts the table into docs/security.md. It takes 12 minutes, because row 11 waits for 700 s; the other rows run
 meanwhile, four at a time and for a minute each.
 """
@@ -14,12 +14,10 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
+from tests.bench import measured
+from tests.node.real_attacks import Numbers, Trial, measure
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from tests.bench import measured  # noqa: E402
-from tests.node.real_attacks import Numbers, Trial, measure  # noqa: E402
-
 PAGE, COMMAND = ROOT / "docs" / "security.md", "tests/bench/bench_attacks.py --write"
 SECONDS, AWAY, AT_ONCE = 60.0, 700.0, 6
 HEAD = "| # | attack | before | must become | now, without a key | now, with a key |\n|---|---|---|---|---|---|\n"

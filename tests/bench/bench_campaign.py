@@ -1,6 +1,6 @@
 """The campaign: hostile datagrams at whole brokers and devices, over all configurations, with and without the key.
 
-Run by name: python tests/bench/bench_campaign.py FILE [--datagrams N] [--cores N] [--write]
+Run by name: python -m tests.bench.bench_campaign FILE [--datagrams N] [--cores N] [--write]
 Each round (tests/node/campaign.py) is appended to FILE when it ends, so the same command resumes. Exit code 1 if a
 round failed. With --write the table goes into docs/security.md.
 """
@@ -19,10 +19,8 @@ from itertools import accumulate, count
 from pathlib import Path
 from typing import Any
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
-
-from tests.bench import measured  # noqa: E402
-from tests.node import campaign  # noqa: E402
+from tests.bench import measured
+from tests.node import campaign
 
 PAGE, COMMAND = measured.ROOT / "docs" / "security.md", "tests/bench/bench_campaign.py FILE --write"
 ATTACKS = ((40.0, 5000), (100.0, 2000), (20.0, 10000), (10.0, 20000))  # s, and datagrams a second: 200,000 each

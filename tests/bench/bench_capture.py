@@ -4,7 +4,7 @@ side by side.
 Frames go over a pair of virtual interfaces in a network namespace of its own, at a steady pace and as fast as one
 process sends; beside each line, what the capture's process cost. Needs root.
 
-Run by name: python tests/bench/bench_capture.py [frames of each run] [frames a second, 0 for no pace ...]
+Run by name: python -m tests.bench.bench_capture [frames of each run] [frames a second, 0 for no pace ...]
 """
 
 from __future__ import annotations
@@ -19,12 +19,10 @@ import tempfile
 import time
 from pathlib import Path
 
+from roamcast.emulation.capture import pcap
+from roamcast.emulation.linux import kernel
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast.emulation.capture import pcap  # noqa: E402
-from roamcast.emulation.linux import kernel  # noqa: E402
-
 SCAPY = """
 import signal, sys
 from scapy.all import conf, sniff

@@ -1,6 +1,6 @@
 """Each cause of loss injected alone, and the share that the analysis names rightly; in `sim`, or another world.
 
-Run by name: python tests/bench/bench_causes.py [--write] [--world netns] [--seeds N] [INJECTION ...]
+Run by name: python -m tests.bench.bench_causes [--write] [--world netns] [--seeds N] [INJECTION ...]
 The default is all injections in sim; tests/analysis/test_causes.py defines the right answers. --write puts the world's
 table into docs/lab/losses.md. netns runs in real time, up to a minute and a half for each injection and seed.
 """
@@ -8,22 +8,19 @@ table into docs/lab/losses.md. netns runs in real time, up to a minute and a hal
 from __future__ import annotations
 
 import argparse
-import sys
 import tempfile
 from pathlib import Path
 
 import pytest
 
+from roamcast.analysis import run as runs
+from roamcast.analysis.findings import Findings, findings
+from roamcast.analysis.local import Local
+from tests.analysis.injections import INJECTIONS
+from tests.analysis.test_causes import TIMES, lost, named
+from tests.bench import measured
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast.analysis import run as runs  # noqa: E402
-from roamcast.analysis.findings import Findings, findings  # noqa: E402
-from roamcast.analysis.local import Local  # noqa: E402
-from tests.analysis.injections import INJECTIONS  # noqa: E402
-from tests.analysis.test_causes import TIMES, lost, named  # noqa: E402
-from tests.bench import measured  # noqa: E402
-
 PAGE, COMMAND = ROOT / "docs" / "lab" / "losses.md", "tests/bench/bench_causes.py --write"
 HEAD = "| injection | cause | losses | named rightly |\n|---|---|---|---|"
 

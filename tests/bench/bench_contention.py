@@ -1,6 +1,6 @@
 """What a saturated channel carries on our medium, next to a slot-by-slot simulation of IEEE 802.11.
 
-Run by name: python tests/bench/bench_contention.py [--write]
+Run by name: python -m tests.bench.bench_contention [--write]
 --write puts the table into docs/worlds.md. Time is virtual, so the machine's load changes nothing. It takes a few
 processor seconds.
 """
@@ -8,15 +8,12 @@ processor seconds.
 from __future__ import annotations
 
 import argparse
-import sys
 from pathlib import Path
 
+from tests.bench import measured
+from tests.support.contention import in_the_standard, on_the_medium
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from tests.bench import measured  # noqa: E402
-from tests.support.contention import in_the_standard, on_the_medium  # noqa: E402
-
 PAGE = ROOT / "docs" / "worlds.md"
 COMMAND = "tests/bench/bench_contention.py --write"
 SECONDS, SEED = 20.0, 1

@@ -1,6 +1,6 @@
 """How long a cell of hosts that all hear each other takes to form a tree, and to replace its leader.
 
-Run by name: python tests/bench/bench_crowd.py [--write]
+Run by name: python -m tests.bench.bench_crowd [--write]
 --write puts the table into docs/protocols.md. Time is virtual, so the machine's load changes nothing. It takes about
 ten processor minutes.
 """
@@ -8,15 +8,12 @@ ten processor minutes.
 from __future__ import annotations
 
 import argparse
-import sys
 from pathlib import Path
 
+from tests.bench import measured
+from tests.support.crowded_cell import CRASH, END, settling
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from tests.bench import measured  # noqa: E402
-from tests.support.crowded_cell import CRASH, END, settling  # noqa: E402
-
 PAGE = ROOT / "docs" / "protocols.md"
 COMMAND = "tests/bench/bench_crowd.py --write"
 HOSTS, SEEDS = (30, 50, 80, 100, 120), (1, 2, 3)

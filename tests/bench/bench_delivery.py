@@ -1,6 +1,6 @@
 """What the tree delivers in `sim`, next to flooding: the share of the physical bound, the cost and the latency.
 
-Run by name: python tests/bench/bench_delivery.py [--write | --seeds N] [--keep FOLDER] [ROW ...]   (default: all rows)
+Run by name: python -m tests.bench.bench_delivery [--write | --seeds N] [--keep FOLDER] [ROW ...]   (default: all rows)
 Random waypoint at park-30's density, range 150 m, 2 subscriptions of 20 kinds and an event every 5 s at each host;
 rwp50-ped is the shipped scenario. --write puts the table into docs/protocols.md. Time is virtual, so the machine's load
 changes nothing. All rows take one to two processor hours; with --keep, a second start does only the missing runs.
@@ -15,13 +15,11 @@ import tempfile
 from pathlib import Path
 from typing import NamedTuple
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast.emulation.reproduction import simulators  # noqa: E402
+from roamcast.emulation.reproduction import simulators
 from roamcast.emulation.studies import engine, store
-from tests.bench import measured  # noqa: E402
+from tests.bench import measured
 
+ROOT = Path(__file__).resolve().parents[2]
 PAGE, COMMAND = ROOT / "docs" / "protocols.md", "tests/bench/bench_delivery.py --write"
 SIDE, HOSTS = 600.0, 30  # m: park-30's density
 SEEDS = 10

@@ -1,6 +1,6 @@
 """What the planned exchange adds to a node's work while no exchange is under way; the target is under 2 %.
 
-Run by name: python tests/bench/bench_exchange_idle.py [--write]. Needs valgrind, and takes about a minute.
+Run by name: python -m tests.bench.bench_exchange_idle [--write]. Needs valgrind, and takes about a minute.
 
 It counts machine instructions, which other load on the machine does not change. Six brokers in a line run with and
 without the exchange; nothing that would start one is turned on. A count includes the tests' small radio world.
@@ -18,12 +18,10 @@ import tempfile
 from pathlib import Path
 from unittest import mock
 
+from tests.bench import measured
+from tests.node.radio_world import RadioWorld
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from tests.bench import measured  # noqa: E402
-from tests.node.radio_world import RadioWorld  # noqa: E402
-
 PAGE, COMMAND = ROOT / "docs" / "exchange.md", "tests/bench/bench_exchange_idle.py --write"
 NODES = 6
 LOADS = {"beacons only": (60, 0), "20 events a second, to all brokers": (10, 20)}  # s, events a second
@@ -61,7 +59,10 @@ def counted() -> None:
 def table() -> str:
     with tempfile.TemporaryDirectory() as folder:
         tool = ["valgrind", "--tool=cachegrind", "--cache-sim=no", f"--cachegrind-out-file={folder}/%p"]
-        command, environment = [*tool, sys.executable, __file__, "--counted"], {**os.environ, "PYTHONHASHSEED": "0"}
+        command, environment = (
+            [*tool, sys.executable, "-m", "tests.bench.bench_exchange_idle", "--counted"],
+            {**os.environ, "PYTHONHASHSEED": "0"},
+        )
         children = subprocess.run(command, env=environment, capture_output=True, text=True, check=True).stdout.split()
         counts = [int(re.findall(r"summary: (\d+)", Path(folder, child).read_text())[0]) for child in children]
     off, on = counts[: len(counts) // 2], counts[len(counts) // 2 :]

@@ -7,7 +7,7 @@ processor time is the system's account of each daemon, so that others' load does
 A Raspberry Pi 4 is slower by a factor that docs/lab/field.md names; the measure of this machine that it is taken from
 is printed, too: the five-body problem, 5 million steps in this Python, by the processor's time.
 
-Run by name, as root: python tests/bench/bench_field.py [seconds] [nodes]
+Run by name, as root: python -m tests.bench.bench_field [seconds] [nodes]
 """
 
 from __future__ import annotations
@@ -20,11 +20,9 @@ import tempfile
 import time
 from pathlib import Path
 
+from roamcast.node.client import Client
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast.node.client import Client  # noqa: E402
-
 TICKS = os.sysconf("SC_CLK_TCK")
 STEPS = 100_000  # of 5 million
 

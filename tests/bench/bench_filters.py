@@ -2,19 +2,15 @@
 
 Targets: 20,000 events/s with a selective equality, 50,000 with nothing but ranges on the same attributes.
 
-Run by name: python tests/bench/bench_filters.py
+Run by name: python -m tests.bench.bench_filters
 """
 
 from __future__ import annotations
 
 import random
-import sys
 import time
 import tracemalloc
 from collections.abc import Callable
-from pathlib import Path
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from roamcast.node.filters import Constraint, Filter, Index
 

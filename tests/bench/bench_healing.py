@@ -1,6 +1,6 @@
 """The table "Which to choose over radio" in docs/stabilization.md: leases, the HELLO digest, or neither.
 
-Run by name: python tests/bench/bench_healing.py [--write] [--seeds N] [--hosts N ...]
+Run by name: python -m tests.bench.bench_healing [--write] [--seeds N] [--hosts N ...]
 All three get the same movement, workload and corrupted hosts. The density of hosts is that of park-30.
 """
 
@@ -8,18 +8,15 @@ from __future__ import annotations
 
 import argparse
 import math
-import sys
 import time
 from pathlib import Path
 
+from roamcast.analysis.statistics import estimate
+from roamcast.analysis.summary import show
+from roamcast.emulation.studies.backends import run_and_analyse
+from tests.bench import measured
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast.analysis.statistics import estimate  # noqa: E402
-from roamcast.analysis.summary import show  # noqa: E402
-from roamcast.emulation.studies.backends import run_and_analyse  # noqa: E402
-from tests.bench import measured  # noqa: E402
-
 PAGE, COMMAND = ROOT / "docs" / "stabilization.md", "tests/bench/bench_healing.py --write"
 SEEDS = {30: 10, 100: 6, 200: 6}  # by hosts
 FAULT, END = 20, 45  # s

@@ -1,6 +1,6 @@
 """300,000 leased subscriptions on the thesis's 121 brokers against real time, and where the time goes.
 
-Run by name: python tests/bench/bench_hierarchy.py [--write] [--classes N]
+Run by name: python -m tests.bench.bench_hierarchy [--write] [--classes N]
 Each row is one refresh period in equilibrium. A profiling timer samples which module is running.
 """
 
@@ -14,14 +14,12 @@ from collections import Counter
 from pathlib import Path
 from types import FrameType
 
+from roamcast.analysis.markov import CompleteTree
+from roamcast.emulation.reproduction.thesis.hierarchy import Hierarchy, Parameters
+from roamcast.emulation.worlds.sim.world import reduced_gc
+from tests.bench import measured
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast.analysis.markov import CompleteTree  # noqa: E402
-from roamcast.emulation.reproduction.thesis.hierarchy import Hierarchy, Parameters  # noqa: E402
-from roamcast.emulation.worlds.sim.world import reduced_gc  # noqa: E402
-from tests.bench import measured  # noqa: E402
-
 PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_hierarchy.py --write"
 SIZE, LIFETIME, REFRESH = 300_000, 600, 60
 SAMPLE = 0.01  # s of processor time

@@ -1,6 +1,6 @@
 """Does a tree shaped by interest pay over radio? Each optimizer against none, in `sim`, paired by seed.
 
-Run by name: python tests/bench/bench_interest.py [--write | --seeds N] [ROW ...]   (default: all rows)
+Run by name: python -m tests.bench.bench_interest [--write | --seeds N] [ROW ...]   (default: all rows)
 30 hosts on 600 m x 600 m, with a range of 200 m, form 5 groups. Each host subscribes to its group's events and
 publishes one every 4 s. --write puts the table into docs/exchange.md. Time is virtual, so the machine's load changes
 nothing.
@@ -15,16 +15,14 @@ from collections import Counter
 from pathlib import Path
 from typing import Any
 
+from roamcast import topologies
+from roamcast.analysis import statistics
+from roamcast.analysis.tally import Known, Tally
+from roamcast.emulation.worlds.sim.observe import observe
+from roamcast.node import schema
+from tests.bench import measured
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast import topologies  # noqa: E402
-from roamcast.analysis import statistics  # noqa: E402
-from roamcast.analysis.tally import Known, Tally  # noqa: E402
-from roamcast.emulation.worlds.sim.observe import observe  # noqa: E402
-from roamcast.node import schema  # noqa: E402
-from tests.bench import measured  # noqa: E402
-
 PAGE, COMMAND = ROOT / "docs" / "exchange.md", "tests/bench/bench_interest.py --write"
 HOSTS, GROUPS, SEEDS = 30, 5, 6
 WARM_UP, DURATION = 40, 80  # s

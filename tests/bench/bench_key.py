@@ -1,6 +1,6 @@
 """What the group key costs in `sim`: park-30 without and with it, as it is and with fast hosts.
 
-Run by name: python tests/bench/bench_key.py [--write]
+Run by name: python -m tests.bench.bench_key [--write]
 --write puts the tables into docs/security.md. Time is virtual, so the machine's load changes nothing. It takes about
 four processor minutes.
 """
@@ -17,14 +17,12 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from roamcast.emulation.reproduction import simulators
+from roamcast.node import wire
+from roamcast.node.station import Station
+from tests.bench import measured
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast.emulation.reproduction import simulators  # noqa: E402
-from roamcast.node import wire  # noqa: E402
-from roamcast.node.station import Station  # noqa: E402
-from tests.bench import measured  # noqa: E402
-
 PAGE, COMMAND = ROOT / "docs" / "security.md", "tests/bench/bench_key.py --write"
 SEEDS = range(1, 7)
 ROWS: dict[str, dict[str, object]] = {

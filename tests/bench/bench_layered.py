@@ -1,6 +1,6 @@
 """The verdicts of "Layered self-stabilization" in docs/reproduction.md, and the radio table in docs/exchange.md.
 
-Run by name: python tests/bench/bench_layered.py [--write] [--seeds N] [--keep FOLDER]
+Run by name: python -m tests.bench.bench_layered [--write] [--seeds N] [--keep FOLDER]
 A second start does only the overlay runs that the folder lacks.
 """
 
@@ -12,18 +12,16 @@ import sys
 import tomllib
 from pathlib import Path
 
+from roamcast import topologies
+from roamcast.cli.progress import for_runs
+from roamcast.emulation.reproduction.papers.layered import LAYERED
+from roamcast.emulation.reproduction.points import mean
+from roamcast.emulation.reproduction.runner import reproduce
+from roamcast.emulation.reproduction.verdicts import format_point
+from roamcast.emulation.studies.backends import Measure
+from tests.bench import measured
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast import topologies  # noqa: E402
-from roamcast.cli.progress import for_runs  # noqa: E402
-from roamcast.emulation.reproduction.papers.layered import LAYERED  # noqa: E402
-from roamcast.emulation.reproduction.points import mean  # noqa: E402
-from roamcast.emulation.reproduction.runner import reproduce  # noqa: E402
-from roamcast.emulation.reproduction.verdicts import format_point  # noqa: E402
-from roamcast.emulation.studies.backends import Measure  # noqa: E402
-from tests.bench import measured  # noqa: E402
-
 DOCS, COMMAND = ROOT / "docs", "tests/bench/bench_layered.py --write"
 FIGURES, SHOWN = "figures/layered", ("healing", "delay")
 NODES = {

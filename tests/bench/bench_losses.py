@@ -1,6 +1,6 @@
 """Why the shipped scenarios lose events: the share of each cause, and of `unknown`; in `sim`.
 
-Run by name: python tests/bench/bench_losses.py [--write] [ROW ...]      (default: all rows)
+Run by name: python -m tests.bench.bench_losses [--write] [ROW ...]      (default: all rows)
 A row is a scenario of topologies/ as it is, or park-30 in a setting that loses more. With --write the table takes its
 place in docs/lab/losses.md. In virtual time, so the machine's load changes nothing; some 5 minutes on an idle one.
 """
@@ -10,22 +10,19 @@ from __future__ import annotations
 import argparse
 import re
 import subprocess
-import sys
 import tempfile
 from collections.abc import Iterable
 from pathlib import Path
 
 import pandas as pd
 
+from roamcast.analysis import run as runs
+from roamcast.analysis.findings import findings
+from roamcast.analysis.local import Local
+from roamcast.analysis.losses import REASONS
+from tests.bench import measured
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast.analysis import run as runs  # noqa: E402
-from roamcast.analysis.findings import findings  # noqa: E402
-from roamcast.analysis.local import Local  # noqa: E402
-from roamcast.analysis.losses import REASONS  # noqa: E402
-from tests.bench import measured  # noqa: E402
-
 PAGE, COMMAND = ROOT / "docs" / "lab" / "losses.md", "tests/bench/bench_losses.py --write"
 PARK = "park-30"
 NO_REPLAY = {"node.replay_window": 0}

@@ -1,6 +1,6 @@
 """What make before break gains and costs in `sim`: the same runs with it off and on.
 
-Run by name: python tests/bench/bench_make_before_break.py [--write] [--times N] [--keep FOLDER] [ROW ...]
+Run by name: python -m tests.bench.bench_make_before_break [--write] [--times N] [--keep FOLDER] [ROW ...]
 Random waypoint without pauses at park-30's density and workload, on a log-distance radio that loses half of its frames
 at 150 m. --write puts the table into docs/exchange.md; --times multiplies the seeds of every row. Time is virtual, so
 the machine's load changes nothing. All rows take about 20 processor minutes.
@@ -15,14 +15,12 @@ import tempfile
 from pathlib import Path
 from typing import Any, NamedTuple
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast.emulation.reproduction import simulators  # noqa: E402
+from roamcast.emulation.reproduction import simulators
 from roamcast.emulation.studies import store
-from tests.bench import measured  # noqa: E402
-from tests.bench.bench_delivery import COMMON, HOSTS, SIDE  # noqa: E402
+from tests.bench import measured
+from tests.bench.bench_delivery import COMMON, HOSTS, SIDE
 
+ROOT = Path(__file__).resolve().parents[2]
 PAGE, COMMAND = ROOT / "docs" / "exchange.md", "tests/bench/bench_make_before_break.py --write"
 WARM_UP, DEADLINE = 10, 5  # s
 FADING = {"radio.model": "log_distance", "radio.tx_power": 13.1, "radio.shadowing": 0}

@@ -1,17 +1,13 @@
 """How long matching takes against a link's 4,096 filters that an event almost matches (docs/security.md).
 
-Run by name: python tests/bench/bench_matching.py [--write]
+Run by name: python -m tests.bench.bench_matching [--write]
 """
 
 from __future__ import annotations
 
 import argparse
-import sys
 import time
-from pathlib import Path
 from types import SimpleNamespace
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from roamcast.node.filters import Attributes
 from roamcast.node.ids import LinkId

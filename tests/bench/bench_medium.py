@@ -1,7 +1,7 @@
 """The medium alone against the yardstick, ns-3 3.37: random waypoint at park-30's density, a beacon
 of 100 bytes a host a second, 20 broadcasts of 200 bytes a second in all.
 
-Run by name: python tests/bench/bench_medium.py [seconds of virtual time]
+Run by name: python -m tests.bench.bench_medium [seconds of virtual time]
 """
 
 from __future__ import annotations
@@ -9,9 +9,6 @@ from __future__ import annotations
 import math
 import sys
 import time
-from pathlib import Path
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from roamcast import mobility
 from roamcast.emulation.radio import keyed_random

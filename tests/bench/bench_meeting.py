@@ -1,6 +1,6 @@
 """For how long a stranger who plays recorded challenges keeps two keyed nodes from becoming neighbors, in `sim`.
 
-Run by name: python tests/bench/bench_meeting.py [--write]
+Run by name: python -m tests.bench.bench_meeting [--write]
 --write puts the table into docs/security.md. Time is virtual, so the machine's load changes nothing. It takes a few
 processor seconds.
 """
@@ -8,19 +8,16 @@ processor seconds.
 from __future__ import annotations
 
 import argparse
-import sys
 from collections.abc import Callable
 from pathlib import Path
 
+from tests.bench import measured
+from tests.node.roaming_world import DEVICE
+from tests.node.test_aimed_calls import kept_apart_by_diversion
+from tests.node.test_aimed_cheap import kept_apart_by_their_own
+from tests.node.test_group_key import kept_apart
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from tests.bench import measured  # noqa: E402
-from tests.node.roaming_world import DEVICE  # noqa: E402
-from tests.node.test_aimed_calls import kept_apart_by_diversion  # noqa: E402
-from tests.node.test_aimed_cheap import kept_apart_by_their_own  # noqa: E402
-from tests.node.test_group_key import kept_apart  # noqa: E402
-
 PAGE, COMMAND = ROOT / "docs" / "security.md", "tests/bench/bench_meeting.py --write"
 SEEDS, LONGEST = range(1, 6), 60.0  # s
 HEAD = "| recorded challenges of | who meets | seeds | after |\n|---|---|---|---|\n"

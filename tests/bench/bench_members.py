@@ -1,6 +1,6 @@
 """The longest input that a member can cause with filters, in processor time.
 
-Run by name: python tests/bench/bench_members.py [--write] [--filters N]
+Run by name: python -m tests.bench.bench_members [--write] [--filters N]
 
 One broker has three tree links. Over the first, a member subscribes to a wide filter and fills the table with narrow
 ones, then withdraws the wide one, then 96 others. Next a fourth link opens, and the member's link is lost. Last, the
@@ -14,7 +14,6 @@ from __future__ import annotations
 
 import argparse
 import gc
-import sys
 import time
 from collections import defaultdict
 from collections.abc import Callable, Sequence
@@ -22,16 +21,13 @@ from functools import cache, partial
 from itertools import product
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast.node import wire  # noqa: E402
-from roamcast.node.filters import Filter, parse  # noqa: E402
-from roamcast.node.ids import LinkId  # noqa: E402
-from roamcast.node.routing.advertised import AdvertisedForwarding  # noqa: E402
-from roamcast.node.routing.forwarding import SubscriptionForwarding  # noqa: E402
-from roamcast.node.routing.table import parts  # noqa: E402
-from tests.bench import (  # noqa: E402
+from roamcast.node import wire
+from roamcast.node.filters import Filter, parse
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.advertised import AdvertisedForwarding
+from roamcast.node.routing.forwarding import SubscriptionForwarding
+from roamcast.node.routing.table import parts
+from tests.bench import (
     measured,
     members_crowd,
     members_events,
@@ -39,8 +35,9 @@ from tests.bench import (  # noqa: E402
     members_large,
     members_leased,
 )
-from tests.node.tree_world import TreeWorld  # noqa: E402
+from tests.node.tree_world import TreeWorld
 
+ROOT = Path(__file__).resolve().parents[2]
 COMMAND = "tests/bench/bench_members.py --write"
 SLICES = 25
 FAMILIES = {

@@ -1,19 +1,15 @@
 """How much memory a broker gains if a member with many ids, and devices, send more filters than it has room for
 (docs/security.md).
 
-Run by name: python tests/bench/bench_memory.py [--write]
+Run by name: python -m tests.bench.bench_memory [--write]
 """
 
 from __future__ import annotations
 
 import argparse
 import gc
-import sys
 from collections.abc import Callable
 from itertools import count, islice, takewhile
-from pathlib import Path
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 import cbor2
 

@@ -1,6 +1,6 @@
 """The tables and figures of "Protocols over radio" in docs/reproduction.md, from `roamcast reproduce mobile`.
 
-Run by name: python tests/bench/bench_mobile.py [--write] [--seeds N] [--keep FOLDER]
+Run by name: python -m tests.bench.bench_mobile [--write] [--seeds N] [--keep FOLDER]
 Thirty seeds take one to three processor hours. A second start does only the runs that the folder lacks.
 """
 
@@ -11,14 +11,12 @@ import shutil
 import sys
 from pathlib import Path
 
+from roamcast.emulation.reproduction.papers.mobile import MOBILE
+from roamcast.emulation.reproduction.points import Tables
+from roamcast.emulation.reproduction.runner import reproduce
+from tests.bench import measured
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast.emulation.reproduction.papers.mobile import MOBILE  # noqa: E402
-from roamcast.emulation.reproduction.points import Tables  # noqa: E402
-from roamcast.emulation.reproduction.runner import reproduce  # noqa: E402
-from tests.bench import measured  # noqa: E402
-
 PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_mobile.py --write"
 FIGURES = ROOT / "docs" / "figures" / "mobile"
 SHOWN = {  # quantity -> its digits, and the figures that the page has a table of

@@ -4,7 +4,7 @@ Hosts walk as dense as in park-30 (about six neighbors each), 20 events a second
 (`200:5`: 200 hosts, 5 events a second; `200:5:1`: and a HELLO a second, a leader's beacon every four). Beside each line
 the load of the machine by others is printed: figures taken on a busy machine say nothing.
 
-Run by name: python tests/bench/bench_netns.py [seconds of each run] [hosts[:events[:hello]] ...]
+Run by name: python -m tests.bench.bench_netns [seconds of each run] [hosts[:events[:hello]] ...]
 """
 
 from __future__ import annotations
@@ -15,8 +15,6 @@ import os
 import sys
 import tempfile
 from pathlib import Path
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from roamcast import topologies
 from roamcast.emulation import runner

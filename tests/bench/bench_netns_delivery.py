@@ -1,7 +1,7 @@
 """What park-30's tree delivers in network namespaces, beside `sim`: each seed in both, with the same movement and
 workload.
 
-Run by name: python tests/bench/bench_netns_delivery.py [--write | --seeds N]
+Run by name: python -m tests.bench.bench_netns_delivery [--write | --seeds N]
 The namespaces run in real time: 5 seeds take 26 minutes, on a machine that does nothing else. A run that calls itself
 invalid counts as such in the table. With --write the table takes its place in docs/protocols.md.
 """
@@ -12,16 +12,13 @@ import argparse
 import json
 import statistics
 import subprocess
-import sys
 import tempfile
 from pathlib import Path
 from typing import Any
 
+from tests.bench import measured
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from tests.bench import measured  # noqa: E402
-
 PAGE, COMMAND = ROOT / "docs" / "protocols.md", "tests/bench/bench_netns_delivery.py --write"
 HEAD = (
     "| park-30, seed | of the bound: netns | sim | bytes per delivery: netns | sim | 95 % latency: netns | sim "

@@ -1,6 +1,6 @@
 """How often an exchange by ci, mst or mit raises the true cost, and what the optimizers cost in processor time.
 
-    .venv/bin/python tests/bench/bench_optimize.py [--write]
+    .venv/bin/python -m tests.bench.bench_optimize [--write]
 
 The load is frozen and has the size of the thesis's evaluation: 100 brokers, and 50 jobs of 10 brokers each. Costs are
 uniform from 0 to 10. Exchanges take no time here, and no event is routed.
@@ -10,9 +10,6 @@ from __future__ import annotations
 
 import sys
 import time
-from pathlib import Path
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.bench import measured
 from tests.node.optimize_world import World, random_problem

@@ -1,6 +1,6 @@
 """The papers' simulator: link messages a second, and what a run costs as it grows.
 
-Run by name: python tests/bench/bench_overlay.py [--profile]. Target: 150,000 link messages a second on one core.
+Run by name: python -m tests.bench.bench_overlay [--profile]. Target: 150,000 link messages a second on one core.
 Times are of the processor.
 """
 
@@ -9,13 +9,9 @@ from __future__ import annotations
 import cProfile
 import pstats
 import sys
-from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast.emulation.reproduction import overlay  # noqa: E402
-from roamcast.emulation.reproduction.papers.epidemic.figures import ALGORITHMS, BASE  # noqa: E402
+from roamcast.emulation.reproduction import overlay
+from roamcast.emulation.reproduction.papers.epidemic.figures import ALGORITHMS, BASE
 
 RUNS = [
     ("Table I, no events", {}),

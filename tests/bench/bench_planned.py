@@ -1,6 +1,6 @@
 """The figures and verdicts of "Planned exchange of links" in docs/reproduction.md.
 
-Run by name: python tests/bench/bench_planned.py [--write] [--seeds N] [--keep FOLDER]
+Run by name: python -m tests.bench.bench_planned [--write] [--seeds N] [--keep FOLDER]
 A second start does only the runs that the folder lacks.
 """
 
@@ -11,16 +11,14 @@ import shutil
 import sys
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast.cli.progress import for_runs  # noqa: E402
-from roamcast.emulation.reproduction import simulators  # noqa: E402
-from roamcast.emulation.reproduction.papers.planned import PLANNED  # noqa: E402
-from roamcast.emulation.reproduction.runner import reproduce  # noqa: E402
+from roamcast.cli.progress import for_runs
+from roamcast.emulation.reproduction import simulators
+from roamcast.emulation.reproduction.papers.planned import PLANNED
+from roamcast.emulation.reproduction.runner import reproduce
 from roamcast.emulation.studies import store
-from tests.bench import measured  # noqa: E402
+from tests.bench import measured
 
+ROOT = Path(__file__).resolve().parents[2]
 PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_planned.py --write"
 FIGURES = "figures/planned"
 SHOWN = ("4.14", "4.14-packed", "4.15", "4.16")

@@ -2,7 +2,7 @@
 
 The lag is `fidelity.positions` in the manifest. The scenario is that of bench_netns.py. Use an idle machine.
 
-Run by name: python tests/bench/bench_positions.py [--write]
+Run by name: python -m tests.bench.bench_positions [--write]
 """
 
 from __future__ import annotations
@@ -10,8 +10,6 @@ from __future__ import annotations
 import sys
 import tempfile
 from pathlib import Path
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from tests.bench import bench_netns, measured
 

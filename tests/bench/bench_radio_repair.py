@@ -1,6 +1,6 @@
 """From the loss of the radio to one tree again, in whole runs of `sim`, for several beacon intervals.
 
-Run by name: python tests/bench/bench_radio_repair.py [--seeds N] [--scenario FILE] [--write] [INTERVAL ...]
+Run by name: python -m tests.bench.bench_radio_repair [--seeds N] [--scenario FILE] [--write] [INTERVAL ...]
 Target: repaired within 2 s of the loss at walking speed. With --write the table takes its place in
 docs/protocols.md. In virtual time, so the machine's load changes nothing.
 """
@@ -9,18 +9,15 @@ from __future__ import annotations
 
 import argparse
 import statistics
-import sys
 import tempfile
 from pathlib import Path
 
+from roamcast import topologies
+from roamcast.emulation import records, runner
+from tests.bench import measured
+from tests.system import repairs
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast import topologies  # noqa: E402
-from roamcast.emulation import records, runner  # noqa: E402
-from tests.bench import measured  # noqa: E402
-from tests.system import repairs  # noqa: E402
-
 PAGE, COMMAND = ROOT / "docs" / "protocols.md", "tests/bench/bench_radio_repair.py --write"
 HEAD = (
     "| `hello_interval`, s | repairs | median, s | 95th perc., s | worst, s | within 2 s | delivered "

@@ -1,6 +1,6 @@
 """What a handoff takes, against the client's speed: clients that walk to and fro between two rows of brokers.
 
-Run by name: python tests/bench/bench_roaming.py [--seeds N] [--radio unit_disk|log_distance] [SPEED ...]
+Run by name: python -m tests.bench.bench_roaming [--seeds N] [--radio unit_disk|log_distance] [SPEED ...]
 --write puts the table into docs/roaming.md. Time is virtual, so the machine's load changes nothing.
 """
 
@@ -14,14 +14,12 @@ import sys
 import tempfile
 from pathlib import Path
 
+from roamcast import topologies
+from roamcast.analysis.roaming import CONTROL
+from roamcast.emulation.worlds.sim.observe import observe
+from tests.bench import measured
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast import topologies  # noqa: E402
-from roamcast.analysis.roaming import CONTROL  # noqa: E402
-from roamcast.emulation.worlds.sim.observe import observe  # noqa: E402
-from tests.bench import measured  # noqa: E402
-
 COLUMNS, SPACING, DEVICES, SETTLED = 8, 80, 4, 15.0  # brokers a row, m, clients, s
 BROKERS = 2 * COLUMNS
 RADIOS = {"unit_disk": "range = 120", "log_distance": 'model = "log_distance"'}

@@ -1,24 +1,21 @@
 """The savings that `roamcast check` estimates, beside those of runs in `sim` with and without filtering.
 
-Run by name: python tests/bench/bench_savings.py [--write]
+Run by name: python -m tests.bench.bench_savings [--write]
 """
 
 from __future__ import annotations
 
 import argparse
-import sys
 import time
 from collections import Counter
 from pathlib import Path
 
+from roamcast import topologies
+from roamcast.emulation.studies.savings import Estimate, estimate
+from roamcast.emulation.worlds.sim.observe import observe
+from tests.bench import measured
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast import topologies  # noqa: E402
-from roamcast.emulation.studies.savings import Estimate, estimate  # noqa: E402
-from roamcast.emulation.worlds.sim.observe import observe  # noqa: E402
-from tests.bench import measured  # noqa: E402
-
 PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_savings.py --write"
 CASES = (("park-12", "subscription"), ("park-12", "leased"), ("park-30", "subscription"))
 

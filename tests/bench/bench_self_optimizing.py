@@ -1,6 +1,6 @@
 """The figures, verdicts and processor times of "Self-optimizing trees" in docs/reproduction.md.
 
-Run by name: python tests/bench/bench_self_optimizing.py [--write] [--seeds N] [--keep FOLDER]
+Run by name: python -m tests.bench.bench_self_optimizing [--write] [--seeds N] [--keep FOLDER]
 Without --seeds it does the sample below, in about 15 minutes of processor time. With it, it does all points. A second
 start does only the runs that the folder lacks.
 """
@@ -16,21 +16,19 @@ from pathlib import Path
 
 import numpy as np
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast.cli.progress import for_runs  # noqa: E402
+from roamcast.cli.progress import for_runs
 from roamcast.emulation.reproduction.evaluation import (
     Evaluation,
-    required_runs,  # noqa: E402
+    required_runs,
 )
-from roamcast.emulation.reproduction.papers.self_optimizing import SELF_OPTIMIZING  # noqa: E402
-from roamcast.emulation.reproduction.runner import reproduce  # noqa: E402
-from roamcast.emulation.reproduction.thesis.optimizing import DEFAULTS, SEED  # noqa: E402
-from roamcast.emulation.studies import store  # noqa: E402
-from roamcast.emulation.studies.engine import Params  # noqa: E402
-from tests.bench import measured  # noqa: E402
+from roamcast.emulation.reproduction.papers.self_optimizing import SELF_OPTIMIZING
+from roamcast.emulation.reproduction.runner import reproduce
+from roamcast.emulation.reproduction.thesis.optimizing import DEFAULTS, SEED
+from roamcast.emulation.studies import store
+from roamcast.emulation.studies.engine import Params
+from tests.bench import measured
 
+ROOT = Path(__file__).resolve().parents[2]
 PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_self_optimizing.py --write"
 FIGURES = "figures/self-optimizing"
 SHOWN = ("5.10", "5.13", "5.15")

@@ -1,6 +1,6 @@
 """The figures and verdicts of "Self-stabilizing routing" in docs/reproduction.md.
 
-Run by name: python tests/bench/bench_self_stabilizing.py [--write] [--seeds N] [--keep FOLDER]
+Run by name: python -m tests.bench.bench_self_stabilizing [--write] [--seeds N] [--keep FOLDER]
 A second start does only the runs that the folder lacks.
 """
 
@@ -11,14 +11,12 @@ import shutil
 import sys
 from pathlib import Path
 
+from roamcast.cli.progress import for_runs
+from roamcast.emulation.reproduction.papers.self_stabilizing import SELF_STABILIZING
+from roamcast.emulation.reproduction.runner import reproduce
+from tests.bench import measured
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast.cli.progress import for_runs  # noqa: E402
-from roamcast.emulation.reproduction.papers.self_stabilizing import SELF_STABILIZING  # noqa: E402
-from roamcast.emulation.reproduction.runner import reproduce  # noqa: E402
-from tests.bench import measured  # noqa: E402
-
 PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_self_stabilizing.py --write"
 FIGURES = "figures/self-stabilizing"
 SHOWN = ("3.2", "3.3")

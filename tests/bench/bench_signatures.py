@@ -1,6 +1,6 @@
 """What signed events cost: bytes and processor time of one event, and short runs of park-30 in `sim`.
 
-Run by name: python tests/bench/bench_signatures.py [--write]
+Run by name: python -m tests.bench.bench_signatures [--write]
 --write puts the tables into docs/security.md. It takes about a processor minute.
 """
 
@@ -13,14 +13,12 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from roamcast.node import wire
+from tests.bench import measured
+from tests.bench.bench_key import BYTES, numbers
+from tests.node.radio_world import RadioWorld
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast.node import wire  # noqa: E402
-from tests.bench import measured  # noqa: E402
-from tests.bench.bench_key import BYTES, numbers  # noqa: E402
-from tests.node.radio_world import RadioWorld  # noqa: E402
-
 PAGE, COMMAND = ROOT / "docs" / "security.md", "tests/bench/bench_signatures.py --write"
 PAYLOADS, EVENTS = (0, 1000, 32768), 1000
 SEEDS = (1, 2)

@@ -1,6 +1,6 @@
 """The simulator with everything on: park-30 with all protocols, records and captures, on one core.
 
-Run by name: python tests/bench/bench_sim.py [scenario] [--profile]
+Run by name: python -m tests.bench.bench_sim [scenario] [--profile]
 Targets: 25 times real time, 30,000 node-level receptions a second. Times are of the processor.
 """
 
@@ -13,12 +13,11 @@ import tempfile
 import time
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
+from roamcast import topologies
+from roamcast.emulation import records, runner
+from roamcast.node import schema
 
-from roamcast import topologies  # noqa: E402
-from roamcast.emulation import records, runner  # noqa: E402
-from roamcast.node import schema  # noqa: E402
+ROOT = Path(__file__).resolve().parents[2]
 
 
 def run(path: Path, **overrides) -> dict[str, float]:

@@ -1,4 +1,4 @@
-"""What a start by the launcher costs beside the program's own: python tests/bench/bench_start.py
+"""What a start by the launcher costs beside the program's own: python -m tests.bench.bench_start
 
 Needs a checkout that is set up. The fastest of many, on a machine that does nothing else: docs/lab/set-up.md has the
 number.

@@ -1,6 +1,6 @@
 """Time and peak memory for reading large traces, finding contacts and computing their statistics.
 
-Run by name: python tests/bench/bench_traces.py [--write | bonnmotion | ns2 | fcd | contacts ...]
+Run by name: python -m tests.bench.bench_traces [--write | bonnmotion | ns2 | fcd | contacts ...]
 With --write, the tables replace those in docs/performance.md. Each row is measured in a new process. Times are
 processor times, and memory is the peak resident size of the process, including Python and its libraries.
 """
@@ -19,13 +19,11 @@ from typing import Any
 
 import numpy as np
 
+from roamcast import mobility
+from roamcast.mobility import statistics
+from tests.bench import measured
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast import mobility  # noqa: E402
-from roamcast.mobility import statistics  # noqa: E402
-from tests.bench import measured  # noqa: E402
-
 PAGE = ROOT / "docs" / "performance.md"
 COMMAND = "tests/bench/bench_traces.py --write"
 PARTS = ("bonnmotion", "ns2", "fcd", "contacts")

@@ -1,25 +1,22 @@
 """Our underlays compared with BRITE's: the table under "The underlay" in docs/reproduction.md.
 
-Run by name: python tests/bench/bench_underlay.py [--write] [FILE.brite ...]
+Run by name: python -m tests.bench.bench_underlay [--write] [FILE.brite ...]
 The files are BRITE's output for the parameters of Table A.1. Without them, only our underlays are measured.
 """
 
 from __future__ import annotations
 
 import argparse
-import sys
 from pathlib import Path
 
 import numpy as np
 
+from roamcast.emulation.reproduction.points import mean
+from roamcast.emulation.reproduction.thesis.underlay import Underlay, generate
+from roamcast.emulation.reproduction.verdicts import format_point
+from tests.bench import measured
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast.emulation.reproduction.points import mean  # noqa: E402
-from roamcast.emulation.reproduction.thesis.underlay import Underlay, generate  # noqa: E402
-from roamcast.emulation.reproduction.verdicts import format_point  # noqa: E402
-from tests.bench import measured  # noqa: E402
-
 PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_underlay.py --write FILE.brite ..."
 SEEDS, BROKERS = 50, 100
 DEGREES = {"2": (2, 2), "3": (3, 3), "4 or 5": (4, 5), "6 to 9": (6, 9), "10 or more": (10, np.inf)}

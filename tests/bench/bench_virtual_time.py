@@ -1,6 +1,6 @@
 """Virtual time as an ordinary user: large runs on a machine kept busy on purpose, and one scenario in four worlds.
 
-Run by name: python tests/bench/bench_virtual_time.py [--write | --quick]
+Run by name: python -m tests.bench.bench_virtual_time [--write | --quick]
 It needs the guest (`roamcast guest build`) and Mininet-WiFi. Root runs everything as the user nobody. Each result is
 saved in runs/bench-virtual-time.json, so an interrupted benchmark continues; that file is removed at the end.
 """
@@ -18,16 +18,14 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from roamcast.analysis import run
+from roamcast.analysis.findings import findings
+from roamcast.analysis.local import Local
+from roamcast.analysis.statistics import estimate
+from tests.bench import measured
+from tests.support.guest import ordinary_user, roamcast
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from roamcast.analysis import run  # noqa: E402
-from roamcast.analysis.findings import findings  # noqa: E402
-from roamcast.analysis.local import Local  # noqa: E402
-from roamcast.analysis.statistics import estimate  # noqa: E402
-from tests.bench import measured  # noqa: E402
-from tests.support.guest import ordinary_user, roamcast  # noqa: E402
-
 PAGE, COMMAND = ROOT / "docs" / "virtual-time.md", "tests/bench/bench_virtual_time.py --write"
 SAVED = ROOT / "runs" / "bench-virtual-time.json"
 SHORT = {"run.duration": 40, "run.warm_up": 10, "run.deadline": 5}

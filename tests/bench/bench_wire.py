@@ -1,17 +1,13 @@
 """How long encoding and decoding take, with all checks: the target is 25 us for an event of 10 attributes.
 
-Run by name: python tests/bench/bench_wire.py
+Run by name: python -m tests.bench.bench_wire
 """
 
 from __future__ import annotations
 
-import sys
 import time
 import timeit
 from collections.abc import Callable
-from pathlib import Path
-
-sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
 from roamcast.node import filters, wire
 from roamcast.node.ids import Peer

@@ -1,6 +1,6 @@
 """The outputs of docs/notebook.ipynb, made again: its runs and its sweep, then its cells in order.
 
-Run by name: python tests/bench/notebook.py --write      (about two minutes on an idle machine, most of it Spark)
+Run by name: python -m tests.bench.notebook --write      (about two minutes on an idle machine, most of it Spark)
 """
 
 from __future__ import annotations
@@ -19,13 +19,11 @@ from pathlib import Path
 import matplotlib
 
 matplotlib.use("agg")
-import matplotlib.pyplot as plt  # noqa: E402
+import matplotlib.pyplot as plt
+
+from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from tests.bench import measured  # noqa: E402
-
 PAGE = ROOT / "docs" / "notebook.ipynb"
 DPI = 80
 MEASURED = re.compile(r"^Measured .*$", re.MULTILINE)

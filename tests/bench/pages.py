@@ -1,6 +1,6 @@
 """The printed tables in docs/quickstart.md and the picture in the README, made again from real runs.
 
-Run by name: python tests/bench/pages.py [park-30 | rwp50-ped | study ...]      (default: all)
+Run by name: python -m tests.bench.pages [park-30 | rwp50-ped | study ...]      (default: all)
 Simulation is deterministic, so the numbers change only with the code. park-30 also gives docs/report.webp, for
 which Chromium must be installed. All need Spark, some 20 s for each run on an idle machine; the study has ten.
 """
@@ -12,11 +12,9 @@ import sys
 import tempfile
 from pathlib import Path
 
+from tests.bench import measured
+
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT))
-
-from tests.bench import measured  # noqa: E402
-
 PAGE = ROOT / "docs" / "quickstart.md"
 PICTURE = ROOT / "docs" / "report.webp"
 SCENARIOS = ("park-30", "rwp50-ped")
