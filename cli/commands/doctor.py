@@ -30,7 +30,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: Arguments) -> int:
     """Return 1 if a world was named and is not ready, otherwise 0."""
     sections = dict(_check_world(name, args.virtual_time) for name in ([args.world] if args.world else WORLDS))
-    sections["analysis"] = _check_analysis()
     for title, problems in sections.items():
         print(f"{title}: {'not ready' if problems else 'ready'}")
         for problem in problems:
@@ -48,13 +47,3 @@ def _check_world(name: str, virtual_time: bool) -> tuple[str, list[str]]:
 
     world = choose(name, virtual_time)
     return f"{name} (in the guest, in virtual time)" if isinstance(world, GuestWorld) else name, world.missing()
-
-
-def _check_analysis() -> list[str]:
-    from roamcast.analysis import AnalysisError, machine
-
-    try:
-        machine.check()
-    except AnalysisError as error:
-        return [str(error)]
-    return []

@@ -146,7 +146,7 @@ def violations(
     share = dropped / max(dropped + measured["receptions"], 1)
     if share > limits.dropped:
         reasons.append(
-            f"{dropped} frames were dropped because nobody read them in time ({share:.2%} of what was "
+            f"{dropped} frames were dropped because they were not read in time ({share:.2%} of what was "
             f"received), more than run.fidelity.dropped = {limits.dropped:.2%}"
         )
     if measured["records_lost"] > limits.records_lost:

@@ -16,7 +16,7 @@ POLL = 1.0  # s; bounds the delay of a signal that arrives just before a wait
 
 
 class NotLive(Exception):
-    """There is no such run, or it is over; str() is one sentence."""
+    """There is no such run, or it is over."""
 
 
 def control_socket(host: int) -> Path:

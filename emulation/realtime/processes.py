@@ -273,7 +273,7 @@ class Hosts:
         elif pid == host.node:
             host.node, host.up = None, False
             cause = (
-                f"was killed from outside (signal {-code})" if code < 0 else f"ended (exit code {code}; see hosts.log)"
+                f"was killed externally (signal {-code})" if code < 0 else f"ended (exit code {code}; see hosts.log)"
             )
             self.disturbances.append(f"host {host.number}'s node {cause} at {self._now():.1f} s")
             self._notify(host.number, "down", "host_down", cause="died")
@@ -286,7 +286,7 @@ class Hosts:
         host, role, since = self._suspended.pop(pid, (None, "", 0.0))
         if host is not None and self._now() - since > self._plan.scenario.run.fidelity.stall:
             self.disturbances.append(
-                f"host {host.number}'s {role} was stopped from outside (SIGSTOP) from {since:.1f} s to {until}"
+                f"host {host.number}'s {role} was stopped externally (SIGSTOP) from {since:.1f} s to {until}"
             )
 
     def check_stalls(self) -> None:
@@ -310,7 +310,7 @@ class Hosts:
         errors = (host.errors.receive(0.0) if host.errors else None) or {}
         if code == 0:
             return
-        cause = f"was killed from outside (signal {-code})" if code < 0 else f"ended with exit code {code}"
+        cause = f"was killed externally (signal {-code})" if code < 0 else f"ended with exit code {code}"
         name = (self._plan.scenario.hosts.command_of(host.number) or [""])[0]
         reason = errors.get("failed") or f"{name} {cause}; see programs/{host.number}.log"
         self.disturbances.append(f"host {host.number}'s command failed at {self._now():.1f} s: {reason}")

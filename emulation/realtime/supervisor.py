@@ -136,7 +136,7 @@ class Supervisor:
 
     def _write_live(self) -> None:
         """Write live.json, through which `roamcast exec` finds the hosts."""
-        pid = int(os.readlink("/proc/self"))  # as those outside of our pid namespace see it
+        pid = int(os.readlink("/proc/self"))  # in the outer pid namespace
         live: dict[str, object] = {
             "pid": pid,
             "start": kernel.process_start(pid),
@@ -330,7 +330,7 @@ def _capture_notes(measured: dict[str, Any]) -> list[str]:
     """Return notes about incomplete captures, which do not invalidate the run."""
     messages = []
     if dropped := measured.get("capture_drops"):
-        messages.append(f"the captures lack {dropped} frames that nobody read in time")
+        messages.append(f"the captures lack {dropped} frames that were not read in time")
     if hosts := measured.get("without_monitor"):
         messages.append(
             f"there is no 802.11 capture for {hosts} of the hosts, whose wlan0 does not support monitor mode"

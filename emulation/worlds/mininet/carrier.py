@@ -42,7 +42,7 @@ _RECORD_HEADER = struct.Struct("<IIII")  # of a pcap file's record
 
 
 class NetworkEnded(kernel.Unsupported):
-    """Mininet-WiFi or wmediumd went away during a run; str() is one sentence."""
+    """Mininet-WiFi or wmediumd went away during a run."""
 
 
 class PlannedLinks:

@@ -5,7 +5,7 @@ standard library of Python 3.9. `network.py` starts it as a program; `roamcast.m
 
 It exchanges JSON objects over one socket. It first receives a description of the network, and sends {"station": number}
 with the descriptor of each station's namespace. Then {"at": [[number, x, y, z], ..]} moves stations, and
-{"radio": [number, on]} switches a radio. The answer is {"done": ..}, or {"failed": sentence}, which ends the exchange.
+{"radio": [number, on]} switches a radio. The answer is {"done": ..}, or {"failed": message}, which ends the exchange.
 In a user's network, each station comes with its "interface", and each answer with a "survey".
 """
 

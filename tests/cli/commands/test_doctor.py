@@ -26,7 +26,6 @@ def bare_machine(tmp_path, monkeypatch):
     venv.create(tmp_path / "python", symlinks=True)
     monkeypatch.setattr("sys.executable", str(tmp_path / "python/bin/python3"))
     monkeypatch.setattr(programs, "SYSTEM_PATH", ())
-    monkeypatch.setattr("roamcast.analysis.machine.check", lambda: None)
     for name, value in {
         "PATH": "bin",
         "PYTHONPATH": "lib",

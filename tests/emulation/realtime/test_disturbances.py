@@ -109,7 +109,7 @@ def test_a_node_that_stalls_is_named(tmp_path, goes_on):
             os.kill(victim, signal.SIGCONT)
         _, stderr = process.communicate(timeout=TIMEOUT)
     assert process.returncode == 3 and "host 4's node stalled for " in stderr
-    assert "host 4's node was stopped from outside (SIGSTOP) from " in stderr and (goes_on or " s to the end" in stderr)
+    assert "host 4's node was stopped externally (SIGSTOP) from " in stderr and (goes_on or " s to the end" in stderr)
     assert runs.manifest(out)["fidelity"]["latest_node"] == 4
 
 
@@ -136,7 +136,7 @@ def test_a_supervisor_or_a_command_that_stalls_is_named(tmp_path):
         os.kill(first, signal.SIGCONT)
         _, stderr = process.communicate(timeout=TIMEOUT)
     assert process.returncode == 3 and "supervisor, which carries out the faults, stalled for " in stderr
-    assert "host 0's command was stopped from outside (SIGSTOP) from " in stderr and "host 1" not in stderr
+    assert "host 0's command was stopped externally (SIGSTOP) from " in stderr and "host 1" not in stderr
 
 
 def test_captures_end_at_their_cap_and_the_run_goes_on(tmp_path):

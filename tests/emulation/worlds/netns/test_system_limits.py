@@ -198,7 +198,7 @@ def test_a_command_that_cannot_be_started_or_dies_at_once(tmp_path):
             because,
             (
                 f"{broken}: Exec format error",
-                "sh was killed from outside (signal 9); see programs/1.log",
+                "sh was killed externally (signal 9); see programs/1.log",
                 "sh ended with exit code 3; see programs/2.log",
             ),
             strict=True,

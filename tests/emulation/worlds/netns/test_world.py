@@ -246,7 +246,7 @@ def test_a_host_killed_from_outside_is_reported(tmp_path):
         victim = max(set(family(pid)) - strangers, key=runs.inner_pid)
         os.kill(victim, signal.SIGKILL)
         told, stderr = process.communicate(timeout=TIMEOUT)
-        assert process.returncode == 3 and "NOT VALID" in stderr and "killed from outside (signal 9)" in stderr
+        assert process.returncode == 3 and "NOT VALID" in stderr and "killed externally (signal 9)" in stderr
         assert re.search(r"^roamcast: expected load: about 0\.\d of", stderr, re.MULTILINE)
         watched = [line.split()[:2] for line in stderr.splitlines() if line.endswith(" 0")]
         assert ["0", "up"] in watched and any(state == "down" for _, state in watched)
