@@ -8,7 +8,7 @@ from roamcast.mobility.io.registry import FORMATS
 from roamcast.mobility.io.textfile import TraceError
 from roamcast.mobility.io.trace import read, write
 from roamcast.mobility.models.waypoint import random_waypoint
-from roamcast.mobility.movement import Movement, Trouble
+from roamcast.mobility.movement import Movement
 from roamcast.mobility.trajectory import Trajectory
 
 __all__ = [
@@ -20,7 +20,6 @@ __all__ = [
     "TooDense",
     "TraceError",
     "Trajectory",
-    "Trouble",
     "files_of",
     "format_of",
     "random_waypoint",

@@ -1,10 +1,10 @@
-"""The description of a trace format: all that the rest of the package knows about it (docs/extending.md)."""
+"""The interface between a trace format and the rest of the package."""
 
 from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from enum import Enum
 from functools import cached_property
@@ -13,8 +13,7 @@ from typing import Literal
 
 from roamcast.diagnostics import Diagnostic
 from roamcast.mobility.io.options import Options
-from roamcast.mobility.io.textfile import open_bytes
-from roamcast.mobility.io.unread import Unread
+from roamcast.mobility.io.textfile import Truncated, open_bytes
 from roamcast.mobility.io.values import is_number
 from roamcast.mobility.movement import Movement
 
@@ -41,7 +40,7 @@ class Head:
 
     @cached_property
     def lines(self) -> list[str]:
-        """The first 40 lines that are neither blank nor `#` comments, stripped."""
+        """The first 40 stripped lines that are neither blank nor `#` comments."""
         text = self.text.rstrip("+-.eE") if self.cut else self.text  # half a number is still a number
         return [line for line in map(str.strip, text.split("\n")) if line and line[0] != "#"][:HEAD_LINES]
 
@@ -60,17 +59,15 @@ class Head:
 
 @dataclass(frozen=True)
 class Source:
-    """What a reader gets. `files` is (path,), or the files of the format in the folder `path`.
+    """A reader's input, and the collector of its summary and warnings.
 
-    The reader reports through `assume`, `count` and `warn`; `unread` and `marks` are deprecated. It adds "times" or "lengths" to
-    `stated` if the trace leaves no doubt about the unit of any of them.
+    `files` is (path,), or the files of the format in the folder `path`.
     """
 
     path: Path
     files: tuple[Path, ...]
     options: Options
-    unread: Unread = field(default_factory=Unread)
-    stated: set[str] = field(default_factory=set)
+    unplaced: list[str] = field(default_factory=list)  # hosts without a starting position
     counts: Counter[str] = field(default_factory=Counter)
     warnings: list[Diagnostic] = field(default_factory=list)
 
@@ -84,13 +81,21 @@ class Source:
             self.counts[phrase] += int(records)
 
     def warn(self, code: str, message: str, hint: str = "") -> None:
-        """Add a warning with one of `diagnostics.TRACE_CODES`."""
-        self.warnings.append(Diagnostic(code, self.path.name, message, hint))
+        """Add a warning with one of `diagnostics.TRACE_CODES`. Only the first of each code is kept."""
+        if all(warning.code != code for warning in self.warnings):
+            self.warnings.append(Diagnostic(code, self.path.name, message, hint))
+
+    def accept_truncation(self, error: Truncated) -> None:
+        """Report a file that breaks off, as after a flat battery or an interrupted simulation."""
+        self.count("truncated files read in part")
+        if not self.options.truncated:
+            message = f"{error.path.name} breaks off in line {error.line}, so only the records before it are used"
+            self.warn("incomplete-trace", message, 'give the complete file, or use truncated = "keep"')
 
 
 @dataclass(frozen=True)
 class Target:
-    """What a writer gets besides the movement. `step` (s) is for formats that hold samples or steps."""
+    """A writer's destination. `step` (s) is the sampling interval, for formats that need one."""
 
     path: Path
     step: float
@@ -98,7 +103,7 @@ class Target:
 
 @dataclass(frozen=True, kw_only=True)
 class Holds:
-    """What survives writing. `losses.fit` removes the rest before the writer sees it, and states each loss."""
+    """The features that a format can store. `conversion.fit` removes the others, and reports each loss."""
 
     # samples: at a fixed step, joined by lines; steps: likewise, but each position holds until the next
     motion: Literal["waypoints", "samples", "steps", "static", "contacts"] = "waypoints"
@@ -124,9 +129,10 @@ class Holds:
 
 @dataclass(frozen=True, kw_only=True)
 class Format:
-    """`read` and `write` raise TraceError. `read` raises NotUnderstood if the file may have another format.
+    """A trace format with its reader and its optional writer, which both raise TraceError.
 
-    `write` returns the content of each file: `target.path` and its side files, or files in the folder `target.path`.
+    `read` raises `NotUnderstood` if the file may have another format. `write` returns the content of each file:
+    `target.path` and its side files, or files in the folder `target.path`.
     """
 
     name: str  # in scenarios, and in docs/formats/README.md
@@ -137,20 +143,11 @@ class Format:
     write: Callable[[Movement, Target], Files] | None = None
     holds: Holds = field(default_factory=Holds)
     options: tuple[str, ...] = ()  # besides those of `takes`; gaps are looked for only if "gaps" is among them
-    asks_absent: bool = False  # the format leaves open whether a host exists outside its records
-    lists_present: bool = False  # it says that a host does not, unless the option `absent` overrules that
+    lists_present: bool = False  # each timestep lists all hosts that exist
     folder: bool = False  # a trace may be a folder with a file per host
-    side_files: Callable[[Path], Iterable[Path | None]] | None = None  # what `read` looks for next to a file
+    side_files: Callable[[Path], Iterable[Path | None]] | None = None  # files that `read` looks for next to a trace
 
     def takes(self, option: str) -> bool:
-        """Whether a reader option applies to this format."""
-        of_positions = () if self.holds.motion == "contacts" else ("dimensions", "origin", "teleports", "max_speed")
-        return option in ("time_zero", *of_positions, *self.options)
-
-    def units(self, options: Options, stated: Collection[str] = ()) -> str:
-        """What bare numbers mean, or "" if there are none. No reader can tell minutes from s, or feet from m."""
-        times = "" if "times" in stated else f"times without a unit are read as {options.time_unit or 's'}"
-        if self.holds.motion == "contacts" or "lengths" in stated:
-            return times
-        unit = options.length_unit or "m"
-        return f"{times}, and lengths as {unit}" if times else f"lengths without a unit are read as {unit}"
+        """Return whether a reader option applies to this format."""
+        spatial = () if self.holds.motion == "contacts" else ("dimensions", "origin", "teleports", "max_speed")
+        return option in ("time_zero", *spatial, *self.options)

@@ -38,52 +38,52 @@ class Loss:
         "duration",
         "dialect",  # Roamcast reads it back, but other programs do not
     ]
-    sentence: str
+    message: str
     meters: float = 0.0
 
     def __str__(self) -> str:
-        return self.sentence
+        return self.message
 
 
 def fit(movement: Movement, format: Format, target: Target, radius: float | None) -> tuple[Movement, list[Loss]]:
-    """The movement for the format's writer, all hosts in the same dimensions, and the losses. Raises TraceError."""
+    """Return the movement as the format can store it, and the losses. Raises TraceError."""
     holds, losses = format.holds, list[Loss]()
-    _refuse(movement, format, target, radius)
+    _check_writable(movement, format, target, radius)
     if movement.links is None and not holds.after_end and 0 < movement.duration < (first := extent(movement)[0]):
         movement = movement.replace(duration=first + movement.duration)  # it can only count from the first record
     if radius is not None:
         movement = _as_contacts(movement, radius, losses)
-    movement = _absences(_names(movement, holds, losses), holds, losses)
+    movement = _fit_absences(_fit_names(movement, holds, losses), holds, losses)
     if holds.file_per_host:
-        losses += _file_names(movement.names, target.path)
+        losses += _file_name_losses(movement.names, target.path)
     if not holds.idle:
-        losses += _idle(movement)
+        losses += _idle_time_losses(movement)
     if not holds.duration:
         losses.append(Loss("duration", f"the duration, {movement.duration:.15g} s, is not stored"))
     if holds.motion == "contacts":
-        return movement, losses + _contacts(movement, format, target)
-    movement = _heights(movement, holds, losses)
+        return movement, losses + _contact_losses(movement, format, target)
+    movement = _fit_heights(movement, holds, losses)
     if holds.motion == "static":
-        movement = _static(movement, losses)
+        movement = _freeze(movement, losses)
     elif holds.motion != "waypoints":
-        losses += _sampling(movement, target, holds)
+        losses += _sampling_losses(movement, target, holds)
     elif not holds.jumps:
-        movement = _jumps(movement, losses)
-    losses += _dialects(movement, holds)
+        movement = _smooth_jumps(movement, losses)
+    losses += _dialect_losses(movement, holds)
     if format.lists_present:
-        losses += _waiting(movement)
+        losses += _early_presence_losses(movement)
     if not holds.before_zero and (early := before_zero(movement)):
         losses.append(Loss("duration", f'the first {early:.15g} s are before 0 and are lost; use time_zero = "first"'))
     if holds.rounding:
         losses.append(Loss("rounding", f"positions are rounded by up to {holds.rounding:g} m", holds.rounding))
     if movement.origin is not None:
-        what = "place on Earth" if holds.degrees == "never" else "x and y"
-        cure = f"read the file with origin = {list(movement.origin)} to get the same {what}"
+        subject = "place on Earth" if holds.degrees == "never" else "x and y"
+        cure = f"read the file with origin = {list(movement.origin)} to get the same {subject}"
         losses.append(Loss("origin", f"the origin is not stored; {cure}"))
     return movement, losses
 
 
-def _refuse(movement: Movement, format: Format, target: Target, radius: float | None) -> None:
+def _check_writable(movement: Movement, format: Format, target: Target, radius: float | None) -> None:
     contacts = format.holds.motion == "contacts"
     computed = contacts and movement.links is None
     if not len(movement):
@@ -112,21 +112,21 @@ def _as_contacts(movement: Movement, radius: float, losses: list[Loss]) -> Movem
     return movement.replace(links=movement.contacts(radius, outset(movement), last), duration=last)
 
 
-def _dialects(movement: Movement, holds: Holds) -> list[Loss]:
-    high, absences = movement.dimensions == 3, not all(way.always_present for way in movement.trajectories)
+def _dialect_losses(movement: Movement, holds: Holds) -> list[Loss]:
+    has_heights, absences = movement.dimensions == 3, not all(way.always_present for way in movement.trajectories)
     found = (
-        (holds.odd_heights, high),
-        (holds.odd_absences, absences and not (high and holds.commented_3d)),
+        (holds.odd_heights, has_heights),
+        (holds.odd_absences, absences and not (has_heights and holds.commented_3d)),
         (holds.odd_places, any((way.points[:, :2] < 0).any() for way in movement.trajectories)),
     )
-    return [Loss("dialect", sentence) for sentence, applies in found if sentence and applies]
+    return [Loss("dialect", message) for message, applies in found if message and applies]
 
 
 def _reach(movement: Movement) -> float:
     return max(float(np.hypot(*way.points.T[:2]).max()) for way in movement.trajectories)
 
 
-def _names(movement: Movement, holds: Holds, losses: list[Loss]) -> Movement:
+def _fit_names(movement: Movement, holds: Holds, losses: list[Loss]) -> Movement:
     names = movement.names
     if holds.names and all(re.fullmatch(holds.names, name) for name in names):
         if in_order(names) != names:
@@ -138,7 +138,7 @@ def _names(movement: Movement, holds: Holds, losses: list[Loss]) -> Movement:
     return movement.replace(names=numbers)
 
 
-def _file_names(names: list[str], path: Path) -> list[Loss]:
+def _file_name_losses(names: list[str], path: Path) -> list[Loss]:
     if len(names) == 1 and names != [Path(base_name(path)).stem]:
         return [Loss("names", "the host's name is lost: it is read back with the name of the file")]
     if sorted(names, key=lambda name: natural(f"{name}.")) != names == in_order(names):
@@ -146,7 +146,7 @@ def _file_names(names: list[str], path: Path) -> list[Loss]:
     return []
 
 
-def _idle(movement: Movement) -> list[Loss]:
+def _idle_time_losses(movement: Movement) -> list[Loss]:
     first, last = extent(movement)
     lives = np.concatenate([way.lives for way in movement.trajectories])
     begin, end = max(first, lives.min()), min(last, lives.max())
@@ -155,8 +155,8 @@ def _idle(movement: Movement) -> list[Loss]:
     return [Loss("duration", f"only the time in which hosts exist is stored, from {begin:.15g} s to {end:.15g} s")]
 
 
-def _waiting(movement: Movement) -> list[Loss]:
-    """In a format that lists the hosts present, none exists before the first sample."""
+def _early_presence_losses(movement: Movement) -> list[Loss]:
+    """Report hosts that exist before the first sample, which a format of snapshots cannot store."""
     first = extent(movement)[0]
     early = sum(bool(((way.lives[:, 0] < first) & (way.lives[:, 1] > 0)).any()) for way in movement.trajectories)
     if first <= 0 or not early:
@@ -165,7 +165,7 @@ def _waiting(movement: Movement) -> list[Loss]:
     return [Loss("absences", f'{found}; convert with time_zero = "first" to begin at 0 s')]
 
 
-def _absences(movement: Movement, holds: Holds, losses: list[Loss]) -> Movement:
+def _fit_absences(movement: Movement, holds: Holds, losses: list[Loss]) -> Movement:
     if holds.commented_3d and movement.dimensions == 3 and not all(way.always_present for way in movement.trajectories):
         losses.append(Loss("absences", "absences in 3D are written as comments, which only Roamcast understands"))
     if holds.absences == "any":
@@ -181,7 +181,7 @@ def _absences(movement: Movement, holds: Holds, losses: list[Loss]) -> Movement:
     return movement.replace(trajectories=ways)
 
 
-def _contacts(movement: Movement, format: Format, target: Target) -> list[Loss]:
+def _contact_losses(movement: Movement, format: Format, target: Target) -> list[Loss]:
     links, slot, losses = movement.links, format.holds.slot, []
     assert links is not None
     if not format.holds.host_list:
@@ -198,7 +198,7 @@ def _contacts(movement: Movement, format: Format, target: Target) -> list[Loss]:
     return losses
 
 
-def _heights(movement: Movement, holds: Holds, losses: list[Loss]) -> Movement:
+def _fit_heights(movement: Movement, holds: Holds, losses: list[Loss]) -> Movement:
     if movement.dimensions == 2:
         return movement
     if not holds.heights:
@@ -210,16 +210,16 @@ def _heights(movement: Movement, holds: Holds, losses: list[Loss]) -> Movement:
     return movement.replace(trajectories=ways)
 
 
-def _static(movement: Movement, losses: list[Loss]) -> Movement:
+def _freeze(movement: Movement, losses: list[Loss]) -> Movement:
     ways = movement.trajectories
     if error := max(float(np.linalg.norm(way.points - way.held(0.0), axis=1).max()) for way in ways):
-        sentence = f"motion is lost: hosts stay where they start, up to {error:.3g} m from their later positions"
-        losses.append(Loss("sampling", sentence, error))
+        message = f"motion is lost: hosts stay where they start, up to {error:.3g} m from their later positions"
+        losses.append(Loss("sampling", message, error))
     return movement.replace(trajectories=[Trajectory(np.zeros(1), way.held(0.0)[None], way.lives) for way in ways])
 
 
-def _jumps(movement: Movement, losses: list[Loss]) -> Movement:
-    """One waypoint per time: a jump becomes a short leg that ends at the time of the jump."""
+def _smooth_jumps(movement: Movement, losses: list[Loss]) -> Movement:
+    """Replace each jump by a short leg that ends at the time of the jump."""
     ways, count = [], 0
     for way in movement.trajectories:
         times, firsts, repeats = np.unique(way.times, return_index=True, return_counts=True)
@@ -227,8 +227,8 @@ def _jumps(movement: Movement, losses: list[Loss]) -> Movement:
         jumps = np.flatnonzero((points != way.points[firsts]).any(axis=1))
         count += len(jumps)
         starts = times[jumps] - JUMP
-        room = starts > np.append(0.0, times)[jumps]  # otherwise the leg before is short enough
-        jumps, starts = jumps[room], starts[room]
+        fits = starts > np.append(0.0, times)[jumps]  # otherwise the leg before is short enough
+        jumps, starts = jumps[fits], starts[fits]
         points = np.insert(points, jumps, points_at(way, starts), axis=0)
         ways.append(Trajectory(np.insert(times, jumps, starts), points, way.lives))
     if count:
@@ -236,8 +236,8 @@ def _jumps(movement: Movement, losses: list[Loss]) -> Movement:
     return movement.replace(trajectories=ways)
 
 
-def _sampling(movement: Movement, target: Target, holds: Holds) -> list[Loss]:
-    """The exact error: both paths are piecewise linear, so they are farthest apart at a waypoint or a sample."""
+def _sampling_losses(movement: Movement, target: Target, holds: Holds) -> list[Loss]:
+    """Report the exact error: two piecewise linear paths are farthest apart at a waypoint or a sample."""
     grid, error, missed = instants(movement, target), 0.0, 0
     arrivals, last = [], grid[-1 if holds.idle else 0]
     for way in movement.trajectories:
@@ -253,12 +253,12 @@ def _sampling(movement: Movement, target: Target, holds: Holds) -> list[Loss]:
         at = np.concatenate((way.times, times))
         at = np.concatenate((at, np.nextafter(at, -np.inf)))  # both sides of a jump
         at = at[(at >= times[0]) & (at <= times[-1]) & present_at(way, at)]
-        apart = points_at(Trajectory(times, points), at) - points_at(way, at)
-        error = max(error, float(np.linalg.norm(apart, axis=1).max()))
+        offsets = points_at(Trajectory(times, points), at) - points_at(way, at)
+        error = max(error, float(np.linalg.norm(offsets, axis=1).max()))
     if not arrivals:
         raise TraceError(target.path, None, "no host is present at any sample; use a shorter step")
-    sentence = f"positions are sampled every {target.step:g} s, and are off by up to {error:.3g} m in between"
-    losses = [Loss("sampling", sentence, error)]
+    message = f"positions are sampled every {target.step:g} s, and are off by up to {error:.3g} m in between"
+    losses = [Loss("sampling", message, error)]
     if not all(way.always_present for way in movement.trajectories):
         lost = f", and hosts that are present at none ({missed}) are lost" if missed else ""
         losses.append(Loss("absences", f"hosts come and go only at the times of samples{lost}"))

@@ -18,7 +18,7 @@ Degrees = Annotated[
 
 
 class Options(BaseModel):
-    """None means that the user did not say. `Format.takes` tells which options apply to a format."""
+    """The reader options; None selects the default. `Format.takes` says which ones apply to a format."""
 
     model_config = ConfigDict(strict=True, frozen=True, extra="forbid", allow_inf_nan=False, defer_build=True)
 
@@ -26,7 +26,8 @@ class Options(BaseModel):
         None,
         ge=2,
         le=3,
-        description="2 drops heights and 3 keeps them; also how to read a BonnMotion file that could be either",
+        description="2 drops heights (the default for GPS logs) and 3 keeps them; "
+        "also how to read a BonnMotion file that could be either",
     )
     zero_speed: Literal["stop", "jump"] = Field(
         "stop", description="an ns-2 `setdest` of speed 0 stops the node (ns-2) or moves it there at once (CORE)"
@@ -47,20 +48,24 @@ class Options(BaseModel):
         None, description="degrees: latitude and longitude of x = y = 0; by default the middle of a trace in degrees"
     )
     step: float | None = Field(None, ge=1e-6, le=1e9, description="s: time between records, if the file lacks it")
-    unsorted: Literal["sort"] | None = Field(None, description="sort each host's records if their times decrease")
+    unsorted: Literal["sort"] | None = Field(None, description="has no effect: records are always sorted by time")
     duplicates: Literal["first", "last"] | None = Field(
-        None, description="which position counts if a host has several at one time"
+        None, description="which position counts if a host has several at one time; by default the first"
     )
     no_fix: Literal["use"] | None = Field(None, description="use positions that a GPS receiver marked as having no fix")
-    truncated: Literal["keep"] | None = Field(None, description="use the complete timesteps of a truncated SUMO file")
+    truncated: Literal["keep"] | None = Field(None, description="read a truncated file without a warning")
     time_zero: Literal["first", "file"] | None = Field(
-        None, description="count time from the first record, or keep the file's times"
+        None, description="count time from the first record (the default if it is after 0), or keep the file's times"
     )
     absent: Literal["down", "stay"] | None = Field(
-        None, description="before its first record and after its last, a host is down, or stays at that position"
+        None,
+        description="before its first record and after its last, a host is down, or stays at that position; "
+        "by default down, except in formats of waypoints such as BonnMotion's",
     )
     gaps: Literal["down", "line", "stay"] | None = Field(
-        None, description="during a gap, a host is down, moves in a straight line, or stays and then jumps"
+        None,
+        description="during a gap, a host is down, moves in a straight line, or stays and then jumps; "
+        "by default a line, but down if max_gap is given or a GPS log pauses for over an hour",
     )
     max_gap: float | None = Field(
         None,
@@ -69,17 +74,19 @@ class Options(BaseModel):
         f"and at least {SHORTEST_GAP:g} s",
     )
     teleports: Literal["down", "line", "stay"] | None = Field(
-        None, description="during a teleport, a host is down, moves in a straight line, or stays and then jumps"
+        None,
+        description="during a teleport, a host is down, moves in a straight line, or stays and then jumps; "
+        "by default GPS spikes are dropped, and other teleports are lines, or down if max_speed is given",
     )
     max_speed: float | None = Field(
-        None, gt=0, description=f"m/s: a faster move is a teleport; by default {MAX_SPEED:g}"
+        None, gt=0, description=f"m/s: a faster move is a spike or a teleport; by default {MAX_SPEED:g}"
     )
     unplaced: Literal["drop", "origin"] | None = Field(
         None, description="a host without a starting position is left out, or starts at 0, 0"
     )
 
     def given(self) -> dict[str, Any]:
-        """The reader options that differ from their defaults."""
+        """Return the reader options that differ from their defaults."""
         fields = Options.model_fields
         return {name: getattr(self, name) for name in fields if getattr(self, name) != fields[name].default}
 
@@ -95,11 +102,11 @@ class Flag(NamedTuple):
 
 
 def flags() -> list[Flag]:
-    """All options, for a command line. `mobility.read` checks the values, and takes None for a flag left out."""
+    """Return all options as command-line flags. `mobility.read` validates their values."""
     types: dict[str, Callable[[str], object]] = {"integer": int, "number": float, "array": float, "string": str}
-    found = []
+    result = []
     for name, schema in Options.model_json_schema()["properties"].items():
         value = schema.get("anyOf", [schema])[0]
         choices = [value["const"]] if "const" in value else value.get("enum")
-        found.append(Flag(name, types[value["type"]], choices, value.get("maxItems"), schema["description"]))
-    return found
+        result.append(Flag(name, types[value["type"]], choices, value.get("maxItems"), schema["description"]))
+    return result

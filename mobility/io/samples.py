@@ -1,47 +1,39 @@
-"""Collects the positions that a reader finds, checks them, and turns them into a movement."""
+"""Collects the positions that a reader parses, cleans them, and builds the movement."""
 
 from __future__ import annotations
 
 import math
 from array import array
 from bisect import bisect_right
-from collections.abc import Iterator
 from pathlib import Path
 
 import numpy as np
 
 from roamcast.mobility.geo import Origin, origin_of
-from roamcast.mobility.io import marks
 from roamcast.mobility.io.base import Source
-from roamcast.mobility.io.options import SECONDS
+from roamcast.mobility.io.options import MAX_SPEED
 from roamcast.mobility.io.textfile import FARTHEST, MOST_NODES, NotUnderstood, TraceError, base_name
-from roamcast.mobility.io.values import Timestamps, quoted
+from roamcast.mobility.io.values import quoted
 from roamcast.mobility.movement import Movement
 from roamcast.mobility.trajectory import Trajectory
 
 OPTIONS = ("unsorted", "duplicates", "absent", "unplaced")  # of every format that uses `Samples`
 RECORDED = (*OPTIONS, "gaps", "max_gap")  # of those in which a long time between records is a gap, not a leg
 MOST_SAMPLES, MOST_NAME = 10_000_000, 256
-_STRETCH = 1e-4  # the relative error of the projection that is worth a note
-_DETOUR, _SERIES = 3.0, 20  # times as long that sorting may make a path of at least so many records
-_BULK = 0.9  # share of the positions that shows their unit
+_MAX_STRETCH = 0.01  # relative error of the projection
+_MAX_CONFLICTS = 0.25  # share of the records
+_GPS_ERROR = 30.0  # m by which ordinary fixes of one place differ
+_SPIKE_SPEED, _SPIKE_FACTOR = 15.0, 5.0  # a spike exceeds this many m/s, and this many times the host's median speed
+_MAX_SPIKE_FIXES = 5
+NO_FIX = "records without a fix skipped"
 _LINE, _HOST, _KIND, _TIME, _X, _Y, _Z = range(7)
-_GONE, _FLAT, _HIGH = 0.0, 2.0, 3.0  # kinds of rows
+_ABSENT, _2D, _3D = 0.0, 2.0, 3.0  # kinds of rows
 
 
 class Samples:
-    """Hosts may be interleaved. Times are in s and lengths in m. All methods raise TraceError.
-
-    notes: the reader adds its own here, and passes the list to `read_lines`.
-    timestamps: reads its dates and times.
-    unread: that of the source.
-    """
+    """Timed positions of hosts in any order, in s and m. All methods raise TraceError."""
 
     def __init__(self, source: Source) -> None:
-        self.notes: list[str] = []
-        self.unread, self.timestamps = source.unread, Timestamps()
-        self.time_unit = SECONDS[source.options.time_unit or "s"]  # s, of the file's numbers
-        self.elevations = False  # the file says that its heights count from sea level
         self._source = source
         self._hosts: dict[str, int] = {}
         self._rows = array("d")
@@ -50,19 +42,14 @@ class Samples:
     def __len__(self) -> int:
         return len(self._rows) // 7
 
-    def note(self, sentence: str) -> None:
-        """Add a note that many records may give rise to."""
-        if sentence not in self.notes:
-            self.notes.append(sentence)
-
     def begin(self, file: Path) -> str:
-        """Say that the next samples come from `file`. Returns its name without endings, for a file per host."""
+        """Attribute the next samples to `file`, and return its stem as a host name."""
         self._files.append(file)
         self._starts.append(len(self))
         return Path(base_name(file)).stem
 
     def declare(self, line: int, host: str, once: bool = False) -> int:
-        """Name a host, which is unplaced unless it gets a position. once: refuse a name that is already in use."""
+        """Register a host and return its index. With `once`, refuse a name that is already in use."""
         path = self._files[-1]
         if host in self._hosts:
             if once:
@@ -74,21 +61,21 @@ class Samples:
         return self._hosts.setdefault(host, len(self._hosts))
 
     def add(self, line: int, host: str, time: float, x: float, y: float, z: float | None = None) -> None:
-        """A position. In degrees, x is the longitude and y the latitude."""
+        """Add a position. In degrees, x is the longitude and y the latitude."""
         index = self._hosts.get(host)
         if index is None:
             index = self.declare(line, host)
         if len(self._rows) >= 7 * MOST_SAMPLES:
             raise TraceError(self._files[-1], line, f"found more than {MOST_SAMPLES} positions; split the trace")
-        self._rows.fromlist([line, index, _FLAT if z is None else _HIGH, time, x, y, z or 0.0])
+        self._rows.fromlist([line, index, _2D if z is None else _3D, time, x, y, z or 0.0])
 
     def leave(self, line: int, host: str, time: float) -> None:
-        """The host is absent from `time` until its next position. Pass `after(t)` if it is still present at t."""
+        """Mark the host absent from `time` until its next position. Pass `after(t)` if it is still present at t."""
         self.add(line, host, time, 0.0, 0.0)
-        self._rows[_KIND - 7] = _GONE
+        self._rows[_KIND - 7] = _ABSENT
 
     def could_be_degrees(self) -> bool:
-        """Whether there are positions, and all are valid as longitude and latitude."""
+        """Return whether there are positions, and all are valid as longitude and latitude."""
         return bool(len(self) and (np.abs(np.frombuffer(self._rows).reshape(-1, 7)[:, _X:_Z]) <= (180, 90)).all())
 
     def movement(
@@ -98,67 +85,50 @@ class Samples:
         span: tuple[float, float] | None = None,
         stay: bool = False,
         hold: bool = False,
-        sort: bool = False,
         jumps: bool = False,
-        unnamed: bool = False,
+        recorded: bool = False,
     ) -> Movement:
-        """The movement in the file's own times; call it once. Hosts are in order of appearance, or of their numbers.
+        """Build the movement in the file's own times; call it once. Hosts are in order of appearance, or of number.
 
-        span: the first and last time that the file covers, if it says so; else those of its records.
-        stay: hosts also exist before their first record and after their last.
-        hold: a host keeps each position until its next one, and then jumps.
-        sort: the format allows records in any order.
-        jumps: two positions at one time are a jump.
-        unnamed: nothing in the file says that the number after x and y is a height.
+        Args:
+            degrees: x and y are longitude and latitude.
+            span: The first and last time that the file declares; by default, those of its records.
+            stay: Hosts also exist before their first record and after their last.
+            hold: A host keeps each position until its next one, and then jumps.
+            jumps: Two positions at one time are a jump instead of duplicates.
+            recorded: The positions may be measurements, with null fixes and spikes.
         """
+        source, options = self._source, self._source.options
         table = np.frombuffer(self._rows).reshape(-1, 7)
         if not table[:, _KIND].any():
-            raise NotUnderstood(self._source.path, None, "found no position with a time; give a trace that has some")
+            raise NotUnderstood(source.path, None, "found no position with a time; give a trace that has some")
         self._check(table, degrees)
-        self.notes += self.timestamps.notes()
-        self._idle_units(table, degrees)
-        order = self._ordered(table, sort)
-        if not jumps:
-            order = self._distinct(table, order)
-        if degrees:
-            fixes = table[order[table[order, _KIND] != _GONE]]
-            self.notes += (*marks.rounded(fixes[:, _X:_Z], fixes[:, _HOST]), *marks.radians(fixes[:, _X:_Z]))
+        if degrees and recorded:
+            table = self._drop_null_fixes(table)
         origin = self._project(table) if degrees else None
-        mixed = self._mixed(table, order) if sort or self._source.options.unsorted else []
-        if not degrees and not self._source.options.coordinates:
-            self.notes += _not_meters(table)
-        high = bool(table[:, _Z].any())
-        if high and (missing := int((table[:, _KIND] == _FLAT).sum())):
-            self.notes.append(
-                f"positions without a height ({missing}) get one from the host's other positions, or else the median"
-            )
-            table[table[:, _KIND] == _FLAT, _Z] = np.median(table[table[:, _KIND] == _HIGH, _Z])
-        first, last = span or (float(table[:, _TIME].min()), float(table[:, _TIME].max()))
-        known, ways = list(self._hosts), {}
-        for rows in np.split(order, np.flatnonzero(np.diff(table[order, _HOST])) + 1):
-            own = table[rows]
-            if own[:, _KIND].any():
-                ways[known[int(own[0, _HOST])]] = Trajectory(*_path(own, high, hold), _lives(own, first, last, stay))
-        self.notes += _marks(list(ways.values()), degrees, unnamed and high, self.time_unit)
-        if self.elevations and high and not degrees and self._source.options.dimensions != 2:  # degrees: trace.py
-            self.notes += marks.zero_heights(list(ways.values()))
-        self.notes += mixed or marks.two_receivers(ways, degrees)
+        if has_heights := bool(
+            table[:, _Z].any()
+        ):  # `_waypoints` interpolates instead, for hosts that have some heights
+            table[table[:, _KIND] == _2D, _Z] = np.median(table[table[:, _KIND] == _3D, _Z])
+        table = self._sort(table)
+        if not jumps:
+            table = self._drop_duplicates(table)
+        groups = np.split(table, np.flatnonzero(np.diff(table[:, _HOST])) + 1)
+        if recorded and (degrees or options.max_speed) and not options.teleports:
+            groups = [self._drop_spikes(rows) for rows in groups]
+        first, last = span or (min(rows[0, _TIME] for rows in groups), max(rows[-1, _TIME] for rows in groups))
+        declared, ways = list(self._hosts), {}
+        for rows in groups:
+            if rows[:, _KIND].any():
+                fixed = recorded and not options.absent and len(rows) == 1 and rows[0, _TIME] == first
+                presence = _presence(rows, first, last, stay or fixed)
+                ways[declared[int(rows[0, _HOST])]] = Trajectory(*_waypoints(rows, has_heights, hold), presence)
+        if degrees:
+            self._check_stretch(max(np.hypot(rows[:, _X], rows[:, _Y]).max() for rows in groups))
+        source.unplaced.extend(name for name in declared if name not in ways)
         names = in_order(list(ways))
-        unplaced = [name for name in known if name not in ways]
         lasts = "from the file" if span else "from its last record"
-        paths = [ways[name] for name in names]
-        return Movement(names, paths, last, self.notes, lasts, origin=origin, projected=degrees, unplaced=unplaced)
-
-    def _idle_units(self, table: np.ndarray, degrees: bool) -> None:
-        """Timestamps and degrees need no unit."""
-        if self.timestamps.count >= len(table):
-            self._source.stated.add("times")
-            if self._source.options.time_unit:
-                self.note("time_unit has no effect, because all times are timestamps")
-        if degrees and not (table[:, _KIND] == _HIGH).any():
-            self._source.stated.add("lengths")
-            if self._source.options.length_unit:
-                self.note("length_unit has no effect, because positions are degrees without heights")
+        return Movement(names, [ways[name] for name in names], last, lasts=lasts, origin=origin, projected=degrees)
 
     def _error(self, row: int, found: str, cure: str) -> TraceError:
         path = self._files[bisect_right(self._starts, row) - 1]
@@ -167,129 +137,126 @@ class Samples:
 
     def _check(self, table: np.ndarray, degrees: bool) -> None:
         plane = (("longitude", 180.0), ("latitude", 90.0)) if degrees else (("x", FARTHEST), ("y", FARTHEST))
-        for column, (name, most) in enumerate((("time", FARTHEST), *plane, ("height", FARTHEST)), _TIME):
-            wrong = np.flatnonzero(~(np.abs(table[:, column]) <= most))
-            if len(wrong):
-                found = f"{name} {table[wrong[0], column]:.15g}"
-                raise self._error(wrong[0], found, f"expected a number within +-{most:g}")
+        for column, (name, limit) in enumerate((("time", FARTHEST), *plane, ("height", FARTHEST)), _TIME):
+            invalid = np.flatnonzero(~(np.abs(table[:, column]) <= limit))
+            if len(invalid):
+                found = f"{name} {table[invalid[0], column]:.15g}"
+                raise self._error(invalid[0], found, f"expected a number within +-{limit:g}")
 
-    def _ordered(self, table: np.ndarray, sort: bool) -> np.ndarray:
-        """The indices of all rows, by host and then by time."""
-        if sort or self._source.options.unsorted:
-            return np.lexsort((table[:, _TIME], table[:, _HOST]))
-        order = np.argsort(table[:, _HOST], kind="stable")
-        times = table[order, _TIME]
-        back = np.flatnonzero((np.diff(times) < 0) & (np.diff(table[order, _HOST]) == 0))
-        if len(back):
-            found = f"time {times[back[0] + 1]:.15g} after {times[back[0]]:.15g}"
-            raise self._error(order[back[0] + 1], found, 'correct it, or use unsorted = "sort"')
-        return order
+    def _drop_null_fixes(self, table: np.ndarray) -> np.ndarray:
+        """Drop the 0, 0 of receivers without a fix, unless the trace comes within a degree of that point."""
+        present, offset = table[:, _KIND] != _ABSENT, np.abs(table[:, _X:_Z]).max(axis=1)
+        null = present & (offset == 0)
+        if not null.any() or not offset.any() or offset[offset > 0].min() < 1:
+            return table
+        self._source.count(NO_FIX, null.sum())
+        return np.asarray(table[~null])
 
-    def _mixed(self, table: np.ndarray, order: np.ndarray) -> list[str]:
-        """A note if sorting makes a host go back and forth between two series of records."""
-        order = order[table[order, _KIND] != _GONE]
-        for rows in np.split(order, np.flatnonzero(np.diff(table[order, _HOST])) + 1):
-            if len(rows) < _SERIES:
-                continue
-            now, before = (np.hypot(*np.diff(table[at, _X:_Z], axis=0).T).sum() for at in (rows, np.sort(rows)))
-            if now > _DETOUR * before:
-                host = quoted(list(self._hosts)[int(table[rows[0], _HOST])])
-                return [
-                    f"sorting makes the path of host {host} {now / before:.0f} times as long as in the file's order; "
-                    "if its records are of several devices or runs, give each its own name"
-                ]
-        return []
+    def _sort(self, table: np.ndarray) -> np.ndarray:
+        """Sort the rows by host and time, stably."""
+        order = np.lexsort((table[:, _TIME], table[:, _HOST]))
+        if ((np.diff(order) < 0) & (np.diff(table[order, _HOST]) == 0)).any():
+            self._source.assume("sorted by time")
+        return np.asarray(table[order])
 
-    def _distinct(self, table: np.ndarray, order: np.ndarray) -> np.ndarray:
-        """`order` with one position per host and time."""
-        there = table[order, _KIND] != _GONE
-        same = (np.diff(table[order, _TIME]) == 0) & (np.diff(table[order, _HOST]) == 0)
-        twice = np.flatnonzero(same & there[1:] & there[:-1])
-        if not len(twice):
-            return order
-        keep, later = self._source.options.duplicates, order[twice + 1]
-        differ = later[(table[order[twice], _X:] != table[later, _X:]).any(axis=1)]
-        if len(differ) and keep is None:
-            found = f"a second position at {table[differ[0], _TIME]:.15g} s"
-            raise self._error(differ[0], found, 'give each host its own name, or use duplicates = "first" or "last"')
-        self.notes.append(
-            f"records that repeat a host's time ({len(twice)}, such as line {int(table[later[0], _LINE])}): "
-            f"only the {keep or 'first'} at each time is used"
-        )
-        return np.delete(order, twice if keep == "last" else twice + 1)
+    def _drop_duplicates(self, table: np.ndarray) -> np.ndarray:
+        """Keep one position per host and time in a sorted table."""
+        present, keep = table[:, _KIND] != _ABSENT, self._source.options.duplicates
+        same = (np.diff(table[:, _TIME]) == 0) & (np.diff(table[:, _HOST]) == 0)
+        repeats = np.flatnonzero(same & present[1:] & present[:-1]) + 1
+        if not len(repeats):
+            return table
+        self._source.count("duplicate times dropped", len(repeats))
+        conflicts = repeats[np.hypot(*(table[repeats, _X:_Z] - table[repeats - 1, _X:_Z]).T) > _GPS_ERROR]
+        if not keep and len(conflicts) > _MAX_CONFLICTS * len(table):
+            message = f"{len(conflicts)} of {len(table)} records put a host in a second place at once, and are dropped"
+            hint = 'give each host its own name (in a table, a column "node"), or use duplicates = "first" or "last"'
+            self._source.warn("conflicting-positions", message, hint)
+        return np.delete(table, repeats - (keep == "last"), axis=0)
+
+    def _drop_spikes(self, rows: np.ndarray) -> np.ndarray:
+        fixes = np.flatnonzero(rows[:, _KIND] != _ABSENT)
+        spikes = fixes[_find_spikes(rows[fixes, _TIME], rows[fixes, _X:_Z], self._source.options.max_speed)]
+        self._source.count("position spikes dropped", len(spikes))
+        return np.delete(rows, spikes, axis=0)
 
     def _project(self, table: np.ndarray) -> Origin:
         """Replace degrees by meters."""
-        there = table[:, _KIND] != _GONE
-        latitude, longitude = table[there, _Y], table[there, _X]
+        present = table[:, _KIND] != _ABSENT
+        latitude, longitude = table[present, _Y], table[present, _X]
         given = self._source.options.origin
         origin = Origin(*given) if given else origin_of(latitude, longitude)
-        table[there, _X:_Z] = origin.to_meters(latitude, longitude)
-        self.notes.append(f"degrees are projected to meters east and north of origin = {list(origin)}")
-        reach = float(np.hypot(table[:, _X], table[:, _Y]).max())
-        if (stretch := 1 / np.sinc(min(reach / 6.35e6, 3.14) / np.pi) - 1) > _STRETCH:
-            self.notes.append(
-                f"hosts get {reach / 1e3:.0f} km from the origin, where the projection stretches distances "
-                f"by up to {stretch:.2%}"
-            )
+        table[present, _X:_Z] = origin.to_meters(latitude, longitude)
         return origin
+
+    def _check_stretch(self, reach: float) -> None:
+        """Warn if the projection is inaccurate at `reach` (m) from the origin."""
+        if (stretch := 1 / np.sinc(min(reach / 6.35e6, 3.14) / np.pi) - 1) > _MAX_STRETCH:
+            message = (
+                f"hosts get {reach / 1e3:.0f} km from the origin, where distances are up to {stretch:.0%} too long"
+            )
+            self._source.warn("distorted-distances", message, "use the records of one region")
+
+
+def _find_spikes(times: np.ndarray, points: np.ndarray, max_speed: float | None) -> np.ndarray:
+    """Return a (k,) mask of the outliers among one host's times (k,) in s and points (k, 2) in m.
+
+    A spike is a short series of fixes that the host leaps to and back from. The ends of a track (a stale fix after a
+    cold start) have only one leap, which must then be a teleport.
+    """
+    spikes = np.zeros(len(times), dtype=bool)
+    if len(times) < 3:
+        return spikes
+    lengths = np.hypot(*np.diff(points, axis=0).T)
+    speeds = lengths / np.diff(times).clip(min=1e-9)
+    limit = max_speed or np.clip(_SPIKE_FACTOR * np.median(speeds), _SPIKE_SPEED, MAX_SPEED)
+    leaps = np.flatnonzero((speeds > limit) & (lengths > (0 if max_speed else _GPS_ERROR))).tolist()
+    for k, out in enumerate(leaps):
+        for back in leaps[k + 1 : k + 1 + _MAX_SPIKE_FIXES]:
+            if spikes[out] or back - out > _MAX_SPIKE_FIXES:
+                break
+            if math.dist(points[out], points[back + 1]) < min(lengths[out], lengths[back]) / 2:
+                spikes[out + 1 : back + 1] = True
+                break
+    teleports = [leg for leg in leaps if speeds[leg] > (max_speed or MAX_SPEED) and not spikes[leg : leg + 2].any()]
+    if len(teleports) <= 2 and len(times) > 2 * _MAX_SPIKE_FIXES:
+        for leg in teleports:
+            if leg < _MAX_SPIKE_FIXES:
+                spikes[: leg + 1] = True
+            elif len(times) - 1 - leg <= _MAX_SPIKE_FIXES:
+                spikes[leg + 1 :] = True
+    return spikes
 
 
 def after(time: float) -> float:
-    """The next instant. Lives exclude their end, so a host last seen at `time` leaves then."""
+    """Return the next float. Presence intervals exclude their end, so a host last seen at `time` leaves then."""
     return math.nextafter(time, math.inf)
 
 
 def in_order(names: list[str]) -> list[str]:
-    """Host names in numerical order if all are whole numbers, else unchanged."""
+    """Return host names in numerical order if all are integers, and otherwise unchanged."""
     return sorted(names, key=lambda name: (int(name), name)) if all(name.isdecimal() for name in names) else names
 
 
-def _marks(ways: list[Trajectory], degrees: bool, unnamed: bool, time_unit: float) -> list[str]:
-    """Notes on numbers that may stand for something else. In degrees, a mark for "no fix" is a teleport."""
-    cure = "remove such records"
-    return [
-        *marks.clock(ways, time_unit),
-        *(() if degrees else (*marks.nowhere(ways, cure), *marks.places(ways, cure))),
-        *((*marks.heights(ways), *marks.other_heights(ways)) if unnamed else ()),
-    ]
-
-
-def _not_meters(table: np.ndarray) -> Iterator[str]:
-    """Notes on x and y that look like the degrees of one region, in either order. A few damaged ones hide nothing."""
-    there = table[:, _KIND] != _GONE
-    bounds = np.array([_bulk(table[there, column]) for column in (_X, _Y)])
-    if 0 < np.diff(bounds).max() < 1 < np.abs(bounds).max() <= 180:
-        yield "x and y are read as lengths, but vary by less than 1 m; check that they are not degrees"
-
-
-def _bulk(values: np.ndarray) -> tuple[float, float]:
-    """The least and the greatest value, but for a few that are too large for a latitude or a longitude."""
-    for most in (90, 180):
-        if len(kept := values[np.abs(values) <= most]) >= _BULK * len(values):
-            return kept.min(), kept.max()
-    return values.min(), values.max()
-
-
-def _path(rows: np.ndarray, high: bool, hold: bool) -> tuple[np.ndarray, np.ndarray]:
-    """The times and points of one host."""
+def _waypoints(rows: np.ndarray, has_heights: bool, hold: bool) -> tuple[np.ndarray, np.ndarray]:
+    """Return the times and points of one host."""
     times, kinds = rows[:, _TIME], rows[:, _KIND]
-    if high and (known := kinds == _HIGH).any():
+    if has_heights and (known := kinds == _3D).any():
         rows[~known, _Z] = np.interp(times[~known], times[known], rows[known, _Z])
-    there = kinds != _GONE
-    latest = np.maximum.accumulate(np.where(there, np.arange(len(rows)), there.argmax()))
-    points = rows[latest, _X : _Z + high]
+    present = kinds != _ABSENT
+    latest = np.maximum.accumulate(np.where(present, np.arange(len(rows)), present.argmax()))
+    points = rows[latest, _X : _Z + has_heights]
     if hold:
         moves = np.flatnonzero((points[1:] != points[:-1]).any(axis=1)) + 1
         return np.insert(times, moves, times[moves]), np.insert(points, moves, points[moves - 1], axis=0)
     return times, points
 
 
-def _lives(rows: np.ndarray, first: float, last: float, stay: bool) -> np.ndarray:
-    """When one host exists, in a trace that covers the times from `first` to `last`."""
+def _presence(rows: np.ndarray, first: float, last: float, stay: bool) -> np.ndarray:
+    """Return the (m, 2) intervals in which one host exists, in a trace from `first` to `last`."""
     end = rows[-1, _TIME]
     times = np.append(rows[:, _TIME], math.inf if stay or end >= last else after(end))
-    lives = times[np.diff(rows[:, _KIND] != _GONE, prepend=False, append=False)].reshape(-1, 2)
+    lives = times[np.diff(rows[:, _KIND] != _ABSENT, prepend=False, append=False)].reshape(-1, 2)
     lives = lives[lives[:, 0] < lives[:, 1]]
     if len(lives) and lives[0, 0] <= (times[0] if stay else first):
         lives[0, 0] = -math.inf

@@ -1,4 +1,4 @@
-"""A movement in the shapes that writers need: positions at a fixed step, or the waypoints of each life."""
+"""Samples a movement for the writers: positions at a fixed step, or the waypoints of each presence interval."""
 
 from __future__ import annotations
 
@@ -14,19 +14,19 @@ from roamcast.mobility.trajectory import Trajectory
 
 
 def extent(movement: Movement) -> tuple[float, float]:
-    """The first and last time to write (s): from the first waypoint to the end of the movement."""
+    """Return the first and last time to write (s): from the first waypoint to the end of the movement."""
     first = min(float(way.times[0]) for way in movement.trajectories)
     return first, max(first, movement.duration)
 
 
 def outset(movement: Movement) -> float:
-    """0, or the time (s) of an earlier waypoint, arrival or departure."""
+    """Return 0, or the time (s) of an earlier waypoint, arrival or departure."""
     times = np.concatenate([(way.times[0], *way.lives.ravel()) for way in movement.trajectories])
     return min(0.0, float(times[np.isfinite(times)].min()))
 
 
 def instants(movement: Movement, target: Target) -> np.ndarray:
-    """(k,) in s: every step of the `extent`. `movement.positions` gives the samples. Raises TraceError for too many."""
+    """Return the (k,) sample times in s that cover the `extent`. Raises TraceError for too many."""
     first, last = extent(movement)
     count = int((last - first) / target.step + 1e-9) + 1
     if count * len(movement) > MOST_SAMPLES:
@@ -36,17 +36,17 @@ def instants(movement: Movement, target: Target) -> np.ndarray:
 
 
 def points_at(way: Trajectory, times: np.ndarray) -> np.ndarray:
-    """(k, d) in m: `way.held` for k times at once."""
+    """Return the (k, d) positions in m at k times, even while the host is absent."""
     return np.column_stack([np.interp(times, way.times, axis) for axis in way.points.T])
 
 
 def present_at(way: Trajectory, times: np.ndarray) -> np.ndarray:
-    """(k,) of bool: `way.present` for k times at once."""
+    """Return a (k,) mask of the times at which the host exists."""
     return np.asarray(np.searchsorted(way.lives.ravel(), times, side="right") % 2 == 1)
 
 
 def segments(way: Trajectory, first: float, last: float) -> Iterator[tuple[np.ndarray, np.ndarray]]:
-    """Times (k,) and points (k, d) of each life between `first` and `last`, with waypoints at both its ends."""
+    """Yield times (k,) and points (k, d) of each presence interval in [first, last], including both its ends."""
     for since, until in way.lives.tolist():
         begin, end = max(since, first), min(until, last)
         if begin < end:

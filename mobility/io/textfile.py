@@ -24,29 +24,17 @@ if TYPE_CHECKING:
     from _typeshed import WriteableBuffer as Buffer
 
 MOST_BYTES = 1 << 29  # of a trace, unpacked: some 20 million waypoints
-MOST_LINE = 1 << 24  # characters of one line: a week of one node's places, one a second
+MOST_LINE = 1 << 24  # characters of one line: a week of one host's positions at 1 Hz
 MOST_RATIO = 20  # unpacked to packed; traces have 2 to 10
 MOST_XZ_RATIO = 50  # xz packs tighter
 XZ_MEMORY = 80 << 20  # bytes for unpacking; `xz -9` needs 65 MiB
 ALWAYS_UNPACKED = 1 << 23  # bytes that may be unpacked whatever the ratio
-FARTHEST = 1e12  # of times (s) and coordinates (m): sums and squares of them are still numbers
+FARTHEST = 1e12  # of times (s) and coordinates (m): their sums and squares stay finite
 MOST_NODES = 100_000  # of a trace
-_TAR = slice(257, 263)  # where a tar archive has its mark
+_TAR = slice(257, 263)  # the magic number of a tar archive
 _BLOCK = 1 << 13  # characters that are read at a time
-# what str.splitlines ends a line at, besides the ends that every program knows
-_BREAKS = {
-    "\x0b": "a vertical tab",
-    "\x0c": "a form feed",
-    "\x1c": "a file separator (U+001C)",
-    "\x1d": "a group separator (U+001D)",
-    "\x1e": "a record separator (U+001E)",
-    "\x85": "a next line (U+0085)",
-    "\u2028": "a line separator (U+2028)",
-    "\u2029": "a paragraph separator (U+2029)",
-}
-_CONTROLS = {chr(code) for code in (*range(32), 127)} - {*"\t\n\r", *_BREAKS}  # a crash leaves blocks of U+0000
-# what a packed file that is neither gzip nor xz begins with
-_PACKED = {b"PK\x03\x04": "zip", b"BZh": "bzip2", b"\x28\xb5\x2f\xfd": "zstd", b"7z\xbc\xaf": "7z"}
+# magic numbers of unsupported archives
+_ARCHIVES = {b"PK\x03\x04": "zip", b"BZh": "bzip2", b"\x28\xb5\x2f\xfd": "zstd", b"7z\xbc\xaf": "7z"}
 
 
 class TraceError(Exception):
@@ -62,10 +50,10 @@ class NotUnderstood(TraceError):
 
 
 class Truncated(TraceError):
-    """A file that breaks off: what was read before is sound."""
+    """A file that breaks off; the records before the break are valid."""
 
 
-class _Xz(io.RawIOBase):
+class _XzReader(io.RawIOBase):
     """Unpacks xz. Unlike lzma.LZMAFile, it limits the memory that a header can ask for."""
 
     def __init__(self, file: io.BufferedReader) -> None:
@@ -88,12 +76,12 @@ class _Xz(io.RawIOBase):
         return len(data)
 
 
-class _Bounded(io.RawIOBase):
-    """The unpacked bytes of a file, as far as they stay within the bounds."""
+class _BoundedReader(io.RawIOBase):
+    """A stream of decompressed bytes that raises TraceError beyond the size limits."""
 
-    def __init__(self, path: Path, stream: io.BufferedIOBase | _Xz, packed: int | None) -> None:
+    def __init__(self, path: Path, stream: io.BufferedIOBase | _XzReader, packed: int | None) -> None:
         self._path, self._stream, self._packed, self._read = path, stream, packed, 0
-        self._ratio = MOST_XZ_RATIO if isinstance(stream, _Xz) else MOST_RATIO
+        self._ratio = MOST_XZ_RATIO if isinstance(stream, _XzReader) else MOST_RATIO
 
     def readable(self) -> bool:
         return True
@@ -118,32 +106,34 @@ class _Bounded(io.RawIOBase):
         return count
 
 
-def read_lines(path: Path, doubts: list[str] | None = None, errors: str = "strict") -> Iterator[str]:
-    """The lines of a file without their ends (LF, CRLF or CR); unpacks gzip and xz whatever the file's name.
+def read_lines(path: Path, *, errors: str = "strict") -> Iterator[str]:
+    """Yield the lines of a UTF-8 file without their ends (LF, CRLF or CR). gzip and xz are recognized by content.
 
-    doubts: gets a sentence if the last line has no end, as in a truncated file, and one if the text has a character
-    that ends a line for some programs only, or another control character. Without `doubts`, these are refused.
-    errors: "replace" lets bytes through that are not UTF-8, such as the noise of a serial line.
-
-    Raises TraceError for a file that cannot be read, is not text, or exceeds the bounds above; some lines
-    may have been yielded by then.
+    `errors` is as for `bytes.decode`. Raises TraceError if the file is unreadable, is not text, or exceeds the limits.
     """
-    for lines in read_blocks(path, doubts, _BLOCK, errors):
+    for lines in read_blocks(path, _BLOCK, errors):
         yield from lines
 
 
-def read_blocks(path: Path, doubts: list[str] | None, size: int, errors: str = "strict") -> Iterator[list[str]]:
-    """Like `read_lines`, but yields lists of lines with about `size` characters in all."""
+def read_blocks(path: Path, size: int, errors: str = "strict") -> Iterator[list[str]]:
+    """Yield the lines of `read_lines` in lists of about `size` characters."""
     with open_bytes(path) as stream:
+        text, count = io.TextIOWrapper(stream, encoding="utf-8-sig", errors=errors, newline=None), 0
         try:
-            yield from _blocks(path, stream, doubts, size, errors)
+            while block := text.read(size):
+                lines = (block + text.readline(MOST_LINE + 1)).removesuffix("\n").split("\n")
+                count += len(lines)
+                if len(lines[-1]) > MOST_LINE:
+                    found = f"found a line of more than {MOST_LINE >> 20} MiB"
+                    raise TraceError(path, count, f"{found}; give a file with shorter lines")
+                yield lines
         except UnicodeDecodeError:
             raise NotUnderstood(path, None, "not a UTF-8 text file; save it as UTF-8, or give another file") from None
 
 
 @contextmanager
 def open_bytes(path: Path) -> Iterator[io.BufferedReader]:
-    """The unpacked bytes of a file, within the bounds above. Opening and reading raise TraceError."""
+    """Open a file as a decompressed stream with size limits. Opening and reading raise TraceError."""
     try:
         if path.exists() and not path.is_file() and not path.is_dir():  # a pipe would wait, a device never end
             raise TraceError(path, None, "not a file; give a regular file")
@@ -152,7 +142,7 @@ def open_bytes(path: Path) -> Iterator[io.BufferedReader]:
         except ValueError:  # a zero byte in the name
             raise TraceError(path, None, "not a valid file name; check it") from None
         with file:
-            stream: io.BufferedReader = io.BufferedReader(_unpacked(path, file), 1 << 16)
+            stream: io.BufferedReader = io.BufferedReader(_decompress(path, file), 1 << 16)
             if stream.peek(_TAR.stop)[_TAR] in (b"ustar\0", b"ustar "):  # readers that skip noise would join its files
                 raise TraceError(path, None, "a tar archive; unpack it, and give a file or a folder from it")
             yield stream
@@ -162,74 +152,18 @@ def open_bytes(path: Path) -> Iterator[io.BufferedReader]:
         raise TraceError(path, None, f"cannot be read: {error.strerror}; give a readable file") from None
 
 
-def _unpacked(path: Path, file: io.BufferedReader) -> _Bounded:
+def _decompress(path: Path, file: io.BufferedReader) -> _BoundedReader:
     head = file.peek(6)[:6]
-    for magic, name in _PACKED.items():
+    for magic, name in _ARCHIVES.items():
         if head.startswith(magic):
             raise TraceError(path, None, f"packed with {name}; unpack it, or use gzip or xz")
     if head[:2] in (b"\xff\xfe", b"\xfe\xff"):
         raise TraceError(path, None, "not a UTF-8 text file (it begins like UTF-16); save it as UTF-8")
     if head[:2] == b"\x1f\x8b":
-        return _Bounded(path, gzip.GzipFile(fileobj=file), path.stat().st_size)
+        return _BoundedReader(path, gzip.GzipFile(fileobj=file), path.stat().st_size)
     if head == b"\xfd7zXZ\0":
-        return _Bounded(path, _Xz(file), path.stat().st_size)
-    return _Bounded(path, file, None)
-
-
-def _blocks(
-    path: Path, stream: io.BufferedReader, doubts: list[str] | None, size: int, errors: str
-) -> Iterator[list[str]]:
-    text = io.TextIOWrapper(stream, encoding="utf-8-sig", errors=errors, newline=None)
-    number, told, controls = 0, False, _CONTROLS if errors == "strict" else ()
-    while block := text.read(size):
-        block += text.readline(MOST_LINE + 1)
-        lines = block.removesuffix("\n").split("\n")
-        if places := [at for sign in controls if (at := block.find(sign)) >= 0]:
-            at, controls = min(places), ()
-            _tell_control(path, number + block.count("\n", 0, at) + 1, block[at], doubts)
-        if block.endswith("\n") and len(block) <= MOST_LINE and not any(sign in block for sign in _BREAKS):
-            number += len(lines)  # the usual case, in which no line needs a closer look
-            yield lines
-            continue
-        unended = 0 if block.endswith("\n") else number + len(lines)
-        for line in lines:
-            number += 1
-            if len(line) + (number != unended) > MOST_LINE:
-                found = f"found a line of more than {MOST_LINE >> 20} MiB"
-                raise TraceError(path, number, f"{found}; give a file with shorter lines")
-            if doubts is not None and number == unended:
-                doubts.append(
-                    f"the last line ({number}) has no line end, so the file may be truncated and its last number "
-                    "may lack digits; add a line end if the file is complete"
-                )
-            if line and not told and line.splitlines() != [line]:
-                _tell_break(path, number, line, doubts)
-                told = True
-        yield lines
-
-
-def _tell_control(path: Path, number: int, sign: str, doubts: list[str] | None) -> None:
-    """Say that a line holds a control character, or refuse it."""
-    found = f"the control character U+{ord(sign):04X}, so the file may be damaged there"
-    cure = "check that nothing is lost, and remove it"
-    if doubts is None:
-        raise TraceError(path, number, f"found {found}; {cure}")
-    doubts.append(f"line {number} contains {found}; {cure}")
-
-
-def _tell_break(path: Path, number: int, line: str, doubts: list[str] | None) -> None:
-    """Say that a line holds a character that ends a line for some programs, or refuse it."""
-    found = next(name for sign, name in _BREAKS.items() if sign in line)
-    if doubts is None:
-        raise TraceError(
-            path,
-            number,
-            f"found {found}, which some programs read as a line end; replace it with a line end or a blank",
-        )
-    doubts.append(
-        f"line {number} contains {found}, which some programs read as a line end, but this reader does not; "
-        "replace it with a line end or a blank"
-    )
+        return _BoundedReader(path, _XzReader(file), path.stat().st_size)
+    return _BoundedReader(path, file, None)
 
 
 def write_files(path: Path, files: Mapping[Path, str | bytes]) -> None:
@@ -237,29 +171,29 @@ def write_files(path: Path, files: Mapping[Path, str | bytes]) -> None:
 
     No file appears until all are written. Raises TraceError.
     """
-    at = path
+    current = path
     try:
         with tempfile.TemporaryDirectory(TEMP_SUFFIX, ".", path.parent) as scratch:
             staged = Path(scratch, "files")
             staged.mkdir()
-            for at, content in files.items():
-                if at.parent != (path.parent if path in files else path):
+            for current, content in files.items():
+                if current.parent != (path.parent if path in files else path):
                     raise TraceError(path, None, "found a host whose name cannot be a file name; rename it")
-                check_destination(at)
-                write_atomic(staged / at.name, _packed(at, content))
+                check_destination(current)
+                write_atomic(staged / current.name, _compress(current, content))
             if path in files:
-                for at in files:
-                    os.replace(staged / at.name, at)
+                for current in files:
+                    os.replace(staged / current.name, current)
             elif os.path.lexists(path) and (not path.is_dir() or any(path.iterdir())):
                 raise TraceError(path, None, "already exists; give a new or empty folder for the file of each host")
             else:
-                os.rename(staged, at := path)
+                os.rename(staged, current := path)
     except OSError as error:
-        raise TraceError(at, None, f"cannot be written: {error.strerror}") from error
+        raise TraceError(current, None, f"cannot be written: {error.strerror}") from error
 
 
-def _packed(path: Path, content: str | bytes) -> bytes:
-    """Packed as the name says, with the same bytes every time."""
+def _compress(path: Path, content: str | bytes) -> bytes:
+    """Compress as the file name says, reproducibly."""
     data = content.encode() if isinstance(content, str) else content
     if path.suffix.lower() == ".gz":
         return gzip.compress(data, compresslevel=6, mtime=0)
@@ -267,36 +201,36 @@ def _packed(path: Path, content: str | bytes) -> bytes:
 
 
 def base_name(path: Path, *endings: str) -> str:
-    """The file's name without .gz or .xz and without the first of `endings` that fits, whatever its case."""
-    name = _without(_without(path.name, ".gz"), ".xz")
+    """Return the file name without .gz or .xz and without the first matching one of `endings`, ignoring case."""
+    name = _remove_suffix(_remove_suffix(path.name, ".gz"), ".xz")
     for ending in endings:
-        if (rest := _without(name, ending)) != name:
+        if (rest := _remove_suffix(name, ending)) != name:
             return rest
     return name
 
 
 def natural(name: str) -> tuple[str, str]:
-    """A sort key that puts node2 before node10, and node02 before node2."""
+    """Return a sort key that puts node2 before node10, and node02 before node2."""
     return re.sub(r"\d+", lambda digits: digits[0].zfill(64), name), name
 
 
-def _without(name: str, ending: str) -> str:
+def _remove_suffix(name: str, ending: str) -> str:
     return name[: -len(ending)] if name.casefold().endswith(ending) else name
 
 
-def companion(path: Path, ending: str, own: str) -> Path:
-    """The file with `ending` (".params") that belongs to a trace whose name ends in `own` (".movements").
+def companion(path: Path, ending: str, trace_ending: str) -> Path:
+    """Return the side file with `ending` (".params") of a trace whose name ends in `trace_ending` (".movements").
 
     It may also be x.movements.params. For a trace with another name, such as x.txt, it is x.txt.params or x.params,
     whichever exists, else x.params. Raises TraceError for several.
     """
-    name, whole = base_name(path, own), base_name(path)
-    names = [whole + ending, (Path(name).stem if whole == name else name) + ending]
+    name, full_name = base_name(path, trace_ending), base_name(path)
+    names = [full_name + ending, (Path(name).stem if full_name == name else name) + ending]
     return find_beside(path, names) or path.with_name(names[-1])
 
 
 def find_beside(path: Path, names: Sequence[str]) -> Path | None:
-    """The file next to a trace that has one of these names, packed (.gz, .xz) or not; None if there is none.
+    """Return the file next to a trace that has one of these names, compressed or not, or None.
 
     An exact match comes first; without one, case is ignored, because archives come from systems that ignore it. Raises
     TraceError for several, which may differ.
@@ -305,14 +239,14 @@ def find_beside(path: Path, names: Sequence[str]) -> Path | None:
     for name in wanted:
         if os.path.islink(path.with_name(name)) and not os.path.exists(path.with_name(name)):
             raise TraceError(path, None, f"found {name} next to it, a link to nothing; restore its file, or remove it")
-    there = [name for name in wanted if os.path.isfile(path.with_name(name))]  # False too for a name that cannot be
-    if not there:
+    matches = [name for name in wanted if os.path.isfile(path.with_name(name))]  # False too for a name that cannot be
+    if not matches:
         folded = {name.casefold() for name in wanted}
         with suppress(OSError, ValueError), os.scandir(path.parent) as entries:
             names = [entry.name for entry in entries if entry.is_file()]
-            # or it may be of that trace
+            # With both A.movements and a.movements, a side file could belong to the other trace.
             if not any(name != path.name and name.casefold() == path.name.casefold() for name in names):
-                there = sorted(name for name in names if name.casefold() in folded)
-    if len(there) > 1:
-        raise TraceError(path, None, f"found both {there[0]} and {there[1]} next to it; keep one of them")
-    return path.with_name(there[0]) if there else None
+                matches = sorted(name for name in names if name.casefold() in folded)
+    if len(matches) > 1:
+        raise TraceError(path, None, f"found both {matches[0]} and {matches[1]} next to it; keep one of them")
+    return path.with_name(matches[0]) if matches else None

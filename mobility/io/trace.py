@@ -4,22 +4,19 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterable, Iterator, Mapping
-from itertools import islice
 from pathlib import Path
 
 from pydantic import ValidationError
 
-from roamcast.mobility import cleaning
+from roamcast.mobility import lint
 from roamcast.mobility.geo import Origin
-from roamcast.mobility.io import conversion, detect, marks, names, units
+from roamcast.mobility.io import cleaning, conversion, detect
 from roamcast.mobility.io.base import Files, Format, Source, Target
 from roamcast.mobility.io.options import Options
 from roamcast.mobility.io.registry import FORMATS
 from roamcast.mobility.io.textfile import NotUnderstood, TraceError, write_files
 from roamcast.mobility.io.values import quoted
 from roamcast.mobility.movement import Movement
-from roamcast.mobility.statistics import twins
-from roamcast.mobility.trajectory import Trajectory
 
 STEP = 1.0  # s between written samples, by default
 MOVEMENTS, CONTACTS = "trace.movements.gz", "trace.contacts.gz"  # a run directory has one of these copies
@@ -28,71 +25,44 @@ MOVEMENTS, CONTACTS = "trace.movements.gz", "trace.contacts.gz"  # a run directo
 def read(path: Path | str, format: str | None = None, **options: object) -> Movement:
     """Read a trace file, or a folder with a file per host. Without `format`, the content decides.
 
-    options: the fields of `Options`; None counts as not given. What they leave open is in the result's `trouble`.
+    options: the fields of `Options`; None counts as not given. The result's `summary()` shows the cleaning.
     Raises TraceError ("file:line: ..."), also for an option that the format does not take.
     """
     path = Path(path)
-    chosen = _named(path, format or detect.format_of(path))
-    path = detect.followed(path) if chosen.side_files else path
-    checked = _options(path, options)
-    for name, cure in misplaced(chosen.name, checked):
+    chosen = _get_format(path, format or detect.format_of(path))
+    path = detect.resolve_link(path) if chosen.side_files else path
+    validated = _validate_options(path, options)
+    for name, cure in misplaced(chosen.name, validated):
         raise TraceError(path, None, f"found {name} for a trace in {chosen.name}; {cure}")
     folder = chosen.folder and os.path.isdir(path)
-    files, skipped = detect.members(path, chosen) if folder else ([path], [])
-    source = Source(path, tuple(files), checked)
+    files, skipped = detect.split_folder(path, chosen) if folder else ([path], [])
+    source = Source(path, tuple(files), validated)
     try:
         movement = chosen.read(source)
     except NotUnderstood as error:
-        if error.path in files and (found := detect.mistaken(error.path, chosen)):
-            raise TraceError(error.path, error.line, f"looks like {found[0]}; {found[1]}") from None
+        if error.path in files and (guess := detect.identify(error.path, chosen)):
+            raise TraceError(error.path, error.line, f"looks like {guess[0]}; {guess[1]}") from None
         raise
-    notes = [*movement.notes, *source.unread.notes(path), *names.notes(path, movement)]
-    if skipped:
-        first = quoted(skipped[0].name)
-        notes.append(
-            f"subfolders and files that are not {chosen.name} are skipped ({len(skipped)}, the first: {first})"
-        )
-    for copy, original in islice(detect.copies(files), 1):
-        notes.append(f"{quoted(copy)} is read too, but may be a copy of {quoted(original)}; if so, move it away")
-    if folder and (hidden := detect.hidden(path)):
-        notes.append(f"hidden files and folders are skipped ({len(hidden)}, the first: {quoted(hidden[0])})")
-    if movement.trajectories and not (movement.projected or checked.coordinates):
-        notes += marks.mercator(movement.trajectories, chosen.takes("coordinates"))
-    if chosen.folder:  # the other formats come from one program
-        notes += units.notes(movement)
-    is_known = is_saved(path) and not (checked.time_unit or checked.length_unit)
-    assumed = "" if is_known else chosen.units(checked, source.stated)
-    movement = _heights(movement.replace(notes=notes, units=assumed), path, checked.dimensions)
-    if checked.origin:
-        movement = movement.replace(origin=Origin(*checked.origin))
-    movement = cleaning.resolve(movement, chosen, source)
+    for name in (*movement.names, *source.unplaced):
+        if not name.isprintable():
+            raise TraceError(path, None, f"found host {quoted(name)}; expected printable characters")
+    source.count(f"folder entries other than {chosen.name} skipped", len(skipped))
+    if validated.origin:
+        movement = movement.replace(origin=Origin(*validated.origin))
+    movement = cleaning.clean(movement, chosen, source)
+    if chosen.takes("gaps"):
+        source.warnings.extend(lint.check_overlap(movement, path.name))
+    if movement.links is None and not (movement.projected or validated.teleports):
+        source.warnings.extend(lint.check_placeholders(movement, path.name))
     phrases = [f"{phrase} ({count:,})" if count else phrase for phrase, count in source.counts.items()]
-    return movement.replace(notes=(*movement.notes, *twins(movement)), warnings=source.warnings, assumptions=phrases)
+    return movement.replace(
+        warnings=(*movement.warnings, *source.warnings), assumptions=(*movement.assumptions, *phrases)
+    )
 
 
 def is_saved(path: Path) -> bool:
-    """Whether a trace is a run's own copy of its movement, and so in s and m."""
+    """Return whether a trace is a run directory's copy of its movement."""
     return path.name in (MOVEMENTS, CONTACTS) and os.path.isfile(path.with_name("manifest.json"))
-
-
-def _heights(movement: Movement, path: Path, dimensions: int | None) -> Movement:
-    """Apply `dimensions`. Without it, a trace in degrees keeps its heights with a note, because they may be noise."""
-    ways = movement.trajectories
-    if movement.dimensions == 2:
-        if dimensions == 3:
-            raise TraceError(path, None, "found dimensions = 3 for a trace without heights; leave it out")
-        return movement
-    if dimensions != 2:
-        movement = movement.replace(notes=(*movement.notes, *marks.unknown_heights(ways, movement.projected)))
-    if dimensions == 3 or dimensions is None and movement.origin is None:
-        return movement
-    low, high = min(way.points[:, 2].min() for way in ways), max(way.points[:, 2].max() for way in ways)
-    found = f"heights from {low:g} to {high:g} m"
-    if dimensions == 2:
-        flat = [Trajectory(way.times, way.points[:, :2], way.lives) for way in ways]
-        return movement.replace(trajectories=flat, notes=(*movement.notes, f"{found} are dropped (dimensions = 2)"))
-    note = f"{found} count toward distances; if they are GPS noise, drop them with dimensions = 2"
-    return movement.replace(notes=(*movement.notes, note)) if low < high else movement
 
 
 def write(
@@ -113,28 +83,28 @@ def write(
     path = Path(path)
     if not path.name:
         raise TraceError(path, None, "found no name to write to; name a file or a new folder")
-    writable = [one for one in FORMATS.values() if one.write]
-    fitting = [_named(path, format)] if format else detect.by_name(path, writable)
-    if len(fitting) != 1:
+    writable = [other for other in FORMATS.values() if other.write]
+    candidates = [_get_format(path, format)] if format else detect.by_name(path, writable)
+    if len(candidates) != 1:
         raise TraceError(
-            path, None, f"the name does not indicate the format; give {detect.listed(fitting or writable)}"
+            path, None, f"the name does not indicate the format; give {detect.format_choices(candidates or writable)}"
         )
-    [chosen] = fitting
+    [chosen] = candidates
     if chosen.write is None:
-        raise TraceError(path, None, f"{chosen.name} can only be read; give {detect.listed(writable)}")
+        raise TraceError(path, None, f"{chosen.name} can only be read; give {detect.format_choices(writable)}")
     if step is not None and chosen.holds.motion not in ("samples", "steps"):
         raise TraceError(path, None, f"found a step, but {chosen.name} is not sampled; leave it out")
-    target = Target(path, _options(path, {"step": step}).step or STEP)
-    fitted, lost = conversion.fit(movement, chosen, target, radius)
+    target = Target(path, _validate_options(path, {"step": step}).step or STEP)
+    fitted, losses = conversion.fit(movement, chosen, target, radius)
     files = chosen.write(fitted, target)
     if keep is not None:
-        _protect(keep, path, files)
+        _protect_input(keep, path, files)
     _check_side_files(chosen, path, files)
     write_files(path, files)
-    return lost
+    return losses
 
 
-def _protect(trace: Path, path: Path, files: Iterable[Path]) -> None:
+def _protect_input(trace: Path, path: Path, files: Iterable[Path]) -> None:
     """Refuse to replace a trace or one of its side files, or to add a file to its folder of hosts."""
     kept = {os.path.realpath(file) for file in (trace, *detect.files_of(trace)) if os.path.exists(file)}
     for file in (path, *files, path.parent):
@@ -143,7 +113,7 @@ def _protect(trace: Path, path: Path, files: Iterable[Path]) -> None:
 
 
 def _check_side_files(format: Format, path: Path, files: Files) -> None:
-    """A side file is replaced only along with its trace, and no old one may be left to apply to the new trace."""
+    """Refuse to overwrite another trace's side file, or to leave a stale one that would apply to the new trace."""
     for file in format.side_files(path) if format.side_files else ():
         if file and os.path.isfile(file) and not (file in files and os.path.lexists(path)):
             effect = "be overwritten" if file in files else "be read as part of the new trace"
@@ -152,20 +122,20 @@ def _check_side_files(format: Format, path: Path, files: Files) -> None:
 
 
 def misplaced(format: str, options: Options) -> Iterator[tuple[str, str]]:
-    """(name, what to do) for each given option that the format does not take."""
+    """Yield (name, hint) for each given option that the format does not take."""
     for name in options.given():
         if not FORMATS[format].takes(name):
-            takers = ", ".join(one.name for one in FORMATS.values() if one.takes(name))
-            yield name, "leave it out" + (f"; it is for {takers}" if takers else "")
+            formats = ", ".join(other.name for other in FORMATS.values() if other.takes(name))
+            yield name, "leave it out" + (f"; it is for {formats}" if formats else "")
 
 
-def _named(path: Path, format: str) -> Format:
+def _get_format(path: Path, format: str) -> Format:
     if format not in FORMATS:
-        raise TraceError(path, None, f"found format {quoted(format)}; give {detect.listed(FORMATS.values())}")
+        raise TraceError(path, None, f"found format {quoted(format)}; give {detect.format_choices(FORMATS.values())}")
     return FORMATS[format]
 
 
-def _options(path: Path, options: Mapping[str, object]) -> Options:
+def _validate_options(path: Path, options: Mapping[str, object]) -> Options:
     try:
         return Options.model_validate({name: value for name, value in options.items() if value is not None})
     except ValidationError as error:

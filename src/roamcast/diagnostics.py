@@ -8,8 +8,20 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-# Each code with its meaning, from which the reference page is generated.
-TRACE_CODES: dict[str, str] = {}
+TRACE_CODES: dict[str, str] = {
+    "conflicting-positions": "Many records put a host in two places at once; only the first of each is used.",
+    "disjoint-hosts": "No two hosts are recorded at the same time, so nobody can meet.",
+    "distorted-distances": "Distances in the trace differ from distances on the ground.",
+    "incomplete-trace": "The file breaks off, or has fewer hosts or less time than its header declares.",
+    "missing-activity": "Hosts of an ns-2 file arrive or leave, but stay up because no activity file says when.",
+    "no-timestamps": "A GPS track has no times, so it is replayed at walking speed.",
+    "placeholder-position": "Hosts repeatedly visit one point far from all others, such as -9999, -9999.",
+    "teleport": "A host moves faster than sound.",
+    "trace-tail": "The run reaches the part of a generated trace in which hosts stop one by one.",
+    "unfinished-legs": "Most `setdest` commands are replaced long before the host arrives.",
+    "unplaced-hosts": "Hosts lack a starting position, so they start at 0, 0 or are left out.",
+    "zero-speed": "A `setdest` of speed 0 stops the host instead of moving it.",
+}
 
 OBSTACLE_CODES: dict[str, str] = {
     "map-coverage": "The map of obstacles does not cover the area in which the hosts move.",

@@ -8,7 +8,7 @@ from roamcast.mobility.io.base import Format, Head, Holds, Match
 from roamcast.mobility.io.bonnmotion import reader, writer
 from roamcast.mobility.io.textfile import companion
 
-_WIDEST_TABLE = 12  # columns; a longer line of numbers is a path
+_MAX_TABLE_WIDTH = 12  # columns; a longer line of numbers is a path
 
 
 def _recognize(head: Head) -> Match:
@@ -16,13 +16,13 @@ def _recognize(head: Head) -> Match:
     widths = set(map(len, rows))
     if widths == {1}:  # DisasterArea's `t x y status`
         return Match.SURE if len(rows) >= 8 and all(row[0] in (0, 1, 2) for row in rows[3::4]) else Match.MAYBE
-    whole = rows[:-1] if head.cut else rows
+    complete = rows[:-1] if head.cut else rows
     if not rows or not any(
-        all(len(row) % width == 0 for row in whole) and all(row[::width] == sorted(row[::width]) for row in whole)
+        all(len(row) % width == 0 for row in complete) and all(row[::width] == sorted(row[::width]) for row in complete)
         for width in (3, 4)
     ):
         return Match.NO
-    paths = max(widths) > _WIDEST_TABLE and (len(widths) > 1 or len({row[0] for row in rows}) == 1)
+    paths = max(widths) > _MAX_TABLE_WIDTH and (len(widths) > 1 or len({row[0] for row in rows}) == 1)
     return Match.SURE if paths or re.match(r"#[23]D\n", head.text) else Match.MAYBE
 
 
@@ -31,7 +31,7 @@ FORMAT = Format(
     title="a BonnMotion file",
     endings=(".movements",),
     recognize=_recognize,
-    read=lambda source: reader.read(source.path, source.options, source.unread),
+    read=reader.read,
     write=writer.write,
     holds=Holds(
         heights=True,
@@ -43,6 +43,5 @@ FORMAT = Format(
         "per host",
     ),
     options=("absent",),
-    asks_absent=True,
     side_files=lambda path: [companion(path, ".params", ".movements")],
 )

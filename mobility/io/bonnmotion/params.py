@@ -1,58 +1,79 @@
-"""The keys of a .params file that are not read: which are harmless, and which change what x and y mean."""
+"""The .params file next to a BonnMotion trace: duration, number of nodes, dimensions and projection."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Set
 from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
 
-from roamcast.mobility.io.values import quoted
+from roamcast.mobility.io.base import Source
+from roamcast.mobility.io.textfile import FARTHEST, TraceError, companion, read_lines
+from roamcast.mobility.io.values import is_number, quoted
 
-# What the models of BonnMotion 3 write. They say how the waypoints were made, not how to read them. A list of dangerous
-# or misspelt keys would never be complete.
-_SETTINGS = """
-    model ignore randomseed circular afieldparams dim mode modedelta interval t loc range radius origin print
-    (min|max|mean|avg|slow_|fast_)?speed speed(changeprob|delta|mean|scale|stddev) uniformspeed nodespeedmultiplier
-    (min|max|refmax)pause pause(delta|mean|prob) waitingtime(exponent|upperbound) (min|max)dist update(dist|frequency)
-    [xy]blocks turnprob densitylevels input[xy] input_filename bounce initgauss anglestddev velocitystddev
-    groupsize(_e|_s|deviation) pgroupchange numgroups avgmobilenodespergroup refptseparation
-    aggressiveness pursuerandomnessmagnitude accelmax alpha beta phi_a delta[txyz] [no][12] [fps]_(min|max)
-    hurst noofwaypoints dist_weight cluster(s|_range|_ratio) waypoint_ratio numsubseg size_max max_locations
-    noderadius celldistanceweight boundary_condition
-    nbuildings building_graph door_wait_or_opening_time graph_max_distance_vertices grouponerules
-    group_(endtime|max_distance|minimal_size|size|starttimes)
-    boundingbox clippingmethod distance_metric distfile osmfile rsmetric rsurl
-    catatastrophearea[0-9]+ obstacleforallgrps obstacleforonlyonegroup[0-9]+ maxcataareas circlevertices factor
-    noknockover writemoves writevisibilitygraph clargs parts linkmodelparams modeall
-"""
-SETTING = re.compile("|".join(_SETTINGS.split()))  # in lower case
-WITHIN_MAXSPEED = ("RandomWaypoint", "RandomWalk", "RandomDirection", "GaussMarkov")
-_ON_MAPS = ("randomstreet", "mslaw")
+_MAP_MODELS = ("randomstreet", "mslaw")
 _TRUE_TO_SCALE = re.compile("Transverse Mercator|Oblique|Lambert (Conic|Azimuthal)")  # projections made for one region
 
 
-def doubts(file: str, settings: Mapping[str, str]) -> Iterator[str]:
-    """Notes on settings by which x and y are not meters on the ground."""
-    if (model := settings.get("model", "")).lower() in _ON_MAPS:
-        yield (
-            f"x and y are read as meters, but BonnMotion 3 writes model={model} (in {file} next to it) in Web "
-            "Mercator, where distances are 1 / cos(latitude) times too long"
-        )
-    if "crs" in settings and (problem := _problem(settings["crs"])):
-        yield (
-            f"x and y are read as meters, but the crs {quoted(settings['crs'])} in {file} next to it is {problem}; "
-            "give the GPX file instead, or import it in UTM"
-        )
+@dataclass(frozen=True, slots=True)
+class Parameters:
+    """The declared values; None for a missing key or file."""
+
+    path: Path
+    duration: float | None  # s
+    nodes: int | None
+    dimensions: int | None
 
 
-def missing(file: str, given: Set[str]) -> Iterator[str]:
-    """A note on a file that begins as BonnMotion's own do, but ends before what they all have."""
-    if given >= {"model", "x"} and (lacking := [key for key in ("duration", "nn") if key not in given]):
-        yield f"{file} next to it has no line {lacking[0]}=, which BonnMotion always writes; it may be truncated"
+def read(source: Source) -> Parameters:
+    """Read the .params file of a trace, and warn if x and y are not meters on the ground. Raises TraceError."""
+    path, settings = companion(source.path, ".params", ".movements"), dict[str, str]()
+    for number, line in enumerate(read_lines(path) if path.is_file() else (), 1):
+        key, _, value = (part.strip() for part in line.partition("="))
+        key = key.lower()
+        if settings.setdefault(key, value) != value and key in ("duration", "nn", "j"):
+            raise TraceError(path, number, f"found {key} a second time, with another value; keep one of them")
+    if (model := settings.get("model", "")).lower() in _MAP_MODELS:
+        message = f"BonnMotion writes {model} in Web Mercator, where distances are 1 / cos(latitude) times too long"
+        source.warn("distorted-distances", message, "scale the radio range by that factor")
+    if "crs" in settings and (problem := _crs_problem(settings["crs"])):
+        message = f"x and y are read as meters, but the crs {quoted(settings['crs'])} in {path.name} is {problem}"
+        source.warn("distorted-distances", message, "give the GPX file instead, or import it in UTM")
+    return Parameters(
+        path,
+        _parse_duration(path, settings.get("duration")),
+        _parse_nodes(path, settings.get("nn")),
+        _parse_dimensions(path, settings.get("j")),
+    )
 
 
-def _problem(code: str) -> str | None:
-    """Why lengths in this coordinate system may not be meters on the ground."""
+def _parse_duration(path: Path, text: str | None) -> float | None:
+    if text is None:
+        return None
+    if not is_number(text) or not 0 <= float(text) <= FARTHEST:
+        raise TraceError(path, None, f"found duration={text[:40]}; expected a number of seconds")
+    return float(text)
+
+
+def _parse_nodes(path: Path, text: str | None) -> int | None:
+    if text is None:
+        return None
+    if not re.fullmatch(r"[0-9]{1,12}", text):
+        raise TraceError(path, None, f"found nn={text[:40]}; expected the number of nodes")
+    return int(text)
+
+
+def _parse_dimensions(path: Path, text: str | None) -> int | None:
+    if text is None:
+        return None
+    match = re.fullmatch(r"([23])\s*D", text, re.IGNORECASE)
+    if not match:
+        raise TraceError(path, None, f"found J={text[:40]}; expected 2D or 3D")
+    return int(match[1])
+
+
+def _crs_problem(code: str) -> str | None:
+    """Return the reason why lengths in a coordinate system may not be meters on the ground, or None."""
     from pyproj import CRS  # most traces do not need it
     from pyproj.exceptions import CRSError
 

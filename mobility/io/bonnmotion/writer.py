@@ -15,7 +15,7 @@ from roamcast.mobility.trajectory import Trajectory
 
 
 def write(movement: Movement, target: Target) -> Files:
-    """The trace and its .params. Numbers read back exactly.
+    """Return the trace and its .params file. Numbers read back exactly.
 
     Absences are written in the DisasterArea dialect. It has no heights, so in 3D they are written as comments.
     """
@@ -27,8 +27,8 @@ def write(movement: Movement, target: Target) -> Files:
     else:
         lines = [line for way in ways for line in _status_lines(way, first, movement.duration)]
     parameters = [f"nn={len(movement)}", f"duration={movement.duration!r}", f"J={movement.dimensions}D"]
-    beside = path.with_name(base_name(path, ".movements") + ".params")
-    return {path: "\n".join(lines) + "\n", beside: "\n".join(parameters) + "\n"}
+    side_file = path.with_name(base_name(path, ".movements") + ".params")
+    return {path: "\n".join(lines) + "\n", side_file: "\n".join(parameters) + "\n"}
 
 
 def _line(times: np.ndarray, points: np.ndarray) -> str:
@@ -36,10 +36,10 @@ def _line(times: np.ndarray, points: np.ndarray) -> str:
 
 
 def _commented_lines(way: Trajectory, first: float) -> list[str]:
-    """A host's line, after a comment with its lives if it is ever absent.
+    """Return a host's line, after a comment with its presence intervals if it is ever absent.
 
-    Such a line is extended to run from the trace's `first` time to the host's last departure. Otherwise the reader
-    would ask what the host does outside its records.
+    Such a line is extended from the trace's `first` time to the host's last departure, so that the option `absent`
+    does not change the intervals.
     """
     times, points = way.times, way.points
     if way.always_present:
@@ -54,17 +54,17 @@ def _commented_lines(way: Trajectory, first: float) -> list[str]:
 
 
 def _status_lines(trajectory: Trajectory, first: float, duration: float) -> list[str]:
-    """`t x y status`, one a line; a waypoint more at `first`, at the end and at each coming and going."""
-    marks = {first: 0.0 if trajectory.present(first) else LEAVES}
+    """Return `t x y status`, one number per line, with extra waypoints at both ends and at each status change."""
+    statuses = {first: 0.0 if trajectory.present(first) else LEAVES}
     for since, until in trajectory.lives.tolist():
-        marks |= {t: status for t, status in ((since, RETURNS), (until, LEAVES)) if first < t < math.inf}
+        statuses |= {t: status for t, status in ((since, RETURNS), (until, LEAVES)) if first < t < math.inf}
     end = max(duration, trajectory.times[-1])
     end += end == first  # or the next node would not show
-    extra = [t for t in {*marks, end} if t not in trajectory.times]
+    extra = [t for t in {*statuses, end} if t not in trajectory.times]
     times = np.concatenate((trajectory.times, extra))
     points = np.vstack([trajectory.points, *(trajectory.held(t)[None] for t in extra)])
     order = np.argsort(times, kind="stable")
     numbers = []
     for t, point in zip(times[order].tolist(), points[order].tolist()):
-        numbers += [t, *point, marks.pop(t, 0.0)]
+        numbers += [t, *point, statuses.pop(t, 0.0)]
     return list(map(repr, numbers))

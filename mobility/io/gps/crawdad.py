@@ -11,31 +11,27 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-from roamcast.mobility.io import marks
 from roamcast.mobility.io.base import Format, Head, Match
-from roamcast.mobility.io.gps.reading import Fix, Reading, read_logs
-from roamcast.mobility.io.gps.writing import LOGS, Rows, write_logs
+from roamcast.mobility.io.gps.collector import Fix, FixCollector, read_logs
+from roamcast.mobility.io.gps.writer import LOGS, Rows, write_logs
 from roamcast.mobility.io.samples import RECORDED
 from roamcast.mobility.io.textfile import NotUnderstood, TraceError, read_lines
-from roamcast.mobility.io.unread import heading
 from roamcast.mobility.io.values import is_number, number
 
 
-def _numbers(reading: Reading, columns: str, short: str) -> Iterator[tuple[int, list[float]]]:
-    width, usual = len(columns.split()), heading(short.split())
-    for line, text in enumerate(read_lines(reading.path, reading.notes), 1):
+def _numbers(collector: FixCollector, columns: str) -> Iterator[tuple[int, list[float]]]:
+    width = len(columns.split())
+    for line, text in enumerate(read_lines(collector.path), 1):
         words = text.split(None, width)
-        reading.notes += marks.numbered(line, words) if line == 1 else ()
         if not words or words[0].startswith("#"):
-            reading.unread.comment(reading.path, line, text, usual)
             continue
         if len(words) != width or not all(map(is_number, words)):
-            raise NotUnderstood(reading.path, line, f"found a line that is not {width} numbers; expected `{columns}`")
-        yield line, [number(reading.path, line, word) for word in words]
+            raise NotUnderstood(collector.path, line, f"found a line that is not {width} numbers; expected `{columns}`")
+        yield line, [number(collector.path, line, word) for word in words]
 
 
 def _first_row(head: Head) -> list[float]:
-    """This alone makes a file a member of a folder, so that later damage is an error and not a skipped host."""
+    """Return the numbers of the first line. It alone decides, so that later damage is an error, not a skipped file."""
     words = head.lines[0].split() if head.lines else []
     return list(map(float, words)) if all(map(is_number, words)) else []
 
@@ -47,8 +43,8 @@ def _recognize_kaist(head: Head) -> Match:
     return Match.SURE if regular and head.lines[0].count("e") == 3 else Match.MAYBE
 
 
-def _parse_kaist(reading: Reading) -> Iterator[Fix]:
-    for line, (time, x, y) in _numbers(reading, "time x y", "t x y"):
+def _parse_kaist(collector: FixCollector) -> Iterator[Fix]:
+    for line, (time, x, y) in _numbers(collector, "time x y"):
         yield line, time, x, y, math.nan
 
 
@@ -69,16 +65,10 @@ def _recognize_cabs(head: Head) -> Match:
     return Match.SURE if newest_first and any(row[0] % 1 for row in head.numbers) else Match.MAYBE
 
 
-def _parse_cabs(reading: Reading) -> Iterator[Fix]:
-    last, trend = math.nan, 0.0
-    for line, (lat, lon, occupied, time) in _numbers(reading, "latitude longitude occupied time", "lat lon occupied t"):
+def _parse_cabs(collector: FixCollector) -> Iterator[Fix]:
+    for line, (lat, lon, occupied, time) in _numbers(collector, "latitude longitude occupied time"):
         if occupied not in (0, 1):
-            raise NotUnderstood(reading.path, line, f"found {occupied:g} in the third column; expected 0 or 1")
-        if (time - last) * trend < 0:
-            reading.count(line, "times that break the order of their file are sorted, although they may be damaged")
-        elif not trend and abs(time - last) > 0:
-            trend = time - last
-        last = time
+            raise NotUnderstood(collector.path, line, f"found {occupied:g} in the third column; expected 0 or 1")
         yield line, time, lon, lat, math.nan
 
 
@@ -99,7 +89,6 @@ KAIST = Format(
     write=partial(write_logs, _kaist_lines, ".txt", degrees=False),
     holds=replace(LOGS, heights=False, degrees="never", rounding=0.0),
     options=RECORDED,
-    asks_absent=True,
     folder=True,
 )
 CABSPOTTING = replace(
@@ -107,7 +96,7 @@ CABSPOTTING = replace(
     name="cabspotting",
     title="a Cabspotting track",
     recognize=_recognize_cabs,
-    read=partial(read_logs, _parse_cabs, sort=True),
+    read=partial(read_logs, _parse_cabs),
     write=partial(write_logs, _cab_lines, ".txt"),
     holds=replace(LOGS, heights=False),
 )

@@ -5,34 +5,25 @@ from __future__ import annotations
 import json
 import math
 import re
-from collections.abc import Collection
 from functools import partial
 from pathlib import Path
 from typing import Any
 
-import numpy as np
-
-from roamcast.mobility.geo import crs_problem, within_bounds
+from roamcast.mobility.geo import crs_problem
 from roamcast.mobility.io.base import Format, Head, Match
-from roamcast.mobility.io.gps.reading import JOINED, Reading, Track, read_tracks, tidy
+from roamcast.mobility.io.gps.collector import FixCollector, Track, normalize_name, read_tracks
 from roamcast.mobility.io.samples import RECORDED
 from roamcast.mobility.io.textfile import NotUnderstood, TraceError, open_bytes
-from roamcast.mobility.io.values import is_nested, members, quoted
+from roamcast.mobility.io.values import members, quoted
 
 MOST_JSON = 1 << 24  # bytes: the file is parsed as a whole
-_NAMES = ("node", "host", "name", "id")
-# members that say nothing about who is where: of any object, and among properties (from GPX, and simplestyle)
-_FRAME = {"type", "bbox"}
-_LABELS = {*"desc description cmt sym title type marker-color marker-size marker-symbol".split()}
-_LOOKS = {
-    *"_gpxType speed course sat hdop vdop pdop stroke stroke-width stroke-opacity fill fill-opacity".split(),
-    *_LABELS,
-}
-_SIGN = re.compile(r'"type"\s*:\s*"Feature|"(features|coordinates)"\s*:\s*\[')
+_NAME_KEYS = ("node", "host", "device", "device_id", "user", "user_id", "vehicle", "vehicle_id", "name", "id")
+_TIME_KEYS = ("time", "timestamp", "datetime", "Time", "Timestamp", "DateTime")
+_SIGNATURE = re.compile(r'"type"\s*:\s*"Feature|"(features|coordinates)"\s*:\s*\[')
 
 
 def _recognize(head: Head) -> Match:
-    return Match.SURE if head.text.lstrip().startswith("{") and _SIGN.search(head.text) else Match.NO
+    return Match.SURE if head.text.lstrip().startswith("{") and _SIGNATURE.search(head.text) else Match.NO
 
 
 def _load(path: Path) -> Any:
@@ -54,116 +45,75 @@ def _load(path: Path) -> Any:
         raise NotUnderstood(path, line, "found malformed JSON; correct it, or export it again") from None
 
 
-def _take(holder: object, *keys: str) -> Any:
-    """Removes and returns the value of the first key that has one, or else an empty text. What remains is unread."""
-    known = holder if isinstance(holder, dict) else {}
-    return next((known.pop(key) for key in keys if not _is_blank(known.get(key))), "")
+def _get(container: object, *keys: str) -> Any:
+    """Return the first value of these keys that is not blank, or ""."""
+    mapping = container if isinstance(container, dict) else {}
+    return next((mapping[key] for key in keys if not _is_blank(mapping.get(key))), "")
 
 
 def _is_blank(value: object) -> bool:
     return value is None or isinstance(value, str) and not value.strip()
 
 
-def _rest(reading: Reading, holder: object, harmless: Collection[str]) -> None:
-    for key, value in holder.items() if isinstance(holder, dict) else [(str(holder), holder)]:
-        if (key not in harmless or is_nested(value)) and not _is_blank(value):
-            reading.unread.add(reading.path, 0, "member", key)
+def _check_crs(collector: FixCollector, *containers: object) -> None:
+    for container in containers:
+        if problem := crs_problem(_get(container, "crs")):
+            raise TraceError(collector.path, None, problem)
 
 
-def _type(reading: Reading, holder: object, expected: str) -> None:
-    if (found := _take(holder, "type")) not in ("", expected):
-        reading.unread.add(reading.path, 0, "type", str(found))
-
-
-def _check_crs(reading: Reading, *holders: object) -> None:
-    for holder in holders:
-        if problem := crs_problem(_take(holder, "crs")):
-            raise TraceError(reading.path, None, problem)
-
-
-def _parse(reading: Reading) -> None:
-    root = _load(reading.path)
-    _check_crs(reading, root)
-    reading.boxes, features = [(0, _take(root, "bbox"))], [root]
-    if isinstance(root, dict) and isinstance(root.get("features"), list):
-        features = root.pop("features")
-        _type(reading, root, "FeatureCollection")
-        _rest(reading, root, {*_FRAME, "name"})
+def _parse(collector: FixCollector) -> None:
+    root = _load(collector.path)
+    _check_crs(collector, root)
+    features = root["features"] if isinstance(_get(root, "features"), list) else [root]
     points: dict[str, Track] = {}  # by name
     for k, feature in enumerate(features, 1):
         try:
-            _feature(reading, feature, points)
+            _add_feature(collector, feature, points)
         except TraceError as error:
-            raise TraceError(reading.path, None, f"feature {k}: {error.problem}") from None
+            raise TraceError(collector.path, None, f"feature {k}: {error.problem}") from None
+    singles = [track for track in points.values() if len(track.table()) == 1]
+    if len(singles) == len(points) and len({track.fixes[1] for track in singles}) > max(2, len(singles) / 2):
+        for track in singles[1:]:  # the names label the points of one track
+            singles[0].fixes.extend(track.fixes)
+            del track.fixes[:]
+        singles[0].name = ""
 
 
-def _feature(reading: Reading, feature: object, points: dict[str, Track]) -> None:
-    properties, geometry = _take(feature, "properties"), _take(feature, "geometry") or feature
-    _check_crs(reading, feature, geometry)
-    name = tidy(str(_take(properties, *_NAMES)))
+def _add_feature(collector: FixCollector, feature: object, points: dict[str, Track]) -> None:
+    properties, geometry = _get(feature, "properties"), _get(feature, "geometry") or feature
+    _check_crs(collector, feature, geometry)
+    name = normalize_name(str(_get(properties, *_NAME_KEYS)))
     match geometry:
-        case {"type": "Point", "coordinates": place} if (time := _take(properties, "time", "timestamp")) != "":
-            if not name:
-                reading.count(0, "points without the property node, host, name or id all belong to one host")
-            if not reading.accepts_fix(0, fix := str(_take(properties, "fix"))):
-                return
-            if name not in points:
-                points[name] = reading.track(0, "series of points", 1, name)
-            flat = isinstance(place, list) and len(place) == 3 and not reading.accepts_height(0, fix)
-            _line(reading, points[name], [place[:2] if flat else place], [time])
-            boxes = filter(None, [_take(holder, "bbox") for holder in (feature, geometry)])
-            if not all(within_bounds(box, np.array([place], float)) for box in boxes):
-                reading.count(0, "points lie outside their own bbox, so one of the two is wrong")
-            for key in sorted(_LABELS & properties.keys()):
-                reading.label(0, points[name], f"property {key}", properties[key])
-            labels = {key for key in _NAMES if tidy(str(properties.get(key))) == name}
+        case {"type": "Point", "coordinates": place} if (time := _get(properties, *_TIME_KEYS)) != "":
+            if collector.accept_fix(str(_get(properties, "fix"))):
+                if name not in points:
+                    points[name] = collector.track(0, "series of points", 1, name)
+                _add_points(collector, points[name], [place], [time])
         case {"type": "LineString" | "MultiLineString" as kind, "coordinates": parts}:
-            nested = _take(properties, "coordinateProperties")
-            times = _take(properties, "coordTimes", "times") or _take(nested, "times")
-            own_id = tidy(str(_take(feature, "id")))
-            track = reading.track(0, "lines without times", 0 if times else 2, name or own_id)
-            for part, own in [(parts, times)] if kind == "LineString" else _paired(reading, parts, times):
-                if track.fixes:
-                    reading.count(0, JOINED)
-                _line(reading, track, part, own)
-            for holder in (feature, geometry):
-                reading.compare(0, _take(holder, "bbox"), [track])
-            _rest(reading, nested, ())
-            labels = {*_NAMES, *["time"] * _repeats(properties, times)}  # a line is a host by any name
+            nested = _get(properties, "coordinateProperties")
+            times = _get(properties, "coordTimes", "times", "timestamps") or _get(nested, "times")
+            track = collector.track(0, "lines", 0, name or normalize_name(str(_get(feature, "id"))))
+            for part, part_times in [(parts, times)] if kind == "LineString" else _pair_times(collector, parts, times):
+                _add_points(collector, track, part, part_times)
         case _:
-            reading.count(0, "features that are neither lines nor points with a time are skipped")
-            return
-    _rest(reading, properties, _LOOKS | labels)
-    _take(geometry, "coordinates")
-    _rest(reading, geometry, _FRAME)
-    if feature is not geometry:
-        _type(reading, feature, "Feature")
-        _rest(reading, feature, _FRAME)
+            collector.source.count("features other than lines and timed points skipped")
 
 
-def _repeats(properties: object, times: object) -> bool:
-    """Whether the property `time` is the first time of a line. Another one may be meant as its start."""
-    while isinstance(times, list) and times:
-        times = times[0]
-    start = properties.get("time") if isinstance(properties, dict) else None
-    return times == start
-
-
-def _paired(reading: Reading, places: object, times: object) -> list[tuple[list[object], object]]:
+def _pair_times(collector: FixCollector, places: object, times: object) -> list[tuple[list[object], object]]:
     if not isinstance(places, list) or not all(isinstance(place, list) for place in places):
         raise TraceError(
-            reading.path, None, "found malformed coordinates; expected [longitude, latitude] for each point"
+            collector.path, None, "found malformed coordinates; expected [longitude, latitude] for each point"
         )
     times = times or [None] * len(places)
     if not isinstance(times, list) or len(times) != len(places):
-        raise TraceError(reading.path, None, "found times that do not match the positions; give one time for each")
+        raise TraceError(collector.path, None, "found times that do not match the positions; give one time for each")
     return list(zip(places, times))
 
 
-def _line(reading: Reading, track: Track, places: object, times: object) -> None:
-    for place, time in _paired(reading, places, times):
-        when = math.nan if time is None else reading.time(0, str(time))
-        reading.hold(track.fixes, (0, when, *reading.place(0, list(map(str, place)))))
+def _add_points(collector: FixCollector, track: Track, places: object, times: object) -> None:
+    for place, time in _pair_times(collector, places, times):
+        when = math.nan if time is None else collector.time(0, str(time))
+        collector.buffer(track.fixes, (0, when, *collector.place(0, list(map(str, place)))))
 
 
 FORMAT = Format(
@@ -173,6 +123,5 @@ FORMAT = Format(
     recognize=_recognize,
     read=partial(read_tracks, _parse),
     options=(*RECORDED, "step", "time_unit", "no_fix"),
-    asks_absent=True,
     folder=True,
 )

@@ -18,58 +18,60 @@ import numpy as np
 COLUMNS = TIME, X, Y, THIRD, FOURTH, LINE = range(6)
 BLOCK = 1 << 20  # characters that are best read at a time
 _ZEROS = bytes.maketrans(b"123456789", b"0" * 9)  # turns a line into its shape, of which a file has few
-_NUMBER = rb"-?0{1,12}(?:\.0{1,30})?"  # always within textfile.FARTHEST
-_USUAL = re.compile(rb'\$ns_ at %b "\\?\$node_\(0{1,9}\) setdest((?: %b){3,4})"' % (_NUMBER, _NUMBER))
+_NUMBER = rb"-?0{1,12}(?:\.0{1,30})?"  # always within `FARTHEST`
+_GENERATED_LEG = re.compile(rb'\$ns_ at %b "\\?\$node_\(0{1,9}\) setdest((?: %b){3,4})"' % (_NUMBER, _NUMBER))
 
 
 class Bulk:
-    """The legs that `sift` takes out of a file."""
+    """Extracts the legs in the generators' form from a file."""
 
     def __init__(self) -> None:
         self._legs: dict[str, array[float]] = {}  # by node, as written
 
     def sift(self, blocks: Iterable[list[str]]) -> Iterator[tuple[int, str]]:
-        """The lines that still need parsing, with their numbers. A run of legs that were taken leaves a blank line."""
+        """Yield the numbered lines that still need parsing. A run of extracted legs leaves one blank line."""
         first, before = 1, ""
         for lines in blocks:
             shapes = "\n".join(lines).encode().translate(_ZEROS).split(b"\n")
             widths = np.fromiter(map(functools.cache(_width), shapes), int)
-            for at in (-1, *np.flatnonzero(widths[:-1] == 0).tolist()):
-                if (before if at < 0 else lines[at]).endswith("\\"):  # the next line continues it
-                    widths[at + 1] = 0
+            for index in (-1, *np.flatnonzero(widths[:-1] == 0).tolist()):
+                if (before if index < 0 else lines[index]).endswith("\\"):  # the next line continues it
+                    widths[index + 1] = 0
             taken = widths == (width := widths.max(initial=3))
             if taken.any():
-                left = self._take(list(compress(lines, taken.tolist())), width, first + np.flatnonzero(taken))
-                taken[[number - first for number in left]] = False
-            for at in np.flatnonzero(~taken | np.diff(taken, prepend=False)).tolist():
-                yield first + at, "" if taken[at] else lines[at]
+                remaining = self._store(list(compress(lines, taken.tolist())), width, first + np.flatnonzero(taken))
+                taken[[number - first for number in remaining]] = False
+            for index in np.flatnonzero(~taken | np.diff(taken, prepend=False)).tolist():
+                yield first + index, "" if taken[index] else lines[index]
             first, before = first + len(lines), lines[-1]
 
     def pop(self, node: str) -> np.ndarray:
-        """(k, 6): the legs of a node such as `$node_(3)`, in the order of the file."""
+        """Remove and return the (k, 6) legs of a node such as `$node_(3)`, in file order."""
         return np.asarray(self._legs.pop(node, ())).reshape(-1, len(COLUMNS))
 
-    def _take(self, lines: list[str], width: int, numbers: np.ndarray) -> list[int]:
-        """Keep the legs, except the first of each node, which introduces it to the parser: return their numbers."""
+    def _store(self, lines: list[str], width: int, numbers: np.ndarray) -> list[int]:
+        """Store the legs, but return the line number of each node's first, which introduces the node to the parser."""
         nodes, owner, values = _parse(lines, width)
         legs = np.full((len(lines), len(COLUMNS)), np.nan)
         legs[:, : 1 + width], legs[:, LINE] = values, numbers
-        left = []
-        for node, own in zip(nodes, np.split(legs[np.argsort(owner, kind="stable")], np.bincount(owner).cumsum())):
+        remaining = []
+        for node, node_legs in zip(
+            nodes, np.split(legs[np.argsort(owner, kind="stable")], np.bincount(owner).cumsum())
+        ):
             if node not in self._legs:
-                left.append(int(own[0, LINE]))
-                self._legs[node], own = array("d"), own[1:]
-            self._legs[node].frombytes(own.tobytes())
-        return left
+                remaining.append(int(node_legs[0, LINE]))
+                self._legs[node], node_legs = array("d"), node_legs[1:]
+            self._legs[node].frombytes(node_legs.tobytes())
+        return remaining
 
 
 def _width(shape: bytes) -> int:
-    """How many numbers follow `setdest` in a usual leg; 0 for any other line."""
-    return match[1].count(b" ") if (match := _USUAL.fullmatch(shape)) else 0
+    """Return the count of numbers after `setdest` in a generated leg, and 0 for any other line."""
+    return match[1].count(b" ") if (match := _GENERATED_LEG.fullmatch(shape)) else 0
 
 
 def _parse(lines: list[str], width: int) -> tuple[list[str], np.ndarray, np.ndarray]:
-    """The nodes of k usual legs, (k,) indices into them, and (k, 1 + width) times and numbers."""
+    """Return the nodes of k legs, (k,) indices into the nodes, and (k, 1 + width) times and numbers."""
     import pyarrow
     from pyarrow import csv
 

@@ -17,13 +17,13 @@ from roamcast.mobility.trajectory import Trajectory
 
 
 def write(movement: Movement, target: Target) -> Files:
-    """The script, its .ns_params, and SUMO's activity file if hosts come and go."""
-    hosts = list(zip(movement.names, map(_while_present, movement.trajectories)))
+    """Return the script, its .ns_params file, and SUMO's activity file if hosts come and go."""
+    hosts = list(zip(movement.names, map(_freeze_while_absent, movement.trajectories)))
     lines = [line for name, way in hosts for line in (*_place(name, way.points[0].tolist()), *_moves(name, way))]
-    beside = target.path.with_name(base_name(target.path, ".ns_movements") + ".ns_params")
+    side_file = target.path.with_name(base_name(target.path, ".ns_movements") + ".ns_params")
     files = {
         target.path: "\n".join(lines) + "\n",
-        beside: f"set val(nn) {len(movement)}\nset val(duration) {movement.duration!r}\n",
+        side_file: f"set val(nn) {len(movement)}\nset val(duration) {movement.duration!r}\n",
     }
     activity = activity_file(target.path)
     if os.path.isfile(activity) or not all(way.always_present for _, way in hosts):  # an old one would still apply
@@ -33,7 +33,7 @@ def write(movement: Movement, target: Target) -> Files:
 
 
 def write_scen(movement: Movement, target: Target) -> Files:
-    """The script as CORE's examples have it: a header, all positions with Z_, then the moves."""
+    """Return the script in the layout of CORE's examples: a header, all positions with Z_, then the moves."""
     hosts = list(zip(movement.names, movement.trajectories))
     x, y = np.max([way.points.max(axis=0) for _, way in hosts], axis=0).clip(0)
     lines = [f"# nodes: {len(movement)}, max time: {movement.duration!r}, max x: {x:.2f}, max y: {y:.2f}"]
@@ -42,14 +42,14 @@ def write_scen(movement: Movement, target: Target) -> Files:
     return {target.path: "\n".join(lines) + "\n"}
 
 
-def _while_present(way: Trajectory) -> Trajectory:
-    """The same path, except that an absent host stands still and then jumps to where it returns."""
+def _freeze_while_absent(way: Trajectory) -> Trajectory:
+    """Make an absent host stand still, and then jump to the position of its return."""
     if way.always_present:
         return way
     times, points = list[float](), list[np.ndarray]()
-    for own_times, own_points in segments(way, -FARTHEST, FARTHEST):
-        times += [own_times[0], *own_times]
-        points += [points[-1] if points else own_points[0], *own_points]
+    for part_times, part_points in segments(way, -FARTHEST, FARTHEST):
+        times += [part_times[0], *part_times]
+        points += [points[-1] if points else part_points[0], *part_points]
     return Trajectory(np.array(times), np.array(points), way.lives) if times else way
 
 

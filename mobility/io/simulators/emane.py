@@ -7,7 +7,13 @@ import re
 
 from roamcast.mobility.io.base import Files, Format, Holds, Source, Target
 from roamcast.mobility.io.samples import OPTIONS, Samples
-from roamcast.mobility.io.simulators.common import SHOWN, ignored, lines, numbers, sampled, sure, unexpected
+from roamcast.mobility.io.simulators.common import (
+    content_lines,
+    line_error,
+    numbers,
+    sample_snapshots,
+    sure_if,
+)
 from roamcast.mobility.io.textfile import TraceError
 from roamcast.mobility.io.values import number, quoted
 from roamcast.mobility.movement import Movement
@@ -19,38 +25,25 @@ _MOST_NEMS = 65534  # ids have 16 bits
 
 def _read(source: Source) -> Movement:
     path, samples, others, last = source.path, Samples(source), set[str](), -math.inf
-    levels, back = set(), list[int]()  # the first line that goes back in time
-    for line, text in lines(path, samples):
+    for line, text in content_lines(path):
         if not (event := _EVENT.match(text)):
-            raise unexpected(path, line, "time nem:ID event ...")
+            raise line_error(path, line, "time nem:ID event ...")
         time = 0.0 if event[1].lower() == "-inf" else number(path, line, event[1])  # -Inf marks initial conditions
-        back = back or [line] * (time < last and event[1].lower() != "-inf")
         host, last = str(int(event[2])), max(last, time)
         samples.declare(line, host)
-        samples.unread.comment(path, line, text[event.end() :])
         if event[3].lower() == "location":
             if not (place := _LOCATION.fullmatch(event[4])):
-                raise unexpected(path, line, "time nem:ID location gps latitude,longitude,altitude")
+                raise line_error(path, line, "time nem:ID location gps latitude,longitude,altitude")
             samples.add(line, host, time, *numbers(path, line, place.group(2, 1, 3)))
-            levels.add(place[4] or "msl")
         elif re.search(r"\blocation\s+gps\b", event[4]):
             raise TraceError(path, line, "found a location within another event; give each event its own line")
-        elif len(others) <= SHOWN:
+        else:
+            source.count("events other than locations skipped")
             others.add(event[3])
     if others and not len(samples):
-        found = f"this EMANE event log has only {', '.join(map(quoted, sorted(others)))} events, and so no movement"
+        found = f"this EMANE event log has only {', '.join(map(quoted, sorted(others)[:8]))} events, and so no movement"
         raise TraceError(path, None, f"{found}; give one with location events")
-    if back and not source.options.unsorted:
-        samples.notes.append(
-            f"the times start over in line {back[0]}: events apply in the order of their times, so joined logs are "
-            "played at once"
-        )
-    if len(levels) > 1:
-        samples.notes.append("heights above ground (agl) and above sea level (msl) are mixed, and taken as written")
-    samples.notes += ignored("events other than locations", others)
-    movement = samples.movement(degrees=True, stay=True, hold=True)
-    everyone = ["nem:0 is read as one host, although to EMANE it means all NEMs"] * ("0" in movement.names)
-    return movement.replace(duration=last, notes=(*movement.notes, *everyone))
+    return samples.movement(degrees=True, stay=True, hold=True).replace(duration=last)
 
 
 def _write(movement: Movement, target: Target) -> Files:
@@ -58,7 +51,7 @@ def _write(movement: Movement, target: Target) -> Files:
         raise TraceError(target.path, None, f"found {len(movement)} hosts; EMANE allows at most {_MOST_NEMS}")
     rows = (
         f"{time} nem:{name} location gps {latitude},{longitude},{height[0] if height else 0.0}\n"
-        for time, places in sampled(movement, target, degrees=True)
+        for time, places in sample_snapshots(movement, target, degrees=True)
         for name, (longitude, latitude, *height) in places
     )
     return {target.path: "".join(rows)}
@@ -68,10 +61,9 @@ FORMAT = Format(
     name="eel",
     title="EMANE's event log (EEL)",
     endings=(".eel",),
-    recognize=lambda head: sure(head.lines and _EVENT.match(head.lines[0])),
+    recognize=lambda head: sure_if(head.lines and _EVENT.match(head.lines[0])),
     read=_read,
     write=_write,
     holds=Holds(motion="steps", names=r"[1-9][0-9]{0,3}", first_id=1, heights=True, degrees="always"),
     options=OPTIONS,
-    asks_absent=True,
 )

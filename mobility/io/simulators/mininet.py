@@ -7,13 +7,11 @@ import re
 from roamcast.mobility.io.base import Files, Format, Holds, Match, Source, Target
 from roamcast.mobility.io.samples import Samples
 from roamcast.mobility.io.sampling import instants, points_at
-from roamcast.mobility.io.simulators.common import FROM_0, ignored, lines, numbers, unexpected
+from roamcast.mobility.io.simulators.common import FROM_0, content_lines, line_error, numbers
 from roamcast.mobility.io.textfile import TraceError, base_name
-from roamcast.mobility.io.unread import heading
 from roamcast.mobility.movement import Movement
 
 _MEASURED = re.compile("rssi|throughput|bandwidth", re.IGNORECASE)  # these also have two numbers per line
-_UNCOUNTED = "blank lines and comments between positions take no time, so later positions come a step earlier for each"
 
 
 def _read(source: Source) -> Movement:
@@ -27,19 +25,15 @@ def _read(source: Source) -> Movement:
         raise TraceError(
             source.path, None, f"{found}; if they are x and y, give step, the seconds per line (1 / speed)"
         )
-    samples.notes += ignored("files named like replays of RSSI or throughput", others)
+    source.count("replays of RSSI or throughput skipped", len(others))
     for path in source.files:
         if path.name in others:
             continue
         host = samples.begin(path)
         samples.declare(1, host, once=True)
-        before = 0
-        for count, (line, text) in enumerate(lines(path, samples, heading("xy"))):
-            if count and line > before + 1:
-                samples.note(_UNCOUNTED)
-            before = line
+        for count, (line, text) in enumerate(content_lines(path)):
             if len(words := text.split()) != 2:
-                raise unexpected(path, line, "x y")
+                raise line_error(path, line, "x y")
             samples.add(line, host, count * step, *numbers(path, line, words))
     return samples.movement(stay=True, hold=True)
 

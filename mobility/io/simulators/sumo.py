@@ -10,97 +10,35 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import partial
 from html import escape
-from pathlib import Path
 
 from roamcast.mobility.io.base import Files, Format, Head, Holds, Source, Target
 from roamcast.mobility.io.samples import MOST_NAME, Samples
 from roamcast.mobility.io.simulators.common import (
     Snapshot,
-    coarse,
-    collect,
-    left_out,
-    lines,
+    add_snapshots,
+    content_lines,
+    line_error,
     numbers,
     records,
-    sampled,
-    sure,
-    unexpected,
-    usual_step,
+    sample_snapshots,
+    sure_if,
 )
 from roamcast.mobility.io.textfile import TraceError, Truncated
-from roamcast.mobility.io.values import is_number, number, quoted
-from roamcast.mobility.io.xmlfile import Element, Shape, elements
+from roamcast.mobility.io.values import number
+from roamcast.mobility.io.xmlfile import Element, elements
 from roamcast.mobility.movement import Movement
 
 _KINDS = ("vehicle", "person")
 _HEADER = "timestep_time;vehicle_id;vehicle_x;vehicle_y"
-_TRUTHS = dict.fromkeys("true 1 yes on x t".split(), True) | dict.fromkeys("false 0 no off - f".split(), False)
-_SHARED_IDS = 'some vehicles and persons share an id: the one that appears later is named like "person:ID"'
+_BOOLEANS = dict.fromkeys("true 1 yes on x t".split(), True) | dict.fromkeys("false 0 no off - f".split(), False)
 _TYPES = {"DEFAULT_PEDTYPE": "person", "DEFAULT_CONTAINERTYPE": "container"}
 _TYPES |= {f"DEFAULT_{name}TYPE": "vehicle" for name in ("VEH", "BIKE", "TAXI", "RAIL")}
-_LANELESS = (
-    "rows without a lane or a default type are read as {}s, but may be of {}s or containers; SUMO's XML tells "
-    "them apart"
-)
-# what is read of a vehicle or person, and what SUMO adds about its motion and its place on the road
-_FIELDS = (
-    "id x y z angle type speed pos lane edge slope signals acceleration accelerationLat distance odometer posLat "
-    "speedLat vehicle leaderID leaderSpeed leaderGap"
-).split()
-_ATTRIBUTES = " ".join(f"@{field}" for field in _FIELDS)
-# the version, the license and the configuration
-_GENERATED = (
-    r"generated on [^\n]{1,60} by (Eclipse SUMO|SUMO|traceExporter\.py)\b[\w .+-]{0,60}"
-    r"(\s+This data file and the accompanying materials[^<]{0,800}+)?(\s*<[^<>]*>)*+"
-)
-_OPTION = re.compile(r'<([\w.-]{1,80}) value="([^"]*)"')
-# options of SUMO's FCD that leave out no vehicle or person; any other with `fcd` in its name may
-_COMPLETE = re.compile(
-    r"fcd-output(\.(geo|utm|signals|distance|acceleration|speed-relative|max-leader-distance|params|attributes|"
-    r"skip-empty))?=.*|(person-)?device\.fcd\.((period|begin)=.*|deterministic=.*|probability=1(\.0*)?)"
-    r"|device\.fcd-replay\..*"
-)
-_FCD = Shape(
-    {
-        "fcd-export": "timestep ~metadata",  # with --write-metadata, it holds what the opening comment does
-        "timestep": "@time vehicle person",
-        "vehicle": f"{_ATTRIBUTES} person",
-        "person": _ATTRIBUTES,
-    },
-    comments=rf'{_GENERATED}|<fcd-output\.geo value="(true|false)"/>',
-    records="timestep vehicle person",
-)
-_SHAWN = Shape(
-    {"scenario": "snapshot", "snapshot": "@id node location", "node": "@id location", "location": "@x @y @z"},
-    comments=_GENERATED,
-)
-_AXES = "xpos ypos zpos"
-_OMNET = Shape(
-    {
-        "mobility_trace": "create waypoint destroy",
-        "create": f"nodeid time location {_AXES} ~type",
-        "waypoint": f"nodeid time destination {_AXES} ~speed",
-        "destroy": "nodeid time",
-        "location": _AXES,
-        "destination": _AXES,
-    },
-    comments=_GENERATED,
-    records=_AXES,
-)
-Reader = Callable[[Path, Samples], Iterator[Snapshot]]
+Reader = Callable[[Source], Iterator[Snapshot]]
 
 
-class _Names:
-    """SUMO numbers vehicles and persons separately, so an id alone may not identify a host."""
-
-    def __init__(self, samples: Samples) -> None:
-        self._kinds, self._samples = dict[str, str](), samples
-
-    def of(self, kind: str, name: str) -> str:
-        if self._kinds.setdefault(name, kind) == kind:
-            return name
-        self._samples.note(_SHARED_IDS)
-        return f"{kind}:{name}"
+def _host_name(kinds: dict[str, str], kind: str, name: str) -> str:
+    """Return "person:ID" for a person whose id a vehicle already has, and vice versa. `kinds` records the owners."""
+    return name if kinds.setdefault(name, kind) == kind else f"{kind}:{name}"
 
 
 def _point(element: Element) -> list[float]:
@@ -108,31 +46,31 @@ def _point(element: Element) -> list[float]:
     return [*point, element.number("z")] if "z" in element.attributes else point
 
 
-def _xml(path: Path, samples: Samples) -> Iterator[Snapshot]:
-    names, step = _Names(samples), None
-    for opens, element in elements(path, _FCD, samples.unread):
+def _xml_snapshots(source: Source) -> Iterator[Snapshot]:
+    path = source.path
+    owners, step = dict[str, str](), None
+    for opens, element in elements(path):
         if element.tag == "timestep":
             if step:
                 yield step
             step = Snapshot(path, element.line, element.number("time")) if opens else None
-        elif opens and step:
-            step.add(element.line, names.of(element.tag, element.need("id")), _point(element))
+        elif opens and element.tag == "container":
+            source.count("container records skipped")
+        elif opens and step and element.tag in _KINDS:
+            step.add(element.line, _host_name(owners, element.tag, element.need("id")), _point(element))
 
 
-def _csv(path: Path, samples: Samples) -> Iterator[Snapshot]:
-    rows, names, step = lines(path, samples), _Names(samples), None
+def _csv_snapshots(source: Source) -> Iterator[Snapshot]:
+    path = source.path
+    rows, owners, step = content_lines(path), dict[str, str](), None
     line, header = next(rows, (1, ""))
     separator = ";" if ";" in header else ","
     columns = header.split(separator)
     kinds = [kind for kind in _KINDS if {"timestep_time", f"{kind}_id", f"{kind}_x", f"{kind}_y"} <= set(columns)]
     if not kinds:
-        raise unexpected(path, line, _HEADER)
+        raise line_error(path, line, _HEADER)
     if len(set(columns)) < len(columns):
         raise TraceError(path, line, "found two columns with the same name; keep one")
-    known = {"timestep_time", *(f"{kind}_{field}" for kind in kinds for field in _FIELDS)}
-    for column in columns:
-        if column not in known:
-            samples.unread.add(path, line, "column", column)
     for line, text in rows:
         cells = text.split(separator)
         if len(cells) != len(columns):
@@ -146,33 +84,30 @@ def _csv(path: Path, samples: Samples) -> Iterator[Snapshot]:
             step = Snapshot(path, line, time)
         for kind in kinds:
             name, x, y, z = row[f"{kind}_id"], row[f"{kind}_x"], row[f"{kind}_y"], row.get(f"{kind}_z")
-            if (own := _kind(row, kind, samples)) not in _KINDS:
-                samples.unread.add(path, line, own, name)
+            if (actual := _kind(row, kind)) not in _KINDS:
+                source.count("container records skipped")
             elif name or x or y or z:
-                step.add(line, names.of(own, name), numbers(path, line, (x, y, z) if z else (x, y)))
-            elif any(row.get(f"{kind}_{field}") for field in _FIELDS) and not any(row[f"{k}_id"] for k in kinds):
-                samples.unread.add(path, line, "row without an id", text)
+                step.add(line, _host_name(owners, actual, name), numbers(path, line, (x, y, z) if z else (x, y)))
     if step:
         yield step
 
 
-def _kind(row: dict[str, str], kind: str, samples: Samples) -> str:
-    """SUMO's own CSV has all kinds in the columns of the first to depart. Default types and lanes tell them apart."""
-    if own := _TYPES.get(row.get(f"{kind}_type", "")):
-        return own
+def _kind(row: dict[str, str], kind: str) -> str:
+    """Classify a row by type and lane: SUMO's CSV has all kinds in the columns of the first to depart."""
+    if actual := _TYPES.get(row.get(f"{kind}_type", "")):
+        return actual
     other = "person" if kind == "vehicle" else "vehicle"
     if f"{other}_id" in row:  # each kind has its own columns
         return kind
     if row.get(f"{kind}_lane"):
         return "vehicle"
-    if row[f"{kind}_id"]:
-        samples.note(_LANELESS.format(kind, other))
     return kind
 
 
-def _shawn(path: Path, samples: Samples) -> Iterator[Snapshot]:
+def _shawn_snapshots(source: Source) -> Iterator[Snapshot]:
+    path = source.path
     step, placed = None, None
-    for opens, element in elements(path, _SHAWN, samples.unread):
+    for opens, element in elements(path):
         if element.tag == "node" and not opens and element is not placed:
             raise TraceError(path, element.line, "found <node> without <location>; add it")
         if element.tag == "snapshot":
@@ -186,29 +121,19 @@ def _shawn(path: Path, samples: Samples) -> Iterator[Snapshot]:
             step.add(element.line, placed.need("id"), _point(element))
 
 
-def _complete(reader: Reader, source: Source, samples: Samples) -> Iterator[Snapshot]:
+def _complete_snapshots(reader: Reader, source: Source) -> Iterator[Snapshot]:
     try:
-        yield from reader(source.path, samples)
+        yield from reader(source)
     except Truncated as error:
-        if not source.options.truncated:
-            cure = 'or use truncated = "keep" to read its complete timesteps'
-            raise TraceError(error.path, error.line, f"{error.problem}, {cure}") from None
-        samples.notes.append(
-            f'the file breaks off in line {error.line}: its complete timesteps are used (truncated = "keep")'
-        )
+        source.accept_truncation(error)
 
 
-def _degrees(source: Source, samples: Samples) -> bool:
-    """Only the configuration in SUMO's opening comment says whether x and y are degrees."""
+def _is_in_degrees(source: Source, samples: Samples) -> bool:
+    """Return whether x and y are degrees, which only the configuration in SUMO's opening comment states."""
     text = Head(source.path).text
-    geo = {_TRUTHS.get(word.lower()) for word in re.findall(r'<fcd-output\.geo value="([^"]*)"', text)}
+    geo = {_BOOLEANS.get(word.lower()) for word in re.findall(r'<fcd-output\.geo value="([^"]*)"', text)}
     stated = geo.pop() if len(geo) == 1 else None
     if given := source.options.coordinates:
-        if stated is not None and stated != (given == "degrees") and samples.could_be_degrees():
-            said = "degrees" if stated else "meters"
-            samples.notes.append(
-                f'the opening comment says that x and y are {said}, but coordinates = "{given}" applies'
-            )
         return given == "degrees"
     if not samples.could_be_degrees():
         if stated and len(samples):
@@ -226,50 +151,17 @@ def _degrees(source: Source, samples: Samples) -> bool:
 
 def _read(reader: Reader, source: Source) -> Movement:
     samples = Samples(source)
-    span = collect(_complete(reader, source, samples), samples)
-    movement = samples.movement(degrees=_degrees(source, samples), span=span)
-    return movement.replace(notes=(*movement.notes, *_omissions(source, movement)))
-
-
-def _omissions(source: Source, movement: Movement) -> Iterator[str]:
-    """What the file lacks of the simulation, by its timesteps and by the configuration in its opening comment."""
-    yield from coarse(step := usual_step(movement))
-    options = dict(_OPTION.findall(Head(source.path).text))
-    for name, value in options.items():
-        if "fcd" in name and not _COMPLETE.fullmatch(f"{name}={value}"):
-            yield (
-                f"by its opening comment, SUMO ran with {name} = {quoted(value)}, so the file may leave out vehicles "
-                "and persons, or parts of their ways; they are no hosts, or are down then"
-            )
-            break
-    end = _seconds(options.get("end", ""))
-    cut = source.options.truncated or "fcd-output.skip-empty" in options  # which explain it
-    if step and not cut and end > movement.duration + max(1.0, 2 * step):
-        yield (
-            f"by its opening comment, SUMO was to run until {end:.15g} s, but the timesteps end at "
-            f"{movement.duration:.15g} s; it may have been stopped, or the file shortened"
-        )
-
-
-def _seconds(text: str) -> float:
-    """Of one of SUMO's times, in s or as [d:]h:m:s; 0 for anything else."""
-    parts = text.split(":")
-    if len(parts) not in (1, 3, 4) or not all(map(is_number, parts)):
-        return 0.0
-    return sum(float(part) * unit for part, unit in zip(reversed(parts), (1, 60, 3600, 86400)))
+    span = add_snapshots(_complete_snapshots(reader, source), samples)
+    return samples.movement(degrees=_is_in_degrees(source, samples), span=span)
 
 
 def _read_omnet(source: Source) -> Movement:
     samples = Samples(source)
     nameless = rb"<xmlns:xsi=[^<>\n]*>"  # traceExporter writes this tag
-    events = elements(source.path, _OMNET, samples.unread, drop=nameless)
+    events = elements(source.path, drop=nameless)
     latest: dict[str, tuple[float, int, list[float]]] = {}  # time, line, and the place unless it was destroyed
-    strays = list[int]()  # lines
     for record in records(events, ("create", "waypoint", "destroy"), ("nodeid", "time", "xpos", "ypos", "zpos")):
         host, time = record["nodeid"].text, record["time"].number()
-        exists = host in latest and bool(latest[host][2])
-        if exists == (record.tag == "create") and not source.options.unsorted:
-            strays.append(record.line)
         if point := [] if record.tag == "destroy" else record.point("xpos", "ypos", "zpos"):
             samples.add(record.line, host, time, *point)
         else:
@@ -280,25 +172,13 @@ def _read_omnet(source: Source) -> Movement:
     staying = {host: record for host, record in latest.items() if record[2] and record[0] < end}
     for host, (_, line, point) in staying.items():
         samples.add(line, host, end, *point)
-    if staying:
-        samples.notes.append(
-            f"hosts whose records end early without a <destroy> ({len(staying)}, the first: host "
-            f"{next(iter(staying))}) stay up at their last position"
-        )
-    if strays:
-        samples.notes.append(
-            f"hosts get a second <create>, or a record without one ({len(strays)}, the first: line {strays[0]}): "
-            "records may be missing, or from several runs"
-        )
-    samples.notes.append("a host reaches each waypoint at the waypoint's time, as in SUMO; speeds are ignored")
-    movement = samples.movement(degrees=_degrees(source, samples))
-    return left_out(movement.replace(notes=(*movement.notes, *_omissions(source, movement))), source.options)
+    return samples.movement(degrees=_is_in_degrees(source, samples))
 
 
 def _write_xml(movement: Movement, target: Target) -> Files:
     geo = "true" if movement.origin else "false"
     rows = ['<?xml version="1.0" encoding="UTF-8"?>', f'<!-- <fcd-output.geo value="{geo}"/> -->', "<fcd-export>"]
-    for time, places in sampled(movement, target, degrees=True):
+    for time, places in sample_snapshots(movement, target, degrees=True):
         rows.append(f'    <timestep time="{time!r}">')
         for name, point in places:
             axes = " ".join(f'{axis}="{value!r}"' for axis, value in zip("xyz", point))
@@ -309,7 +189,7 @@ def _write_xml(movement: Movement, target: Target) -> Files:
 
 def _write_csv(movement: Movement, target: Target) -> Files:
     rows = [_HEADER + (";vehicle_z" if movement.dimensions == 3 else "") + ";vehicle_type"]
-    for time, places in sampled(movement, target):
+    for time, places in sample_snapshots(movement, target):
         rows += [";".join(map(str, (time, name, *point, "DEFAULT_VEHTYPE"))) for name, point in places]
         if not places:
             rows.append(f"{time};;" + ";" * movement.dimensions)
@@ -320,8 +200,8 @@ FCD = Format(
     name="fcd",
     title="SUMO's floating car data (FCD, XML)",
     endings=(".fcd.xml", ".fcd"),
-    recognize=lambda head: sure(head.tags[:1] == ["fcd-export"]),
-    read=partial(_read, _xml),
+    recognize=lambda head: sure_if(head.tags[:1] == ["fcd-export"]),
+    read=partial(_read, _xml_snapshots),
     write=_write_xml,
     holds=Holds(motion="samples", names=rf"[\w!-~]{{1,{MOST_NAME}}}", heights=True, absences="any", degrees="if known"),
     options=("duplicates", "absent", "coordinates", "truncated"),
@@ -332,8 +212,8 @@ FCD_CSV = replace(
     name="fcd-csv",
     title="SUMO's floating car data (FCD, CSV)",
     endings=(".fcd.csv",),
-    recognize=lambda head: sure(head.lines and re.match("timestep_time[;,]", head.lines[0])),
-    read=partial(_read, _csv),
+    recognize=lambda head: sure_if(head.lines and re.match("timestep_time[;,]", head.lines[0])),
+    read=partial(_read, _csv_snapshots),
     write=_write_csv,
     holds=replace(FCD.holds, names=rf"[\w.:#/-]{{1,{MOST_NAME}}}", degrees="never"),
 )
@@ -341,8 +221,8 @@ SHAWN = Format(
     name="shawn",
     title="SUMO's export for Shawn",
     endings=(".shawn.xml",),
-    recognize=lambda head: sure(head.tags[:2] == ["scenario", "snapshot"]),
-    read=partial(_read, _shawn),
+    recognize=lambda head: sure_if(head.tags[:2] == ["scenario", "snapshot"]),
+    read=partial(_read, _shawn_snapshots),
     options=FCD.options,
     lists_present=True,
 )
@@ -350,7 +230,7 @@ OMNET = Format(
     name="omnet",
     title="SUMO's export for OMNeT++",
     endings=(".anim",),
-    recognize=lambda head: sure("mobility_trace" in head.tags[:2]),
+    recognize=lambda head: sure_if("mobility_trace" in head.tags[:2]),
     read=_read_omnet,
     options=("unsorted", "duplicates", "unplaced", "coordinates"),
     lists_present=True,

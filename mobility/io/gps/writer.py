@@ -1,4 +1,4 @@
-"""What the GPS writers share: each host's positions in degrees, and a file per host."""
+"""Helpers of the GPS writers: each host's positions in degrees, and a file per host."""
 
 from __future__ import annotations
 
@@ -36,20 +36,20 @@ def _rows(times: np.ndarray, points: np.ndarray, origin: Origin | None) -> Rows:
 
 
 def waypoints(movement: Movement, target: Target) -> Iterator[tuple[str, Rows]]:
-    """The name and waypoints of each host. Raises TraceError for a host that is never present."""
+    """Yield the name and waypoints of each host. Raises TraceError for a host that is never present."""
     first, last = extent(movement)
     for name, way in zip(movement.names, movement.trajectories):
-        life = next(segments(way, first, last), None)
-        if life is None:
+        segment = next(segments(way, first, last), None)
+        if segment is None:
             found = f"found host {quoted(name)}, which is never present"
             raise TraceError(target.path, None, f"{found}; leave it out, or choose csv")
-        yield name, _rows(*life, movement.origin)
+        yield name, _rows(*segment, movement.origin)
 
 
 def write_logs(
     lines: Callable[[Path, Rows], Iterable[str]], ending: str, movement: Movement, target: Target, degrees: bool = True
 ) -> Files:
-    """A file of samples for a single host, or else a folder of them, packed as its name says. Raises TraceError."""
+    """Return a file of samples for a single host, or a folder with a file per host. Raises TraceError."""
     grid, files = instants(movement, target), {}
     packing = target.path.name.removeprefix(base_name(target.path))
     for name, way in zip(movement.names, movement.trajectories):

@@ -1,0 +1,247 @@
+"""Cleans a trace after reading: unplaced hosts, late starts, early ends, gaps, teleports, heights and time zero.
+
+Each step has a default, which an option overrides, and adds a phrase to the summary. Single records (duplicates, null
+fixes, spikes) are cleaned earlier, in samples.py.
+"""
+
+from __future__ import annotations
+
+import numpy as np
+
+from roamcast.mobility.io.base import Format, Source
+from roamcast.mobility.io.options import GAP_STEPS, MAX_SPEED, SHORTEST_GAP
+from roamcast.mobility.io.samples import after, in_order
+from roamcast.mobility.io.sampling import present_at
+from roamcast.mobility.io.textfile import TraceError
+from roamcast.mobility.io.values import iso
+from roamcast.mobility.movement import Movement
+from roamcast.mobility.trajectory import ALWAYS, Trajectory, shifted
+
+_NOISE = 1.0  # m: a shorter move is never a teleport
+_OVERFLOW_SPEED = 1e50  # m/s: the contact search overflows at far higher speeds
+_MIN_STEPS = 20  # needed to estimate a host's own sampling interval
+_UNIX_TIME = 1e8  # s: later times count from 1970
+_HOUR = 3600.0  # s
+_EFFECTS = {"down": "spent down", "line": "interpolated", "stay": "turned into jumps"}
+
+
+def clean(movement: Movement, format: Format, source: Source) -> Movement:
+    """Return the movement with the options and their defaults applied. Raises TraceError."""
+    if movement.links is None:
+        _check_speeds(movement, source)
+        movement = _apply_dimensions(movement, source, gps=movement.projected and format.takes("gaps"))
+        movement = _place_hosts(movement, source)
+        if format.takes("absent"):
+            movement = _apply_absent(movement, source)
+        movement = _bridge_teleports(movement, source)
+        if format.takes("gaps"):
+            movement = _bridge_gaps(movement, source)
+        movement = _trim_idle_years(movement)
+        absent = source.options.absent or ("down" if format.lists_present else None)
+        if source.options.time_zero == "file" and absent == "down":
+            movement = _start_down(movement)
+    return _apply_time_zero(movement, source)
+
+
+def _check_speeds(movement: Movement, source: Source) -> None:
+    for name, way in zip(movement.names, movement.trajectories):
+        took, length = _legs(way)
+        if len(short := took[(took > 0) & (length / _OVERFLOW_SPEED > took)]):
+            found = f"found a move of host {name} that takes only {short[0]:.3g} s"
+            raise TraceError(source.path, None, f"{found}; correct its times")
+
+
+def _apply_dimensions(movement: Movement, source: Source, gps: bool) -> Movement:
+    """Drop GPS heights by default: receivers side by side differ by up to 100 m (sea level against ellipsoid)."""
+    dimensions = source.options.dimensions or (2 if gps else movement.dimensions)
+    if dimensions > movement.dimensions:
+        raise TraceError(source.path, None, "found dimensions = 3 for a trace without heights; leave it out")
+    if dimensions == movement.dimensions:
+        return movement
+    source.assume("heights ignored")
+    flat = [Trajectory(way.times, way.points[:, :2], way.lives) for way in movement.trajectories]
+    return movement.replace(trajectories=flat)
+
+
+def _place_hosts(movement: Movement, source: Source) -> Movement:
+    """Apply `unplaced`. By default, a host that moves starts at 0, 0 as in ns-2, and any other is left out."""
+    unplaced, choice = source.unplaced, source.options.unplaced
+    if not unplaced:
+        return movement
+    ways = dict(zip(movement.names, movement.trajectories))
+    ends = np.array([first := _first_time(movement), max(first, movement.duration)])
+    # At z = 0, a host would be far below hosts with GPS elevations.
+    height = np.median(np.concatenate([way.points[:, 2:] for way in movement.trajectories]), axis=0)
+    for name in unplaced:
+        if choice == "drop":
+            ways.pop(name, None)
+        elif choice == "origin":
+            ways.setdefault(name, Trajectory(ends, np.tile((0.0, 0.0, *height), (2, 1))))
+        source.count("unplaced hosts start at 0, 0" if name in ways else "unplaced hosts left out")
+    if not ways:
+        raise TraceError(source.path, None, 'no host has a starting position; add some, or use unplaced = "origin"')
+    if not choice:
+        effect = "starts at 0, 0" if unplaced[0] in ways else "is left out"
+        message = f"host {unplaced[0]} has no starting position and {effect} ({len(unplaced)} in all)"
+        source.warn("unplaced-hosts", message, 'add positions, or use unplaced = "drop" or "origin"')
+    names = in_order(list(ways))
+    return movement.replace(names=names, trajectories=[ways[name] for name in names])
+
+
+def _apply_absent(movement: Movement, source: Source) -> Movement:
+    """Apply `absent` to hosts whose records begin late or end early. By default, the reader's choice stands."""
+    ways, first, choice = list(movement.trajectories), _first_time(movement), source.options.absent
+    last = max(way.times[-1] for way in ways)
+    for host, way in enumerate(ways):
+        if not len(way.lives):
+            continue
+        begin, end, lives = float(way.times[0]), after(way.times[-1]), way.lives.copy()
+        late, early = lives[0, 0] == begin, lives[-1, 1] == end
+        if choice == "down":
+            late |= lives[0, 0] < begin > first
+            early |= lives[-1, 1] > end <= last and len(way.times) > 1
+            lives = _clip(lives, begin if late else -np.inf, end if early else np.inf)
+        elif choice == "stay":
+            lives[0, 0], lives[-1, 1] = -np.inf if late else lives[0, 0], np.inf if early else lives[-1, 1]
+        if late or early:
+            source.count(f"hosts {'waiting' if choice == 'stay' else 'down'} outside their records")
+            ways[host] = Trajectory(way.times, way.points, lives)
+    return movement.replace(trajectories=ways)
+
+
+def _clip(intervals: np.ndarray, begin: float, end: float) -> np.ndarray:
+    intervals = intervals.clip(begin, end)
+    return intervals[intervals[:, 0] < intervals[:, 1]]
+
+
+def _start_down(movement: Movement) -> Movement:
+    """Take all hosts down before the first record, for runs that begin earlier."""
+    if (first := _first_time(movement)) <= 0:
+        return movement
+    ways = [Trajectory(way.times, way.points, _clip(way.lives, first, np.inf)) for way in movement.trajectories]
+    return movement.replace(trajectories=ways)
+
+
+def _legs(way: Trajectory) -> tuple[np.ndarray, np.ndarray]:
+    """Return the duration (s) and length (m) of each leg; both are 0 while the host is absent."""
+    took, steps = way.times[1:] - way.times[:-1], way.points[1:] - way.points[:-1]
+    present = way.always_present or present_at(way, way.times[:-1] + took / 2)
+    return took * present, np.sqrt((steps * steps).sum(axis=1)) * present
+
+
+def _bridge_gaps(movement: Movement, source: Source) -> Movement:
+    """Apply `gaps`. By default, gaps are interpolated, but a GPS receiver that is silent for over an hour is down."""
+    options, ways = source.options, list(movement.trajectories)
+    legs = [_legs(way) for way in ways]
+    steps = np.concatenate([took[took > 0] for took, _ in legs])
+    if not len(steps):
+        return movement
+    median = float(np.median(steps))
+    choice = options.gaps or ("down" if options.max_gap else None)
+    for host, (way, (took, length)) in enumerate(zip(movement.trajectories, legs)):
+        limit = options.max_gap or max(SHORTEST_GAP, GAP_STEPS * _sampling_interval(took, median))
+        gaps = took > limit + 1e-6  # in floating point, 0.4 - 0.3 > 0.1
+        if not options.max_gap:  # a host that reappears at exactly the same position has only paused
+            gaps &= (length > 0) | _ends_in_absence(way)
+        if choice is None:
+            interpolated = gaps & (took <= _HOUR) if movement.projected else gaps
+            source.count("gaps interpolated", interpolated.sum())
+            gaps = gaps & ~interpolated
+        source.count(f"gaps {_EFFECTS[choice or 'down']}", gaps.sum())
+        ways[host] = _bridge(way, np.flatnonzero(gaps), choice or "down")
+    return movement.replace(trajectories=ways)
+
+
+def _ends_in_absence(way: Trajectory) -> np.ndarray:
+    """Return a mask of the legs that end in an absence record, which only copies the previous position."""
+    return np.asarray(~present_at(way, way.times[1:]) & (np.diff(way.times, append=np.inf)[1:] > 0))
+
+
+def _sampling_interval(took: np.ndarray, median: float) -> float:
+    """Return a host's sampling interval (s), at most the trace's `median`.
+
+    The upper quartile is used, because short pauses can be every other step between waypoints.
+    """
+    steps = took[took > 0]
+    return min(median, float(np.quantile(steps, 0.75))) if len(steps) >= _MIN_STEPS else median
+
+
+def _bridge_teleports(movement: Movement, source: Source) -> Movement:
+    """Apply `teleports`. An instantaneous jump is deliberate, and stays."""
+    options, ways, example = source.options, [], ""
+    limit = options.max_speed or MAX_SPEED
+    choice = options.teleports or ("down" if options.max_speed else "line")
+    for name, way in zip(movement.names, movement.trajectories):
+        took, length = _legs(way)
+        fast = np.flatnonzero((length > _NOISE) & (length / limit > took) & (took > 0))
+        if len(fast) and not example:
+            leg = fast[0]
+            example = f"host {name} moves {length[leg]:.6g} m in {took[leg]:.6g} s at {way.times[leg]:.15g} s"
+        source.count(f"moves over {limit:g} m/s {_EFFECTS[choice]}", len(fast))
+        ways.append(_bridge(way, fast, choice))
+    if example and not (options.teleports or options.max_speed):
+        source.warn("teleport", example, 'check the units, or use teleports = "down", "line" or "stay"')
+    return movement.replace(trajectories=ways)
+
+
+def _bridge(way: Trajectory, legs: np.ndarray, choice: str) -> Trajectory:
+    """Replace the legs with these indices by a wait and a jump ("stay"), or by an absence ("down")."""
+    if choice == "line" or not len(legs):
+        return way
+    if choice == "down":
+        return _take_down(way, legs)
+    times = np.insert(way.times, legs + 1, way.times[legs + 1])
+    return Trajectory(times, np.insert(way.points, legs + 1, way.points[legs], axis=0), way.lives)
+
+
+def _take_down(way: Trajectory, legs: np.ndarray) -> Trajectory:
+    """Make the host absent strictly between the ends of the given legs."""
+    holes = np.column_stack((np.nextafter(way.times[legs], np.inf), way.times[legs + 1])).ravel()
+    edges = np.unique(np.concatenate((way.lives.ravel(), holes, ALWAYS[0])))
+    present = present_at(way, edges) & (np.searchsorted(holes, edges, side="right") % 2 == 0)
+    return Trajectory(way.times, way.points, edges[np.diff(present, prepend=False)])
+
+
+def _first_time(movement: Movement) -> float:
+    if movement.links is not None:
+        return float(movement.links.up.min()) if len(movement.links) else 0.0
+    return min(float(way.times[0]) for way in movement.trajectories)
+
+
+def _first_change(way: Trajectory) -> float:
+    """Return the time at which a host first moves, arrives or leaves, or infinity."""
+    moves = way.times[:-1][(way.points[1:] != way.points[:-1]).any(axis=1)]
+    return float(np.concatenate((moves, way.lives[way.lives > 0])).min(initial=np.inf))
+
+
+def _trim_idle_years(movement: Movement) -> Movement:
+    """Begin a trace in Unix time at its first change: ns-2 places hosts at 0 s, however late they move."""
+    if _first_time(movement) != 0 or all(way.times[-1] < _UNIX_TIME for way in movement.trajectories):
+        return movement
+    first, ways = min(map(_first_change, movement.trajectories)), []
+    if not _UNIX_TIME <= first < np.inf:
+        return movement
+    for way in movement.trajectories:
+        kept = slice(np.searchsorted(way.times, first, side="right") - 1 if way.times[0] < first else 0, None)
+        ways.append(Trajectory(way.times[kept].clip(min=first), way.points[kept], way.lives))
+    return movement.replace(trajectories=ways)
+
+
+def _apply_time_zero(movement: Movement, source: Source) -> Movement:
+    """Apply `time_zero`. By default, keep a warm-up at negative times, and an ordinary wait for the first contact."""
+    first, choice = _first_time(movement), source.options.time_zero
+    max_wait = 0.0 if movement.links is None else max(_HOUR, movement.duration / 2)
+    if first == 0 or choice == "file" or choice is None and first <= max_wait and movement.duration >= 0:
+        return movement
+    ways = [way.counted_from(first) for way in movement.trajectories]
+    links = movement.links
+    if links is not None:
+        links = links.copy()
+        links.up = shifted(links.up, first)
+        links.down = np.maximum(shifted(links.down, first), links.up)
+        ways = [Trajectory(np.zeros(1), way.points[:1], way.lives) for way in ways]
+    # A declared duration that ends before the first record can only count from that record.
+    duration = float(shifted(np.array(movement.duration), first if movement.duration >= first else 0.0))
+    start = iso(source.path, first) if _UNIX_TIME < first < 100 * _UNIX_TIME else f"{first:.15g} s"
+    source.assume(f"time counted from {start}")
+    return movement.replace(trajectories=ways, duration=duration, links=links, time_offset=first)

@@ -1,0 +1,31 @@
+"""Tables with one position per row, as CSV (RFC 4180) or Parquet: docs/formats/csv.md."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+
+from roamcast.mobility.io.base import Format, Holds, Match
+from roamcast.mobility.io.samples import MOST_NAME, RECORDED
+from roamcast.mobility.io.tables import delimited, parquet, reader, writer
+
+CSV = Format(
+    name="csv",
+    title="a CSV table",
+    endings=(".csv",),
+    recognize=delimited.recognize,
+    read=partial(reader.read, delimited.read_rows),
+    write=writer.write_csv,
+    holds=Holds(names=rf"(?! )[\w -~]{{1,{MOST_NAME}}}(?<! )", heights=True, absences="any", degrees="if known"),
+    options=(*RECORDED, "columns", "time_unit", "length_unit", "coordinates", "truncated"),
+    folder=True,
+)
+PARQUET = replace(
+    CSV,
+    name="parquet",
+    title="a Parquet table",
+    endings=(".parquet",),
+    recognize=lambda head: Match.SURE if head.data.startswith(b"PAR1") else Match.NO,
+    read=partial(reader.read, parquet.read_rows),
+    write=writer.write_parquet,
+)

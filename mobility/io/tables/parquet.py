@@ -1,0 +1,47 @@
+"""Reads the rows of a Parquet file as text, which keeps every digit and lets CSV and Parquet share one reader."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+from roamcast.mobility.io.base import Source
+from roamcast.mobility.io.samples import MOST_SAMPLES
+from roamcast.mobility.io.tables.columns import Rows
+from roamcast.mobility.io.textfile import ALWAYS_UNPACKED, MOST_BYTES, MOST_RATIO, NotUnderstood, TraceError, open_bytes
+
+
+def read_rows(path: Path, source: Source) -> Rows:
+    """Yield the column names as row 0, and then the cells of each row. Raises TraceError."""
+    import pyarrow as pa  # slow to import
+    import pyarrow.parquet as pq
+
+    with open_bytes(path) as stream:
+        data = stream.read()
+    if b"\0PAR1PAR1" in data:  # pyarrow would read the rows of the first file by the footer of the last
+        raise TraceError(path, None, "found several Parquet files joined into one; give a folder that holds them")
+    try:
+        file = pq.ParquetFile(pa.BufferReader(data), page_checksum_verification=True)
+        size = sum(file.metadata.row_group(k).total_byte_size for k in range(file.num_row_groups))
+        if file.metadata.num_rows > MOST_SAMPLES or size > min(
+            MOST_BYTES, max(ALWAYS_UNPACKED, MOST_RATIO * len(data))
+        ):
+            raise TraceError(path, None, "the table is too large when unpacked; split it, or save it as CSV")
+        yield 0, file.schema_arrow.names
+        batches = file.iter_batches(2048, use_threads=False)
+        yield from enumerate((row for batch in batches for row in zip(*map(_to_text, batch.columns))), 1)
+    except (pa.ArrowException, OSError, ValueError):
+        raise NotUnderstood(path, None, "not a Parquet file, or a damaged one; create it again") from None
+
+
+def _to_text(column: Any) -> list[str]:
+    import pyarrow as pa
+
+    if getattr(column.type, "tz", None):  # stored in UTC
+        column = column.view(f"timestamp[{column.type.unit}]")
+    if pa.types.is_duration(column.type):
+        return ["" if cell is None else str(cell.total_seconds()) for cell in column.to_pylist()]
+    try:
+        return [cell or "" for cell in column.cast("string").to_pylist()]
+    except (pa.ArrowInvalid, pa.ArrowNotImplementedError):  # a list or a geometry, in a column that is seldom needed
+        return list(map(str, column.to_pylist()))

@@ -1,0 +1,53 @@
+"""Writes a movement as a CSV or Parquet table."""
+
+from __future__ import annotations
+
+import csv
+import io
+
+import numpy as np
+
+from roamcast.mobility.io.base import Files, Target
+from roamcast.mobility.io.sampling import extent, present_at, segments
+from roamcast.mobility.io.tables.columns import WRITTEN_HEADINGS
+from roamcast.mobility.movement import Movement
+
+
+def _table(movement: Movement) -> tuple[list[str], list[tuple[object, ...]]]:
+    """Return headings and rows. Each host has rows at the first and last time; empty coordinates mark an absence."""
+    origin, (first, last) = movement.origin, extent(movement)
+    axes = (["lat", "lon", "alt_m"] if origin else ["x_m", "y_m", "z_m"])[: movement.dimensions]
+    rows: list[tuple[object, ...]] = []
+    for name, way in zip(movement.names, movement.trajectories):
+        parts = list(segments(way, first, last)) or [(np.array([first]), way.points[:1])]
+        absent = (name, *[None] * len(axes))
+        if parts[0][0][0] > first:
+            rows.append((first, *absent))
+        for times, points in parts:
+            if origin:
+                points = np.column_stack((origin.to_degrees(points), points[:, 2:]))
+            rows += [(time, name, *point) for time, point in zip(times.tolist(), points.tolist())]
+            if not present_at(way, times[-1:])[0]:
+                rows.append((float(times[-1]), *absent))
+        if parts[-1][0][-1] < last:
+            rows.append((last, *absent))
+    return [*WRITTEN_HEADINGS, *axes], rows
+
+
+def write_csv(movement: Movement, target: Target) -> Files:
+    """Return the CSV file of a movement."""
+    headings, rows = _table(movement)
+    text = io.StringIO()
+    csv.writer(text, lineterminator="\n").writerows([headings, *rows])
+    return {target.path: text.getvalue()}
+
+
+def write_parquet(movement: Movement, target: Target) -> Files:
+    """Return the Parquet file of a movement, with page checksums."""
+    import pyarrow as pa  # slow to import
+    import pyarrow.parquet as pq
+
+    headings, rows = _table(movement)
+    data = io.BytesIO()
+    pq.write_table(pa.table(dict(zip(headings, zip(*rows)))), data, write_page_checksum=True)
+    return {target.path: data.getvalue()}
