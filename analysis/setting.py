@@ -89,7 +89,7 @@ def facts(run: Run) -> list[tuple[str, str]]:
         ("world", _world(run)),
         ("seed", str(run.seed)),
         ("movement", f"{made}; as it was replayed: {copy}" if mobility else "not recorded"),
-        ("units of the trace", str(manifest.get("trace_units") or "")),
+        ("trace", str(manifest.get("trace_summary") or manifest.get("trace_units") or "")),
         ("started", str(manifest.get("started") or "")),
         ("stopped", str(manifest.get("stopped") or "")),
         ("machine", _pairs(manifest.get("machine"))),

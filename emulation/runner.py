@@ -121,8 +121,8 @@ def _movement_manifest(scenario: Scenario, movement: mobility.Movement) -> dict[
     entries: dict[str, object] = {}
     if isinstance(scenario.mobility, Trace):
         entries["trace"] = Path(scenario.mobility.trace).name
-    if (trace := scenario.trace()) is not None and trace.units:
-        entries["trace_units"] = trace.units
+    if (trace := scenario.trace()) is not None:
+        entries["trace_summary"] = trace.summary()
     if movement.origin is not None:
         entries["origin"] = movement.origin._asdict()
     if never_up := churn(scenario.faults, movement).never_up():

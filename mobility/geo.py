@@ -7,7 +7,6 @@ Projections: A Working Manual, 1987, chapter 25).
 
 from __future__ import annotations
 
-import math
 import re
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -20,7 +19,6 @@ _WGS84 = re.compile(  # as a code, a URN or an address
     r"(?i)(urn:(x-)?ogc:def:crs:|https?://(www\.)?(opengis\.net/(def/crs|gml/srs)|spatialreference\.org/ref)/)?"
     r"((EPSG([:/][\d.]*)?[:/]|epsg\.xml#)?(4326|4979)|(OGC([:/][\d.]*)?[:/])?CRS:?84h?)(/(proj4|ogcwkt|esriwkt))?/?"
 )
-_ROUNDED, _HIGHER = 0.01, 1.0  # degrees and m by which stated bounds may be too small
 _CRS_TYPES = ("name", "epsg", "ogc", "link", "proj4", "ogcwkt", "esriwkt")
 
 
@@ -45,15 +43,6 @@ class Origin(NamedTuple):
         return Proj(proj="aeqd", ellps="WGS84", lat_0=self.latitude, lon_0=self.longitude)
 
 
-def axes_doubt(origin: Origin) -> str:
-    """A note on a trace in meters that is placed on Earth. Few tools count as the plane does."""
-    turn = math.radians(origin.longitude % 6 - 3) * math.sin(math.radians(origin.latitude))  # UTM's north against true
-    return (
-        f"x and y are read as meters due east and north of the origin. UTM, which SUMO uses, is off by "
-        f"{abs(turn) * 1000:.0f} m per km here, and y points south in CORE and The ONE; give such a trace in degrees"
-    )
-
-
 def crs_problem(crs: object) -> str | None:
     """What is wrong with the "crs" member of a GeoJSON file, if anything. All that it says must be WGS 84."""
     said = [name for outer in _said(crs) for name in _said(outer)]
@@ -67,28 +56,6 @@ def _said(crs: object) -> list[object]:
     if not isinstance(crs, dict):
         return [crs]
     return [value for key, value in crs.items() if key != "type" or str(value).lower() not in _CRS_TYPES]
-
-
-def within_bounds(box: object, places: np.ndarray) -> bool:
-    """Whether longitudes, latitudes and optional heights (k, 2 or 3) fit a box like GeoJSON's "bbox", if any.
-
-    None fit a malformed one.
-    """
-    if not box:
-        return True
-    if not isinstance(box, list) or len(box) not in (4, 6):
-        return False
-    try:
-        low, high = np.reshape([float(str(side)) for side in box], (2, -1)).tolist()
-    except ValueError:
-        return False
-    (west, south, bottom, *_), (east, north, top, *_) = (*low, -math.inf), (*high, math.inf)
-    places, heights = places[:, :2], places[:, 2:]
-    if bottom != top and ((heights < bottom - _HIGHER) | (heights > top + _HIGHER)).any():  # 0 to 0 says nothing
-        return False
-    half = np.array((east - west + 360 * (east < west), north - south)) / 2  # it may span the 180th meridian
-    with np.errstate(all="ignore"):
-        return bool((np.abs((places - (west, south) - half + 180) % 360 - 180) <= half + _ROUNDED).all())
 
 
 def origin_of(latitude: np.ndarray, longitude: np.ndarray) -> Origin:

@@ -16,19 +16,21 @@ _MAX_TAIL_SHARE = 0.05  # of the time in use
 _MIN_POSITIONS = 10  # needed to call another position far away
 
 
-def tail_length(ways: Sequence[Trajectory], duration: float) -> float:
+def tail_length(trajectories: Sequence[Trajectory], duration: float) -> float:
     """Return the time (s) at the end of a trace in which no leg begins and hosts rest longer than in any pause.
 
     A generator such as ns-2's `setdest -t 200` begins no leg after 200 s, but writes the last legs in full. The
     slowest can take ten times as long, while the other hosts have stopped for good.
     """
     begins, arrivals, pause = list[np.ndarray](), list[float](), 0.0
-    for way in ways:
-        moves = np.flatnonzero((way.points[1:] != way.points[:-1]).any(axis=1))
+    for trajectory in trajectories:
+        moves = np.flatnonzero((trajectory.points[1:] != trajectory.points[:-1]).any(axis=1))
         if len(moves):
-            begins.append(way.times[moves])
-            arrivals.append(float(way.times[moves[-1] + 1]))
-            pause = max(pause, float((begins[-1] - np.append(way.times[0], way.times[moves[:-1] + 1])).max()))
+            begins.append(trajectory.times[moves])
+            arrivals.append(float(trajectory.times[moves[-1] + 1]))
+            pause = max(
+                pause, float((begins[-1] - np.append(trajectory.times[0], trajectory.times[moves[:-1] + 1])).max())
+            )
     if sum(map(len, begins)) < _MIN_GENERATED_LEGS:
         return 0.0
     last = max(float(times[-1]) for times in begins)
@@ -50,7 +52,7 @@ def check_tail(movement: Movement, key: str, start: float, end: float) -> Iterat
 
 def check_overlap(movement: Movement, key: str) -> Iterator[Diagnostic]:
     """Warn if there are several hosts, but never two at a time."""
-    spans = np.concatenate([way.lives for way in movement.trajectories])
+    spans = np.concatenate([trajectory.lives for trajectory in movement.trajectories])
     spans = spans[spans[:, 0].argsort()]
     if len(movement) > 1 and (spans[1:, 0] >= spans[:-1, 1]).all():
         message = f"no two of the {len(movement)} hosts are recorded at the same time, so they never meet"
@@ -60,7 +62,7 @@ def check_overlap(movement: Movement, key: str) -> Iterator[Diagnostic]:
 
 def check_placeholders(movement: Movement, key: str) -> Iterator[Diagnostic]:
     """Warn if hosts repeatedly move to a point that is farther from all others than those are from each other."""
-    paths = [way.points[:, :2] for way in movement.trajectories]
+    paths = [trajectory.points[:, :2] for trajectory in movement.trajectories]
     x, y = np.concatenate([path[1:][(path[1:] != path[:-1]).any(axis=1)] for path in paths]).T
     if len(x) <= _MIN_POSITIONS:
         return

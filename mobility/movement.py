@@ -43,7 +43,7 @@ class Movement:
         trajectories: Sequence[Trajectory],
         duration: float,
         *,
-        lasts: str = "",
+        duration_source: str = "",
         warnings: Sequence[Diagnostic] = (),
         assumptions: Sequence[str] = (),
         tail: float = 0.0,
@@ -60,7 +60,7 @@ class Movement:
         self.trajectories = list(trajectories)
         self.duration = float(duration)
         self.warnings, self.assumptions = tuple(warnings), tuple(assumptions)
-        self.lasts, self.tail, self.time_offset = lasts, tail, time_offset
+        self.duration_source, self.tail, self.time_offset = duration_source, tail, time_offset
         self.origin, self.projected = origin, projected
         self.links = None if links is None else _validate_links(links, len(names))
         self.dimensions = max((t.points.shape[1] for t in self.trajectories), default=2)
@@ -69,10 +69,14 @@ class Movement:
         self._current = np.empty(0, dtype=np.intp)
 
     @classmethod
-    def of_contacts(cls, names: Sequence[str], links: np.ndarray, duration: float, lasts: str = "") -> Movement:
+    def of_contacts(
+        cls, names: Sequence[str], links: np.ndarray, duration: float, duration_source: str = ""
+    ) -> Movement:
         """Return a contact trace whose hosts always exist. `links` has dtype CONTACT. Raises ValueError."""
         placeholder = Trajectory(np.zeros(1), np.zeros((1, 2)))
-        return cls(names, [placeholder] * len(names), duration, lasts=lasts, links=links.view(np.recarray))
+        return cls(
+            names, [placeholder] * len(names), duration, duration_source=duration_source, links=links.view(np.recarray)
+        )
 
     def __len__(self) -> int:
         return len(self.names)
@@ -83,11 +87,11 @@ class Movement:
         if self.links is not None:
             facts.append(f"{len(self.links):,} contact{'s' * (len(self.links) != 1)}")
         elif self.trajectories:
-            paths = [way.points[:, :2] for way in self.trajectories]
+            paths = [trajectory.points[:, :2] for trajectory in self.trajectories]
             width, depth = np.ptp(np.concatenate(paths), axis=0)
             facts.append(f"{width:.0f} x {depth:.0f} m")
             distance = sum(np.hypot(*np.diff(path, axis=0).T).sum() for path in paths)
-            if seconds := sum(np.ptp(way.times) for way in self.trajectories):
+            if seconds := sum(np.ptp(trajectory.times) for trajectory in self.trajectories):
                 facts.append(f"mean speed {distance / seconds:.3g} m/s")
         return "; ".join((", ".join(facts), *self.assumptions))
 
@@ -111,7 +115,7 @@ class Movement:
     def present(self, t: float) -> np.ndarray:
         """Return an (n,) mask of the hosts that exist at `t`."""
         if self.links is not None:
-            return np.array([way.present(t) for way in self.trajectories], dtype=bool)
+            return np.array([trajectory.present(t) for trajectory in self.trajectories], dtype=bool)
         return np.asarray(~np.isnan(self.positions(t)[:, 0]))
 
     def contacts(self, radius: float, start: float = 0.0, end: float | None = None) -> np.recarray:
@@ -165,7 +169,9 @@ class Movement:
         """Return the first `count` hosts, renamed if `names` is given."""
         links = None if self.links is None else self.links[self.links.j < count].view(np.recarray)
         names, trajectories = names or self.names[:count], self.trajectories[:count]
-        return Movement(names, trajectories, self.duration, lasts=self.lasts, origin=self.origin, links=links)
+        return Movement(
+            names, trajectories, self.duration, duration_source=self.duration_source, origin=self.origin, links=links
+        )
 
     def replace(self, **changes: Any) -> Movement:
         """Return a copy with some of the constructor's arguments changed."""
@@ -186,13 +192,13 @@ class Movement:
         self._reference = p.reference[current][:, None]
 
 
-def _clip_to_presence(links: np.recarray, ways: Sequence[Trajectory]) -> np.recarray:
+def _clip_to_presence(links: np.recarray, trajectories: Sequence[Trajectory]) -> np.recarray:
     """Return the parts of the contacts during which both hosts exist."""
-    intermittent = np.array([not way.always_present for way in ways], dtype=bool)
+    intermittent = np.array([not trajectory.always_present for trajectory in trajectories], dtype=bool)
     affected = intermittent[links.i] | intermittent[links.j]
     if not affected.any():
         return links
-    lives = [way.lives.ravel().tolist() for way in ways]
+    lives = [trajectory.lives.ravel().tolist() for trajectory in trajectories]
     parts = [
         (i, j, *part)
         for i, j, up, down in links[affected].tolist()

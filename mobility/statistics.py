@@ -8,7 +8,6 @@ mobility scenario generation and analysis tool, SIMUTools 2010).
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -42,34 +41,6 @@ def before_zero(movement: Movement) -> float:
     if movement.links is not None:
         return -float(movement.links.up.min(initial=0.0))
     return -min(0.0, *(float(way.times[0]) for way in movement.trajectories))
-
-
-def jumped(movement: Movement, start: float, end: float) -> float:
-    """The distance (m) that hosts with positions cover by jumps in (start, end], which no leg has."""
-    total = 0.0
-    for way in movement.trajectories:
-        times = way.times[1:]
-        at = np.flatnonzero((times == way.times[:-1]) & (times > start) & (times <= end))
-        total += float(np.linalg.norm(way.points[at + 1] - way.points[at], axis=1).sum())
-    return total
-
-
-def twins(movement: Movement) -> Iterator[str]:
-    """A note on hosts that go the same way all the time: a line twice, more likely than two hosts."""
-    if movement.links is not None:
-        return
-    first: dict[bytes, str] = {}
-    found = []
-    for name, way in zip(movement.names, movement.trajectories):
-        stands = (way.points == way.points[0]).all()  # hosts may well wait at one place in turn
-        same = first.setdefault(way.times.tobytes() + way.points.tobytes() + way.lives.tobytes() * int(stands), name)
-        if same != name and len(way.lives):
-            found.append((name, same))
-    if found:
-        yield (
-            f"{len(found)} of {len(movement)} hosts {'moves' if len(found) == 1 else 'move'} exactly like another host "
-            f"(the first: host {found[0][0]}, like host {found[0][1]})"
-        )
 
 
 class Spread(NamedTuple):

@@ -112,11 +112,11 @@ class Scenario(Section):
         """Return the uncut trace with all its hosts, or None without a trace. Raises mobility.TraceError."""
         return read_trace(self.mobility.model_dump()) if isinstance(self.mobility, Trace) else None
 
-    def units(self) -> str | None:
-        """A sentence on the units that are assumed for the trace, if any. Raises mobility.TraceError."""
-        if not isinstance(self.mobility, Trace) or not (units := read_trace(self.mobility.model_dump()).units):
+    def trace_summary(self) -> str | None:
+        """Return the trace's name and its one-line summary, or None without a trace. Raises mobility.TraceError."""
+        if not isinstance(self.mobility, Trace):
             return None
-        return f"in {Path(self.mobility.trace).name}, {units}"
+        return f"{Path(self.mobility.trace).name}: {read_trace(self.mobility.model_dump()).summary()}"
 
     def movement(self) -> Movement:
         """Return the movement of all hosts from 0 to run.duration. Raises mobility.TraceError."""
@@ -192,7 +192,11 @@ def _saved_trace_options(movement: Movement) -> dict[str, object]:
 def read_trace(table: Mapping[str, Any]) -> mobility.Movement:
     """Return the trace of a table [mobility], cached until one of its files changes. Raises mobility.TraceError."""
     options = tuple(sorted(reader_options(table).items()))
-    return _read_cached(table["trace"], table["format"], options, _file_stamps(table["trace"]))
+    trace = _read_cached(table["trace"], table["format"], options, _file_stamps(table["trace"]))
+    start = table.get("start")
+    if not table.get("time_zero") and isinstance(start, int | float) and 0 < trace.time_offset <= start:
+        return read_trace({**table, "time_zero": "file"})  # `start` is one of the file's own times
+    return trace
 
 
 def _file_stamps(trace: str) -> tuple[object, ...] | None:

@@ -12,7 +12,6 @@ from roamcast.cli.arguments import add_master, add_verbosity, integer
 from roamcast.cli.console import escape, hint, info, raw, warn
 from roamcast.cli.errors import FAILED, UserError
 from roamcast.cli.progress import for_runs
-from roamcast.cli.tracetext import say_units
 
 if TYPE_CHECKING:
     from roamcast.emulation.studies.study import Outcome
@@ -87,7 +86,8 @@ def _load(path: Path) -> Study:
 
     try:
         loaded = study.load(path)
-        say_units(setting.scenario for setting in loaded.settings)
+        for summary in dict.fromkeys(filter(None, (setting.scenario.trace_summary() for setting in loaded.settings))):
+            info(escape(summary))
         for warning in check(loaded):
             warn(warning)
     except (topologies.ScenarioError, StudyError) as error:

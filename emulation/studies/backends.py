@@ -121,7 +121,7 @@ class Measure:
         """Measure a scenario given as dotted keys. Raises MeasureError and the errors of `topologies.build`."""
         scenario = topologies.build(tables_of(values))
         require_sim(scenario.run.world)
-        about = {"units": units} if (units := scenario.units()) else {}
+        about = {"units": units} if (units := scenario.trace_summary()) else {}
         return {"parameters": values} | about | self.run(scenario, warnings(scenario))
 
     def run(self, scenario: Scenario, scenario_warnings: Sequence[str] = ()) -> dict[str, Any]:

@@ -102,7 +102,7 @@ class Target:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Holds:
+class Capabilities:
     """The features that a format can store. `conversion.fit` removes the others, and reports each loss."""
 
     # samples: at a fixed step, joined by lines; steps: likewise, but each position holds until the next
@@ -114,9 +114,9 @@ class Holds:
     heights: bool = False
     absences: Literal["none", "ends", "any"] = "none"  # ends: a host may come late and leave early, but not return
     commented_3d: bool = False  # absences in 3D are written as comments
-    odd_heights: str = ""  # a sentence, if other programs that read the format do not understand ours
-    odd_absences: str = ""  # likewise
-    odd_places: str = ""  # likewise, for x or y below 0
+    heights_caveat: str = ""  # a sentence, if other programs that read the format do not understand ours
+    absences_caveat: str = ""  # likewise
+    negative_caveat: str = ""  # likewise, for x or y below 0
     after_end: bool = False  # waypoints after the duration
     before_zero: bool = True  # negative times
     jumps: bool = False  # two positions at one time
@@ -131,7 +131,7 @@ class Holds:
 class Format:
     """A trace format with its reader and its optional writer, which both raise TraceError.
 
-    `read` raises `NotUnderstood` if the file may have another format. `write` returns the content of each file:
+    `read` raises `FormatMismatch` if the file may have another format. `write` returns the content of each file:
     `target.path` and its side files, or files in the folder `target.path`.
     """
 
@@ -141,7 +141,7 @@ class Format:
     recognize: Callable[[Head], Match]
     read: Callable[[Source], Movement]
     write: Callable[[Movement, Target], Files] | None = None
-    holds: Holds = field(default_factory=Holds)
+    capabilities: Capabilities = field(default_factory=Capabilities)
     options: tuple[str, ...] = ()  # besides those of `takes`; gaps are looked for only if "gaps" is among them
     lists_present: bool = False  # each timestep lists all hosts that exist
     folder: bool = False  # a trace may be a folder with a file per host
@@ -149,5 +149,5 @@ class Format:
 
     def takes(self, option: str) -> bool:
         """Return whether a reader option applies to this format."""
-        spatial = () if self.holds.motion == "contacts" else ("dimensions", "origin", "teleports", "max_speed")
+        spatial = () if self.capabilities.motion == "contacts" else ("dimensions", "origin", "teleports", "max_speed")
         return option in ("time_zero", *spatial, *self.options)

@@ -9,8 +9,8 @@ from __future__ import annotations
 import numpy as np
 
 from roamcast.mobility.io.base import Format, Source
-from roamcast.mobility.io.options import GAP_STEPS, MAX_SPEED, SHORTEST_GAP
-from roamcast.mobility.io.samples import after, in_order
+from roamcast.mobility.io.options import GAP_STEPS, MAX_SPEED, MIN_GAP
+from roamcast.mobility.io.samples import after, sort_numerically
 from roamcast.mobility.io.sampling import present_at
 from roamcast.mobility.io.textfile import TraceError
 from roamcast.mobility.io.values import iso
@@ -44,9 +44,9 @@ def clean(movement: Movement, format: Format, source: Source) -> Movement:
 
 
 def _check_speeds(movement: Movement, source: Source) -> None:
-    for name, way in zip(movement.names, movement.trajectories):
-        took, length = _legs(way)
-        if len(short := took[(took > 0) & (length / _OVERFLOW_SPEED > took)]):
+    for name, trajectory in zip(movement.names, movement.trajectories):
+        durations, length = _legs(trajectory)
+        if len(short := durations[(durations > 0) & (length / _OVERFLOW_SPEED > durations)]):
             found = f"found a move of host {name} that takes only {short[0]:.3g} s"
             raise TraceError(source.path, None, f"{found}; correct its times")
 
@@ -59,7 +59,9 @@ def _apply_dimensions(movement: Movement, source: Source, gps: bool) -> Movement
     if dimensions == movement.dimensions:
         return movement
     source.assume("heights ignored")
-    flat = [Trajectory(way.times, way.points[:, :2], way.lives) for way in movement.trajectories]
+    flat = [
+        Trajectory(trajectory.times, trajectory.points[:, :2], trajectory.lives) for trajectory in movement.trajectories
+    ]
     return movement.replace(trajectories=flat)
 
 
@@ -68,45 +70,45 @@ def _place_hosts(movement: Movement, source: Source) -> Movement:
     unplaced, choice = source.unplaced, source.options.unplaced
     if not unplaced:
         return movement
-    ways = dict(zip(movement.names, movement.trajectories))
+    trajectories = dict(zip(movement.names, movement.trajectories))
     ends = np.array([first := _first_time(movement), max(first, movement.duration)])
     # At z = 0, a host would be far below hosts with GPS elevations.
-    height = np.median(np.concatenate([way.points[:, 2:] for way in movement.trajectories]), axis=0)
+    height = np.median(np.concatenate([trajectory.points[:, 2:] for trajectory in movement.trajectories]), axis=0)
     for name in unplaced:
         if choice == "drop":
-            ways.pop(name, None)
+            trajectories.pop(name, None)
         elif choice == "origin":
-            ways.setdefault(name, Trajectory(ends, np.tile((0.0, 0.0, *height), (2, 1))))
-        source.count("unplaced hosts start at 0, 0" if name in ways else "unplaced hosts left out")
-    if not ways:
+            trajectories.setdefault(name, Trajectory(ends, np.tile((0.0, 0.0, *height), (2, 1))))
+        source.count("unplaced hosts start at 0, 0" if name in trajectories else "unplaced hosts left out")
+    if not trajectories:
         raise TraceError(source.path, None, 'no host has a starting position; add some, or use unplaced = "origin"')
     if not choice:
-        effect = "starts at 0, 0" if unplaced[0] in ways else "is left out"
+        effect = "starts at 0, 0" if unplaced[0] in trajectories else "is left out"
         message = f"host {unplaced[0]} has no starting position and {effect} ({len(unplaced)} in all)"
         source.warn("unplaced-hosts", message, 'add positions, or use unplaced = "drop" or "origin"')
-    names = in_order(list(ways))
-    return movement.replace(names=names, trajectories=[ways[name] for name in names])
+    names = sort_numerically(list(trajectories))
+    return movement.replace(names=names, trajectories=[trajectories[name] for name in names])
 
 
 def _apply_absent(movement: Movement, source: Source) -> Movement:
     """Apply `absent` to hosts whose records begin late or end early. By default, the reader's choice stands."""
-    ways, first, choice = list(movement.trajectories), _first_time(movement), source.options.absent
-    last = max(way.times[-1] for way in ways)
-    for host, way in enumerate(ways):
-        if not len(way.lives):
+    trajectories, first, choice = list(movement.trajectories), _first_time(movement), source.options.absent
+    last = max(trajectory.times[-1] for trajectory in trajectories)
+    for host, trajectory in enumerate(trajectories):
+        if not len(trajectory.lives):
             continue
-        begin, end, lives = float(way.times[0]), after(way.times[-1]), way.lives.copy()
+        begin, end, lives = float(trajectory.times[0]), after(trajectory.times[-1]), trajectory.lives.copy()
         late, early = lives[0, 0] == begin, lives[-1, 1] == end
         if choice == "down":
             late |= lives[0, 0] < begin > first
-            early |= lives[-1, 1] > end <= last and len(way.times) > 1
+            early |= lives[-1, 1] > end <= last and len(trajectory.times) > 1
             lives = _clip(lives, begin if late else -np.inf, end if early else np.inf)
         elif choice == "stay":
             lives[0, 0], lives[-1, 1] = -np.inf if late else lives[0, 0], np.inf if early else lives[-1, 1]
         if late or early:
             source.count(f"hosts {'waiting' if choice == 'stay' else 'down'} outside their records")
-            ways[host] = Trajectory(way.times, way.points, lives)
-    return movement.replace(trajectories=ways)
+            trajectories[host] = Trajectory(trajectory.times, trajectory.points, lives)
+    return movement.replace(trajectories=trajectories)
 
 
 def _clip(intervals: np.ndarray, begin: float, end: float) -> np.ndarray:
@@ -118,113 +120,125 @@ def _start_down(movement: Movement) -> Movement:
     """Take all hosts down before the first record, for runs that begin earlier."""
     if (first := _first_time(movement)) <= 0:
         return movement
-    ways = [Trajectory(way.times, way.points, _clip(way.lives, first, np.inf)) for way in movement.trajectories]
-    return movement.replace(trajectories=ways)
+    trajectories = [
+        Trajectory(trajectory.times, trajectory.points, _clip(trajectory.lives, first, np.inf))
+        for trajectory in movement.trajectories
+    ]
+    return movement.replace(trajectories=trajectories)
 
 
-def _legs(way: Trajectory) -> tuple[np.ndarray, np.ndarray]:
+def _legs(trajectory: Trajectory) -> tuple[np.ndarray, np.ndarray]:
     """Return the duration (s) and length (m) of each leg; both are 0 while the host is absent."""
-    took, steps = way.times[1:] - way.times[:-1], way.points[1:] - way.points[:-1]
-    present = way.always_present or present_at(way, way.times[:-1] + took / 2)
-    return took * present, np.sqrt((steps * steps).sum(axis=1)) * present
+    durations, steps = trajectory.times[1:] - trajectory.times[:-1], trajectory.points[1:] - trajectory.points[:-1]
+    present = trajectory.always_present or present_at(trajectory, trajectory.times[:-1] + durations / 2)
+    return durations * present, np.sqrt((steps * steps).sum(axis=1)) * present
 
 
 def _bridge_gaps(movement: Movement, source: Source) -> Movement:
     """Apply `gaps`. By default, gaps are interpolated, but a GPS receiver that is silent for over an hour is down."""
-    options, ways = source.options, list(movement.trajectories)
-    legs = [_legs(way) for way in ways]
-    steps = np.concatenate([took[took > 0] for took, _ in legs])
+    options, trajectories = source.options, list(movement.trajectories)
+    legs = [_legs(trajectory) for trajectory in trajectories]
+    steps = np.concatenate([durations[durations > 0] for durations, _ in legs])
     if not len(steps):
         return movement
+    logged = movement.projected and all(warning.code != "no-timestamps" for warning in source.warnings)
     median = float(np.median(steps))
     choice = options.gaps or ("down" if options.max_gap else None)
-    for host, (way, (took, length)) in enumerate(zip(movement.trajectories, legs)):
-        limit = options.max_gap or max(SHORTEST_GAP, GAP_STEPS * _sampling_interval(took, median))
-        gaps = took > limit + 1e-6  # in floating point, 0.4 - 0.3 > 0.1
+    for host, (trajectory, (durations, length)) in enumerate(zip(movement.trajectories, legs)):
+        limit = options.max_gap or max(MIN_GAP, GAP_STEPS * _sampling_interval(durations, median))
+        gaps = durations > limit + 1e-6  # in floating point, 0.4 - 0.3 > 0.1
         if not options.max_gap:  # a host that reappears at exactly the same position has only paused
-            gaps &= (length > 0) | _ends_in_absence(way)
+            gaps &= (length > 0) | _ends_in_absence(trajectory)
         if choice is None:
-            interpolated = gaps & (took <= _HOUR) if movement.projected else gaps
+            interpolated = gaps & (durations <= _HOUR) if logged else gaps
             source.count("gaps interpolated", interpolated.sum())
             gaps = gaps & ~interpolated
         source.count(f"gaps {_EFFECTS[choice or 'down']}", gaps.sum())
-        ways[host] = _bridge(way, np.flatnonzero(gaps), choice or "down")
-    return movement.replace(trajectories=ways)
+        trajectories[host] = _bridge(trajectory, np.flatnonzero(gaps), choice or "down")
+    return movement.replace(trajectories=trajectories)
 
 
-def _ends_in_absence(way: Trajectory) -> np.ndarray:
+def _ends_in_absence(trajectory: Trajectory) -> np.ndarray:
     """Return a mask of the legs that end in an absence record, which only copies the previous position."""
-    return np.asarray(~present_at(way, way.times[1:]) & (np.diff(way.times, append=np.inf)[1:] > 0))
+    return np.asarray(
+        ~present_at(trajectory, trajectory.times[1:]) & (np.diff(trajectory.times, append=np.inf)[1:] > 0)
+    )
 
 
-def _sampling_interval(took: np.ndarray, median: float) -> float:
+def _sampling_interval(durations: np.ndarray, median: float) -> float:
     """Return a host's sampling interval (s), at most the trace's `median`.
 
     The upper quartile is used, because short pauses can be every other step between waypoints.
     """
-    steps = took[took > 0]
+    steps = durations[durations > 0]
     return min(median, float(np.quantile(steps, 0.75))) if len(steps) >= _MIN_STEPS else median
 
 
 def _bridge_teleports(movement: Movement, source: Source) -> Movement:
     """Apply `teleports`. An instantaneous jump is deliberate, and stays."""
-    options, ways, example = source.options, [], ""
+    options, trajectories, example = source.options, [], ""
     limit = options.max_speed or MAX_SPEED
     choice = options.teleports or ("down" if options.max_speed else "line")
-    for name, way in zip(movement.names, movement.trajectories):
-        took, length = _legs(way)
-        fast = np.flatnonzero((length > _NOISE) & (length / limit > took) & (took > 0))
+    for name, trajectory in zip(movement.names, movement.trajectories):
+        durations, length = _legs(trajectory)
+        fast = np.flatnonzero((length > _NOISE) & (length / limit > durations) & (durations > 0))
         if len(fast) and not example:
             leg = fast[0]
-            example = f"host {name} moves {length[leg]:.6g} m in {took[leg]:.6g} s at {way.times[leg]:.15g} s"
+            example = (
+                f"host {name} moves {length[leg]:.6g} m in {durations[leg]:.6g} s at {trajectory.times[leg]:.15g} s"
+            )
         source.count(f"moves over {limit:g} m/s {_EFFECTS[choice]}", len(fast))
-        ways.append(_bridge(way, fast, choice))
+        trajectories.append(_bridge(trajectory, fast, choice))
     if example and not (options.teleports or options.max_speed):
         source.warn("teleport", example, 'check the units, or use teleports = "down", "line" or "stay"')
-    return movement.replace(trajectories=ways)
+    return movement.replace(trajectories=trajectories)
 
 
-def _bridge(way: Trajectory, legs: np.ndarray, choice: str) -> Trajectory:
+def _bridge(trajectory: Trajectory, legs: np.ndarray, choice: str) -> Trajectory:
     """Replace the legs with these indices by a wait and a jump ("stay"), or by an absence ("down")."""
     if choice == "line" or not len(legs):
-        return way
+        return trajectory
     if choice == "down":
-        return _take_down(way, legs)
-    times = np.insert(way.times, legs + 1, way.times[legs + 1])
-    return Trajectory(times, np.insert(way.points, legs + 1, way.points[legs], axis=0), way.lives)
+        return _take_down(trajectory, legs)
+    times = np.insert(trajectory.times, legs + 1, trajectory.times[legs + 1])
+    return Trajectory(times, np.insert(trajectory.points, legs + 1, trajectory.points[legs], axis=0), trajectory.lives)
 
 
-def _take_down(way: Trajectory, legs: np.ndarray) -> Trajectory:
+def _take_down(trajectory: Trajectory, legs: np.ndarray) -> Trajectory:
     """Make the host absent strictly between the ends of the given legs."""
-    holes = np.column_stack((np.nextafter(way.times[legs], np.inf), way.times[legs + 1])).ravel()
-    edges = np.unique(np.concatenate((way.lives.ravel(), holes, ALWAYS[0])))
-    present = present_at(way, edges) & (np.searchsorted(holes, edges, side="right") % 2 == 0)
-    return Trajectory(way.times, way.points, edges[np.diff(present, prepend=False)])
+    holes = np.column_stack((np.nextafter(trajectory.times[legs], np.inf), trajectory.times[legs + 1])).ravel()
+    edges = np.unique(np.concatenate((trajectory.lives.ravel(), holes, ALWAYS[0])))
+    present = present_at(trajectory, edges) & (np.searchsorted(holes, edges, side="right") % 2 == 0)
+    return Trajectory(trajectory.times, trajectory.points, edges[np.diff(present, prepend=False)])
 
 
 def _first_time(movement: Movement) -> float:
     if movement.links is not None:
         return float(movement.links.up.min()) if len(movement.links) else 0.0
-    return min(float(way.times[0]) for way in movement.trajectories)
+    return min(float(trajectory.times[0]) for trajectory in movement.trajectories)
 
 
-def _first_change(way: Trajectory) -> float:
+def _first_change(trajectory: Trajectory) -> float:
     """Return the time at which a host first moves, arrives or leaves, or infinity."""
-    moves = way.times[:-1][(way.points[1:] != way.points[:-1]).any(axis=1)]
-    return float(np.concatenate((moves, way.lives[way.lives > 0])).min(initial=np.inf))
+    moves = trajectory.times[:-1][(trajectory.points[1:] != trajectory.points[:-1]).any(axis=1)]
+    return float(np.concatenate((moves, trajectory.lives[trajectory.lives > 0])).min(initial=np.inf))
 
 
 def _trim_idle_years(movement: Movement) -> Movement:
     """Begin a trace in Unix time at its first change: ns-2 places hosts at 0 s, however late they move."""
-    if _first_time(movement) != 0 or all(way.times[-1] < _UNIX_TIME for way in movement.trajectories):
+    if _first_time(movement) != 0 or all(trajectory.times[-1] < _UNIX_TIME for trajectory in movement.trajectories):
         return movement
-    first, ways = min(map(_first_change, movement.trajectories)), []
+    first, trajectories = min(map(_first_change, movement.trajectories)), []
     if not _UNIX_TIME <= first < np.inf:
         return movement
-    for way in movement.trajectories:
-        kept = slice(np.searchsorted(way.times, first, side="right") - 1 if way.times[0] < first else 0, None)
-        ways.append(Trajectory(way.times[kept].clip(min=first), way.points[kept], way.lives))
-    return movement.replace(trajectories=ways)
+    for trajectory in movement.trajectories:
+        kept = slice(
+            np.searchsorted(trajectory.times, first, side="right") - 1 if trajectory.times[0] < first else 0, None
+        )
+        trajectories.append(
+            Trajectory(trajectory.times[kept].clip(min=first), trajectory.points[kept], trajectory.lives)
+        )
+    return movement.replace(trajectories=trajectories)
 
 
 def _apply_time_zero(movement: Movement, source: Source) -> Movement:
@@ -232,16 +246,18 @@ def _apply_time_zero(movement: Movement, source: Source) -> Movement:
     first, choice = _first_time(movement), source.options.time_zero
     max_wait = 0.0 if movement.links is None else max(_HOUR, movement.duration / 2)
     if first == 0 or choice == "file" or choice is None and first <= max_wait and movement.duration >= 0:
+        if first < 0:
+            source.assume(f"{-first:.15g} s before time 0 not replayed")
         return movement
-    ways = [way.counted_from(first) for way in movement.trajectories]
+    trajectories = [trajectory.counted_from(first) for trajectory in movement.trajectories]
     links = movement.links
     if links is not None:
         links = links.copy()
         links.up = shifted(links.up, first)
         links.down = np.maximum(shifted(links.down, first), links.up)
-        ways = [Trajectory(np.zeros(1), way.points[:1], way.lives) for way in ways]
+        trajectories = [Trajectory(np.zeros(1), trajectory.points[:1], trajectory.lives) for trajectory in trajectories]
     # A declared duration that ends before the first record can only count from that record.
     duration = float(shifted(np.array(movement.duration), first if movement.duration >= first else 0.0))
     start = iso(source.path, first) if _UNIX_TIME < first < 100 * _UNIX_TIME else f"{first:.15g} s"
     source.assume(f"time counted from {start}")
-    return movement.replace(trajectories=ways, duration=duration, links=links, time_offset=first)
+    return movement.replace(trajectories=trajectories, duration=duration, links=links, time_offset=first)

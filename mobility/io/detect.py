@@ -14,7 +14,7 @@ from pathlib import Path
 from roamcast.mobility.io import lookalikes
 from roamcast.mobility.io.base import Format, Head, Match
 from roamcast.mobility.io.registry import FORMATS
-from roamcast.mobility.io.textfile import MOST_NODES, TraceError, base_name, natural
+from roamcast.mobility.io.textfile import MAX_HOSTS, TraceError, base_name, natural_key
 
 _GENERIC_ENDINGS = (".txt", ".dat", ".log", ".xml", ".json")  # endings that say nothing unless the content fits
 _MAX_PROBED = 20  # files of a folder that decide its format
@@ -114,23 +114,23 @@ def _folder_format(folder: Path) -> str:
     candidates = [format for format in formats if format.name in found]
     if len(candidates) == 1:
         return candidates[0].name
-    cure = f"give a trace file, or format = {format_choices(candidates or formats)} for a file per host"
-    raise TraceError(folder, None, f"found a folder whose format is not clear; {cure}")
+    hint = f"give a trace file, or format = {format_choices(candidates or formats)} for a file per host"
+    raise TraceError(folder, None, f"found a folder whose format is not clear; {hint}")
 
 
 def _list_folder(folder: Path, subfolders: bool = False) -> list[Path]:
     """Return the visible files of a folder, or its subfolders, with node2 before node10."""
     names = sorted(name for name, is_folder in _entries(folder).items() if name[0] != "." and is_folder == subfolders)
-    return [folder / name for name in sorted(names, key=natural)]
+    return [folder / name for name in sorted(names, key=natural_key)]
 
 
 def _entries(folder: Path) -> dict[str, bool]:
     """Map each name in a folder to whether it is a subfolder."""
     try:
         with os.scandir(folder) as scan:
-            entries = {entry.name: entry.is_dir() for entry in islice(scan, MOST_NODES + 1)}
+            entries = {entry.name: entry.is_dir() for entry in islice(scan, MAX_HOSTS + 1)}
     except OSError as error:
         raise TraceError(folder, None, f"cannot be read: {error.strerror}; give a trace file") from None
-    if len(entries) > MOST_NODES:
-        raise TraceError(folder, None, f"found more than {MOST_NODES} files; give at most that many")
+    if len(entries) > MAX_HOSTS:
+        raise TraceError(folder, None, f"found more than {MAX_HOSTS} files; give at most that many")
     return entries

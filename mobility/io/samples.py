@@ -12,14 +12,14 @@ import numpy as np
 from roamcast.mobility.geo import Origin, origin_of
 from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.options import MAX_SPEED
-from roamcast.mobility.io.textfile import FARTHEST, MOST_NODES, NotUnderstood, TraceError, base_name
-from roamcast.mobility.io.values import quoted
+from roamcast.mobility.io.textfile import MAX_HOSTS, MAX_MAGNITUDE, FormatMismatch, TraceError, base_name
+from roamcast.mobility.io.values import quote
 from roamcast.mobility.movement import Movement
 from roamcast.mobility.trajectory import Trajectory
 
 OPTIONS = ("unsorted", "duplicates", "absent", "unplaced")  # of every format that uses `Samples`
-RECORDED = (*OPTIONS, "gaps", "max_gap")  # of those in which a long time between records is a gap, not a leg
-MOST_SAMPLES, MOST_NAME = 10_000_000, 256
+GAP_OPTIONS = (*OPTIONS, "gaps", "max_gap")  # of those in which a long time between records is a gap, not a leg
+MAX_SAMPLES, MAX_NAME = 10_000_000, 256
 _MAX_STRETCH = 0.01  # relative error of the projection
 _MAX_CONFLICTS = 0.25  # share of the records
 _GPS_ERROR = 30.0  # m by which ordinary fixes of one place differ
@@ -53,11 +53,11 @@ class Samples:
         path = self._files[-1]
         if host in self._hosts:
             if once:
-                raise TraceError(path, line, f"found host {quoted(host)} a second time; give each host its own name")
-        elif not 0 < len(host) <= MOST_NAME or not host.isprintable():
-            raise TraceError(path, line, f"found host {quoted(host)}; expected 1 to {MOST_NAME} printable characters")
-        elif len(self._hosts) == MOST_NODES:
-            raise TraceError(path, line, f"found more than {MOST_NODES} hosts; give at most that many")
+                raise TraceError(path, line, f"found host {quote(host)} a second time; give each host its own name")
+        elif not 0 < len(host) <= MAX_NAME or not host.isprintable():
+            raise TraceError(path, line, f"found host {quote(host)}; expected 1 to {MAX_NAME} printable characters")
+        elif len(self._hosts) == MAX_HOSTS:
+            raise TraceError(path, line, f"found more than {MAX_HOSTS} hosts; give at most that many")
         return self._hosts.setdefault(host, len(self._hosts))
 
     def add(self, line: int, host: str, time: float, x: float, y: float, z: float | None = None) -> None:
@@ -65,8 +65,8 @@ class Samples:
         index = self._hosts.get(host)
         if index is None:
             index = self.declare(line, host)
-        if len(self._rows) >= 7 * MOST_SAMPLES:
-            raise TraceError(self._files[-1], line, f"found more than {MOST_SAMPLES} positions; split the trace")
+        if len(self._rows) >= 7 * MAX_SAMPLES:
+            raise TraceError(self._files[-1], line, f"found more than {MAX_SAMPLES} positions; split the trace")
         self._rows.fromlist([line, index, _2D if z is None else _3D, time, x, y, z or 0.0])
 
     def leave(self, line: int, host: str, time: float) -> None:
@@ -101,7 +101,7 @@ class Samples:
         source, options = self._source, self._source.options
         table = np.frombuffer(self._rows).reshape(-1, 7)
         if not table[:, _KIND].any():
-            raise NotUnderstood(source.path, None, "found no position with a time; give a trace that has some")
+            raise FormatMismatch(source.path, None, "found no position with a time; give a trace that has some")
         self._check(table, degrees)
         if degrees and recorded:
             table = self._drop_null_fixes(table)
@@ -117,27 +117,34 @@ class Samples:
         if recorded and (degrees or options.max_speed) and not options.teleports:
             groups = [self._drop_spikes(rows) for rows in groups]
         first, last = span or (min(rows[0, _TIME] for rows in groups), max(rows[-1, _TIME] for rows in groups))
-        declared, ways = list(self._hosts), {}
+        declared, trajectories = list(self._hosts), {}
         for rows in groups:
             if rows[:, _KIND].any():
                 fixed = recorded and not options.absent and len(rows) == 1 and rows[0, _TIME] == first
                 presence = _presence(rows, first, last, stay or fixed)
-                ways[declared[int(rows[0, _HOST])]] = Trajectory(*_waypoints(rows, has_heights, hold), presence)
+                trajectories[declared[int(rows[0, _HOST])]] = Trajectory(*_waypoints(rows, has_heights, hold), presence)
         if degrees:
             self._check_stretch(max(np.hypot(rows[:, _X], rows[:, _Y]).max() for rows in groups))
-        source.unplaced.extend(name for name in declared if name not in ways)
-        names = in_order(list(ways))
-        lasts = "from the file" if span else "from its last record"
-        return Movement(names, [ways[name] for name in names], last, lasts=lasts, origin=origin, projected=degrees)
+        source.unplaced.extend(name for name in declared if name not in trajectories)
+        names = sort_numerically(list(trajectories))
+        duration_source = "from the file" if span else "from its last record"
+        return Movement(
+            names,
+            [trajectories[name] for name in names],
+            last,
+            duration_source=duration_source,
+            origin=origin,
+            projected=degrees,
+        )
 
-    def _error(self, row: int, found: str, cure: str) -> TraceError:
+    def _error(self, row: int, found: str, hint: str) -> TraceError:
         path = self._files[bisect_right(self._starts, row) - 1]
-        host = quoted(list(self._hosts)[int(self._rows[7 * row + _HOST])])
-        return TraceError(path, int(self._rows[7 * row + _LINE]), f"found {found} for host {host}; {cure}")
+        host = quote(list(self._hosts)[int(self._rows[7 * row + _HOST])])
+        return TraceError(path, int(self._rows[7 * row + _LINE]), f"found {found} for host {host}; {hint}")
 
     def _check(self, table: np.ndarray, degrees: bool) -> None:
-        plane = (("longitude", 180.0), ("latitude", 90.0)) if degrees else (("x", FARTHEST), ("y", FARTHEST))
-        for column, (name, limit) in enumerate((("time", FARTHEST), *plane, ("height", FARTHEST)), _TIME):
+        plane = (("longitude", 180.0), ("latitude", 90.0)) if degrees else (("x", MAX_MAGNITUDE), ("y", MAX_MAGNITUDE))
+        for column, (name, limit) in enumerate((("time", MAX_MAGNITUDE), *plane, ("height", MAX_MAGNITUDE)), _TIME):
             invalid = np.flatnonzero(~(np.abs(table[:, column]) <= limit))
             if len(invalid):
                 found = f"{name} {table[invalid[0], column]:.15g}"
@@ -233,7 +240,7 @@ def after(time: float) -> float:
     return math.nextafter(time, math.inf)
 
 
-def in_order(names: list[str]) -> list[str]:
+def sort_numerically(names: list[str]) -> list[str]:
     """Return host names in numerical order if all are integers, and otherwise unchanged."""
     return sorted(names, key=lambda name: (int(name), name)) if all(name.isdecimal() for name in names) else names
 

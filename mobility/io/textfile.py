@@ -23,14 +23,14 @@ from roamcast.util.atomic_write import TEMP_SUFFIX, check_destination, write_ato
 if TYPE_CHECKING:
     from _typeshed import WriteableBuffer as Buffer
 
-MOST_BYTES = 1 << 29  # of a trace, unpacked: some 20 million waypoints
-MOST_LINE = 1 << 24  # characters of one line: a week of one host's positions at 1 Hz
-MOST_RATIO = 20  # unpacked to packed; traces have 2 to 10
-MOST_XZ_RATIO = 50  # xz packs tighter
+MAX_BYTES = 1 << 29  # of a trace, unpacked: some 20 million waypoints
+MAX_LINE = 1 << 24  # characters of one line: a week of one host's positions at 1 Hz
+MAX_GZIP_RATIO = 20  # unpacked to packed; traces have 2 to 10
+MAX_XZ_RATIO = 50  # xz packs tighter
 XZ_MEMORY = 80 << 20  # bytes for unpacking; `xz -9` needs 65 MiB
-ALWAYS_UNPACKED = 1 << 23  # bytes that may be unpacked whatever the ratio
-FARTHEST = 1e12  # of times (s) and coordinates (m): their sums and squares stay finite
-MOST_NODES = 100_000  # of a trace
+RATIO_EXEMPT_BYTES = 1 << 23  # bytes that may be unpacked whatever the ratio
+MAX_MAGNITUDE = 1e12  # of times (s) and coordinates (m): their sums and squares stay finite
+MAX_HOSTS = 100_000  # of a trace
 _TAR = slice(257, 263)  # the magic number of a tar archive
 _BLOCK = 1 << 13  # characters that are read at a time
 # magic numbers of unsupported archives
@@ -45,7 +45,7 @@ class TraceError(Exception):
         super().__init__(f"{path}:{line}: {problem}" if line else f"{path}: {problem}")
 
 
-class NotUnderstood(TraceError):
+class FormatMismatch(TraceError):
     """A line that does not fit its format: the file may have another format."""
 
 
@@ -81,7 +81,7 @@ class _BoundedReader(io.RawIOBase):
 
     def __init__(self, path: Path, stream: io.BufferedIOBase | _XzReader, packed: int | None) -> None:
         self._path, self._stream, self._packed, self._read = path, stream, packed, 0
-        self._ratio = MOST_XZ_RATIO if isinstance(stream, _XzReader) else MOST_RATIO
+        self._ratio = MAX_XZ_RATIO if isinstance(stream, _XzReader) else MAX_GZIP_RATIO
 
     def readable(self) -> bool:
         return True
@@ -95,9 +95,9 @@ class _BoundedReader(io.RawIOBase):
             found = f"damaged xz file, or one that needs more than {XZ_MEMORY >> 20} MiB to unpack"
             raise TraceError(self._path, None, f"{found}; create it again, or unpack it first") from None
         self._read += count
-        if self._read > MOST_BYTES:
-            raise TraceError(self._path, None, f"more than {MOST_BYTES >> 20} MiB of text; split it")
-        if self._packed is not None and self._read > max(ALWAYS_UNPACKED, self._ratio * self._packed):
+        if self._read > MAX_BYTES:
+            raise TraceError(self._path, None, f"more than {MAX_BYTES >> 20} MiB of text; split it")
+        if self._packed is not None and self._read > max(RATIO_EXEMPT_BYTES, self._ratio * self._packed):
             raise TraceError(
                 self._path,
                 None,
@@ -121,14 +121,14 @@ def read_blocks(path: Path, size: int, errors: str = "strict") -> Iterator[list[
         text, count = io.TextIOWrapper(stream, encoding="utf-8-sig", errors=errors, newline=None), 0
         try:
             while block := text.read(size):
-                lines = (block + text.readline(MOST_LINE + 1)).removesuffix("\n").split("\n")
+                lines = (block + text.readline(MAX_LINE + 1)).removesuffix("\n").split("\n")
                 count += len(lines)
-                if len(lines[-1]) > MOST_LINE:
-                    found = f"found a line of more than {MOST_LINE >> 20} MiB"
+                if len(lines[-1]) > MAX_LINE:
+                    found = f"found a line of more than {MAX_LINE >> 20} MiB"
                     raise TraceError(path, count, f"{found}; give a file with shorter lines")
                 yield lines
         except UnicodeDecodeError:
-            raise NotUnderstood(path, None, "not a UTF-8 text file; save it as UTF-8, or give another file") from None
+            raise FormatMismatch(path, None, "not a UTF-8 text file; save it as UTF-8, or give another file") from None
 
 
 @contextmanager
@@ -209,7 +209,7 @@ def base_name(path: Path, *endings: str) -> str:
     return name
 
 
-def natural(name: str) -> tuple[str, str]:
+def natural_key(name: str) -> tuple[str, str]:
     """Return a sort key that puts node2 before node10, and node02 before node2."""
     return re.sub(r"\d+", lambda digits: digits[0].zfill(64), name), name
 
@@ -218,7 +218,7 @@ def _remove_suffix(name: str, ending: str) -> str:
     return name[: -len(ending)] if name.casefold().endswith(ending) else name
 
 
-def companion(path: Path, ending: str, trace_ending: str) -> Path:
+def side_file_path(path: Path, ending: str, trace_ending: str) -> Path:
     """Return the side file with `ending` (".params") of a trace whose name ends in `trace_ending` (".movements").
 
     It may also be x.movements.params. For a trace with another name, such as x.txt, it is x.txt.params or x.params,
@@ -226,10 +226,10 @@ def companion(path: Path, ending: str, trace_ending: str) -> Path:
     """
     name, full_name = base_name(path, trace_ending), base_name(path)
     names = [full_name + ending, (Path(name).stem if full_name == name else name) + ending]
-    return find_beside(path, names) or path.with_name(names[-1])
+    return find_side_file(path, names) or path.with_name(names[-1])
 
 
-def find_beside(path: Path, names: Sequence[str]) -> Path | None:
+def find_side_file(path: Path, names: Sequence[str]) -> Path | None:
     """Return the file next to a trace that has one of these names, compressed or not, or None.
 
     An exact match comes first; without one, case is ignored, because archives come from systems that ignore it. Raises

@@ -14,8 +14,8 @@ from roamcast.mobility.io import cleaning, conversion, detect
 from roamcast.mobility.io.base import Files, Format, Source, Target
 from roamcast.mobility.io.options import Options
 from roamcast.mobility.io.registry import FORMATS
-from roamcast.mobility.io.textfile import NotUnderstood, TraceError, write_files
-from roamcast.mobility.io.values import quoted
+from roamcast.mobility.io.textfile import FormatMismatch, TraceError, write_files
+from roamcast.mobility.io.values import quote
 from roamcast.mobility.movement import Movement
 
 STEP = 1.0  # s between written samples, by default
@@ -32,20 +32,20 @@ def read(path: Path | str, format: str | None = None, **options: object) -> Move
     chosen = _get_format(path, format or detect.format_of(path))
     path = detect.resolve_link(path) if chosen.side_files else path
     validated = _validate_options(path, options)
-    for name, cure in misplaced(chosen.name, validated):
-        raise TraceError(path, None, f"found {name} for a trace in {chosen.name}; {cure}")
+    for name, hint in unsupported_options(chosen.name, validated):
+        raise TraceError(path, None, f"found {name} for a trace in {chosen.name}; {hint}")
     folder = chosen.folder and os.path.isdir(path)
     files, skipped = detect.split_folder(path, chosen) if folder else ([path], [])
     source = Source(path, tuple(files), validated)
     try:
         movement = chosen.read(source)
-    except NotUnderstood as error:
+    except FormatMismatch as error:
         if error.path in files and (guess := detect.identify(error.path, chosen)):
             raise TraceError(error.path, error.line, f"looks like {guess[0]}; {guess[1]}") from None
         raise
     for name in (*movement.names, *source.unplaced):
         if not name.isprintable():
-            raise TraceError(path, None, f"found host {quoted(name)}; expected printable characters")
+            raise TraceError(path, None, f"found host {quote(name)}; expected printable characters")
     source.count(f"folder entries other than {chosen.name} skipped", len(skipped))
     if validated.origin:
         movement = movement.replace(origin=Origin(*validated.origin))
@@ -60,7 +60,7 @@ def read(path: Path | str, format: str | None = None, **options: object) -> Move
     )
 
 
-def is_saved(path: Path) -> bool:
+def is_run_copy(path: Path) -> bool:
     """Return whether a trace is a run directory's copy of its movement."""
     return path.name in (MOVEMENTS, CONTACTS) and os.path.isfile(path.with_name("manifest.json"))
 
@@ -92,7 +92,7 @@ def write(
     [chosen] = candidates
     if chosen.write is None:
         raise TraceError(path, None, f"{chosen.name} can only be read; give {detect.format_choices(writable)}")
-    if step is not None and chosen.holds.motion not in ("samples", "steps"):
+    if step is not None and chosen.capabilities.motion not in ("samples", "steps"):
         raise TraceError(path, None, f"found a step, but {chosen.name} is not sampled; leave it out")
     target = Target(path, _validate_options(path, {"step": step}).step or STEP)
     fitted, losses = conversion.fit(movement, chosen, target, radius)
@@ -121,7 +121,7 @@ def _check_side_files(format: Format, path: Path, files: Files) -> None:
             raise TraceError(path, None, f"{found}; remove it, or choose another name")
 
 
-def misplaced(format: str, options: Options) -> Iterator[tuple[str, str]]:
+def unsupported_options(format: str, options: Options) -> Iterator[tuple[str, str]]:
     """Yield (name, hint) for each given option that the format does not take."""
     for name in options.given():
         if not FORMATS[format].takes(name):
@@ -131,7 +131,7 @@ def misplaced(format: str, options: Options) -> Iterator[tuple[str, str]]:
 
 def _get_format(path: Path, format: str) -> Format:
     if format not in FORMATS:
-        raise TraceError(path, None, f"found format {quoted(format)}; give {detect.format_choices(FORMATS.values())}")
+        raise TraceError(path, None, f"found format {quote(format)}; give {detect.format_choices(FORMATS.values())}")
     return FORMATS[format]
 
 
@@ -140,7 +140,7 @@ def _validate_options(path: Path, options: Mapping[str, object]) -> Options:
         return Options.model_validate({name: value for name, value in options.items() if value is not None})
     except ValidationError as error:
         first = error.errors()[0]
-        name, cure = str(first["loc"][0]), first["msg"].replace("Input should", "it should")
+        name, hint = str(first["loc"][0]), first["msg"].replace("Input should", "it should")
         if name not in Options.model_fields:
-            cure = f"the options are {', '.join(Options.model_fields)}"
-        raise TraceError(path, None, f"found {name} = {options[name]!r:.40}; {cure}") from None
+            hint = f"the options are {', '.join(Options.model_fields)}"
+        raise TraceError(path, None, f"found {name} = {options[name]!r:.40}; {hint}") from None

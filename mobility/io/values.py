@@ -8,7 +8,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
-from roamcast.mobility.io.textfile import FARTHEST, TraceError
+from roamcast.mobility.io.textfile import MAX_MAGNITUDE, TraceError
 
 # Stricter than `datetime.fromisoformat`, which would read 20201218120010Z as 20:01 and 10:30.5 as 10:30:00.5.
 _DATE, _ZONE = r"\d{4}-?(\d\d-?\d\d|W\d\d-?\d)", r"Z|[-+]\d\d(:?[0-5]\d){0,2}"
@@ -29,30 +29,30 @@ def is_number(word: str) -> bool:
     return word.isascii() and "_" not in word  # float() takes 1_000 and digits of all scripts
 
 
-def quoted(word: str) -> str:
+def quote(word: str) -> str:
     """Return a word from a file in quotes, shortened and printable, for a message."""
     return '"' + "".join(character if character.isprintable() else "?" for character in word[:40]) + '"'
 
 
 def number(path: Path, line: int, word: str, unit: float = 1.0) -> float:
-    """Parse a finite number and multiply it by `unit`. Raises TraceError, also beyond `FARTHEST`."""
+    """Parse a finite number and multiply it by `unit`. Raises TraceError, also beyond `MAX_MAGNITUDE`."""
     try:
         value = float(word) / _DIVISORS[unit] if unit in _DIVISORS else float(word) * unit
     except ValueError:
         value = math.nan
-    if -FARTHEST <= value <= FARTHEST and word.isascii() and "_" not in word:
+    if -MAX_MAGNITUDE <= value <= MAX_MAGNITUDE and word.isascii() and "_" not in word:
         return value
     if "," in word and is_number(word.replace(",", "")):
-        raise TraceError(path, line, f"found {quoted(word)}; expected a number with a decimal point and no comma")
-    raise TraceError(path, line, f"found {quoted(word)}; expected a number within +-{FARTHEST / unit:g}")
+        raise TraceError(path, line, f"found {quote(word)}; expected a number with a decimal point and no comma")
+    raise TraceError(path, line, f"found {quote(word)}; expected a number within +-{MAX_MAGNITUDE / unit:g}")
 
 
-def members(path: Path, pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+def unique_members(path: Path, pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     """Build a JSON object, for `object_pairs_hook`. Raises TraceError if a key has two different values."""
     result = dict(pairs)
     for name, value in pairs if len(result) < len(pairs) else ():
         if result[name] != value:
-            raise TraceError(path, None, f"found {quoted(name)} twice in one object; keep one")
+            raise TraceError(path, None, f"found {quote(name)} twice in one object; keep one")
     return result
 
 
@@ -68,7 +68,7 @@ def timestamp(path: Path, line: int, word: str, day_first: bool | None = None) -
     try:
         moment = datetime.fromisoformat("" if _ZONED_DAY.fullmatch(text) else text)
     except ValueError:
-        raise TraceError(path, line, f"found {quoted(word)}; expected a time such as 2020-12-18T06:15:50Z") from None
+        raise TraceError(path, line, f"found {quote(word)}; expected a time such as 2020-12-18T06:15:50Z") from None
     return ((moment if moment.tzinfo else moment.replace(tzinfo=UTC)) - _EPOCH).total_seconds()
 
 

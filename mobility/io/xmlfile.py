@@ -13,9 +13,9 @@ from pathlib import Path
 from xml.parsers import expat
 
 from roamcast.mobility.io import values
-from roamcast.mobility.io.textfile import MOST_LINE, NotUnderstood, TraceError, Truncated, open_bytes
+from roamcast.mobility.io.textfile import MAX_LINE, FormatMismatch, TraceError, Truncated, open_bytes
 
-MOST_DEPTH, MOST_NAMES, MOST_TAG = 32, 10_000, 1 << 19  # elements; distinct tags and attributes; bytes
+MAX_DEPTH, MAX_NAMES, MAX_TAG = 32, 10_000, 1 << 19  # elements; distinct tags and attributes; bytes
 _CHUNK = 1 << 16
 
 
@@ -30,7 +30,7 @@ class Element:
     parent: Element | None
     text: str = ""
 
-    def need(self, attribute: str) -> str:
+    def require(self, attribute: str) -> str:
         """Return the value of an attribute. Raises TraceError if it is missing."""
         try:
             return self.attributes[attribute]
@@ -39,7 +39,7 @@ class Element:
 
     def number(self, attribute: str | None = None) -> float:
         """Return an attribute, or else the text, as a finite number. Raises TraceError."""
-        return values.number(self.path, self.line, self.need(attribute) if attribute else self.text)
+        return values.number(self.path, self.line, self.require(attribute) if attribute else self.text)
 
 
 def elements(
@@ -92,16 +92,16 @@ class _Parser:
                 problem = "the XML ends before its closing tags; give the complete file"
                 raise Truncated(self._path, error.lineno, problem) from None
             found = f"found malformed XML ({expat.ErrorString(error.code)})"
-            raise NotUnderstood(self._path, error.lineno, f"{found}; correct it, or export it again") from None
+            raise FormatMismatch(self._path, error.lineno, f"{found}; correct it, or export it again") from None
         except (LookupError, ValueError):
             raise self._error("found an unsupported encoding; save the file as UTF-8") from None
         self._fed += len(chunk)
         self._done = max(self._done, self._expat.CurrentByteIndex)
-        if self._fed - self._done > MOST_TAG:
-            raise self._error(f"found a tag or comment of more than {MOST_TAG >> 10} KiB; shorten it")
-        if len(self._names) > MOST_NAMES:
+        if self._fed - self._done > MAX_TAG:
+            raise self._error(f"found a tag or comment of more than {MAX_TAG >> 10} KiB; shorten it")
+        if len(self._names) > MAX_NAMES:
             raise self._error(
-                f"found more than {MOST_NAMES} different tags and attributes; check that it is the right file"
+                f"found more than {MAX_NAMES} different tags and attributes; check that it is the right file"
             )
         return self._events
 
@@ -130,8 +130,8 @@ class _Parser:
         return prefix and f"{prefix}:"
 
     def _enter(self, name: str, attributes: dict[str, str]) -> None:
-        if len(self._open) == MOST_DEPTH:
-            raise self._error(f"found elements nested more than {MOST_DEPTH} deep; check that it is the right file")
+        if len(self._open) == MAX_DEPTH:
+            raise self._error(f"found elements nested more than {MAX_DEPTH} deep; check that it is the right file")
         parent = self._open[-1] if self._open else None
         element = Element(self._path, self._expat.CurrentLineNumber, name, attributes, parent)
         self._open.append(element)
@@ -149,9 +149,9 @@ class _Parser:
 
     def _text(self, text: str) -> None:
         if len(self._open) == 1 and self._open[0].tag == "fragment" and text.strip():
-            raise NotUnderstood(self._path, self._expat.CurrentLineNumber, "found text outside any element; remove it")
+            raise FormatMismatch(self._path, self._expat.CurrentLineNumber, "found text outside any element; remove it")
         if self._parts is not None:
             self._parts.append(text)
             self._length += len(text)
-            if self._length > MOST_LINE:
-                raise self._error(f"found more than {MOST_LINE >> 20} MiB of text in one element; split it")
+            if self._length > MAX_LINE:
+                raise self._error(f"found more than {MAX_LINE >> 20} MiB of text in one element; split it")

@@ -137,7 +137,7 @@ def _parse(path: Path) -> tuple[dict[int, Point], dict[int, _Item], dict[int, _I
         _check(element, count)
         tag, attributes = element.tag, element.attributes
         if tag == "tag":
-            item.tags[element.need("k")] = element.need("v")
+            item.tags[element.require("k")] = element.require("v")
         elif tag == "nd" or (tag == "member" and attributes.get("type") == "way"):
             item.members.append(_id(element, "ref"))
         elif element.parent and element.parent.tag == "osm":

@@ -54,13 +54,13 @@ MOVEMENTS = {
 def _write(name: str, movement: Movement, folder: Path, packing: str = "") -> tuple[Path, dict, dict]:
     """The path, the options for reading it back, and the losses in m by kind."""
     format = FORMATS[name]
-    if format.holds.degrees == "always":
+    if format.capabilities.degrees == "always":
         movement = movement.replace(origin=BONN)
     path = folder / f"x{''.join(format.endings[:1])}{packing}"
-    losses = mobility.write(movement, path, name, radius=RADIUS if format.holds.motion == "contacts" else None)
+    losses = mobility.write(movement, path, name, radius=RADIUS if format.capabilities.motion == "contacts" else None)
     options = {
         key: value
-        for key, value in {"origin": movement.origin, "step": format.holds.slot or 1.0}.items()
+        for key, value in {"origin": movement.origin, "step": format.capabilities.slot or 1.0}.items()
         if format.takes(key)
     }
     return path, options | {"format": name}, {loss.kind: loss.meters for loss in losses}
@@ -122,7 +122,7 @@ def test_a_round_trip_loses_only_what_is_stated(tmp_path, name, case):
     movement = MOVEMENTS[case]
     path, options, lost = _write(name, movement, tmp_path, {"names": ".gz", "heights": ".xz"}.get(case, ""))
     back = mobility.read(path, **options)
-    names = [str(FORMATS[name].holds.first_id + k) for k in range(3)] if "names" in lost else movement.names
+    names = [str(FORMATS[name].capabilities.first_id + k) for k in range(3)] if "names" in lost else movement.names
     assert sorted(back.names) == sorted(names)
     assert "duration" in lost or back.duration == pytest.approx(movement.duration)
     if "positions" in lost:
@@ -131,7 +131,7 @@ def test_a_round_trip_loses_only_what_is_stated(tmp_path, name, case):
             for called, links in ((names, movement.contacts(RADIUS)), (back.names, back.links))
         )
         if "sampling" in lost:  # these movements fit into one slot
-            wanted = sorted({(a, b, 0, FORMATS[name].holds.slot) for a, b, *_ in wanted})
+            wanted = sorted({(a, b, 0, FORMATS[name].capabilities.slot) for a, b, *_ in wanted})
         assert found == wanted
         return
     assert back.dimensions == (2 if "heights" in lost else movement.dimensions)
@@ -142,13 +142,13 @@ def test_a_round_trip_loses_only_what_is_stated(tmp_path, name, case):
         assert np.nanmax(np.linalg.norm(wanted - found, axis=1)) <= sum(lost.values()) + 1e-6
 
 
-@pytest.mark.parametrize("name", [name for name in WRITTEN if FORMATS[name].holds.heights])
+@pytest.mark.parametrize("name", [name for name in WRITTEN if FORMATS[name].capabilities.heights])
 def test_heights_can_be_dropped_and_get_a_note_in_a_trace_in_degrees(tmp_path, name):
     path, options, _ = _write(name, MOVEMENTS["heights"], tmp_path)
     default, flat, high = (mobility.read(path, **options, dimensions=count) for count in (None, 2, 3))
     assert _content(default) == _content(high) and high.dimensions == 3
     assert (flat.positions(3.3) == high.positions(3.3)[:, :2]).all() and "are dropped" in str(flat.notes)
-    assert ("count toward distances" in str(default.notes)) == (FORMATS[name].holds.degrees == "always")
+    assert ("count toward distances" in str(default.notes)) == (FORMATS[name].capabilities.degrees == "always")
     assert "count toward distances" not in str(flat.notes + high.notes)
 
 
@@ -283,7 +283,7 @@ def test_the_index_links_to_a_page_and_lists_the_endings(name):
     assert "```" in (ROOT / "docs" / "formats" / row[1]).read_text(encoding="utf-8")
 
 
-@pytest.mark.parametrize("name", [name for name in WRITTEN if FORMATS[name].holds.absences == "any"])
+@pytest.mark.parametrize("name", [name for name in WRITTEN if FORMATS[name].capabilities.absences == "any"])
 @pytest.mark.parametrize("heights", [False, True])
 @pytest.mark.parametrize(
     "lives",
@@ -293,7 +293,7 @@ def test_the_index_links_to_a_page_and_lists_the_endings(name):
 def test_absences_before_time_0_are_kept(tmp_path, name, heights, lives):
     points = np.column_stack((WALK, TIMES + 1)) if heights else WALK
     ways = [Trajectory(TIMES - 8, points, lives), Trajectory(TIMES - 8, points[::-1] + 30)]
-    movement = Movement(["0", "1"], ways, 4.0, origin=BONN if FORMATS[name].holds.degrees == "always" else None)
+    movement = Movement(["0", "1"], ways, 4.0, origin=BONN if FORMATS[name].capabilities.degrees == "always" else None)
     path, options, _ = _write(name, movement, tmp_path)
     found = mobility.read(path, **options | ({"absent": "down"} if FORMATS[name].takes("absent") else {}))
     for t in (-7.0, -4.0, -1.0, 1.0, 3.0):  # times of samples

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from roamcast.mobility import FORMATS, Movement, Options, TraceError, Trajectory
-from roamcast.mobility.io.base import Holds, Source, Target
+from roamcast.mobility.io.base import Capabilities, Source, Target
 from roamcast.mobility.io.conversion import fit
 from roamcast.mobility.io.samples import Samples
 from roamcast.mobility.io.textfile import write_files
@@ -78,13 +78,15 @@ def test_positions_that_hold_and_hosts_that_stay(tmp_path):
 @pytest.mark.parametrize(("motion", "error"), [("samples", 3), ("steps", 8), ("static", 8)])
 def test_the_sampling_error_is_exact(tmp_path, motion, error):
     corner = Movement(["0"], [Trajectory(np.arange(3.0), np.array([[0, 0], [4, 3], [8, 0]]))], 2)
-    _, [loss] = fit(corner, replace(FORMATS["csv"], holds=Holds(motion=motion)), Target(tmp_path, 2.0), None)
+    _, [loss] = fit(
+        corner, replace(FORMATS["csv"], capabilities=Capabilities(motion=motion)), Target(tmp_path, 2.0), None
+    )
     assert (loss.kind, loss.meters) == ("sampling", pytest.approx(error))
 
 
 def test_contacts_need_a_range_and_cannot_become_positions(tmp_path):
     pair = Movement(["0", "1"], [Trajectory(np.zeros(1), np.zeros((1, 2)))] * 2, 2)
-    format, target = replace(FORMATS["csv"], holds=Holds(motion="contacts")), Target(tmp_path, 1.0)
+    format, target = replace(FORMATS["csv"], capabilities=Capabilities(motion="contacts")), Target(tmp_path, 1.0)
     with pytest.raises(TraceError, match="give a radio range"):
         fit(pair, format, target, None)
     contacts, [loss] = fit(pair, format, target, 5.0)

@@ -214,9 +214,11 @@ def _sound(case: str, folder: Path) -> tuple[Path, dict]:
     if case in FILES:
         path.write_text(FILES[case])
         return path, options
-    hosts = [Trajectory(TIMES, WALK), Trajectory(TIMES, WALK[::-1] + 30)][: 1 if format.holds.file_per_host else 2]
-    origin = Origin(50.73, 7.1) if format.holds.degrees == "always" else None
-    radius = 150.0 if format.holds.motion == "contacts" else None
+    hosts = [Trajectory(TIMES, WALK), Trajectory(TIMES, WALK[::-1] + 30)][
+        : 1 if format.capabilities.file_per_host else 2
+    ]
+    origin = Origin(50.73, 7.1) if format.capabilities.degrees == "always" else None
+    radius = 150.0 if format.capabilities.motion == "contacts" else None
     mobility.write(Movement(["1", "2"][: len(hosts)], hosts, 2.0, origin=origin), path, format.name, radius=radius)
     return path, options | ({"step": 1.0} if format.name == "mininet-wifi" else {})
 

@@ -182,7 +182,7 @@ def test_damaged_traces(tmp_path, name):
 
 
 def test_a_gzip_bomb_is_not_unpacked(tmp_path, monkeypatch):
-    monkeypatch.setattr("roamcast.mobility.io.textfile.MOST_BYTES", 1 << 20)
+    monkeypatch.setattr("roamcast.mobility.io.textfile.MAX_BYTES", 1 << 20)
     (tmp_path / "bomb.movements.gz").write_bytes(gzip.compress(b"0 " * (1 << 24)))
     with pytest.raises(mobility.TraceError, match="more than 1 MiB of text"):
         mobility.read(tmp_path / "bomb.movements.gz")

@@ -9,6 +9,7 @@ import numpy as np
 
 from roamcast.diagnostics import Diagnostic
 from roamcast.mobility import Movement, Trajectory
+from roamcast.mobility.lint import check_tail
 from roamcast.mobility.models import Model
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.mobility import Outside, Trace
@@ -28,6 +29,7 @@ def check(scenario: Scenario) -> Iterator[Diagnostic]:
         yield from table.moved(count, run.duration, run.seed).warnings
     elif isinstance(table, Trace) and (trace := scenario.trace()) is not None:
         yield from trace.warnings
+        yield from check_tail(trace, "run.duration", table.start, table.start + run.duration)
         if not run.is_short:
             yield from _check_replayed_part(scenario, trace)
 

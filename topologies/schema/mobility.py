@@ -44,8 +44,6 @@ class Outside(Section):
         if not isinstance(found, Movement) or len(found) != hosts:
             what = f"a movement of {len(found)} hosts" if isinstance(found, Movement) else type(found).__name__
             raise TraceError(part.file, None, f"{self.name}: found {what}; expected a Movement of {hosts} hosts")
-        for trouble in found.trouble:  # of a trace that the model has read
-            raise TraceError(part.file, None, f"{self.name}: {trouble}")
         return found
 
 
@@ -69,7 +67,11 @@ class _TraceFile(Section):
     format: Annotated[str, AfterValidator(_of_a_format)] = Field(
         description="format of the file (see [formats](formats/README.md)); by default recognized by its content"
     )
-    start: NotNegative = Field(0.0, description="s: time in the trace at which the run begins")
+    start: NotNegative = Field(
+        0.0,
+        description="s: time in the trace at which the run begins; "
+        "a value from the first record's time on, such as a Unix time, is in the file's own times",
+    )
 
 
 class Trace(mobility.Options, _TraceFile):

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from roamcast import mobility
 from roamcast.mobility import plugins
-from roamcast.mobility.io.trace import misplaced
+from roamcast.mobility.io.trace import unsupported_options
 from roamcast.mobility.models import Model, ParameterError
 from roamcast.topologies.errors import Finding, show, suggest
 from roamcast.topologies.groups import assign_nodes
@@ -71,11 +71,8 @@ def check_trace(scenario: Scenario, trace: mobility.Movement) -> Iterator[Findin
             f"{count} hosts, but the trace has {len(trace)}",
             f"use at most {len(trace)}, or another trace",
         )
-    for key, hint in misplaced(table.format, table):
+    for key, hint in unsupported_options(table.format, table):
         yield f"mobility.{key}", f"{show(getattr(table, key))} for a trace in {table.format}", hint
-    for trouble in trace.trouble:
-        if not (trouble.option == "time_zero" and 0 < trouble.at <= table.start):  # then `start` says where to begin
-            yield "mobility.trace", trouble.found, trouble.cure
     yield from _check_name_order(scenario, trace.names, "trace", "leave hosts.names out to use the trace's names")
     yield from _check_duration(scenario, trace, table.start)
 
@@ -118,5 +115,5 @@ def _check_duration(scenario: Scenario, trace: mobility.Movement, start: float) 
                 "run.duration",
                 f"{needed:g}, but the trace lasts {remaining:g} s{after}",
                 f"use at most {remaining:g}, or a longer trace"
-                + (f" (its duration comes {trace.lasts})" if trace.lasts else ""),
+                + (f" (its duration comes {trace.duration_source})" if trace.duration_source else ""),
             )

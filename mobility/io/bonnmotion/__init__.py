@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 
-from roamcast.mobility.io.base import Format, Head, Holds, Match
+from roamcast.mobility.io.base import Capabilities, Format, Head, Match
 from roamcast.mobility.io.bonnmotion import reader, writer
-from roamcast.mobility.io.textfile import companion
+from roamcast.mobility.io.textfile import side_file_path
 
 _MAX_TABLE_WIDTH = 12  # columns; a longer line of numbers is a path
 
@@ -33,15 +33,15 @@ FORMAT = Format(
     recognize=_recognize,
     read=reader.read,
     write=writer.write,
-    holds=Holds(
+    capabilities=Capabilities(
         heights=True,
         absences="any",
         commented_3d=True,
         jumps=True,
         after_end=True,
-        odd_absences="absences are written in DisasterArea's dialect, which is not for programs that expect a line "
+        absences_caveat="absences are written in DisasterArea's dialect, which is not for programs that expect a line "
         "per host",
     ),
     options=("absent",),
-    side_files=lambda path: [companion(path, ".params", ".movements")],
+    side_files=lambda path: [side_file_path(path, ".params", ".movements")],
 )

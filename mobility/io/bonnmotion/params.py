@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from roamcast.mobility.io.base import Source
-from roamcast.mobility.io.textfile import FARTHEST, TraceError, companion, read_lines
-from roamcast.mobility.io.values import is_number, quoted
+from roamcast.mobility.io.textfile import MAX_MAGNITUDE, TraceError, read_lines, side_file_path
+from roamcast.mobility.io.values import is_number, quote
 
 _MAP_MODELS = ("randomstreet", "mslaw")
 _TRUE_TO_SCALE = re.compile("Transverse Mercator|Oblique|Lambert (Conic|Azimuthal)")  # projections made for one region
@@ -27,7 +27,7 @@ class Parameters:
 
 def read(source: Source) -> Parameters:
     """Read the .params file of a trace, and warn if x and y are not meters on the ground. Raises TraceError."""
-    path, settings = companion(source.path, ".params", ".movements"), dict[str, str]()
+    path, settings = side_file_path(source.path, ".params", ".movements"), dict[str, str]()
     for number, line in enumerate(read_lines(path) if path.is_file() else (), 1):
         key, _, value = (part.strip() for part in line.partition("="))
         key = key.lower()
@@ -37,7 +37,7 @@ def read(source: Source) -> Parameters:
         message = f"BonnMotion writes {model} in Web Mercator, where distances are 1 / cos(latitude) times too long"
         source.warn("distorted-distances", message, "scale the radio range by that factor")
     if "crs" in settings and (problem := _crs_problem(settings["crs"])):
-        message = f"x and y are read as meters, but the crs {quoted(settings['crs'])} in {path.name} is {problem}"
+        message = f"x and y are read as meters, but the crs {quote(settings['crs'])} in {path.name} is {problem}"
         source.warn("distorted-distances", message, "give the GPX file instead, or import it in UTM")
     return Parameters(
         path,
@@ -50,7 +50,7 @@ def read(source: Source) -> Parameters:
 def _parse_duration(path: Path, text: str | None) -> float | None:
     if text is None:
         return None
-    if not is_number(text) or not 0 <= float(text) <= FARTHEST:
+    if not is_number(text) or not 0 <= float(text) <= MAX_MAGNITUDE:
         raise TraceError(path, None, f"found duration={text[:40]}; expected a number of seconds")
     return float(text)
 

@@ -24,9 +24,9 @@ from roamcast.mobility.io import lookalikes
 from roamcast.mobility.io.base import HEAD_LINES, Source
 from roamcast.mobility.io.bonnmotion import params
 from roamcast.mobility.io.textfile import (
-    FARTHEST,
-    MOST_NODES,
-    NotUnderstood,
+    MAX_HOSTS,
+    MAX_MAGNITUDE,
+    FormatMismatch,
     TraceError,
     read_lines,
 )
@@ -71,15 +71,17 @@ def read(source: Source) -> Movement:
             _refuse_tables(path, lines, parameters)
         trajectories = _build_trajectories(path, lines, width)
     else:
-        raise NotUnderstood(path, None, "found no node; expected a line of `t x y ...` for each node")
+        raise FormatMismatch(path, None, "found no node; expected a line of `t x y ...` for each node")
     if parameters.nodes not in (None, len(trajectories)):
         found = f"found {len(trajectories)} nodes, but nn={parameters.nodes} in {parameters.path.name} next to it"
         raise TraceError(path, None, f"{found}; use files from one BonnMotion run")
-    duration, lasts = parameters.duration, f"from duration= in {parameters.path.name}"
+    duration, duration_source = parameters.duration, f"from duration= in {parameters.path.name}"
     if duration is None:
-        duration = max(way.times[-1] for way in trajectories)
-        lasts = f"from its last waypoint; a line duration=SECONDS in {parameters.path.name} next to it declares more"
-    return Movement([str(k) for k in range(len(trajectories))], trajectories, duration, lasts=lasts)
+        duration = max(trajectory.times[-1] for trajectory in trajectories)
+        duration_source = (
+            f"from its last waypoint; a line duration=SECONDS in {parameters.path.name} next to it declares more"
+        )
+    return Movement([str(k) for k in range(len(trajectories))], trajectories, duration, duration_source=duration_source)
 
 
 def _scan(path: Path) -> _Lines:
@@ -88,8 +90,8 @@ def _scan(path: Path) -> _Lines:
         if not line or line.isspace():
             continue
         if match := _PRESENT.match(line):
-            if len(lines.lives) == MOST_NODES:
-                raise TraceError(path, number, f"found more than {MOST_NODES} nodes; give at most that many")
+            if len(lines.lives) == MAX_HOSTS:
+                raise TraceError(path, number, f"found more than {MAX_HOSTS} nodes; give at most that many")
             lines.lives[number] = _parse_presence(path, number, line[match.end() :])
             continue
         if line.lstrip().startswith("#"):
@@ -98,17 +100,17 @@ def _scan(path: Path) -> _Lines:
             continue
         if not lines.rows and len(line) < 64 and len(line.split(None, 1)) == 1 and is_number(line.strip()):
             value = float(line.strip())
-            if abs(value) <= FARTHEST:  # other values are refused below
+            if abs(value) <= MAX_MAGNITUDE:  # other values are refused below
                 lines.singles.append(value)
                 lines.single_lines.append(number)
                 continue
         values = _parse_floats(path, number, line)
         if lines.singles:
-            raise NotUnderstood(
+            raise FormatMismatch(
                 path, number, f"found {len(values)} numbers in a line; expected one, as in the lines before"
             )
-        if len(lines.rows) == MOST_NODES:
-            raise TraceError(path, number, f"found more than {MOST_NODES} nodes; give at most that many")
+        if len(lines.rows) == MAX_HOSTS:
+            raise TraceError(path, number, f"found more than {MAX_HOSTS} nodes; give at most that many")
         if len(lines.head) < HEAD_LINES:
             lines.head.append(line[:4096].split())
         lines.rows.append(values)
@@ -173,8 +175,8 @@ def _refuse_tables(path: Path, lines: _Lines, parameters: params.Parameters) -> 
 def _build_trajectories(path: Path, lines: _Lines, width: int) -> list[Trajectory]:
     trajectories = []
     for k, number in enumerate(lines.row_lines):
-        way, lives = _build_trajectory(path, number, lines.rows[k], width), lines.lives.get(number - 1)
-        trajectories.append(way if lives is None else Trajectory(way.times, way.points, lives))
+        trajectory, lives = _build_trajectory(path, number, lines.rows[k], width), lines.lives.get(number - 1)
+        trajectories.append(trajectory if lives is None else Trajectory(trajectory.times, trajectory.points, lives))
         lines.rows[k] = _EMPTY  # a trajectory holds copies
     return trajectories
 
@@ -188,7 +190,7 @@ def _build_trajectory(path: Path, number: int, values: np.ndarray, width: int) -
                 if width == 3
                 else " (if it is 2D, give dimensions = 2)"
             )
-        raise NotUnderstood(
+        raise FormatMismatch(
             path,
             number,
             f"found {len(values)} numbers; expected a multiple of {width}, "
@@ -198,7 +200,7 @@ def _build_trajectory(path: Path, number: int, values: np.ndarray, width: int) -
     decreases = np.flatnonzero(np.diff(table[:, 0]) < 0)
     if len(decreases):
         before, after = table[decreases[0], 0], table[decreases[0] + 1, 0]
-        raise NotUnderstood(path, number, f"found time {after:g} after {before:g}; expected times that never decrease")
+        raise FormatMismatch(path, number, f"found time {after:g} after {before:g}; expected times that never decrease")
     return Trajectory(table[:, 0], table[:, 1:])
 
 
@@ -213,13 +215,13 @@ def _parse_floats(path: Path, number: int, line: str) -> np.ndarray:
             words = line.split()
             values = np.fromiter(map(float, words), dtype=np.float64, count=len(words))
     except ValueError:
-        raise NotUnderstood(path, number, f"found {_describe_invalid(line)}; expected numbers") from None
+        raise FormatMismatch(path, number, f"found {_describe_invalid(line)}; expected numbers") from None
     if not np.isfinite(values).all():
         invalid = line.split()[int(np.flatnonzero(~np.isfinite(values))[0])]
-        raise NotUnderstood(path, number, f'found "{invalid[:40]}"; expected a finite number')
-    if len(values) and max(values.max(), -values.min()) > FARTHEST:
+        raise FormatMismatch(path, number, f'found "{invalid[:40]}"; expected a finite number')
+    if len(values) and max(values.max(), -values.min()) > MAX_MAGNITUDE:
         invalid = line.split()[int(np.argmax(np.abs(values)))]
-        raise NotUnderstood(path, number, f'found "{invalid[:40]}"; expected a number within +-{FARTHEST:g}')
+        raise FormatMismatch(path, number, f'found "{invalid[:40]}"; expected a number within +-{MAX_MAGNITUDE:g}')
     return values
 
 
@@ -236,7 +238,7 @@ def _split_disaster_area(path: Path, lines: _Lines, parameters: params.Parameter
     """Return the (k, 4) waypoints of each node: t, x, y and status."""
     values = np.frombuffer(lines.singles, dtype=np.float64)
     if len(values) % 4:
-        raise NotUnderstood(
+        raise FormatMismatch(
             path,
             lines.single_lines[-1],
             f"found {len(values)} numbers, one per line; expected a multiple of 4, `t x y status` (DisasterArea)",
@@ -245,7 +247,7 @@ def _split_disaster_area(path: Path, lines: _Lines, parameters: params.Parameter
     invalid = np.flatnonzero(~np.isin(table[:, 3], (0.0, RETURNS, LEAVES)))
     if len(invalid):
         row = int(invalid[0])
-        raise NotUnderstood(
+        raise FormatMismatch(
             path, lines.single_lines[4 * row + 3], f"found status {table[row, 3]:g}; expected 0, 1 or 2 (DisasterArea)"
         )
     jumps = np.flatnonzero((np.diff(table[:, 0]) == 0) & (np.diff(table[:, 1:3], axis=0) != 0).any(axis=1))
@@ -257,8 +259,8 @@ def _split_disaster_area(path: Path, lines: _Lines, parameters: params.Parameter
             f"the next node begins; put the number of nodes, nn=, into {parameters.path.name} next to it",
         )
     borders = np.flatnonzero(np.diff(table[:, 0]) < 0) + 1
-    if len(borders) >= MOST_NODES:
-        raise TraceError(path, None, f"found more than {MOST_NODES} nodes; give at most that many")
+    if len(borders) >= MAX_HOSTS:
+        raise TraceError(path, None, f"found more than {MAX_HOSTS} nodes; give at most that many")
     return np.split(table, borders)
 
 

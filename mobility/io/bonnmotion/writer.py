@@ -8,7 +8,7 @@ import numpy as np
 
 from roamcast.mobility.io.base import Files, Target
 from roamcast.mobility.io.bonnmotion.reader import LEAVES, PRESENT, RETURNS
-from roamcast.mobility.io.sampling import outset
+from roamcast.mobility.io.sampling import start_time
 from roamcast.mobility.io.textfile import base_name
 from roamcast.mobility.movement import Movement
 from roamcast.mobility.trajectory import Trajectory
@@ -19,13 +19,13 @@ def write(movement: Movement, target: Target) -> Files:
 
     Absences are written in the DisasterArea dialect. It has no heights, so in 3D they are written as comments.
     """
-    path, ways, first = target.path, movement.trajectories, outset(movement)
+    path, trajectories, first = target.path, movement.trajectories, start_time(movement)
     if movement.dimensions == 3:
-        lines = ["#3D", *(line for way in ways for line in _commented_lines(way, first))]
-    elif all(way.always_present for way in ways):
-        lines = [_line(way.times, way.points) for way in ways]
+        lines = ["#3D", *(line for trajectory in trajectories for line in _commented_lines(trajectory, first))]
+    elif all(trajectory.always_present for trajectory in trajectories):
+        lines = [_line(trajectory.times, trajectory.points) for trajectory in trajectories]
     else:
-        lines = [line for way in ways for line in _status_lines(way, first, movement.duration)]
+        lines = [line for trajectory in trajectories for line in _status_lines(trajectory, first, movement.duration)]
     parameters = [f"nn={len(movement)}", f"duration={movement.duration!r}", f"J={movement.dimensions}D"]
     side_file = path.with_name(base_name(path, ".movements") + ".params")
     return {path: "\n".join(lines) + "\n", side_file: "\n".join(parameters) + "\n"}
@@ -35,16 +35,16 @@ def _line(times: np.ndarray, points: np.ndarray) -> str:
     return " ".join(map(repr, np.column_stack((times, points)).ravel().tolist()))
 
 
-def _commented_lines(way: Trajectory, first: float) -> list[str]:
+def _commented_lines(trajectory: Trajectory, first: float) -> list[str]:
     """Return a host's line, after a comment with its presence intervals if it is ever absent.
 
     Such a line is extended from the trace's `first` time to the host's last departure, so that the option `absent`
     does not change the intervals.
     """
-    times, points = way.times, way.points
-    if way.always_present:
+    times, points = trajectory.times, trajectory.points
+    if trajectory.always_present:
         return [_line(times, points)]
-    lives = way.lives[way.lives[:, 1] > first].ravel()
+    lives = trajectory.lives[trajectory.lives[:, 1] > first].ravel()
     lives[lives <= first] = -math.inf
     if first < times[0]:
         times, points = np.append(first, times), np.vstack((points[0], points))

@@ -11,9 +11,9 @@ import numpy as np
 from roamcast.mobility.contacts import CONTACT
 from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.options import SECONDS
-from roamcast.mobility.io.samples import in_order
-from roamcast.mobility.io.textfile import MOST_NODES, NotUnderstood, TraceError, natural, read_lines
-from roamcast.mobility.io.values import is_number, number, quoted
+from roamcast.mobility.io.samples import sort_numerically
+from roamcast.mobility.io.textfile import MAX_HOSTS, FormatMismatch, TraceError, natural_key, read_lines
+from roamcast.mobility.io.values import is_number, number, quote
 from roamcast.mobility.movement import Movement
 from roamcast.mobility.trajectory import ALWAYS, Trajectory
 
@@ -87,9 +87,9 @@ class ContactParser:
     def error(self, problem: str) -> TraceError:
         return TraceError(self._path, self.line, problem)
 
-    def layout_error(self) -> NotUnderstood:
+    def layout_error(self) -> FormatMismatch:
         """The error for a line with another layout. Nothing is quoted, since the file may not be a trace."""
-        return NotUnderstood(self._path, self.line, f"found another kind of line; expected `{self._layout}`")
+        return FormatMismatch(self._path, self.line, f"found another kind of line; expected `{self._layout}`")
 
     def time(self, word: str) -> float:
         """Parse a time, and return it in s."""
@@ -101,9 +101,9 @@ class ContactParser:
         """Return a host's index for `add`."""
         if name not in self._ids:
             if not re.fullmatch(NAME, name):
-                raise self.error(f"found host {quoted(name)}; expected a whole number or a name, in `{self._layout}`")
-            if len(self._ids) == MOST_NODES:
-                raise self.error(f"found more than {MOST_NODES} hosts; split the trace")
+                raise self.error(f"found host {quote(name)}; expected a whole number or a name, in `{self._layout}`")
+            if len(self._ids) == MAX_HOSTS:
+                raise self.error(f"found more than {MAX_HOSTS} hosts; split the trace")
             self._ids[name] = len(self._ids)
         return self._ids[name]
 
@@ -120,17 +120,19 @@ class ContactParser:
     def movement(self, exclude: Collection[str] = ()) -> Movement:
         """Return the trace, without the hosts named in `exclude`."""
         if not self._contacts and not (self._declared and self.duration is not None):
-            raise NotUnderstood(self._path, None, f"found no contact; expected lines of `{self._layout}`")
+            raise FormatMismatch(self._path, None, f"found no contact; expected lines of `{self._layout}`")
         # a written file declares all its hosts, which preserves their order
-        names = list(self._declared) if len(self._declared) == len(self._ids) else sorted(self._ids, key=natural)
-        names = in_order([name for name in names if name not in exclude])
+        names = list(self._declared) if len(self._declared) == len(self._ids) else sorted(self._ids, key=natural_key)
+        names = sort_numerically([name for name in names if name not in exclude])
         rank = np.full(len(self._ids), -1)
         rank[[self._ids[name] for name in names]] = np.arange(len(names))
         i, j, up, down = np.frombuffer(self._contacts).reshape(-1, 4).T
         links = np.rec.fromarrays((rank[i.astype(int)], rank[j.astype(int)], up, down), dtype=CONTACT)
         duration = float(down.max(initial=self._last)) if self.duration is None else self.duration
-        lasts = f"from its last record, unless a line `{DECLARATION_PREFIX}duration SECONDS` sets it"
-        movement = Movement.of_contacts(names, links[(links.i >= 0) & (links.j >= 0)], duration, lasts=lasts)
+        duration_source = f"from its last record, unless a line `{DECLARATION_PREFIX}duration SECONDS` sets it"
+        movement = Movement.of_contacts(
+            names, links[(links.i >= 0) & (links.j >= 0)], duration, duration_source=duration_source
+        )
         assert movement.links is not None
         self.source.count("contacts of zero length", (movement.links.up == movement.links.down).sum())
         trajectories = [self._declared.get(name, default) for name, default in zip(names, movement.trajectories)]
@@ -140,7 +142,7 @@ class ContactParser:
         """Refuse a header that contradicts the order or the unit of the columns."""
         for heading, role in zip(headings, self._layout.split()[:4]):
             words = re.findall("[a-z]+", re.sub("(?<=[a-z])(?=[A-Z])", " ", heading).lower())
-            found = f"found the column {quoted(heading)}"
+            found = f"found the column {quote(heading)}"
             if len(words) > 1 and role != "HOST" and SECONDS.get(words[-1], self._unit) != self._unit:
                 raise self.error(f'{found}; use time_unit = "{words[-1]}"')
             if _WRONG_HEADINGS.get(role, set()).intersection(words) and not {"node", "id"}.intersection(words):

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator
 
 import numpy as np
 
-from roamcast.mobility.io.base import Format, Head, Holds, Match, Source
+from roamcast.mobility.io.base import Capabilities, Format, Head, Match, Source
 from roamcast.mobility.io.contacts.common import ID, NAME, ContactParser, format_declarations, named_contacts
 from roamcast.mobility.io.values import is_number
 from roamcast.mobility.movement import Movement
@@ -100,7 +100,7 @@ CONN = Format(
     write=lambda movement, target: {
         target.path: format_declarations(movement) + _format_events(movement, "{} CONN {} {} {}\n")
     },
-    holds=Holds(motion="contacts", names=ID, absences="any"),
+    capabilities=Capabilities(motion="contacts", names=ID, absences="any"),
     options=("unsorted", "time_unit"),
 )
 DTNSIM2 = Format(
@@ -110,6 +110,6 @@ DTNSIM2 = Format(
     recognize=lambda head: _has_line(head, r"@[-+.\deE]+[ \t]+\S+[ \t]+<->"),
     read=_read_dtnsim2,
     write=lambda movement, target: {target.path: _format_events(movement, "@{} {} <-> {} {}\n")},
-    holds=Holds(motion="contacts", names=NAME, duration=False, host_list=False),
+    capabilities=Capabilities(motion="contacts", names=NAME, duration=False, host_list=False),
     options=CONN.options,
 )

@@ -14,9 +14,9 @@ from typing import Any
 import numpy as np
 
 from roamcast.mobility.contacts import CONTACT
-from roamcast.mobility.io.base import Format, Head, Holds, Match, Source
+from roamcast.mobility.io.base import Capabilities, Format, Head, Match, Source
 from roamcast.mobility.io.jsonfile import read_json
-from roamcast.mobility.io.samples import in_order
+from roamcast.mobility.io.samples import sort_numerically
 from roamcast.mobility.io.textfile import TraceError
 from roamcast.mobility.movement import Movement
 
@@ -41,12 +41,11 @@ def _read(source: Source) -> Movement:
         case _:
             raise TraceError(path, None, 'found no single graph; expected lists of "nodes" and "links" or "edges"')
     pairs = _endpoints(path, links, listed)
-    names = in_order(list(dict.fromkeys([*listed, *(name for pair in pairs for name in pair)])))
+    names = sort_numerically(list(dict.fromkeys([*listed, *(name for pair in pairs for name in pair)])))
     if not names:
         raise TraceError(path, None, "found a graph without nodes; expected at least one")
     ids = {name: host for host, name in enumerate(names)}
     contacts = [(ids[a], ids[b], 0.0, math.inf) for a, b in pairs if a != b]
-    source.stated.add("times")
     source.assume("links are permanent and two-way, and their attributes are ignored")
     source.count("self-loops skipped", len(pairs) - len(contacts))
     source.count("unlisted nodes added", len(names) - len(listed) if listed else 0)
@@ -96,5 +95,5 @@ GRAPH = Format(
     endings=(".json", ".netjson"),
     recognize=_recognize,
     read=_read,
-    holds=Holds(motion="contacts"),
+    capabilities=Capabilities(motion="contacts"),
 )

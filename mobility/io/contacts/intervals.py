@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from roamcast.mobility.io.base import Files, Format, Head, Holds, Match, Source, Target
+from roamcast.mobility.io.base import Capabilities, Files, Format, Head, Match, Source, Target
 from roamcast.mobility.io.contacts.common import (
     DECLARATION_PREFIX,
     ID,
@@ -141,7 +141,7 @@ PLAIN = Format(
     recognize=_recognize_plain,
     read=lambda source: _read(source, haggle=False),
     write=_write_plain,
-    holds=Holds(motion="contacts", names=NAME, absences="any"),
+    capabilities=Capabilities(motion="contacts", names=NAME, absences="any"),
     options=("step", "time_unit"),
 )
 HAGGLE = Format(
@@ -151,7 +151,7 @@ HAGGLE = Format(
     recognize=_recognize_haggle,
     read=lambda source: _read(source, haggle=True),
     write=_write_haggle,
-    holds=Holds(motion="contacts", names=ID, first_id=1, duration=False, host_list=False),
+    capabilities=Capabilities(motion="contacts", names=ID, first_id=1, duration=False, host_list=False),
     options=PLAIN.options,
 )
 LINKDUMP = Format(
@@ -161,5 +161,5 @@ LINKDUMP = Format(
     recognize=_recognize_linkdump,
     read=_read_linkdump,
     write=_write_linkdump,
-    holds=Holds(motion="contacts", names=ID, duration=False, host_list=False),
+    capabilities=Capabilities(motion="contacts", names=ID, duration=False, host_list=False),
 )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 
-from roamcast.mobility.io.base import Files, Format, Head, Holds, Match, Source, Target
+from roamcast.mobility.io.base import Capabilities, Files, Format, Head, Match, Source, Target
 from roamcast.mobility.io.contacts.common import (
     ID,
     MAX_RECORDS,
@@ -66,6 +66,6 @@ SOCIOPATTERNS = Format(
     recognize=_recognize,
     read=_read,
     write=_write,
-    holds=Holds(motion="contacts", names=ID, duration=False, host_list=False, slot=SLOT),
+    capabilities=Capabilities(motion="contacts", names=ID, duration=False, host_list=False, slot=SLOT),
     options=("step", "time_unit"),
 )

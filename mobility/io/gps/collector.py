@@ -13,8 +13,8 @@ import numpy as np
 
 from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.options import SECONDS
-from roamcast.mobility.io.samples import MOST_NAME, MOST_SAMPLES, NO_FIX, Samples
-from roamcast.mobility.io.textfile import MOST_NODES, NotUnderstood, TraceError, Truncated
+from roamcast.mobility.io.samples import MAX_NAME, MAX_SAMPLES, NO_FIX, Samples
+from roamcast.mobility.io.textfile import MAX_HOSTS, FormatMismatch, TraceError, Truncated
 from roamcast.mobility.io.values import infer_time_unit, is_number, number, timestamp
 from roamcast.mobility.movement import Movement
 
@@ -89,16 +89,16 @@ class FixCollector:
 
     def track(self, line: int, kind: str, rank: int, name: str = "") -> Track:
         """Add a track to the current file, and return it."""
-        if len(self.tracks) == MOST_NODES:
-            raise TraceError(self.path, line, f"found more than {MOST_NODES} tracks; split the file")
+        if len(self.tracks) == MAX_HOSTS:
+            raise TraceError(self.path, line, f"found more than {MAX_HOSTS} tracks; split the file")
         self.tracks.append(Track(line, kind, rank, name))
         return self.tracks[-1]
 
     def buffer(self, values: array[float], row: tuple[float, ...]) -> None:
         """Keep a position, whose first value is its line, until its host and time are known."""
         self._held += 1
-        if self._held > MOST_SAMPLES:
-            raise TraceError(self.path, int(row[0]), f"found more than {MOST_SAMPLES} positions; split the trace")
+        if self._held > MAX_SAMPLES:
+            raise TraceError(self.path, int(row[0]), f"found more than {MAX_SAMPLES} positions; split the trace")
         values.extend(row)
 
     def add(self, host: str, fixes: Iterable[Fix]) -> None:
@@ -114,13 +114,13 @@ class FixCollector:
         if not len(self.samples) and self.source.counts:
             found = f"found no usable position ({', '.join(self.source.counts)})"
             hint = 'if the positions are valid, use no_fix = "use"' if NO_FIX in self.source.counts else "give a track"
-            raise NotUnderstood(self.source.path, None, f"{found}; {hint}")
+            raise FormatMismatch(self.source.path, None, f"{found}; {hint}")
         return self.samples.movement(degrees=degrees, recorded=True)
 
 
 def normalize_name(name: str) -> str:
     """Collapse the white space in a name."""
-    return " ".join(name[: 4 * MOST_NAME].split())
+    return " ".join(name[: 4 * MAX_NAME].split())
 
 
 def read_logs(parse: Callable[[FixCollector], Iterable[Fix]], source: Source, degrees: bool = True) -> Movement:

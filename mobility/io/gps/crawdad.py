@@ -14,8 +14,8 @@ from pathlib import Path
 from roamcast.mobility.io.base import Format, Head, Match
 from roamcast.mobility.io.gps.collector import Fix, FixCollector, read_logs
 from roamcast.mobility.io.gps.writer import LOGS, Rows, write_logs
-from roamcast.mobility.io.samples import RECORDED
-from roamcast.mobility.io.textfile import NotUnderstood, TraceError, read_lines
+from roamcast.mobility.io.samples import GAP_OPTIONS
+from roamcast.mobility.io.textfile import FormatMismatch, TraceError, read_lines
 from roamcast.mobility.io.values import is_number, number
 
 
@@ -26,7 +26,9 @@ def _numbers(collector: FixCollector, columns: str) -> Iterator[tuple[int, list[
         if not words or words[0].startswith("#"):
             continue
         if len(words) != width or not all(map(is_number, words)):
-            raise NotUnderstood(collector.path, line, f"found a line that is not {width} numbers; expected `{columns}`")
+            raise FormatMismatch(
+                collector.path, line, f"found a line that is not {width} numbers; expected `{columns}`"
+            )
         yield line, [number(collector.path, line, word) for word in words]
 
 
@@ -68,7 +70,7 @@ def _recognize_cabs(head: Head) -> Match:
 def _parse_cabs(collector: FixCollector) -> Iterator[Fix]:
     for line, (lat, lon, occupied, time) in _numbers(collector, "latitude longitude occupied time"):
         if occupied not in (0, 1):
-            raise NotUnderstood(collector.path, line, f"found {occupied:g} in the third column; expected 0 or 1")
+            raise FormatMismatch(collector.path, line, f"found {occupied:g} in the third column; expected 0 or 1")
         yield line, time, lon, lat, math.nan
 
 
@@ -87,8 +89,8 @@ KAIST = Format(
     recognize=_recognize_kaist,
     read=partial(read_logs, _parse_kaist, degrees=False),
     write=partial(write_logs, _kaist_lines, ".txt", degrees=False),
-    holds=replace(LOGS, heights=False, degrees="never", rounding=0.0),
-    options=RECORDED,
+    capabilities=replace(LOGS, heights=False, degrees="never", rounding=0.0),
+    options=GAP_OPTIONS,
     folder=True,
 )
 CABSPOTTING = replace(
@@ -98,5 +100,5 @@ CABSPOTTING = replace(
     recognize=_recognize_cabs,
     read=partial(read_logs, _parse_cabs),
     write=partial(write_logs, _cab_lines, ".txt"),
-    holds=replace(LOGS, heights=False),
+    capabilities=replace(LOGS, heights=False),
 )

@@ -12,11 +12,11 @@ from typing import Any
 from roamcast.mobility.geo import crs_problem
 from roamcast.mobility.io.base import Format, Head, Match
 from roamcast.mobility.io.gps.collector import FixCollector, Track, normalize_name, read_tracks
-from roamcast.mobility.io.samples import RECORDED
-from roamcast.mobility.io.textfile import NotUnderstood, TraceError, open_bytes
-from roamcast.mobility.io.values import members, quoted
+from roamcast.mobility.io.samples import GAP_OPTIONS
+from roamcast.mobility.io.textfile import FormatMismatch, TraceError, open_bytes
+from roamcast.mobility.io.values import quote, unique_members
 
-MOST_JSON = 1 << 24  # bytes: the file is parsed as a whole
+MAX_JSON = 1 << 24  # bytes: the file is parsed as a whole
 _NAME_KEYS = ("node", "host", "device", "device_id", "user", "user_id", "vehicle", "vehicle_id", "name", "id")
 _TIME_KEYS = ("time", "timestamp", "datetime", "Time", "Timestamp", "DateTime")
 _SIGNATURE = re.compile(r'"type"\s*:\s*"Feature|"(features|coordinates)"\s*:\s*\[')
@@ -28,21 +28,23 @@ def _recognize(head: Head) -> Match:
 
 def _load(path: Path) -> Any:
     with open_bytes(path) as stream:
-        data = stream.read(MOST_JSON + 1)
-    if len(data) > MOST_JSON:
-        raise TraceError(path, None, f"found more than {MOST_JSON >> 20} MiB of JSON; split it, or convert it to CSV")
+        data = stream.read(MAX_JSON + 1)
+    if len(data) > MAX_JSON:
+        raise TraceError(path, None, f"found more than {MAX_JSON >> 20} MiB of JSON; split it, or convert it to CSV")
 
     def finite(word: str) -> float:
         if not math.isfinite(value := float(word)):
             line = data.count(b"\n", 0, data.find(word.encode())) + 1
-            raise TraceError(path, line, f"found {quoted(word)}; expected a finite number")
+            raise TraceError(path, line, f"found {quote(word)}; expected a finite number")
         return value
 
     try:
-        return json.loads(data, parse_float=finite, parse_constant=finite, object_pairs_hook=partial(members, path))
+        return json.loads(
+            data, parse_float=finite, parse_constant=finite, object_pairs_hook=partial(unique_members, path)
+        )
     except (ValueError, RecursionError) as error:
         line = getattr(error, "lineno", None)
-        raise NotUnderstood(path, line, "found malformed JSON; correct it, or export it again") from None
+        raise FormatMismatch(path, line, "found malformed JSON; correct it, or export it again") from None
 
 
 def _get(container: object, *keys: str) -> Any:
@@ -122,6 +124,6 @@ FORMAT = Format(
     endings=(".geojson",),
     recognize=_recognize,
     read=partial(read_tracks, _parse),
-    options=(*RECORDED, "step", "time_unit", "no_fix"),
+    options=(*GAP_OPTIONS, "step", "time_unit", "no_fix"),
     folder=True,
 )

@@ -13,9 +13,9 @@ from roamcast.mobility.io.base import Format, Head, Match
 from roamcast.mobility.io.gps import nmea
 from roamcast.mobility.io.gps.collector import DAMAGED, Fix, FixCollector, read_logs
 from roamcast.mobility.io.gps.writer import LOGS, Rows, write_logs
-from roamcast.mobility.io.samples import RECORDED
+from roamcast.mobility.io.samples import GAP_OPTIONS
 from roamcast.mobility.io.textfile import TraceError, read_lines
-from roamcast.mobility.io.values import iso, members
+from roamcast.mobility.io.values import iso, unique_members
 
 _OTHER = re.compile(r'"class": ?"(VERSION|DEVICES?|WATCH|SKY|PPS|TOFF|GST|ATT)"')
 _FLAT = re.compile(r"\{[^{}\[\]]{1,4096}\}")  # a TPV report has nothing nested in it
@@ -35,7 +35,7 @@ def _reports(collector: FixCollector) -> Iterator[tuple[int, dict[str, Any]]]:
         rest = len(text.strip())
         for match in _FLAT.finditer(text):
             try:
-                report = json.loads(match[0], object_pairs_hook=partial(members, collector.path))
+                report = json.loads(match[0], object_pairs_hook=partial(unique_members, collector.path))
             except (ValueError, TraceError):  # a name twice: two torn reports have run together
                 continue
             if report.get("class") == "TPV":
@@ -80,7 +80,7 @@ FORMAT = Format(
     recognize=_recognize,
     read=partial(read_logs, _parse),
     write=partial(write_logs, _lines, ".gpsd"),
-    holds=LOGS,
-    options=(*RECORDED, "no_fix"),
+    capabilities=LOGS,
+    options=(*GAP_OPTIONS, "no_fix"),
     folder=True,
 )

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 
 from roamcast.mobility.io.base import Format, Head, Match, Source
-from roamcast.mobility.io.samples import RECORDED, Samples
-from roamcast.mobility.io.textfile import NotUnderstood, TraceError, read_lines
+from roamcast.mobility.io.samples import GAP_OPTIONS, Samples
+from roamcast.mobility.io.textfile import FormatMismatch, TraceError, read_lines
 from roamcast.mobility.io.values import number, timestamp
 from roamcast.mobility.movement import Movement
 
@@ -29,8 +29,8 @@ def _read(source: Source) -> Movement:
             x, y = number(path, line, row[3]), number(path, line, row[4])
             samples.add(line, row[1], timestamp(path, line, row[2]), x, y)
         elif text.strip():
-            cure = "expected id, time, x, y, status and speed, separated by tabs"
-            raise NotUnderstood(path, line, f"found another kind of line; {cure}")
+            hint = "expected id, time, x, y, status and speed, separated by tabs"
+            raise FormatMismatch(path, line, f"found another kind of line; {hint}")
     if samples.could_be_degrees() and not coordinates:
         raise TraceError(path, None, 'found x and y that could be degrees; give coordinates = "meters" or "degrees"')
     return samples.movement(degrees=coordinates == "degrees")
@@ -42,5 +42,5 @@ FORMAT = Format(
     endings=(".gpsdat",),
     recognize=_recognize,
     read=_read,
-    options=(*RECORDED, "coordinates"),
+    options=(*GAP_OPTIONS, "coordinates"),
 )

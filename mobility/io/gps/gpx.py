@@ -9,7 +9,7 @@ from html import escape
 from roamcast.mobility.io.base import Files, Format, Match, Target
 from roamcast.mobility.io.gps.collector import FixCollector, Track, normalize_name, read_tracks
 from roamcast.mobility.io.gps.writer import TRACKS, waypoints
-from roamcast.mobility.io.samples import RECORDED
+from roamcast.mobility.io.samples import GAP_OPTIONS
 from roamcast.mobility.io.textfile import TraceError
 from roamcast.mobility.io.values import iso
 from roamcast.mobility.io.xmlfile import Element, elements
@@ -76,7 +76,7 @@ FORMAT = Format(
     recognize=lambda head: Match.SURE if head.tags[:1] == ["gpx"] else Match.NO,
     read=partial(read_tracks, _parse),
     write=_write,
-    holds=TRACKS,
-    options=(*RECORDED, "step", "no_fix", "truncated"),
+    capabilities=TRACKS,
+    options=(*GAP_OPTIONS, "step", "no_fix", "truncated"),
     folder=True,
 )

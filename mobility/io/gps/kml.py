@@ -12,7 +12,7 @@ from html import escape
 from roamcast.mobility.io.base import Files, Format, Match, Target
 from roamcast.mobility.io.gps.collector import FixCollector, Track, normalize_name, read_tracks
 from roamcast.mobility.io.gps.writer import TRACKS, waypoints
-from roamcast.mobility.io.samples import MOST_SAMPLES, RECORDED
+from roamcast.mobility.io.samples import GAP_OPTIONS, MAX_SAMPLES
 from roamcast.mobility.io.textfile import TraceError
 from roamcast.mobility.io.values import iso
 from roamcast.mobility.io.xmlfile import Element, elements
@@ -89,9 +89,9 @@ def _read_track(collector: FixCollector, events: Events, outer: Element, track: 
     for opens, parent, element in _inside(events, outer):
         match opens, parent, element.tag:
             case False, "Track", "when":
-                if len(times) == MOST_SAMPLES:
+                if len(times) == MAX_SAMPLES:
                     raise TraceError(
-                        collector.path, element.line, f"found more than {MOST_SAMPLES} times; split the file"
+                        collector.path, element.line, f"found more than {MAX_SAMPLES} times; split the file"
                     )
                 times.append(collector.time(element.line, element.text))
             case False, "Track", "coord":
@@ -129,7 +129,7 @@ FORMAT = Format(
     recognize=lambda head: Match.SURE if head.tags[:1] == ["kml"] else Match.NO,
     read=partial(read_tracks, _parse),
     write=_write,
-    holds=TRACKS,
-    options=(*RECORDED, "step", "truncated"),
+    capabilities=TRACKS,
+    options=(*GAP_OPTIONS, "step", "truncated"),
     folder=True,
 )

@@ -17,7 +17,7 @@ import numpy as np
 from roamcast.mobility.io.base import Format, Head, Match
 from roamcast.mobility.io.gps.collector import DAMAGED, Fix, FixCollector, read_logs
 from roamcast.mobility.io.gps.writer import LOGS, Rows, write_logs
-from roamcast.mobility.io.samples import RECORDED
+from roamcast.mobility.io.samples import GAP_OPTIONS
 from roamcast.mobility.io.textfile import TraceError, read_lines
 
 SIGNATURE = re.compile(r"(?m)^[^,\n]{0,80}\$[A-Z]{2}(RMC|GGA|GLL),")
@@ -166,7 +166,7 @@ FORMAT = Format(
     recognize=_recognize,
     read=partial(read_logs, _parse),
     write=partial(write_logs, _lines, ".nmea"),
-    holds=replace(LOGS, rounding=0.002),
-    options=(*RECORDED, "no_fix"),
+    capabilities=replace(LOGS, rounding=0.002),
+    options=(*GAP_OPTIONS, "no_fix"),
     folder=True,
 )

@@ -9,16 +9,16 @@ from pathlib import Path
 import numpy as np
 
 from roamcast.mobility.geo import Origin
-from roamcast.mobility.io.base import Files, Holds, Target
-from roamcast.mobility.io.samples import MOST_NAME
-from roamcast.mobility.io.sampling import extent, instants, points_at, present_at, segments
+from roamcast.mobility.io.base import Capabilities, Files, Target
+from roamcast.mobility.io.samples import MAX_NAME
+from roamcast.mobility.io.sampling import extent, points_at, present_at, sample_times, segments
 from roamcast.mobility.io.textfile import TraceError, base_name
-from roamcast.mobility.io.values import quoted
+from roamcast.mobility.io.values import quote
 from roamcast.mobility.movement import Movement
 
 Rows = list[list[float]]  # time, latitude, longitude and perhaps height; or time, x and y
-TRACKS = Holds(
-    names=rf"(?! |.*  )[\w -~]{{1,{MOST_NAME}}}(?<! )",
+TRACKS = Capabilities(
+    names=rf"(?! |.*  )[\w -~]{{1,{MAX_NAME}}}(?<! )",
     heights=True,
     absences="ends",
     idle=False,
@@ -38,10 +38,10 @@ def _rows(times: np.ndarray, points: np.ndarray, origin: Origin | None) -> Rows:
 def waypoints(movement: Movement, target: Target) -> Iterator[tuple[str, Rows]]:
     """Yield the name and waypoints of each host. Raises TraceError for a host that is never present."""
     first, last = extent(movement)
-    for name, way in zip(movement.names, movement.trajectories):
-        segment = next(segments(way, first, last), None)
+    for name, trajectory in zip(movement.names, movement.trajectories):
+        segment = next(segments(trajectory, first, last), None)
         if segment is None:
-            found = f"found host {quoted(name)}, which is never present"
+            found = f"found host {quote(name)}, which is never present"
             raise TraceError(target.path, None, f"{found}; leave it out, or choose csv")
         yield name, _rows(*segment, movement.origin)
 
@@ -50,12 +50,12 @@ def write_logs(
     lines: Callable[[Path, Rows], Iterable[str]], ending: str, movement: Movement, target: Target, degrees: bool = True
 ) -> Files:
     """Return a file of samples for a single host, or a folder with a file per host. Raises TraceError."""
-    grid, files = instants(movement, target), {}
+    grid, files = sample_times(movement, target), {}
     packing = target.path.name.removeprefix(base_name(target.path))
-    for name, way in zip(movement.names, movement.trajectories):
-        times = grid[present_at(way, grid)]
+    for name, trajectory in zip(movement.names, movement.trajectories):
+        times = grid[present_at(trajectory, grid)]
         if len(times):
-            rows = _rows(times, points_at(way, times), movement.origin if degrees else None)
+            rows = _rows(times, points_at(trajectory, times), movement.origin if degrees else None)
             path = target.path / f"{name}{ending}{packing}" if len(movement) > 1 else target.path
             files[path] = "".join(lines(target.path, rows))
     return files

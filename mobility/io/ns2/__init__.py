@@ -6,9 +6,9 @@ import re
 from dataclasses import replace
 from functools import partial
 
-from roamcast.mobility.io.base import Format, Head, Holds, Match
+from roamcast.mobility.io.base import Capabilities, Format, Head, Match
 from roamcast.mobility.io.ns2 import reader, writer
-from roamcast.mobility.io.textfile import companion
+from roamcast.mobility.io.textfile import side_file_path
 
 _COMMAND = re.compile(r'(?m)^[ \t]*\$\w+(?:(?:\(\S{1,64}\))?\s+set\s+[XYZ]_\s|\s+at\s+\S+\s+["{])')
 _CORE = re.compile(r"(?m)^# *nodes: *\d+, *max time:")
@@ -27,18 +27,18 @@ FORMAT = Format(
     recognize=partial(_recognize, core=False),
     read=reader.read,
     write=writer.write,
-    holds=Holds(
+    capabilities=Capabilities(
         names=r"0|[1-9][0-9]{0,63}",
         heights=True,
         absences="any",
         jumps=True,
         after_end=True,
-        odd_heights="heights are a fourth number of setdest, and ns-3 skips such lines; for it, use dimensions = 2",
-        odd_places="some x or y are below 0, and ns-2 refuses such a destination; ns-3 does not",
-        odd_absences="absences are in an activity file next to the script; without that file, hosts exist throughout",
+        heights_caveat="heights are a fourth number of setdest, and ns-3 skips such lines; for it, use dimensions = 2",
+        negative_caveat="some x or y are below 0, and ns-2 refuses such a destination; ns-3 does not",
+        absences_caveat="absences are in an activity file next to the script; without it, hosts exist throughout",
     ),
     options=("zero_speed", "unplaced"),
-    side_files=lambda path: [companion(path, ".ns_params", ".ns_movements"), reader.activity_file(path)],
+    side_files=lambda path: [side_file_path(path, ".ns_params", ".ns_movements"), reader.activity_file(path)],
 )
 SCEN = replace(
     FORMAT,
@@ -47,10 +47,10 @@ SCEN = replace(
     endings=(".scen",),
     recognize=partial(_recognize, core=True),
     write=writer.write_scen,
-    holds=Holds(
+    capabilities=Capabilities(
         names=r"[1-9][0-9]{0,63}",
         first_id=1,
         before_zero=False,
-        odd_places="some x or y are below 0, but CORE stops a host at 0",
+        negative_caveat="some x or y are below 0, but CORE stops a host at 0",
     ),
 )

@@ -18,7 +18,7 @@ import numpy as np
 COLUMNS = TIME, X, Y, THIRD, FOURTH, LINE = range(6)
 BLOCK = 1 << 20  # characters that are best read at a time
 _ZEROS = bytes.maketrans(b"123456789", b"0" * 9)  # turns a line into its shape, of which a file has few
-_NUMBER = rb"-?0{1,12}(?:\.0{1,30})?"  # always within `FARTHEST`
+_NUMBER = rb"-?0{1,12}(?:\.0{1,30})?"  # always within `MAX_MAGNITUDE`
 _GENERATED_LEG = re.compile(rb'\$ns_ at %b "\\?\$node_\(0{1,9}\) setdest((?: %b){3,4})"' % (_NUMBER, _NUMBER))
 
 

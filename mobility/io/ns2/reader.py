@@ -28,15 +28,15 @@ from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.ns2 import params, tcl
 from roamcast.mobility.io.ns2.legs import BLOCK, COLUMNS, FOURTH, LINE, THIRD, TIME, Bulk, X
 from roamcast.mobility.io.textfile import (
-    FARTHEST,
-    MOST_NODES,
-    NotUnderstood,
+    MAX_HOSTS,
+    MAX_MAGNITUDE,
+    FormatMismatch,
     TraceError,
     base_name,
-    companion,
-    find_beside,
+    find_side_file,
     read_blocks,
     read_lines,
+    side_file_path,
 )
 from roamcast.mobility.movement import Movement
 from roamcast.mobility.trajectory import Trajectory
@@ -91,7 +91,7 @@ def read(source: Source) -> Movement:
     if script.switches and not script.nodes:
         raise TraceError(path, None, "this is SUMO's activity file, which has no movement; give its mobility file")
     if not script.nodes:
-        raise NotUnderstood(path, None, "found no node; expected lines like `$node_(0) set X_ 83.4`")
+        raise FormatMismatch(path, None, "found no node; expected lines like `$node_(0) set X_ 83.4`")
     nodes = script.nodes
     flat = not any(
         node.origin[2]
@@ -105,13 +105,13 @@ def read(source: Source) -> Movement:
         _simulate(path, nodes[name], script, 2 if flat else 3, zero_speed == "jump", lives.get(name)) for name in names
     ]
     last = max(0.0, *(float(t.times[-1]) for t in trajectories))
-    declared, lasts = _declared_duration(source, script, last)
+    declared, duration_source = _declared_duration(source, script, last)
     duration, tail = (last, lint.tail_length(trajectories, last)) if declared is None else (declared, 0.0)
     source.unplaced.extend(_unplaced_nodes(script))
     source.count("commands without movement skipped", script.ignored)
     _check_legs(source, script)
     _check_activity(source, script, activity)
-    return Movement(names, trajectories, duration, lasts=lasts, tail=tail)
+    return Movement(names, trajectories, duration, duration_source=duration_source, tail=tail)
 
 
 def _parse(path: Path) -> _Script:
@@ -190,8 +190,8 @@ def _get_node(path: Path, number: int, word: str, script: _Script) -> _Node:
     name = _normalize_id(_node_id(word))
     node = script.nodes.get(name)
     if node is None:
-        if len(script.nodes) == MOST_NODES:
-            raise TraceError(path, number, f"found more than {MOST_NODES} nodes; give at most that many")
+        if len(script.nodes) == MAX_HOSTS:
+            raise TraceError(path, number, f"found more than {MAX_HOSTS} nodes; give at most that many")
         node = script.nodes[name] = _Node(word, number)
     elif node.word != word:
         raise TraceError(
@@ -252,7 +252,7 @@ def activity_file(path: Path) -> Path:
     if name == base_name(path):
         name += ".ns2activity.tcl"
     only_last = _LAST_MOBILITY.sub(_activity_for, base_name(path))  # as for mobility_study.ns2mobility.tcl
-    return find_beside(path, sorted({name, only_last} - {base_name(path)})) or path.with_name(name)
+    return find_side_file(path, sorted({name, only_last} - {base_name(path)})) or path.with_name(name)
 
 
 def _activity_for(found: re.Match[str]) -> str:
@@ -342,9 +342,9 @@ def _simulate(
         origin, departure, target = place, time, (x, y, place[2] if math.isnan(z) else z)
         if speed > 0:
             arrival = time + math.dist(place, target) / speed
-            if arrival > FARTHEST:
-                cure = "use 0 m/s (stop) or a higher speed"
-                raise TraceError(path, int(line), f"found speed {speed:g}, too slow to ever arrive; {cure}")
+            if arrival > MAX_MAGNITUDE:
+                hint = "use 0 m/s (stop) or a higher speed"
+                raise TraceError(path, int(line), f"found speed {speed:g}, too slow to ever arrive; {hint}")
             continue
         if speed < 0:
             raise TraceError(path, int(line), f"found speed {speed:g}; expected 0 m/s (stop) or more")
@@ -391,7 +391,7 @@ def _append_waypoint(
 
 def _declared_duration(source: Source, script: _Script, last: float) -> tuple[float | None, str]:
     """Check the declared number of nodes, and return the declared duration (s) or None, and its source."""
-    file, count = companion(source.path, ".ns_params", ".ns_movements"), len(script.nodes)
+    file, count = side_file_path(source.path, ".ns_params", ".ns_movements"), len(script.nodes)
     declared, header = params.read(file), script.header or params.Parameters()
     if declared.nodes not in (None, count):
         found = f"found {count} nodes, but {declared.nodes:.12g} in {file.name} next to it"

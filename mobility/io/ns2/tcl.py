@@ -11,9 +11,9 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from roamcast.mobility.io.textfile import FARTHEST, NotUnderstood, TraceError
+from roamcast.mobility.io.textfile import MAX_MAGNITUDE, FormatMismatch, TraceError
 
-MOST_JOINED = 1 << 20  # characters
+MAX_CONTINUED = 1 << 20  # characters
 _PLAIN_HINT = (
     "only plain lines can be read: have the script print its `$node_(3) set X_ ..` and `setdest` lines with `puts`, "
     'with numbers in place of variables, as in `$ns_ at 2.0 "$node_(3) setdest 90.4 44.9 1.37"`'
@@ -108,11 +108,11 @@ def join_continuations(path: Path, lines: Iterable[tuple[int, str]]) -> Iterator
         if line.endswith("\\") and (len(line) - len(line.rstrip("\\"))) % 2:
             begin, length = begin or number, length + len(line)
             parts.append(line[:-1])
-            if length > MOST_JOINED:
+            if length > MAX_CONTINUED:
                 raise TraceError(
                     path,
                     begin,
-                    f"found more than {MOST_JOINED >> 20} MiB in lines continued by a backslash; shorten them",
+                    f"found more than {MAX_CONTINUED >> 20} MiB in lines continued by a backslash; shorten them",
                 )
             continue
         yield (begin, " ".join((*parts, line))) if begin else (number, line)
@@ -159,7 +159,7 @@ def _split(path: Path, number: int, text: str) -> Iterator[str]:
     while rest and not rest.startswith("#"):
         match = re.match(r"(?:\"(?:[^\"\\]|\\.)*\"|\{[^{}]*\}|[^\";{}])+", rest)
         if not match:
-            raise NotUnderstood(path, number, f"found unclosed quotes or braces; {_PLAIN_HINT}")
+            raise FormatMismatch(path, number, f"found unclosed quotes or braces; {_PLAIN_HINT}")
         command = re.sub(r"\s#.*", "", match[0]) if '"' not in match[0] else match[0]
         rest = rest[match.end() :]
         if rest and not rest.startswith(";"):
@@ -167,7 +167,7 @@ def _split(path: Path, number: int, text: str) -> Iterator[str]:
             if set(rest) <= set('" ;') and re.fullmatch(r'\$.*"', match[0].strip()):
                 rest = ""
             else:
-                raise NotUnderstood(path, number, f"found unclosed quotes or braces; {_PLAIN_HINT}")
+                raise FormatMismatch(path, number, f"found unclosed quotes or braces; {_PLAIN_HINT}")
         rest = rest.lstrip("; \t")
         if command.strip():
             yield command.strip()
@@ -176,7 +176,7 @@ def _split(path: Path, number: int, text: str) -> Iterator[str]:
 def _refuse_control(path: Path, number: int, text: str) -> None:
     word = text.split(None, 1)[0].lstrip(":") if text.split() else ""
     if word in _CONTROL:
-        raise NotUnderstood(path, number, f"found a Tcl script (`{word}`); {_PLAIN_HINT}")
+        raise FormatMismatch(path, number, f"found a Tcl script (`{word}`); {_PLAIN_HINT}")
 
 
 def _parse_command(path: Path, number: int, command: str) -> Command:
@@ -195,7 +195,7 @@ def _parse_command(path: Path, number: int, command: str) -> Command:
     verbs = words[3:] if timed else words
     if "setdest" in words:
         if not timed or words.index("setdest") != 4:
-            raise NotUnderstood(
+            raise FormatMismatch(
                 path, number, 'found setdest out of place; expected `$ns_ at TIME "$node_(ID) setdest X Y SPEED"`'
             )
         return _leg(path, number, words[2], words[3], words[5:])
@@ -208,8 +208,8 @@ def _parse_command(path: Path, number: int, command: str) -> Command:
         place.time = parse_number(path, number, words[2]) if timed else None
         return place
     if "$" in command or "[" in command:
-        raise NotUnderstood(path, number, f"found a Tcl command that may or may not move nodes; {_PLAIN_HINT}")
-    raise NotUnderstood(path, number, f"found neither movement nor a known ns-2 command; {_PLAIN_HINT}")
+        raise FormatMismatch(path, number, f"found a Tcl command that may or may not move nodes; {_PLAIN_HINT}")
+    raise FormatMismatch(path, number, f"found neither movement nor a known ns-2 command; {_PLAIN_HINT}")
 
 
 def _place(path: Path, number: int, node: str, axis: str, value: str) -> Place:
@@ -241,8 +241,8 @@ def parse_number(path: Path, number: int, word: str) -> float:
     except ValueError:
         value = math.nan
     if not math.isfinite(value):
-        cure = f"a number: {_PLAIN_HINT}" if word[:1] in "$[" else "a number"
-        raise TraceError(path, number, f'found "{word[:40]}"; expected {cure}')
-    if abs(value) > FARTHEST:
-        raise TraceError(path, number, f'found "{word[:40]}"; expected a number within +-{FARTHEST:g}')
+        hint = f"a number: {_PLAIN_HINT}" if word[:1] in "$[" else "a number"
+        raise TraceError(path, number, f'found "{word[:40]}"; expected {hint}')
+    if abs(value) > MAX_MAGNITUDE:
+        raise TraceError(path, number, f'found "{word[:40]}"; expected a number within +-{MAX_MAGNITUDE:g}')
     return value

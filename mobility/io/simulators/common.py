@@ -11,14 +11,14 @@ import numpy as np
 
 from roamcast.mobility.io.base import Match, Source, Target
 from roamcast.mobility.io.samples import Samples, after
-from roamcast.mobility.io.sampling import instants, points_at, present_at
-from roamcast.mobility.io.textfile import MOST_NODES, NotUnderstood, TraceError, read_lines
+from roamcast.mobility.io.sampling import points_at, present_at, sample_times
+from roamcast.mobility.io.textfile import MAX_HOSTS, FormatMismatch, TraceError, read_lines
 from roamcast.mobility.io.values import number
 from roamcast.mobility.io.xmlfile import Element
 from roamcast.mobility.movement import Movement
 
 FROM_0, FROM_1 = r"0|[1-9][0-9]{0,8}", r"[1-9][0-9]{0,8}"  # host names that are node numbers
-_MOST_LINE = 1 << 19
+_MAX_LINE = 1 << 19
 
 
 def sure_if(found: object) -> Match:
@@ -29,15 +29,15 @@ def sure_if(found: object) -> Match:
 def content_lines(path: Path, comments: bool = False) -> Iterator[tuple[int, str]]:
     """Yield the numbered, stripped lines that are not blank; `#` comments only on request. Raises TraceError."""
     for line, text in enumerate(map(str.strip, read_lines(path)), 1):
-        if len(text) > _MOST_LINE and text[0] != "#":
-            raise NotUnderstood(path, line, f"found a line of more than {_MOST_LINE} characters; split it")
+        if len(text) > _MAX_LINE and text[0] != "#":
+            raise FormatMismatch(path, line, f"found a line of more than {_MAX_LINE} characters; split it")
         if text and (comments or text[0] != "#"):
             yield line, text
 
 
-def line_error(path: Path, line: int | None, shape: str) -> NotUnderstood:
+def line_error(path: Path, line: int | None, shape: str) -> FormatMismatch:
     """Return the error for a line of the wrong shape. It quotes nothing, because the file may be private."""
-    return NotUnderstood(path, line, f"found a line that does not fit the format; expected `{shape}`")
+    return FormatMismatch(path, line, f"found a line that does not fit the format; expected `{shape}`")
 
 
 def numbers(path: Path, line: int, words: Iterable[str]) -> list[float]:
@@ -49,12 +49,12 @@ def extend_to(movement: Movement, end: float, source: Source) -> Movement:
     """Apply the end (s) that a header declares, and warn if the samples stop more than a step before it."""
     if end < movement.duration:
         return movement
-    steps = np.concatenate([np.diff(way.times) for way in movement.trajectories])
+    steps = np.concatenate([np.diff(trajectory.times) for trajectory in movement.trajectories])
     if len(steps) and movement.duration + np.median(steps) < end - 1e-6:
         source.warn(
             "incomplete-trace", f"the header ends at {end:.15g} s, but hosts stop at {movement.duration:.15g} s"
         )
-    return movement.replace(duration=end, lasts="from its header")
+    return movement.replace(duration=end, duration_source="from its header")
 
 
 class Record(dict[str, Element]):
@@ -96,8 +96,8 @@ class Snapshot:
 
     def add(self, line: int, host: str, point: list[float]) -> None:
         """Add a host's position. Raises TraceError for too many hosts."""
-        if len(self.places) == MOST_NODES:
-            raise TraceError(self.path, line, f"found more than {MOST_NODES} hosts; give at most that many")
+        if len(self.places) == MAX_HOSTS:
+            raise TraceError(self.path, line, f"found more than {MAX_HOSTS} hosts; give at most that many")
         self.places.append((line, host, point))
 
 
@@ -125,9 +125,9 @@ def sample_snapshots(
     movement: Movement, target: Target, degrees: bool = False
 ) -> Iterator[tuple[float, list[tuple[str, list[float]]]]]:
     """Yield each step's time, and the hosts present with their positions. In degrees, x is the longitude."""
-    times, ways = instants(movement, target), movement.trajectories
-    points = np.stack([points_at(way, times) for way in ways], axis=1)
-    present = np.column_stack([present_at(way, times) for way in ways])
+    times, trajectories = sample_times(movement, target), movement.trajectories
+    points = np.stack([points_at(trajectory, times) for trajectory in trajectories], axis=1)
+    present = np.column_stack([present_at(trajectory, times) for trajectory in trajectories])
     if degrees and movement.origin:
         flat = points.reshape(-1, movement.dimensions)
         points[..., :2] = movement.origin.to_degrees(flat)[:, ::-1].reshape(len(times), -1, 2)

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
-from roamcast.mobility.io.base import Files, Format, Holds, Source, Target
+from roamcast.mobility.io.base import Capabilities, Files, Format, Source, Target
 from roamcast.mobility.io.samples import Samples
 from roamcast.mobility.io.simulators.common import (
     FROM_1,
@@ -17,7 +17,7 @@ from roamcast.mobility.io.simulators.common import (
     sure_if,
 )
 from roamcast.mobility.io.textfile import TraceError
-from roamcast.mobility.io.values import quoted
+from roamcast.mobility.io.values import quote
 from roamcast.mobility.io.xmlfile import elements
 from roamcast.mobility.movement import Movement
 
@@ -28,7 +28,7 @@ _SETTINGS = ("type", "iconcoords")  # of a node in an .imn file
 def _build_movement(source: Source, samples: Samples, script: str) -> Movement:
     source.assume("1 pixel read as 1 m")
     if script:
-        source.assume(f"mobility script {quoted(script)} not read")
+        source.assume(f"mobility script {quote(script)} not read")
     return samples.movement(stay=True)
 
 
@@ -39,14 +39,14 @@ def _read_xml(source: Source) -> Movement:
             continue
         match parent.tag, element.tag:
             case "devices", "device":
-                samples.declare(element.line, element.need("id"), once=True)
+                samples.declare(element.line, element.require("id"), once=True)
             case "device", "position":
                 axes = "xyz" if "z" in element.attributes else "xy"
-                samples.add(element.line, parent.need("id"), 0.0, *map(element.number, axes))
+                samples.add(element.line, parent.require("id"), 0.0, *map(element.number, axes))
             case "networks", "network":
                 source.count("network nodes skipped")
             case "mobility_configuration", "configuration" if element.attributes.get("name") == "file":
-                script = Path(element.need("value")).name or script
+                script = Path(element.require("value")).name or script
     return _build_movement(source, samples, script)
 
 
@@ -116,7 +116,7 @@ XML = Format(
     recognize=lambda head: sure_if(head.tags[:1] == ["scenario"] and {"networks", "devices"} & set(head.tags)),
     read=_read_xml,
     write=_write_xml,
-    holds=Holds(motion="static", names=FROM_1, first_id=1, duration=False),
+    capabilities=Capabilities(motion="static", names=FROM_1, first_id=1, duration=False),
     options=("unplaced", "duplicates"),
 )
 IMN = replace(

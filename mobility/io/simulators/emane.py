@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import re
 
-from roamcast.mobility.io.base import Files, Format, Holds, Source, Target
+from roamcast.mobility.io.base import Capabilities, Files, Format, Source, Target
 from roamcast.mobility.io.samples import OPTIONS, Samples
 from roamcast.mobility.io.simulators.common import (
     content_lines,
@@ -15,12 +15,12 @@ from roamcast.mobility.io.simulators.common import (
     sure_if,
 )
 from roamcast.mobility.io.textfile import TraceError
-from roamcast.mobility.io.values import number, quoted
+from roamcast.mobility.io.values import number, quote
 from roamcast.mobility.movement import Movement
 
 _EVENT = re.compile(r"(\S+)\s+nem:([0-9]{1,9})\s+(\w+)\s*([^#]*)")
 _LOCATION = re.compile(r"gps\s+([^,\s]+),([^,\s]+),([^,\s]+)(?:,(msl|agl))?\s*")
-_MOST_NEMS = 65534  # ids have 16 bits
+_MAX_NEMS = 65534  # ids have 16 bits
 
 
 def _read(source: Source) -> Movement:
@@ -41,14 +41,14 @@ def _read(source: Source) -> Movement:
             source.count("events other than locations skipped")
             others.add(event[3])
     if others and not len(samples):
-        found = f"this EMANE event log has only {', '.join(map(quoted, sorted(others)[:8]))} events, and so no movement"
+        found = f"this EMANE event log has only {', '.join(map(quote, sorted(others)[:8]))} events, and so no movement"
         raise TraceError(path, None, f"{found}; give one with location events")
     return samples.movement(degrees=True, stay=True, hold=True).replace(duration=last)
 
 
 def _write(movement: Movement, target: Target) -> Files:
-    if len(movement) > _MOST_NEMS:
-        raise TraceError(target.path, None, f"found {len(movement)} hosts; EMANE allows at most {_MOST_NEMS}")
+    if len(movement) > _MAX_NEMS:
+        raise TraceError(target.path, None, f"found {len(movement)} hosts; EMANE allows at most {_MAX_NEMS}")
     rows = (
         f"{time} nem:{name} location gps {latitude},{longitude},{height[0] if height else 0.0}\n"
         for time, places in sample_snapshots(movement, target, degrees=True)
@@ -64,6 +64,6 @@ FORMAT = Format(
     recognize=lambda head: sure_if(head.lines and _EVENT.match(head.lines[0])),
     read=_read,
     write=_write,
-    holds=Holds(motion="steps", names=r"[1-9][0-9]{0,3}", first_id=1, heights=True, degrees="always"),
+    capabilities=Capabilities(motion="steps", names=r"[1-9][0-9]{0,3}", first_id=1, heights=True, degrees="always"),
     options=OPTIONS,
 )

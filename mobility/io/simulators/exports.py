@@ -7,7 +7,7 @@ from pathlib import Path
 
 from roamcast.mobility import lint
 from roamcast.mobility.io.base import Format, Head, Match, Source
-from roamcast.mobility.io.samples import OPTIONS, RECORDED, Samples
+from roamcast.mobility.io.samples import GAP_OPTIONS, OPTIONS, Samples
 from roamcast.mobility.io.simulators.common import (
     content_lines,
     extend_to,
@@ -16,8 +16,8 @@ from roamcast.mobility.io.simulators.common import (
     records,
     sure_if,
 )
-from roamcast.mobility.io.textfile import TraceError, base_name, find_beside
-from roamcast.mobility.io.values import number, quoted
+from roamcast.mobility.io.textfile import TraceError, base_name, find_side_file
+from roamcast.mobility.io.values import number, quote
 from roamcast.mobility.io.xmlfile import elements
 from roamcast.mobility.movement import Movement
 
@@ -32,7 +32,7 @@ _DECLARED = re.compile(r"#(Nodes|Duration) (.*)")
 def _placement(path: Path) -> list[Path]:
     """Return the file of starting positions next to a file of waypoints, if there is one."""
     stem = base_name(path, ".glomo_mobility")
-    found = stem != base_name(path) and find_beside(path, [f"{stem}.glomo_nodes"])
+    found = stem != base_name(path) and find_side_file(path, [f"{stem}.glomo_nodes"])
     return [found] if found else []
 
 
@@ -66,7 +66,7 @@ def _read_wiseml(source: Source) -> Movement:
             if now != time:
                 previous, time = time, now
         elif record.tag == "node":
-            samples.declare(line, host := element.need("id"))
+            samples.declare(line, host := element.require("id"))
             if record:
                 if time and element.parent and element.parent.tag == "setup":
                     raise TraceError(path, line, "found <setup> after a <timestamp>; move it to the beginning")
@@ -77,7 +77,7 @@ def _read_wiseml(source: Source) -> Movement:
                 latest[host] = time, point
                 samples.add(line, host, time, *point)
         elif element.text.lower() != _WISEML_UNITS[record.tag]:
-            raise TraceError(path, line, f"found {quoted(element.text)}; expected {_WISEML_UNITS[record.tag]}")
+            raise TraceError(path, line, f"found {quote(element.text)}; expected {_WISEML_UNITS[record.tag]}")
     return samples.movement(stay=True).replace(duration=time)
 
 
@@ -159,5 +159,5 @@ INTERVAL = Format(
     endings=(".if",),
     recognize=_recognize_interval,
     read=_read_interval,
-    options=RECORDED,
+    options=GAP_OPTIONS,
 )

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 
-from roamcast.mobility.io.base import Files, Format, Holds, Match, Source, Target
+from roamcast.mobility.io.base import Capabilities, Files, Format, Match, Source, Target
 from roamcast.mobility.io.samples import Samples
-from roamcast.mobility.io.sampling import instants, points_at
+from roamcast.mobility.io.sampling import points_at, sample_times
 from roamcast.mobility.io.simulators.common import FROM_0, content_lines, line_error, numbers
 from roamcast.mobility.io.textfile import TraceError, base_name
 from roamcast.mobility.movement import Movement
@@ -39,13 +39,13 @@ def _read(source: Source) -> Movement:
 
 
 def _write(movement: Movement, target: Target) -> Files:
-    times, packing = instants(movement, target), target.path.name.removeprefix(base_name(target.path))
+    times, packing = sample_times(movement, target), target.path.name.removeprefix(base_name(target.path))
     if times[0]:
         found = f"the movement begins at {times[0]:.15g} s, but a replay begins at 0"
         raise TraceError(target.path, None, f'{found}; use time_zero = "first"')
     return {
-        target.path / f"{name}.dat{packing}": "".join(f"{x} {y}\n" for x, y in points_at(way, times).tolist())
-        for name, way in zip(movement.names, movement.trajectories)
+        target.path / f"{name}.dat{packing}": "".join(f"{x} {y}\n" for x, y in points_at(trajectory, times).tolist())
+        for name, trajectory in zip(movement.names, movement.trajectories)
     }
 
 
@@ -56,7 +56,7 @@ FORMAT = Format(
     recognize=lambda head: Match.MAYBE if head.numbers and len(head.numbers[0]) == 2 else Match.NO,
     read=_read,
     write=_write,
-    holds=Holds(motion="steps", names=FROM_0, first_id=1),
+    capabilities=Capabilities(motion="steps", names=FROM_0, first_id=1),
     options=("step", "absent", "unplaced"),
     folder=True,
 )

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from roamcast.mobility.io.base import Files, Format, Holds, Source, Target
+from roamcast.mobility.io.base import Capabilities, Files, Format, Source, Target
 from roamcast.mobility.io.samples import Samples
 from roamcast.mobility.io.sampling import extent, segments
 from roamcast.mobility.io.simulators.common import FROM_0, content_lines, line_error, numbers, sure_if
@@ -62,11 +62,11 @@ def _read(source: Source) -> Movement:
 
 def _write(movement: Movement, target: Target) -> Files:
     rows, span = list[tuple[float, str]](), extent(movement)
-    for name, way in zip(movement.names, movement.trajectories):
-        [(times, points)] = segments(way, *span)
+    for name, trajectory in zip(movement.names, movement.trajectories):
+        [(times, points)] = segments(trajectory, *span)
         points = np.pad(points, ((0, 0), (0, 3 - movement.dimensions)))
-        took = np.diff(times, append=times[-1])
-        velocities = np.diff(points, axis=0, append=points[-1:]) / np.where(took < _NS, np.inf, took)[:, None]
+        durations = np.diff(times, append=times[-1])
+        velocities = np.diff(points, axis=0, append=points[-1:]) / np.where(durations < _NS, np.inf, durations)[:, None]
         for time, point, velocity in zip(times.tolist(), points.tolist(), velocities.tolist()):
             pos, vel = ":".join(map(str, point)), ":".join(map(str, velocity))
             rows.append((time, f"now={time / _NS:+.0f}ns node={name} pos={pos} vel={vel}\n"))
@@ -80,5 +80,5 @@ FORMAT = Format(
     recognize=lambda head: sure_if(head.lines and _LINE.match(head.lines[0])),
     read=_read,
     write=_write,
-    holds=Holds(names=FROM_0, heights=True, jumps=True),
+    capabilities=Capabilities(names=FROM_0, heights=True, jumps=True),
 )

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import numpy as np
 
-from roamcast.mobility.io.base import Files, Format, Head, Holds, Match, Source, Target
-from roamcast.mobility.io.samples import MOST_NAME, RECORDED, Samples
+from roamcast.mobility.io.base import Capabilities, Files, Format, Head, Match, Source, Target
+from roamcast.mobility.io.samples import GAP_OPTIONS, MAX_NAME, Samples
 from roamcast.mobility.io.sampling import extent
 from roamcast.mobility.io.simulators.common import (
     Snapshot,
@@ -49,7 +49,7 @@ def _read(source: Source) -> Movement:
 
 
 def _write(movement: Movement, target: Target) -> Files:
-    points = np.vstack([way.points for way in movement.trajectories])
+    points = np.vstack([trajectory.points for trajectory in movement.trajectories])
     bounds = np.column_stack((points.min(axis=0).clip(max=0), points.max(axis=0)))  # The ONE subtracts the minima
     rows = [" ".join(map(str, (*extent(movement), *bounds.ravel().tolist())))]
     for time, places in sample_snapshots(movement, target):
@@ -84,13 +84,13 @@ FORMAT = Format(
     recognize=_recognize,
     read=_read,
     write=_write,
-    holds=Holds(
+    capabilities=Capabilities(
         motion="samples",
-        names=rf"[\w!-~]{{1,{MOST_NAME}}}",
+        names=rf"[\w!-~]{{1,{MAX_NAME}}}",
         heights=True,
-        odd_heights="heights are a fifth number, which The ONE ignores",
+        heights_caveat="heights are a fifth number, which The ONE ignores",
     ),
-    options=RECORDED,
+    options=GAP_OPTIONS,
 )
 SNAPSHOTS = Format(
     name="one-snapshots",

@@ -11,8 +11,8 @@ from dataclasses import replace
 from functools import partial
 from html import escape
 
-from roamcast.mobility.io.base import Files, Format, Head, Holds, Source, Target
-from roamcast.mobility.io.samples import MOST_NAME, Samples
+from roamcast.mobility.io.base import Capabilities, Files, Format, Head, Source, Target
+from roamcast.mobility.io.samples import MAX_NAME, Samples
 from roamcast.mobility.io.simulators.common import (
     Snapshot,
     add_snapshots,
@@ -57,7 +57,7 @@ def _xml_snapshots(source: Source) -> Iterator[Snapshot]:
         elif opens and element.tag == "container":
             source.count("container records skipped")
         elif opens and step and element.tag in _KINDS:
-            step.add(element.line, _host_name(owners, element.tag, element.need("id")), _point(element))
+            step.add(element.line, _host_name(owners, element.tag, element.require("id")), _point(element))
 
 
 def _csv_snapshots(source: Source) -> Iterator[Snapshot]:
@@ -118,7 +118,7 @@ def _shawn_snapshots(source: Source) -> Iterator[Snapshot]:
             if not (step and element.parent and element.parent.tag == "node"):
                 raise TraceError(path, element.line, "found a stray <location>; put it in a <node> of a <snapshot>")
             placed = element.parent
-            step.add(element.line, placed.need("id"), _point(element))
+            step.add(element.line, placed.require("id"), _point(element))
 
 
 def _complete_snapshots(reader: Reader, source: Source) -> Iterator[Snapshot]:
@@ -138,8 +138,8 @@ def _is_in_degrees(source: Source, samples: Samples) -> bool:
     if not samples.could_be_degrees():
         if stated and len(samples):
             found = "the opening comment says that x and y are degrees, but some are beyond +-180 or +-90"
-            cure = 'use coordinates = "meters" if the network has no projection, or "degrees" to find the first'
-            raise TraceError(source.path, None, f"{found}; {cure}")
+            hint = 'use coordinates = "meters" if the network has no projection, or "degrees" to find the first'
+            raise TraceError(source.path, None, f"{found}; {hint}")
         return False
     if stated is not None:
         return stated
@@ -203,7 +203,9 @@ FCD = Format(
     recognize=lambda head: sure_if(head.tags[:1] == ["fcd-export"]),
     read=partial(_read, _xml_snapshots),
     write=_write_xml,
-    holds=Holds(motion="samples", names=rf"[\w!-~]{{1,{MOST_NAME}}}", heights=True, absences="any", degrees="if known"),
+    capabilities=Capabilities(
+        motion="samples", names=rf"[\w!-~]{{1,{MAX_NAME}}}", heights=True, absences="any", degrees="if known"
+    ),
     options=("duplicates", "absent", "coordinates", "truncated"),
     lists_present=True,
 )
@@ -215,7 +217,7 @@ FCD_CSV = replace(
     recognize=lambda head: sure_if(head.lines and re.match("timestep_time[;,]", head.lines[0])),
     read=partial(_read, _csv_snapshots),
     write=_write_csv,
-    holds=replace(FCD.holds, names=rf"[\w.:#/-]{{1,{MOST_NAME}}}", degrees="never"),
+    capabilities=replace(FCD.capabilities, names=rf"[\w.:#/-]{{1,{MAX_NAME}}}", degrees="never"),
 )
 SHAWN = Format(
     name="shawn",

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
-from roamcast.mobility.io.base import Format, Holds, Match
-from roamcast.mobility.io.samples import MOST_NAME, RECORDED
+from roamcast.mobility.io.base import Capabilities, Format, Match
+from roamcast.mobility.io.samples import GAP_OPTIONS, MAX_NAME
 from roamcast.mobility.io.tables import delimited, parquet, reader, writer
 
 CSV = Format(
@@ -16,8 +16,10 @@ CSV = Format(
     recognize=delimited.recognize,
     read=partial(reader.read, delimited.read_rows),
     write=writer.write_csv,
-    holds=Holds(names=rf"(?! )[\w -~]{{1,{MOST_NAME}}}(?<! )", heights=True, absences="any", degrees="if known"),
-    options=(*RECORDED, "columns", "time_unit", "length_unit", "coordinates", "truncated"),
+    capabilities=Capabilities(
+        names=rf"(?! )[\w -~]{{1,{MAX_NAME}}}(?<! )", heights=True, absences="any", degrees="if known"
+    ),
+    options=(*GAP_OPTIONS, "columns", "time_unit", "length_unit", "coordinates", "truncated"),
     folder=True,
 )
 PARQUET = replace(

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from roamcast.mobility.io.options import METERS, SECONDS, Options
 from roamcast.mobility.io.textfile import TraceError
-from roamcast.mobility.io.values import infer_time_unit, is_number, quoted
+from roamcast.mobility.io.values import infer_time_unit, is_number, quote
 
 Rows = Iterator[tuple[int, Sequence[str]]]  # the line or row number, and the cells
 WRITTEN_HEADINGS = ("time_s", "node")  # the first columns of our own tables
@@ -22,14 +22,14 @@ _HEADINGS = {
     "node": "node nodeid host hostid device deviceid user userid vehicle vehicleid individuallocalidentifier "
     "taglocalidentifier mmsi icao24 taxiid busid carid person personid participant animalid agent agentid tagid "
     "tracker trackerid imei devicename uid trackid trajectoryid trajid tripid id name",
-    "x": "x easting",
-    "y": "y northing",
+    "x": "x easting utmeast",
+    "y": "y northing utmnorth",
     "z": "z altitude alt elevation ele height",
     "lat": "latitude lat",
     "lon": "longitude lon lng long",
 }
 _ROLES = {heading: role for role, headings in _HEADINGS.items() for heading in headings.split()}
-_QUALIFIERS = re.compile(r"^(gps|location|position|pos|utc|utm|decimal)|(utc|gmt|wgs84|position|pos|coord)$")
+_QUALIFIERS = re.compile(r"^(gps|location|position|pos|utc|utm|decimal|lcl)|(utc|gmt|wgs84|position|pos|coord)$")
 _DEGREES = {"deg": 1.0, "e7": 1e-7, "semicircles": 180 / 2**31}
 _SPELLINGS = {
     "s": "sec secs seconds",
@@ -112,9 +112,7 @@ class Layout:
         for column, (name, cell) in enumerate(zip(names, headings)):
             unused = column not in index.values() and cell.strip() != "-"
             if unused and (explicit or name and cell == headings[index[_ROLES[name]]]):
-                raise self._error(
-                    f"found {'a second' if name else 'an unknown'} column {quoted(cell)}; {_COLUMNS_HINT}"
-                )
+                raise self._error(f"found {'a second' if name else 'an unknown'} column {quote(cell)}; {_COLUMNS_HINT}")
         return index
 
     def _choose_coordinates(self, options: Options) -> bool:
@@ -138,5 +136,5 @@ class Layout:
     def _unit(self, role: str, units: Mapping[str, float], option: str | None) -> str | None:
         stated, allowed = self._units.get(role), [option] if option else list(units)
         if stated and stated not in allowed:
-            raise self._error(f"found {role} in {quoted(stated)}; expected {' or '.join(allowed)}")
+            raise self._error(f"found {role} in {quote(stated)}; expected {' or '.join(allowed)}")
         return stated or option

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from roamcast.mobility.io.base import HEAD_LINES, Head, Match, Source
 from roamcast.mobility.io.tables.columns import Rows, is_header
-from roamcast.mobility.io.textfile import NotUnderstood, TraceError, read_lines
+from roamcast.mobility.io.textfile import FormatMismatch, TraceError, read_lines
 from roamcast.mobility.io.values import is_number
 
 _MAX_ROW = 1 << 16  # characters
@@ -38,6 +38,8 @@ def read_rows(path: Path, source: Source) -> Rows:
     if start:
         source.assume("lines before the header skipped")
     separator = _find_separator(head[start][1])
+    if not source.options.columns and is_header(head[start][1].split(separator)):
+        head[start] = head[start][0], head[start][1].rstrip(separator)  # some loggers end only the header with one
     for line, text in chain(head[start:], lines):
         if len(text) > _MAX_ROW:
             raise TraceError(path, line, f"found a row of more than {_MAX_ROW} characters; give one position per row")
@@ -50,7 +52,7 @@ def read_rows(path: Path, source: Source) -> Rows:
                 next(csv.reader([text.strip(" ")], delimiter=separator or " ", skipinitialspace=True, strict=True)),
             )
         except csv.Error:
-            raise NotUnderstood(path, line, "found unmatched quotes; close them within the line") from None
+            raise FormatMismatch(path, line, "found unmatched quotes; close them within the line") from None
 
 
 def _find_separator(line: str) -> str | None:

@@ -6,9 +6,16 @@ from pathlib import Path
 from typing import Any
 
 from roamcast.mobility.io.base import Source
-from roamcast.mobility.io.samples import MOST_SAMPLES
+from roamcast.mobility.io.samples import MAX_SAMPLES
 from roamcast.mobility.io.tables.columns import Rows
-from roamcast.mobility.io.textfile import ALWAYS_UNPACKED, MOST_BYTES, MOST_RATIO, NotUnderstood, TraceError, open_bytes
+from roamcast.mobility.io.textfile import (
+    MAX_BYTES,
+    MAX_GZIP_RATIO,
+    RATIO_EXEMPT_BYTES,
+    FormatMismatch,
+    TraceError,
+    open_bytes,
+)
 
 
 def read_rows(path: Path, source: Source) -> Rows:
@@ -23,15 +30,15 @@ def read_rows(path: Path, source: Source) -> Rows:
     try:
         file = pq.ParquetFile(pa.BufferReader(data), page_checksum_verification=True)
         size = sum(file.metadata.row_group(k).total_byte_size for k in range(file.num_row_groups))
-        if file.metadata.num_rows > MOST_SAMPLES or size > min(
-            MOST_BYTES, max(ALWAYS_UNPACKED, MOST_RATIO * len(data))
+        if file.metadata.num_rows > MAX_SAMPLES or size > min(
+            MAX_BYTES, max(RATIO_EXEMPT_BYTES, MAX_GZIP_RATIO * len(data))
         ):
             raise TraceError(path, None, "the table is too large when unpacked; split it, or save it as CSV")
         yield 0, file.schema_arrow.names
         batches = file.iter_batches(2048, use_threads=False)
         yield from enumerate((row for batch in batches for row in zip(*map(_to_text, batch.columns))), 1)
     except (pa.ArrowException, OSError, ValueError):
-        raise NotUnderstood(path, None, "not a Parquet file, or a damaged one; create it again") from None
+        raise FormatMismatch(path, None, "not a Parquet file, or a damaged one; create it again") from None
 
 
 def _to_text(column: Any) -> list[str]:

@@ -12,8 +12,8 @@ from pathlib import Path
 from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.samples import NO_FIX, Samples
 from roamcast.mobility.io.tables.columns import WRITTEN_HEADINGS, Layout, Rows
-from roamcast.mobility.io.textfile import NotUnderstood, TraceError, Truncated
-from roamcast.mobility.io.values import number, quoted, timestamp
+from roamcast.mobility.io.textfile import FormatMismatch, TraceError, Truncated
+from roamcast.mobility.io.values import number, quote, timestamp
 from roamcast.mobility.movement import Movement
 
 _LOOKAHEAD = 10_000  # rows from which the layout is inferred
@@ -31,7 +31,7 @@ def read(read_rows: Callable[[Path, Source], Rows], source: Source) -> Movement:
         degrees.add(reader.read_file(path).degrees)
         if len(degrees) > 1:
             raise TraceError(path, 1, "found degrees and meters in one folder; use the same in all files")
-    if unused := list(map(quoted, reader.unused)):
+    if unused := list(map(quote, reader.unused)):
         source.assume(f"unused columns {', '.join(unused[:_MAX_LISTED])}{', ...' * (len(unused) > _MAX_LISTED)}")
     return reader.samples.movement(degrees=degrees.pop(), recorded=True)
 
@@ -56,7 +56,9 @@ class _Reader:
             self._source.assume(f"times in {layout.time_unit}")
         marks_absence = not layout.degrees or tuple(first[:2]) == WRITTEN_HEADINGS
         for line, cells in rows:
-            if not any(cells) or layout.has_header and cells == first:  # loggers repeat the header after a restart
+            if (
+                not any(cells) or layout.has_header and cells[: len(first)] == first
+            ):  # loggers repeat the header after a restart
                 continue
             if len(cells) < len(first) or any(cells[len(first) :]):
                 problem = f"found {len(cells)} columns; expected {len(first)}, as in the first row"
@@ -72,7 +74,7 @@ class _Reader:
         rows = self._read_rows(path, self._source)
         head = list(islice(rows, _LOOKAHEAD))
         if not head:
-            raise NotUnderstood(path, None, "found no row; expected a table with one position per row")
+            raise FormatMismatch(path, None, "found no row; expected a table with one position per row")
         layout = Layout(path, head[0][0], [cells for _, cells in head], self._source.options)
         return layout, head[0][1], chain(head[layout.has_header :], rows)
 
@@ -92,16 +94,16 @@ class _Reader:
         elif x in _MISSING and y in _MISSING:
             self._source.count(NO_FIX)
         else:
-            z = cells[index["z"]].strip() if "z" in index else ""
+            z = cells[index["z"]].strip().rstrip(" mM") if "z" in index else ""
             east, north = _decimal(path, line, x, scale["x"]), _decimal(path, line, y, scale["y"])
-            height = None if z in _MISSING else _decimal(path, line, z, scale["z"])
+            height = None if z in _MISSING else _decimal(path, line, z, scale["z"])  # MTK loggers write "98.4 m"
             self.samples.add(line, host, time, east, north, height)
 
     def _parse_time(self, path: Path, line: int, text: str, host: str) -> float:
         if not _TIME_OF_DAY.match(text):
             return timestamp(path, line, text, self._day_first if _AMBIGUOUS_DATE.match(text) else None)
         if text.count(":") < 2:  # hours and minutes, or minutes and seconds
-            raise TraceError(path, line, f"found {quoted(text)}; expected a time such as 06:15:50")
+            raise TraceError(path, line, f"found {quote(text)}; expected a time such as 06:15:50")
         time = timestamp(path, line, f"1970-01-01 {text}")
         while time < self._clocks.get(host, time) - _DAY / 2:  # past midnight
             time += _DAY

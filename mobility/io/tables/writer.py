@@ -18,8 +18,8 @@ def _table(movement: Movement) -> tuple[list[str], list[tuple[object, ...]]]:
     origin, (first, last) = movement.origin, extent(movement)
     axes = (["lat", "lon", "alt_m"] if origin else ["x_m", "y_m", "z_m"])[: movement.dimensions]
     rows: list[tuple[object, ...]] = []
-    for name, way in zip(movement.names, movement.trajectories):
-        parts = list(segments(way, first, last)) or [(np.array([first]), way.points[:1])]
+    for name, trajectory in zip(movement.names, movement.trajectories):
+        parts = list(segments(trajectory, first, last)) or [(np.array([first]), trajectory.points[:1])]
         absent = (name, *[None] * len(axes))
         if parts[0][0][0] > first:
             rows.append((first, *absent))
@@ -27,7 +27,7 @@ def _table(movement: Movement) -> tuple[list[str], list[tuple[object, ...]]]:
             if origin:
                 points = np.column_stack((origin.to_degrees(points), points[:, 2:]))
             rows += [(time, name, *point) for time, point in zip(times.tolist(), points.tolist())]
-            if not present_at(way, times[-1:])[0]:
+            if not present_at(trajectory, times[-1:])[0]:
                 rows.append((float(times[-1]), *absent))
         if parts[-1][0][-1] < last:
             rows.append((last, *absent))

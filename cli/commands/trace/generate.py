@@ -23,6 +23,7 @@ class Arguments(argparse.Namespace):
 
 
 def add_model(parser: argparse.ArgumentParser) -> None:
+    """Add the arguments that select a model and its parameters."""
     from roamcast.mobility.models import MODELS
     from roamcast.topologies.schema.run import MAX_HOSTS
     from roamcast.topologies.study import MAX_SEED
@@ -50,17 +51,16 @@ def add_model(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def generate(args: Arguments) -> Movement:
-    """The model's movement, with notes on doubtful parameters. Raises UserError."""
+def build_movement(args: Arguments) -> Movement:
+    """Return the model's movement, with the warnings about its parameters. Raises UserError."""
     from roamcast.mobility.geo import Origin
-    from roamcast.mobility.models import MODELS
     from roamcast.topologies import ScenarioError, build
     from roamcast.topologies.lint.mobility import check
 
     parameters = assignments(args.parameters, "x=600")
-    for key, cure in {"model": "give it as MODEL only", "trace": "use `roamcast trace convert` for a file"}.items():
+    for key, hint in {"model": "give it as MODEL only", "trace": "use `roamcast trace convert` for a file"}.items():
         if key in parameters:
-            raise UserError(f"--set: found {key}, which is not a parameter of a model; {cure}")
+            raise UserError(f"--set: found {key}, which is not a parameter of a model; {hint}")
     if args.origin and abs(args.origin[0]) > 90:
         raise UserError(f"--origin: found latitude {args.origin[0]:g}; give the latitude first, from -90 to 90")
     tables = {
@@ -74,7 +74,5 @@ def generate(args: Arguments) -> Movement:
     except ScenarioError as error:
         text = str(error).replace(": mobility.", ": --set ")
         raise UserError(text.replace("use hosts.count", "use --hosts").replace("use run.", "use --")) from None
-    notes = [str(warning).removeprefix("mobility.") for warning in check(scenario)]
-    if args.seed != 1 and not MODELS[args.model].seeded:
-        notes.append(f"--seed: has no effect, because {args.model} draws nothing")
-    return scenario.movement().replace(notes=notes, origin=Origin(*args.origin) if args.origin else None)
+    origin = Origin(*args.origin) if args.origin else None
+    return scenario.movement().replace(warnings=list(check(scenario)), origin=origin)

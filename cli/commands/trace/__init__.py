@@ -9,8 +9,8 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from roamcast.cli import tracemodel, tracetext
 from roamcast.cli.arguments import number
+from roamcast.cli.commands.trace import generate, text
 from roamcast.cli.console import print_error
 from roamcast.cli.errors import UserError
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 HELP = "generate, inspect, convert or plot a mobility trace, or list its contacts"
 ACTIONS = {
-    "inspect": "print a trace's statistics, and what it leaves open",
+    "inspect": "print a trace's statistics, cleaning and warnings",
     "convert": "write a trace in another format, and print what is lost",
     "contacts": "print when each pair of hosts meets and parts, as CSV",
     "plot": "draw paths, degree, partitions and link durations as SVG, PDF and PNG",
@@ -28,7 +28,7 @@ ACTIONS = {
 }
 
 
-class Arguments(tracemodel.Arguments):
+class Arguments(generate.Arguments):
     action: str
     source: Path
     format: str | None
@@ -41,12 +41,15 @@ class Arguments(tracemodel.Arguments):
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     actions = parser.add_subparsers(dest="action", required=True, metavar="ACTION", parser_class=type(parser))
-    parsers = {name: actions.add_parser(name, help=about, description=about) for name, about in ACTIONS.items()}
+    parsers = {
+        name: actions.add_parser(name, help=description, description=description)
+        for name, description in ACTIONS.items()
+    }
     try:
-        tracemodel.add_model(parsers["generate"])
+        generate.add_model(parsers["generate"])
     except ModuleNotFoundError:  # help must work before the set-up; `run` names the missing package
-        for one in parsers.values():
-            one.add_argument(
+        for subparser in parsers.values():
+            subparser.add_argument(
                 "arguments", nargs=argparse.REMAINDER, help="see docs/mobility.md; listed here after set-up"
             )
         return
@@ -96,7 +99,7 @@ def _add_source(parser: argparse.ArgumentParser) -> None:
     )
     for flag in flags():
         group.add_argument(
-            tracetext.flag(flag.name),
+            text.flag(flag.name),
             default=argparse.SUPPRESS,
             type=flag.type,
             choices=flag.choices,
@@ -106,7 +109,7 @@ def _add_source(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    """0: done, even if `inspect` or `plot` found trouble; 2: the trace cannot be read or written."""
+    """Run the action and return 0, also after warnings. Raises UserError if a trace cannot be read or written."""
     from roamcast.analysis import AnalysisError
     from roamcast.mobility import TooDense, TraceError
 
@@ -114,7 +117,7 @@ def run(args: Arguments) -> int:
     try:
         actions[args.action](args)
     except TraceError as error:
-        raise UserError(str(TraceError(error.path, error.line, tracetext.with_flags(error.problem)))) from None
+        raise UserError(str(TraceError(error.path, error.line, text.with_flags(error.problem)))) from None
     except (TooDense, AnalysisError) as error:
         raise UserError(str(error)) from None
     return 0
@@ -127,27 +130,22 @@ def _inspect(args: Arguments) -> None:
     format = args.format or format_of(args.source)
     legs, network = _statistics(args, movement)
     paragraphs = (
-        tracetext.facts(movement, format, legs, network, args.range),
-        tracetext.distributions(len(movement), legs, network),
-        tracetext.uncounted(movement, legs) + tracetext.outliers(legs, network) + tracetext.remarks(movement, True),
-        tracetext.scenario(movement, {"trace": str(args.source.absolute()), **_options(args)}, args.range),
+        text.facts(movement, format, legs, network, args.range),
+        text.distributions(len(movement), legs, network),
+        text.warnings(movement, args.source.name),
+        text.scenario(movement, {"trace": str(args.source.absolute()), **_options(args)}, args.range),
     )
     print("\n\n".join("\n".join(lines) for lines in paragraphs if lines))
 
 
 def _convert(args: Arguments) -> None:
-    from roamcast.mobility.geo import axes_doubt
-
-    movement = _resolved(args)
-    if movement.origin and not movement.projected:
-        movement = movement.replace(notes=(*movement.notes, axes_doubt(movement.origin)))
-    _write(args, movement, keep=args.source)
+    _write(args, _read(args), keep=args.source)
 
 
 def _generate(args: Arguments) -> None:
     if args.origin and args.range:
         raise UserError("--origin: found together with --range, but contacts have no places; leave one of them out")
-    _write(args, tracemodel.generate(args))
+    _write(args, generate.build_movement(args))
 
 
 def _write(args: Arguments, movement: Movement, keep: Path | None = None) -> None:
@@ -156,25 +154,25 @@ def _write(args: Arguments, movement: Movement, keep: Path | None = None) -> Non
     try:
         losses = mobility.write(movement, args.target, args.to, step=args.sample, radius=args.range, keep=keep)
     except mobility.TraceError as error:
-        raise UserError(f"{error.path}: {tracetext.with_output_flags(error.problem)}") from None
-    for line in tracetext.units(movement):  # the new file may state them as a fact
+        raise UserError(f"{error.path}: {text.with_output_flags(error.problem)}") from None
+    for line in _describe(movement, keep or args.target):
         print(line)
-    for line in (*tracetext.remarks(movement), *(f"loss: {tracetext.with_flags(str(loss))}" for loss in losses)):
-        print(line)
+    for loss in losses:
+        print(f"loss: {text.with_flags(str(loss))}")
     print(f"wrote {args.target}")
 
 
 def _contacts(args: Arguments) -> None:
     from roamcast.mobility.statistics import period
 
-    movement = _resolved(args)
+    movement = _read(args)
     if movement.links is None and args.range is None:
         raise UserError(f"{args.source}: found positions, whose contacts depend on the radio range; give --range")
     start, end = period(movement)
     contacts = movement.contacts(args.range or math.inf, start, end)
     if (start, end) != (0, movement.duration):
         print_error(f"note: contacts are listed from {start:.15g} to {end:.15g} s")
-    for line in (*tracetext.units(movement), *tracetext.uncounted(movement), *tracetext.remarks(movement)):
+    for line in _describe(movement, args.source):
         print_error(line)
     table, names = csv.writer(sys.stdout, lineterminator="\n"), movement.names
     table.writerow(("host1", "host2", "start", "end"))
@@ -192,7 +190,7 @@ def _plot(args: Arguments) -> None:
     if not legs and not (network and network.hosts.any()):
         raise UserError(f"{args.source}: no host is present for any length of time; give another trace")
     paths = traceplot.draw(legs, network, args.out / (Path(base_name(args.source.absolute())).stem or "trace"))
-    for line in (*tracetext.units(movement), *tracetext.uncounted(movement, legs), *tracetext.remarks(movement)):
+    for line in _describe(movement, args.source):
         print(line)
     if network is None:
         print("note: give --range to draw degree, partitions and link durations too")
@@ -200,8 +198,12 @@ def _plot(args: Arguments) -> None:
         print(f"wrote {path}")
 
 
+def _describe(movement: Movement, path: Path) -> list[str]:
+    return [f"Trace: {movement.summary()}", *text.warnings(movement, path.name)]
+
+
 def _options(args: Arguments) -> dict[str, object]:
-    """The format and the reader options that were given."""
+    """Return the format and the reader options that were given."""
     from roamcast.mobility import Options
 
     return {name: value for name in ("format", *Options.model_fields) if (value := vars(args).get(name)) is not None}
@@ -215,21 +217,11 @@ def _read(args: Arguments) -> Movement:
     movement = mobility.read(args.source, args.format, **options)
     if movement.links is not None and args.range is not None:
         raise UserError(f"--range: {args.source} is a contact trace, which has no positions; leave the range out")
-    if "origin" in options and not movement.projected and args.action in ("contacts", "plot"):
-        print_error("note: --origin: has no effect here, because the trace is in meters")
-    return movement
-
-
-def _resolved(args: Arguments) -> Movement:
-    """Refuse trouble, because data derived from the trace would hide it."""
-    movement = _read(args)
-    if movement.trouble:
-        raise UserError("\n".join(f"{args.source}: {tracetext.with_flags(str(one))}" for one in movement.trouble))
     return movement
 
 
 def _statistics(args: Arguments, movement: Movement) -> tuple[Legs | None, Network | None]:
-    """Legs need positions, and the network needs a range or a contact trace."""
+    """Return the legs if there are positions, and the network if there is a range or a contact trace."""
     from roamcast.mobility import statistics
 
     period = statistics.period(movement)
