@@ -57,7 +57,7 @@ def test_a_build_without_a_compiler_suggests_qemu(refused, monkeypatch):
 
 
 @x86
-@pytest.mark.parametrize(("space", "sign"), [(10**18, "free some space"), (0, "check the network")])
+@pytest.mark.parametrize(("space", "fragment"), [(10**18, "free some space"), (0, "check the network")])
 def test_a_build_without_space_or_network_leaves_nothing(refused, monkeypatch, space, fragment):
     monkeypatch.setattr(uml, "TOOLS", {})
     monkeypatch.setattr(uml, "DISK_SPACE", space)
@@ -85,7 +85,7 @@ def test_a_failed_build_names_its_error_and_the_next_one_continues(refused, monk
 
 
 @pytest.mark.parametrize(
-    ("words", "sign"),
+    ("words", "fragment"),
     [((), "with world sim"), (("--seeds", "1-2"), "with --seeds"), (("--world", "netns"), "`roamcast guest build`")],
 )
 def test_virtual_time_is_refused_where_it_cannot_work(refused, words, fragment):
@@ -103,7 +103,8 @@ def test_a_cache_that_make_cannot_use_is_refused_before_the_download(refused, mo
 
 @pytest.mark.parametrize("words", [RUN, COMMAND])
 @pytest.mark.parametrize(
-    ("kernel", "sign"), [("/bin/false", "(exit code 1)"), ("/dev/null", "Permission denied"), ("gone", "No such file")]
+    ("kernel", "fragment"),
+    [("/bin/false", "(exit code 1)"), ("/dev/null", "Permission denied"), ("gone", "No such file")],
 )
 def test_a_damaged_guest_is_named_and_leaves_nothing(refused, words, kernel, fragment):
     cache.folder(uml).mkdir(parents=True)

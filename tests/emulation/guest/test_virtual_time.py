@@ -89,13 +89,13 @@ def signal_watchers(caller: subprocess.Popen, number: int) -> None:
 def live(folder: Path, world: str):
     """The process of a long run that has begun, and its kernel's pid. Afterwards, checks that the guest is gone."""
     (folder / "s.toml").write_text(PAIR)
-    with (folder / "said").open("w") as output:
+    with (folder / "output").open("w") as output:
         caller = subprocess.Popen(
             [*CLI, *RUN, "--world", world, "--watch"], cwd=folder, env=environment(), stderr=output
         )
     try:
-        until(lambda: "neighbors" in (folder / "said").read_text() or caller.poll() is not None)
-        assert caller.poll() is None, (folder / "said").read_text()
+        until(lambda: "neighbors" in (folder / "output").read_text() or caller.poll() is not None)
+        assert caller.poll() is None, (folder / "output").read_text()
         (kernel,) = (pid for pid, parent, _, name in processes() if parent == caller.pid and name == "linux")
         scratch = Path(f"/proc/{kernel}/cwd").readlink()
         assert sum(session == kernel for _, _, session, _ in processes()) > 5

@@ -182,7 +182,7 @@ def main(out: str) -> None:
                 os.kill(pid, signal.SIGTERM)
             except ProcessLookupError:
                 pass
-        found["said"] = {path.name: path.read_text()[-2000:] for path in sorted(FOLDER.glob("*.node"))}
+        found["output"] = {path.name: path.read_text()[-2000:] for path in sorted(FOLDER.glob("*.node"))}
         Path(out).write_text(json.dumps(found, indent=1))
 
 

@@ -25,7 +25,7 @@ absent = pytest.mark.skipif(radio._is_loaded(), reason="mac80211_hwsim is loaded
 @absent
 @pytest.mark.skipif(os.geteuid() != 0, reason="an ordinary user is told to load the module")
 @pytest.mark.parametrize(
-    ("modprobe", "sign"),
+    ("modprobe", "fragment"),
     [
         (None, "there is no modprobe; install kmod"),
         (

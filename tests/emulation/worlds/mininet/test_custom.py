@@ -36,7 +36,7 @@ def test_the_script_of_a_base_is_found_next_to_the_base(scenario, tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("key", "value", "sign"),
+    ("key", "value", "fragment"),
     [
         ("run.world", "sim", 'in world "sim"'),
         ("mininet.topology", "other.py", "not a readable file"),

@@ -145,7 +145,7 @@ def test_a_network_that_relays_frames_makes_distant_stations_neighbors(tmp_path,
 
 
 @pytest.mark.parametrize(
-    ("body", "sign"),
+    ("body", "fragment"),
     [
         ("net.configureNodes(); 1 / 0", "mine.py: line 10: raised ZeroDivisionError"),
         ("net.configureNodes(); link(a); link(b)", "station sta2 has no ad hoc or mesh link"),
