@@ -1,7 +1,7 @@
-"""The instants at which two hosts come into range and leave it, exactly.
+"""Computes the exact times at which two hosts come into range and leave it.
 
 While both hosts keep their velocities their squared distance is a quadratic in time, so the
-instants are its roots: nothing is stepped over. Candidates come from a spatial index over slabs
+instants are its roots: no contact is missed by sampling. Candidates come from a spatial index over slabs
 of time, so that the cost grows with the encounters and not with hosts squared times time.
 """
 
@@ -18,13 +18,13 @@ from roamcast.mobility.segments import Pieces
 
 CONTACT = np.dtype([("i", np.int32), ("j", np.int32), ("up", np.float64), ("down", np.float64)])
 
-# A contact that goes on over a waypoint is found in two parts whose common border is computed
+# A contact that goes on over a waypoint is computed in two parts whose common border is computed
 # twice; rounding can leave a gap of some 1e-12 s there, which is no loss of contact.
-BORDER = 1e-9  # s
+MAX_ROUNDING_GAP = 1e-9  # s
 NOISE = 1e-7  # m, and m/s, of relative motion; UTM coordinates are rounded to 1e-9 m
 CHUNK = 200_000  # spans worked on at a time, to bound memory
-MOST_SLABS = 100_000
-MOST_PAIRS = 20_000_000  # near each other at once, to bound memory: 6,000 hosts in one place
+MAX_SLABS = 100_000
+MAX_PAIRS = 20_000_000  # near each other at once, to bound memory: 6,000 hosts in one place
 
 
 class TooDense(Exception):
@@ -32,13 +32,13 @@ class TooDense(Exception):
 
 
 class _Slab(NamedTuple):
-    """What moves in one slab of time: pieces, and the disc that holds each host meanwhile."""
+    """One interval of time, with the pieces and the bounding disc of each host."""
 
     start: float
     end: float
     low: np.ndarray  # (n,) first and last piece of each host in the slab
     high: np.ndarray
-    centre: np.ndarray  # (n, d), NaN for a host that is absent throughout
+    center: np.ndarray  # (n, d), NaN for a host that is absent throughout
     reach: np.ndarray  # (n,)
 
 
@@ -50,41 +50,41 @@ def clipped(contacts: np.recarray, start: float, end: float) -> np.recarray:
 
 
 def united(contacts: np.ndarray) -> np.recarray:
-    """Contacts in any order and direction, in the form of `find_contacts`: those that overlap or touch become one."""
+    """Merge overlapping or touching contacts of any order and direction into the form of `find_contacts`."""
     i, j = (np.tile(end(contacts["i"], contacts["j"]), 2) for end in (np.minimum, np.maximum))
     times = np.concatenate((contacts["up"], contacts["down"]))
     order = np.lexsort((times, j, i))  # stable, so at one instant contacts begin before others end
     begins = order < len(contacts)
     depth = np.cumsum(np.where(begins, 1, -1))
     first, last = order[begins & (depth == 1)], order[depth == 0]
-    found = np.empty(len(first), dtype=CONTACT)
-    found["i"], found["j"], found["up"], found["down"] = i[first], j[first], times[first], times[last]
-    return found[np.argsort(found["up"], kind="stable")].view(np.recarray)
+    result = np.empty(len(first), dtype=CONTACT)
+    result["i"], result["j"], result["up"], result["down"] = i[first], j[first], times[first], times[last]
+    return result[np.argsort(result["up"], kind="stable")].view(np.recarray)
 
 
 def find_contacts(pieces: Pieces, radius: float, start: float, end: float, of: np.ndarray | None = None) -> np.recarray:
-    """Record array of i < j (host indices), up, down (s), sorted by up, then i, j.
+    """Return a record array of i < j (host indices), up, down (s), sorted by up, then i, j.
 
     Hosts are in contact while both exist and their distance is <= radius; `up` and `down` are
     clipped to [start, end], so a contact that is open at an end of it has that end as its instant.
     A mere touch has up == down. Gaps below 1e-9 s are bridged. Raises ValueError for radius <= 0, and TooDense.
 
-    of: host indices; with them, only contacts of these hosts are found, which costs less.
+    of: host indices; with them, only contacts of these hosts are computed, which costs less.
     """
     if not radius > 0:
-        raise ValueError(f"radius: found {radius}; expected above 0 m")
+        raise ValueError(f"radius: result {radius}; expected above 0 m")
     ended, parts, waiting = [], [np.empty(0, dtype=CONTACT)], 0
     if end > start and len(pieces.first) > 2:
         borders = _slab_borders(pieces, radius, start, end)
         low = np.zeros(len(pieces.first) - 1, dtype=np.intp) + pieces.first[:-1]
         for a, b in itertools.pairwise(borders):
             slab = _slab(pieces, low, a, b)
-            found = _contacts_in(pieces, slab, radius, of)
-            parts += found
-            low, waiting = slab.high, waiting + sum(map(len, found))
+            result = _contacts_in(pieces, slab, radius, of)
+            parts += result
+            low, waiting = slab.high, waiting + sum(map(len, result))
             if waiting > CHUNK:  # a contact has a part in every slab, too many to keep until the end
                 merged = _merge(np.concatenate(parts))
-                over = merged["down"] + BORDER < b
+                over = merged["down"] + MAX_ROUNDING_GAP < b
                 ended.append(merged[over])
                 parts, waiting = [merged[~over]], 0
     merged = np.concatenate([*ended, _merge(np.concatenate(parts))])
@@ -92,23 +92,23 @@ def find_contacts(pieces: Pieces, radius: float, start: float, end: float, of: n
 
 
 def effort(pieces: Pieces, radius: float, start: float, end: float) -> int:
-    """How many positions find_contacts looks at, regardless of contacts: hosts times slabs of time."""
+    """Return the number of positions that `find_contacts` evaluates: hosts times slabs of time."""
     return (len(pieces.first) - 1) * (len(_slab_borders(pieces, radius, start, end)) - 1)
 
 
 def _slab_borders(pieces: Pieces, radius: float, start: float, end: float) -> np.ndarray:
-    """Slabs of time in which most hosts move less than a quarter of the radius.
+    """Return the borders of slabs of time in which most hosts move less than a quarter of the radius.
 
-    Only the cost depends on this choice: a slab's discs hold whatever does happen in it.
+    Only the cost depends on this choice: a slab's discs bound any movement.
     """
     inside = (pieces.end > start) & (pieces.begin < end)
-    lasts = np.minimum(pieces.end[inside], end) - np.maximum(pieces.begin[inside], start)
+    duration = np.minimum(pieces.end[inside], end) - np.maximum(pieces.begin[inside], start)
     speed = np.linalg.norm(pieces.velocity[inside], axis=1)
     order = np.argsort(speed)
-    share = np.cumsum(lasts[order])
-    usual = speed[order][np.searchsorted(share, 0.95 * share[-1])] if len(order) else 0.0
-    length = radius / (4 * usual) if usual > 0 else np.inf
-    count = int(np.ceil((end - start) / max(length, (end - start) / MOST_SLABS)))
+    share = np.cumsum(duration[order])
+    typical_speed = speed[order][np.searchsorted(share, 0.95 * share[-1])] if len(order) else 0.0
+    length = radius / (4 * typical_speed) if typical_speed > 0 else np.inf
+    count = int(np.ceil((end - start) / max(length, (end - start) / MAX_SLABS)))
     return np.linspace(start, end, max(1, count) + 1)
 
 
@@ -122,10 +122,10 @@ def _slab(pieces: Pieces, low: np.ndarray, start: float, end: float) -> _Slab:
         [pieces.origin[index] + pieces.velocity[index] * (t - pieces.reference[index])[:, None] for t in (begin, until)]
     )
     offset = np.concatenate(([0], np.cumsum(spans)[:-1]))
-    # fmin and fmax pass over the NaN of absent pieces
-    least = np.fmin.reduceat(ends.min(axis=0), offset)
-    most = np.fmax.reduceat(ends.max(axis=0), offset)
-    return _Slab(start, end, low, high, (least + most) / 2, np.linalg.norm(most - least, axis=1) / 2)
+    # fmin and fmax ignore the NaN of absent pieces
+    lower = np.fmin.reduceat(ends.min(axis=0), offset)
+    upper = np.fmax.reduceat(ends.max(axis=0), offset)
+    return _Slab(start, end, low, high, (lower + upper) / 2, np.linalg.norm(upper - lower, axis=1) / 2)
 
 
 def _advance(pieces: Pieces, index: np.ndarray, t: float, closed: bool) -> np.ndarray:
@@ -140,7 +140,7 @@ def _advance(pieces: Pieces, index: np.ndarray, t: float, closed: bool) -> np.nd
 
 
 def _ranges(first: np.ndarray, count: np.ndarray) -> np.ndarray:
-    """first[0], first[0] + 1, .. (count[0] of them), first[1], ..."""
+    """Concatenate range(first[k], first[k] + count[k]) over all k."""
     total = int(count.sum())
     return np.repeat(first - np.concatenate(([0], np.cumsum(count)[:-1])), count) + np.arange(total)
 
@@ -153,59 +153,59 @@ def _row_sums(rows: np.ndarray) -> np.ndarray:
 def _contacts_in(pieces: Pieces, slab: _Slab, radius: float, of: np.ndarray | None) -> list[np.ndarray]:
     pairs = _candidates(slab, radius) if of is None else _candidates_of(slab, radius, of)
     work = _row_sums((slab.high - slab.low + 1)[pairs])
-    found, at = [], 0
+    result, at = [], 0
     borders = np.searchsorted(np.cumsum(work), np.arange(CHUNK, work.sum() + CHUNK, CHUNK)) + 1
     for border in borders:
         if at < len(pairs):
-            found.append(_solve(pieces, slab, pairs[at:border], radius))
+            result.append(_solve(pieces, slab, pairs[at:border], radius))
             at = border
-    return found
+    return result
 
 
 def _candidates(slab: _Slab, radius: float) -> np.ndarray:
-    """(m, 2) of hosts i < j whose discs come within `radius` of each other."""
-    present = np.flatnonzero(~np.isnan(slab.centre[:, 0]))
+    """Return the pairs (m, 2) of hosts i < j whose discs come within `radius` of each other."""
+    present = np.flatnonzero(~np.isnan(slab.center[:, 0]))
     if len(present) < 2:
         return np.empty((0, 2), dtype=np.intp)
-    centre, reach = slab.centre[present], slab.reach[present]
+    center, reach = slab.center[present], slab.reach[present]
     slack = 1 + 1e-9  # rounding in the discs must not lose a touch
-    tree, near = cKDTree(centre), (radius + 2 * reach.max()) * slack
-    if len(present) > np.sqrt(2 * MOST_PAIRS) and tree.count_neighbors(tree, near) > 2 * MOST_PAIRS:
+    tree, near = cKDTree(center), (radius + 2 * reach.max()) * slack
+    if len(present) > np.sqrt(2 * MAX_PAIRS) and tree.count_neighbors(tree, near) > 2 * MAX_PAIRS:
         raise TooDense(
-            f"at {slab.start:g} s more than {MOST_PAIRS:,} pairs of hosts are within {near:g} m of each "
+            f"at {slab.start:g} s more than {MAX_PAIRS:,} pairs of hosts are within {near:g} m of each "
             "other, too many to track; use fewer hosts, a larger area or a shorter range"
         )
     pairs = tree.query_pairs(near, output_type="ndarray")
-    offset = centre.take(pairs[:, 0], axis=0) - centre.take(pairs[:, 1], axis=0)
+    offset = center.take(pairs[:, 0], axis=0) - center.take(pairs[:, 1], axis=0)
     pairs = pairs.compress(np.sqrt(_row_sums(offset * offset)) <= (radius + _row_sums(reach[pairs])) * slack, axis=0)
     return np.asarray(present[pairs])
 
 
 def _candidates_of(slab: _Slab, radius: float, of: np.ndarray) -> np.ndarray:
-    """The same for pairs in which one of these hosts is. Raises TooDense."""
-    present, sought = (
-        hosts[~np.isnan(slab.centre[hosts, 0])]
-        for hosts in (np.arange(len(slab.centre)), np.asarray(of, dtype=np.intp))
+    """Return the candidate pairs that include one of the hosts `of`. Raises TooDense."""
+    present, selected = (
+        hosts[~np.isnan(slab.center[hosts, 0])]
+        for hosts in (np.arange(len(slab.center)), np.asarray(of, dtype=np.intp))
     )
-    if len(present) < 2 or not len(sought):
+    if len(present) < 2 or not len(selected):
         return np.empty((0, 2), dtype=np.intp)
-    tree, most = cKDTree(slab.centre[present]), slab.reach[present].max()
-    near = (radius + slab.reach[sought] + most) * (1 + 1e-9)
-    counts = tree.query_ball_point(slab.centre[sought], near, return_length=True)
-    if counts.sum() > MOST_PAIRS:
+    tree, max_reach = cKDTree(slab.center[present]), slab.reach[present].max()
+    near = (radius + slab.reach[selected] + max_reach) * (1 + 1e-9)
+    counts = tree.query_ball_point(slab.center[selected], near, return_length=True)
+    if counts.sum() > MAX_PAIRS:
         raise TooDense(
-            f"at {slab.start:g} s more than {MOST_PAIRS:,} pairs of hosts are near each other, too many to "
+            f"at {slab.start:g} s more than {MAX_PAIRS:,} pairs of hosts are near each other, too many to "
             "track; use fewer hosts, a larger area or a shorter range"
         )
-    others = present[np.concatenate(tree.query_ball_point(slab.centre[sought], near)).astype(np.intp)]
-    pairs = np.sort(np.column_stack((np.repeat(sought, counts), others)), axis=1)
+    others = present[np.concatenate(tree.query_ball_point(slab.center[selected], near)).astype(np.intp)]
+    pairs = np.sort(np.column_stack((np.repeat(selected, counts), others)), axis=1)
     pairs = np.unique(pairs[pairs[:, 0] != pairs[:, 1]], axis=0)
-    apart = np.linalg.norm(slab.centre[pairs[:, 0]] - slab.centre[pairs[:, 1]], axis=1)
+    apart = np.linalg.norm(slab.center[pairs[:, 0]] - slab.center[pairs[:, 1]], axis=1)
     return np.asarray(pairs[apart <= (radius + slab.reach[pairs].sum(axis=1)) * (1 + 1e-9)])
 
 
 def _solve(pieces: Pieces, slab: _Slab, pairs: np.ndarray, radius: float) -> np.ndarray:
-    """The parts of contacts in every span of time in which neither host of a pair turns, in order of the spans."""
+    """Return the part of each contact in every span in which neither host turns, in order of the spans."""
     pair, p, q = _common_spans(pieces, slab, pairs)
     begin = np.maximum(np.maximum(pieces.begin[p], pieces.begin[q]), slab.start)
     end = np.minimum(np.minimum(pieces.end[p], pieces.end[q]), slab.end)
@@ -214,34 +214,34 @@ def _solve(pieces: Pieces, slab: _Slab, pairs: np.ndarray, radius: float) -> np.
     enter, leave = _within(at[0] - at[1], velocity[0] - velocity[1], radius, end - begin)
     hit = np.flatnonzero(enter <= leave)  # false for the NaN of absent hosts
     hit = hit[np.argsort(begin[hit], kind="stable")]
-    found = np.empty(len(hit), dtype=CONTACT)
-    found["i"], found["j"] = pairs[pair[hit], 0], pairs[pair[hit], 1]
+    result = np.empty(len(hit), dtype=CONTACT)
+    result["i"], result["j"] = pairs[pair[hit], 0], pairs[pair[hit], 1]
     # a part that fills its span takes the span's own borders, so that parts join without a gap
-    found["up"] = begin[hit] + enter[hit]
-    found["down"] = np.where(leave[hit] >= (end - begin)[hit], end[hit], begin[hit] + leave[hit])
-    return found
+    result["up"] = begin[hit] + enter[hit]
+    result["down"] = np.where(leave[hit] >= (end - begin)[hit], end[hit], begin[hit] + leave[hit])
+    return result
 
 
 def _common_spans(pieces: Pieces, slab: _Slab, pairs: np.ndarray) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
-    """Row of `pairs`, piece of its one host, piece of its other: once for each piece that begins.
+    """Return the row of `pairs` and the pieces of its two hosts, once for each piece that begins.
 
     A common span begins with the slab or where one of the two hosts turns; the piece of the other one at that
-    instant is found by bisection. (Both turning at once gives the same span twice: harmless.)
+    instant is computed by bisection. (Both turning at once gives the same span twice: harmless.)
     """
     low, high = slab.low[pairs], slab.high[pairs]
-    found = [(np.arange(len(pairs)), low[:, 0], low[:, 1])]
+    result = [(np.arange(len(pairs)), low[:, 0], low[:, 1])]
     for one, other in ((0, 1), (1, 0)):
         counts = high[:, one] - low[:, one]
         pair = np.repeat(np.arange(len(pairs)), counts)
         turning = _ranges(low[:, one] + 1, counts)
-        meanwhile = _bisect(pieces.begin, low[pair, other], high[pair, other], pieces.begin[turning])
-        found.append((pair, turning, meanwhile) if one == 0 else (pair, meanwhile, turning))
-    pair, p, q = (np.concatenate(column) for column in zip(*found))
+        concurrent = _bisect(pieces.begin, low[pair, other], high[pair, other], pieces.begin[turning])
+        result.append((pair, turning, concurrent) if one == 0 else (pair, concurrent, turning))
+    pair, p, q = (np.concatenate(column) for column in zip(*result))
     return pair, p, q
 
 
 def _bisect(values: np.ndarray, low: np.ndarray, high: np.ndarray, wanted: np.ndarray) -> np.ndarray:
-    """For each row the last index in low..high whose value is <= wanted, or low if there is none."""
+    """Return for each row the last index in low..high whose value is <= wanted, or low if there is none."""
     while (low < high).any():
         middle = (low + high + 1) // 2
         below = values[middle] <= wanted
@@ -250,9 +250,9 @@ def _bisect(values: np.ndarray, low: np.ndarray, high: np.ndarray, wanted: np.nd
 
 
 def _within(
-    offset: np.ndarray, velocity: np.ndarray, radius: float, lasts: np.ndarray
+    offset: np.ndarray, velocity: np.ndarray, radius: float, duration: np.ndarray
 ) -> tuple[np.ndarray, np.ndarray]:
-    """When |offset + velocity * t| <= radius for 0 <= t <= lasts: (enter, leave), enter > leave if never."""
+    """Solve |offset + velocity * t| <= radius in [0, duration]. Return (enter, leave); enter > leave means never."""
     a = _row_sums(velocity * velocity)
     b = _row_sums(offset * velocity)
     c = _row_sums(offset * offset) - radius * radius
@@ -263,12 +263,12 @@ def _within(
         enter = np.where(c <= 0, 0.0, np.fmin(one, other))
         leave = np.fmax(one, other)
     enter = np.where(np.isnan(root), np.nan, np.maximum(enter, 0.0))
-    leave = np.minimum(leave, lasts)
-    still = np.sqrt(a) * np.maximum(lasts, 1.0) <= NOISE  # as in a convoy, whose velocities differ only by rounding
+    leave = np.minimum(leave, duration)
+    still = np.sqrt(a) * np.maximum(duration, 1.0) <= NOISE  # as in a convoy, whose velocities differ only by rounding
     # in floating point, hosts at 210.1 and 310.1 m are a little over 100 m apart
-    written = np.round(np.sqrt(_row_sums(offset * offset)), 6) <= radius
-    enter = np.where(still, np.where((c <= 0) | written, 0.0, np.nan), enter)
-    leave = np.where(still, lasts, leave)
+    within_rounding = np.round(np.sqrt(_row_sums(offset * offset)), 6) <= radius
+    enter = np.where(still, np.where((c <= 0) | within_rounding, 0.0, np.nan), enter)
+    leave = np.where(still, duration, leave)
     return enter, leave
 
 
@@ -282,7 +282,7 @@ def _merge(parts: np.ndarray) -> np.ndarray:
     new[1:] = (
         (parts["i"][1:] != parts["i"][:-1])
         | (parts["j"][1:] != parts["j"][:-1])
-        | (parts["up"][1:] > parts["down"][:-1] + BORDER)
+        | (parts["up"][1:] > parts["down"][:-1] + MAX_ROUNDING_GAP)
     )
     first = np.flatnonzero(new)
     merged = parts[first]

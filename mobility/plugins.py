@@ -1,4 +1,4 @@
-"""Mobility models and metrics from outside the checkout.
+"""Plug-in mobility models and metrics.
 
 node/schema/outside.py finds them by entry point or by file, just as it finds node parts.
 """
@@ -16,15 +16,15 @@ METRICS: Kind = ("roamcast.metrics", "ROAMCAST_METRICS", "METRICS")
 
 def models() -> dict[str, Part]:
     """The mobility models by name. Raises OutsideError."""
-    found: dict[str, Part] = {}
+    by_name: dict[str, Part] = {}
     for part in parts(MODELS):
-        given = part.value if isinstance(part.value, dict) else {part.name: part.value}
-        for name, model in given.items():
+        functions = part.value if isinstance(part.value, dict) else {part.name: part.value}
+        for name, model in functions.items():
             if not callable(model):
                 raise OutsideError(
                     f"{part.source}: {name}: found no function; a model is move(hosts, duration, seed, **parameters)"
                 )
-            if name in found:
-                raise OutsideError(f"{part.source}: {name}: found in {found[name].source}, too; rename one of them")
-            found[name] = part._replace(name=name, value=model)
-    return found
+            if name in by_name:
+                raise OutsideError(f"{part.source}: {name}: found in {by_name[name].source}, too; rename one of them")
+            by_name[name] = part._replace(name=name, value=model)
+    return by_name

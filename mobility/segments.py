@@ -31,8 +31,8 @@ class Pieces:
 
 
 def pieces(trajectories: Sequence[Trajectory], dimensions: int) -> Pieces:
-    """Cut `trajectories`; a missing third coordinate is 0."""
-    parts = [_of_one(trajectory, dimensions) for trajectory in trajectories]
+    """Split trajectories into pieces of constant velocity; a missing third coordinate is 0."""
+    parts = [_split_trajectory(trajectory, dimensions) for trajectory in trajectories]
     counts = np.array([len(part[0]) for part in parts], dtype=np.intp)
     first = np.concatenate(([0], np.cumsum(counts)))
     empty = (np.empty(0),) * 3 + (np.empty((0, dimensions)),) * 2
@@ -40,7 +40,7 @@ def pieces(trajectories: Sequence[Trajectory], dimensions: int) -> Pieces:
     return Pieces(first, np.repeat(np.arange(len(parts)), counts), begin, end, reference, origin, velocity)
 
 
-def _of_one(trajectory: Trajectory, dimensions: int) -> tuple[np.ndarray, ...]:
+def _split_trajectory(trajectory: Trajectory, dimensions: int) -> tuple[np.ndarray, ...]:
     times, points = trajectory.times, trajectory.points
     if points.shape[1] < dimensions:
         points = np.hstack((points, np.zeros((len(points), dimensions - points.shape[1]))))
@@ -61,11 +61,11 @@ def _of_one(trajectory: Trajectory, dimensions: int) -> tuple[np.ndarray, ...]:
 def _with_absence(
     lives: np.ndarray, begin: np.ndarray, reference: np.ndarray, origin: np.ndarray, velocity: np.ndarray
 ) -> tuple[np.ndarray, ...]:
-    """Cut the pieces at the borders of the lives and blank those outside of any."""
+    """Cut the pieces where the host arrives or leaves, and set the origin to NaN while it is absent."""
     borders = lives[np.isfinite(lives)]
     cuts = np.union1d(begin, borders)
     source = np.searchsorted(begin, cuts, side="right") - 1
-    alive = np.searchsorted(lives.ravel(), cuts, side="right") % 2 == 1
+    present = np.searchsorted(lives.ravel(), cuts, side="right") % 2 == 1
     end = np.concatenate((cuts[1:], [np.inf]))
-    blank = np.where(np.asarray(alive)[:, None], origin[source], np.nan)
+    blank = np.where(np.asarray(present)[:, None], origin[source], np.nan)
     return cuts, end, reference[source], blank, velocity[source]

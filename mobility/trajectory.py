@@ -19,27 +19,29 @@ _ALWAYS.flags.writeable = False
 
 
 def shifted(times: np.ndarray, zero: float) -> np.ndarray:
-    """`times - zero` (s), exact for whole microseconds and the instants right after them, at which lives end.
+    """Return `times - zero` (s), exact for whole microseconds and the next floats, at which presence ends.
 
     In floating point 64.1 - 0.1 is not 64, so a host would leave before an event at that time instead of after it.
     """
     if not zero or round(zero, 6) != zero:
         return np.asarray(times - zero)
-    written = times.round(6)
-    exact = (written - zero).round(6)
+    rounded = times.round(6)
+    exact = (rounded - zero).round(6)
     return np.select(
-        (times == written, times == np.nextafter(written, np.inf)), (exact, np.nextafter(exact, np.inf)), times - zero
+        (times == rounded, times == np.nextafter(rounded, np.inf)), (exact, np.nextafter(exact, np.inf)), times - zero
     )
 
 
-def _rising(times: np.ndarray) -> np.ndarray:
-    """An exact time can overtake one that differs from it only by rounding."""
+def _monotonic(times: np.ndarray) -> np.ndarray:
+    """Restore the order of times, which rounding in `shifted` can break."""
     return np.maximum.accumulate(times.ravel()).reshape(times.shape)
 
 
 @dataclass(frozen=True, eq=False)
 class Trajectory:
-    """times (k,) in s, never decreasing; points (k, d) in m, d = 2 or 3; both float64, k >= 1.
+    """A piecewise linear path.
+
+    times (k,) in s, never decreasing; points (k, d) in m, d = 2 or 3; both float64, k >= 1.
 
     Two waypoints at one instant are a jump: the later one applies from then on.
     lives (m, 2): the spans [from, until) in which the host exists, sorted and disjoint.
@@ -60,7 +62,7 @@ class Trajectory:
             raise ValueError(f"found {len(times)} times; expected as many points, each with 2 or 3 coordinates")
         if not (np.isfinite(times).all() and np.isfinite(points).all()):
             raise ValueError("times and points must be finite numbers")
-        if (times[1:] < times[:-1]).any():  # np.diff takes three times as long for few
+        if (times[1:] < times[:-1]).any():  # np.diff takes three times as long on short arrays
             raise ValueError("times must not decrease")
         if lives is not _ALWAYS and (lives.ravel()[1:] < lives.ravel()[:-1]).any():
             raise ValueError("lives must be sorted and must not overlap")
@@ -92,13 +94,13 @@ class Trajectory:
         return bool(((self.lives[:, 0] <= t) & (t < self.lives[:, 1])).any())
 
     def position(self, t: float) -> np.ndarray:
-        """Where the host is at `t`: (d,) in m, NaN where it is absent."""
+        """Return the position at `t`: (d,) in m, NaN where it is absent."""
         if not self.present(t):
             return np.full(self.points.shape[1], np.nan)
         return self.held(t)
 
     def velocity(self, t: float) -> np.ndarray:
-        """(d,) in m/s; at a waypoint, the velocity of the leg that starts there; NaN where absent."""
+        """Return the velocity (d,) in m/s, at a waypoint that of the next leg; NaN where absent."""
         d = self.points.shape[1]
         if not self.present(t):
             return np.full(d, np.nan)
@@ -108,28 +110,31 @@ class Trajectory:
         return np.asarray((self.points[leg + 1] - self.points[leg]) / (self.times[leg + 1] - self.times[leg]))
 
     def speed(self, t: float) -> float:
-        """In m/s; NaN where absent, and for a host that only jumps, which would pass for one that stands.
+        """Return the speed in m/s; NaN where absent, and for a host that moves only by jumps.
 
-        It is rounded to 6 decimals, so that a constant speed is the same on every leg."""
+        The value is rounded to 6 decimals, so that a constant speed is the same on every leg."""
         return np.nan if self.only_jumps else round(float(np.linalg.norm(self.velocity(t))), 6)
 
     def counted_from(self, zero: float) -> Trajectory:
-        """The same, with times relative to `zero` (s)."""
-        return Trajectory(_rising(shifted(self.times, zero)), self.points, _rising(shifted(self.lives, zero)))
+        """Return a copy with times relative to `zero` (s)."""
+        return Trajectory(_monotonic(shifted(self.times, zero)), self.points, _monotonic(shifted(self.lives, zero)))
 
     def window(self, start: float, duration: float) -> Trajectory:
-        """`duration` seconds from `start`, with times relative to `start`."""
+        """Return `duration` seconds from `start`, with times relative to `start`."""
         end = start + duration
         inside = (self.times > start) & (self.times < end)
-        times = np.concatenate(([0.0], np.minimum(_rising(shifted(self.times[inside], start)), duration), [duration]))
+        times = np.concatenate(
+            ([0.0], np.minimum(_monotonic(shifted(self.times[inside], start)), duration), [duration])
+        )
         points = np.vstack((self.held(start), self.points[inside], self.held(end, side="left")))
-        same = (points[1:] == points[:-1]).all(axis=1)  # a host that stands needs its first and last
-        keep = np.ones(len(times), dtype=bool)  # waypoint there, at the end of the window only the first
+        same = (points[1:] == points[:-1]).all(axis=1)
+        # A pause needs only its first and last waypoint, and a final pause only its first.
+        keep = np.ones(len(times), dtype=bool)
         keep[1:] = ~same | np.append(~same[1:], False)
         if self.lives is _ALWAYS:
             return Trajectory(times[keep], points[keep])
         lives = self.lives[(self.lives[:, 1] > start) & (self.lives[:, 0] < end)]
-        lives = np.where(lives <= start, -np.inf, np.where(lives >= end, np.inf, _rising(shifted(lives, start))))
+        lives = np.where(lives <= start, -np.inf, np.where(lives >= end, np.inf, _monotonic(shifted(lives, start))))
         return Trajectory(times[keep], points[keep], lives)
 
     def held(self, t: float, side: Literal["left", "right"] = "right") -> np.ndarray:

@@ -47,6 +47,8 @@ def _check(path: Path, args: Arguments) -> None:
     )
     if (trace := scenario.trace()) is not None:
         print(f"{path}: trace: {trace.summary()}")
+    if scenario.obstacles:
+        print(f"{path}: obstacles: {scenario.obstacles.summary(scenario.movement())}")
     for line in derived_values(scenario):
         print(f"{path}: {line}")
     print(f"{path}: {savings.describe(scenario)}")

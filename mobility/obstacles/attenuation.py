@@ -98,7 +98,7 @@ class WallIndex:
         return np.bincount(line_of_cluster, np.bincount(same, loss) - counts, lines)
 
     def _candidates(self, start: np.ndarray, ends: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-        """Return indices of lines and walls: all walls of each footprint line_of_cluster bounding box meets that of a line."""
+        """Return index pairs of each line with all walls of the footprints that meet its bounding box."""
         line, footprint = self._tree.query(shapely.linestrings(np.stack(np.broadcast_arrays(start, ends), axis=1)))
         count = self._count[footprint]
         offset = np.repeat(self._first[footprint] - (np.cumsum(count) - count), count)
@@ -106,7 +106,7 @@ class WallIndex:
 
 
 def _clusters(group: np.ndarray, value: np.ndarray, within: np.ndarray | float) -> np.ndarray:
-    """Return cluster labels from 0, equal for the members of a group line_of_cluster values follow each other closely."""
+    """Return cluster labels from 0, equal for the members of a group whose values follow each other closely."""
     order = np.lexsort((value, group))
     apart = (np.diff(group[order]) != 0) | (np.diff(value[order]) > np.broadcast_to(within, value.shape)[order[1:]])
     numbers = np.zeros(len(order), dtype=int)

@@ -46,22 +46,20 @@ def _read(source: Source) -> Movement:
         raise TraceError(path, None, "found a graph without nodes; expected at least one")
     ids = {name: host for host, name in enumerate(names)}
     contacts = [(ids[a], ids[b], 0.0, math.inf) for a, b in pairs if a != b]
-    source.assume("links are permanent and two-way, and their attributes are ignored")
+    source.assume("link direction and quality ignored")
     source.count("self-loops skipped", len(pairs) - len(contacts))
-    source.count("unlisted nodes added", len(names) - len(listed) if listed else 0)
+    source.count("repeated node ids merged", len(listed) - len(set(listed)))
+    source.count("unlisted nodes added", len(names) - len(set(listed)) if listed else 0)
     return Movement.of_contacts(names, np.array(contacts, dtype=CONTACT), 0.0)
 
 
 def _node_names(path: Path, nodes: list[Any]) -> list[str]:
     """Return the name of each node. A node without an identifier is named by its index."""
-    names: dict[str, None] = {}
+    names = []
     for index, node in enumerate(nodes):
         is_anonymous = isinstance(node, dict) and node.keys().isdisjoint(_ID_KEYS)
-        name = _name(path, f"nodes[{index}]", index if is_anonymous else node)
-        if name in names:
-            raise TraceError(path, None, f"nodes[{index}]: found {reprlib.repr(name)} twice; give each node its own id")
-        names[name] = None
-    return list(names)
+        names.append(_name(path, f"nodes[{index}]", index if is_anonymous else node))
+    return names
 
 
 def _endpoints(path: Path, links: list[Any], names: list[str]) -> list[tuple[str, str]]:

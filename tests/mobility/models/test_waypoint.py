@@ -10,7 +10,7 @@ import pytest
 from scipy import stats
 
 from roamcast import mobility
-from roamcast.mobility.models.waypoint import mean_leg, mean_pace, mean_speed, moving_share
+from roamcast.mobility.models.waypoint import RandomWaypoint, mean_leg, mean_pace, mean_speed, moving_share
 
 AREA, SPEED, PAUSE = (800.0, 500.0), (0.5, 2.0), (0.0, 60.0)
 HOSTS = 3000
@@ -148,7 +148,7 @@ def test_stays_in_the_area_and_within_the_speeds():
         ({"pause": (-1.0, 1.0)}, "0 s or more"),
         ({"area": (0.0, 5.0)}, "above 0 m"),
         ({"duration": -1.0}, "0 s or more"),
-        ({"start": "late"}, "steady, classic"),
+        ({"start": "late"}, "steady, classic, setdest"),
         ({"count": -1}, "0 or more"),
     ],
 )
@@ -164,3 +164,30 @@ def test_refusals_say_why(change, words):
     } | change
     with pytest.raises(ValueError, match=words):
         mobility.random_waypoint(**arguments)
+
+
+def _link_changes(pause, start):
+    """Return the mean number of link changes at 250 m, as in the footer of a setdest file."""
+    movements = (mobility.random_waypoint(20, (1500, 300), (0, 20), (pause, pause), 300, k, start) for k in range(40))
+    contacts = np.concatenate([movement.contacts(250) for movement in movements])
+    return ((contacts["up"] > 0).sum() + (contacts["down"] < 300).sum()) / 40
+
+
+@pytest.mark.parametrize(("pause", "mean", "error"), [(0, 719.75, 10.5), (60, 374.2, 5.8)])
+def test_link_changes_match_those_of_setdest(pause, mean, error):
+    """The mean and standard error are of 40 runs of ns-2.35's `setdest -v 1 -n 20 -M 20 -t 300 -x 1500 -y 300`."""
+    expected = pytest.approx(mean, abs=3 * math.sqrt(2) * error)
+    assert _link_changes(pause, "setdest") == expected
+    assert not pause or _link_changes(pause, "classic") != expected
+
+
+def test_a_minimum_speed_of_zero_starts_with_a_pause_by_default():
+    model = RandomWaypoint(area=AREA, speed=[0, 20], pause=30)
+    assert (model.start, RandomWaypoint(area=AREA, speed=[1, 20]).start) == ("setdest", "steady")
+    movement = model.movement(20, 60, seed=1)
+    assert (movement.positions(30) == movement.positions(0)).all() and _state(movement, 30)[1].all()
+
+
+def test_hosts_with_a_speed_of_zero_stand_still():
+    movement = RandomWaypoint(area=AREA, speed=0).movement(5, 60, seed=1)
+    assert (movement.positions(60) == movement.positions(0)).all()

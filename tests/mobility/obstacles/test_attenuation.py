@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 import shapely
 
-from roamcast.mobility.obstacles.attenuation import Footprint, Shadows
+from roamcast.mobility.obstacles.attenuation import Footprint, WallIndex
 from tests.support.maps import (
     path_loss,
 )
@@ -37,14 +37,14 @@ FENCE = shapely.LineString([(0, -10), (0, 0), (5, 10)])
 )
 def test_losses_by_hand(shape, a, b, walls, meters):
     for drawn in (shape, shape.reverse()):
-        wall_index = Shadows([Footprint(drawn, 9.0, 0.4)])
+        wall_index = WallIndex([Footprint(drawn, 9.0, 0.4)])
         assert [path_loss(wall_index, a, b), path_loss(wall_index, b, a)] == pytest.approx(
             [9 * walls + 0.4 * meters] * 2
         )
 
 
 def test_no_signal_slips_between_two_houses_that_share_a_wall():
-    wall_index = Shadows([Footprint(shapely.box(x, 0, x + 10, 10), 9.0, 0.4) for x in (0, 10)])
+    wall_index = WallIndex([Footprint(shapely.box(x, 0, x + 10, 10), 9.0, 0.4) for x in (0, 10)])
     assert path_loss(wall_index, (10, -5), (10, 15)) == pytest.approx(22)
     assert path_loss(wall_index, (-5, 5), (25, 5)) == pytest.approx(44)
 
@@ -54,7 +54,7 @@ def test_losses_equal_those_of_intersecting_every_line_with_every_footprint():
     lines = [shapely.LineString(rng.uniform(0, 200, 2) + rng.uniform(-40, 40, (6, 2))) for _ in range(40)]
     shapes = lines[:10] + [line.buffer(3, quad_segs=64) for line in lines[10:]]  # concave, overlapping, with holes
     footprints = [Footprint(shape, *rng.uniform(0.1, 9, 2)) for shape in shapes]
-    wall_index = Shadows(footprints)
+    wall_index = WallIndex(footprints)
     for start, ends in zip(rng.uniform(0, 200, (3, 2)), rng.uniform(0, 200, (3, 100, 2)), strict=True):
         paths = [shapely.LineString([start, end]) for end in ends]
         expected = sum(
@@ -67,7 +67,7 @@ def test_losses_equal_those_of_intersecting_every_line_with_every_footprint():
 
 def test_a_path_through_the_corner_of_four_yards_crosses_two_walls_there():
     yards = [shapely.box(x, y, x + 10, y + 10).exterior for x in (0, 10) for y in (0, 10)]
-    wall_index = Shadows([Footprint(one, 9.0, 0.0, free_standing=True) for one in yards])
+    wall_index = WallIndex([Footprint(one, 9.0, 0.0, free_standing=True) for one in yards])
     assert wall_index.losses(np.array([5.0, 5]), np.array([[15.0, 15], [15, 5], [15, 5], [6, 6]])).tolist() == [
         18,
         9,
