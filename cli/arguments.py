@@ -39,7 +39,7 @@ def walk(parser: argparse.ArgumentParser) -> Iterator[argparse.ArgumentParser]:
 
 def suggest(word: str, choices: Iterable[str]) -> str:
     """Return "; did you mean X?" for the closest choice, or "" if none is close."""
-    matches = get_close_matches(word, set(choices), 1, 0.7)
+    matches = get_close_matches(word, set(choices), 1, 0.65)
     return f"; did you mean {matches[0]}?" if matches and matches[0] != word else ""
 
 

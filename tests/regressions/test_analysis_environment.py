@@ -7,6 +7,7 @@ import sys
 from pathlib import Path
 
 from roamcast.analysis import analyse, compare
+from roamcast.analysis.summary import Summary
 from tests.analysis.rundirs import network
 from tests.support.command import ENVIRONMENT, ROOT
 from tests.support.mounts import own_mounts

@@ -60,7 +60,7 @@ def check(tmp_path, capsys, monkeypatch):
         ("[workload]\nroam = [4]", 0, "at most 3 (the most that 4 brokers can have)"),
         ("diameter = 3", 0, "the tree does not enforce it, and 5 brokers can reach 4"),
         ("variant = 2", 0, "node.variant: has no effect"),
-        ('digest = false\nreconcile = "strawman"', 0, "node.digest, node.reconcile: have no effect"),
+        ('digest = false\nreconcile = "strawman"', 0, "node.reconcile: has no effect"),
         ('forwarding = "flooding"\nreplay_window = 3', 0, "node.replay_window: has no effect"),
         ("refresh = 0.05", 0, "exceed the rate limit of a link"),
         ("hop_delay_min = 0.25\nlease = 10.5", 0, "only if no hop ever takes less than 0.25 s"),
