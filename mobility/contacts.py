@@ -14,7 +14,7 @@ from typing import NamedTuple
 import numpy as np
 from scipy.spatial import cKDTree
 
-from roamcast.mobility.segments import Pieces
+from roamcast.mobility.segments import Segments
 
 CONTACT = np.dtype([("i", np.int32), ("j", np.int32), ("up", np.float64), ("down", np.float64)])
 
@@ -32,24 +32,24 @@ class TooDense(Exception):
 
 
 class _Slab(NamedTuple):
-    """One interval of time, with the pieces and the bounding disc of each host."""
+    """One interval of time, with the segments and the bounding disc of each host."""
 
     start: float
     end: float
-    low: np.ndarray  # (n,) first and last piece of each host in the slab
+    low: np.ndarray  # (n,) first and last segment of each host in the slab
     high: np.ndarray
     center: np.ndarray  # (n, d), NaN for a host that is absent throughout
     reach: np.ndarray  # (n,)
 
 
-def clipped(contacts: np.recarray, start: float, end: float) -> np.recarray:
-    """A copy of the contacts that overlap [start, end] (s), clipped to it and sorted by up, then i, j."""
+def clip_contacts(contacts: np.recarray, start: float, end: float) -> np.recarray:
+    """Return a copy of the contacts that overlap [start, end] (s), clipped to it and sorted by up, then i, j."""
     kept = contacts[(contacts.down >= start) & (contacts.up <= end)].view(np.recarray)
     kept.up, kept.down = np.maximum(kept.up, start), np.minimum(kept.down, end)
     return np.asarray(kept)[np.lexsort((kept.j, kept.i, kept.up))].view(np.recarray)
 
 
-def united(contacts: np.ndarray) -> np.recarray:
+def merge_contacts(contacts: np.ndarray) -> np.recarray:
     """Merge overlapping or touching contacts of any order and direction into the form of `find_contacts`."""
     i, j = (np.tile(end(contacts["i"], contacts["j"]), 2) for end in (np.minimum, np.maximum))
     times = np.concatenate((contacts["up"], contacts["down"]))
@@ -62,7 +62,9 @@ def united(contacts: np.ndarray) -> np.recarray:
     return result[np.argsort(result["up"], kind="stable")].view(np.recarray)
 
 
-def find_contacts(pieces: Pieces, radius: float, start: float, end: float, of: np.ndarray | None = None) -> np.recarray:
+def find_contacts(
+    segments: Segments, radius: float, start: float, end: float, of: np.ndarray | None = None
+) -> np.recarray:
     """Return a record array of i < j (host indices), up, down (s), sorted by up, then i, j.
 
     Hosts are in contact while both exist and their distance is <= radius; `up` and `down` are
@@ -72,14 +74,14 @@ def find_contacts(pieces: Pieces, radius: float, start: float, end: float, of: n
     of: host indices; with them, only contacts of these hosts are computed, which costs less.
     """
     if not radius > 0:
-        raise ValueError(f"radius: result {radius}; expected above 0 m")
+        raise ValueError(f"radius: found {radius}; expected above 0 m")
     ended, parts, waiting = [], [np.empty(0, dtype=CONTACT)], 0
-    if end > start and len(pieces.first) > 2:
-        borders = _slab_borders(pieces, radius, start, end)
-        low = np.zeros(len(pieces.first) - 1, dtype=np.intp) + pieces.first[:-1]
+    if end > start and len(segments.first) > 2:
+        borders = _slab_borders(segments, radius, start, end)
+        low = np.zeros(len(segments.first) - 1, dtype=np.intp) + segments.first[:-1]
         for a, b in itertools.pairwise(borders):
-            slab = _slab(pieces, low, a, b)
-            result = _contacts_in(pieces, slab, radius, of)
+            slab = _slab(segments, low, a, b)
+            result = _contacts_in(segments, slab, radius, of)
             parts += result
             low, waiting = slab.high, waiting + sum(map(len, result))
             if waiting > CHUNK:  # a contact has a part in every slab, too many to keep until the end
@@ -91,19 +93,19 @@ def find_contacts(pieces: Pieces, radius: float, start: float, end: float, of: n
     return merged[np.lexsort((merged["j"], merged["i"], merged["up"]))].view(np.recarray)
 
 
-def effort(pieces: Pieces, radius: float, start: float, end: float) -> int:
+def search_cost(segments: Segments, radius: float, start: float, end: float) -> int:
     """Return the number of positions that `find_contacts` evaluates: hosts times slabs of time."""
-    return (len(pieces.first) - 1) * (len(_slab_borders(pieces, radius, start, end)) - 1)
+    return (len(segments.first) - 1) * (len(_slab_borders(segments, radius, start, end)) - 1)
 
 
-def _slab_borders(pieces: Pieces, radius: float, start: float, end: float) -> np.ndarray:
+def _slab_borders(segments: Segments, radius: float, start: float, end: float) -> np.ndarray:
     """Return the borders of slabs of time in which most hosts move less than a quarter of the radius.
 
     Only the cost depends on this choice: a slab's discs bound any movement.
     """
-    inside = (pieces.end > start) & (pieces.begin < end)
-    duration = np.minimum(pieces.end[inside], end) - np.maximum(pieces.begin[inside], start)
-    speed = np.linalg.norm(pieces.velocity[inside], axis=1)
+    inside = (segments.end > start) & (segments.begin < end)
+    duration = np.minimum(segments.end[inside], end) - np.maximum(segments.begin[inside], start)
+    speed = np.linalg.norm(segments.velocity[inside], axis=1)
     order = np.argsort(speed)
     share = np.cumsum(duration[order])
     typical_speed = speed[order][np.searchsorted(share, 0.95 * share[-1])] if len(order) else 0.0
@@ -112,30 +114,33 @@ def _slab_borders(pieces: Pieces, radius: float, start: float, end: float) -> np
     return np.linspace(start, end, max(1, count) + 1)
 
 
-def _slab(pieces: Pieces, low: np.ndarray, start: float, end: float) -> _Slab:
-    low = _advance(pieces, low, start, closed=True)
-    high = _advance(pieces, low, end, closed=False)
+def _slab(segments: Segments, low: np.ndarray, start: float, end: float) -> _Slab:
+    low = _advance(segments, low, start, closed=True)
+    high = _advance(segments, low, end, closed=False)
     spans = high - low + 1
     index = _ranges(low, spans)
-    begin, until = np.maximum(pieces.begin[index], start), np.minimum(pieces.end[index], end)
+    begin, until = np.maximum(segments.begin[index], start), np.minimum(segments.end[index], end)
     ends = np.stack(
-        [pieces.origin[index] + pieces.velocity[index] * (t - pieces.reference[index])[:, None] for t in (begin, until)]
+        [
+            segments.origin[index] + segments.velocity[index] * (t - segments.reference[index])[:, None]
+            for t in (begin, until)
+        ]
     )
     offset = np.concatenate(([0], np.cumsum(spans)[:-1]))
-    # fmin and fmax ignore the NaN of absent pieces
+    # fmin and fmax ignore the NaN of absent segments
     lower = np.fmin.reduceat(ends.min(axis=0), offset)
     upper = np.fmax.reduceat(ends.max(axis=0), offset)
     return _Slab(start, end, low, high, (lower + upper) / 2, np.linalg.norm(upper - lower, axis=1) / 2)
 
 
-def _advance(pieces: Pieces, index: np.ndarray, t: float, closed: bool) -> np.ndarray:
-    """The piece of each host that holds at `t` (closed) or just before it."""
+def _advance(segments: Segments, index: np.ndarray, t: float, closed: bool) -> np.ndarray:
+    """Return the segment of each host that holds at `t` (closed) or just before it."""
     index = index.copy()
     ended = np.less_equal if closed else np.less
-    late = np.flatnonzero(ended(pieces.end[index], t))
+    late = np.flatnonzero(ended(segments.end[index], t))
     while len(late):
         index[late] += 1
-        late = late[ended(pieces.end[index[late]], t)]
+        late = late[ended(segments.end[index[late]], t)]
     return index
 
 
@@ -150,14 +155,14 @@ def _row_sums(rows: np.ndarray) -> np.ndarray:
     return np.asarray(functools.reduce(np.add, rows.T))
 
 
-def _contacts_in(pieces: Pieces, slab: _Slab, radius: float, of: np.ndarray | None) -> list[np.ndarray]:
+def _contacts_in(segments: Segments, slab: _Slab, radius: float, of: np.ndarray | None) -> list[np.ndarray]:
     pairs = _candidates(slab, radius) if of is None else _candidates_of(slab, radius, of)
     work = _row_sums((slab.high - slab.low + 1)[pairs])
     result, at = [], 0
     borders = np.searchsorted(np.cumsum(work), np.arange(CHUNK, work.sum() + CHUNK, CHUNK)) + 1
     for border in borders:
         if at < len(pairs):
-            result.append(_solve(pieces, slab, pairs[at:border], radius))
+            result.append(_solve(segments, slab, pairs[at:border], radius))
             at = border
     return result
 
@@ -204,13 +209,15 @@ def _candidates_of(slab: _Slab, radius: float, of: np.ndarray) -> np.ndarray:
     return np.asarray(pairs[apart <= (radius + slab.reach[pairs].sum(axis=1)) * (1 + 1e-9)])
 
 
-def _solve(pieces: Pieces, slab: _Slab, pairs: np.ndarray, radius: float) -> np.ndarray:
+def _solve(segments: Segments, slab: _Slab, pairs: np.ndarray, radius: float) -> np.ndarray:
     """Return the part of each contact in every span in which neither host turns, in order of the spans."""
-    pair, p, q = _common_spans(pieces, slab, pairs)
-    begin = np.maximum(np.maximum(pieces.begin[p], pieces.begin[q]), slab.start)
-    end = np.minimum(np.minimum(pieces.end[p], pieces.end[q]), slab.end)
-    velocity = [pieces.velocity.take(k, axis=0) for k in (p, q)]
-    at = [pieces.origin.take(k, axis=0) + v * (begin - pieces.reference[k])[:, None] for k, v in zip((p, q), velocity)]
+    pair, p, q = _common_spans(segments, slab, pairs)
+    begin = np.maximum(np.maximum(segments.begin[p], segments.begin[q]), slab.start)
+    end = np.minimum(np.minimum(segments.end[p], segments.end[q]), slab.end)
+    velocity = [segments.velocity.take(k, axis=0) for k in (p, q)]
+    at = [
+        segments.origin.take(k, axis=0) + v * (begin - segments.reference[k])[:, None] for k, v in zip((p, q), velocity)
+    ]
     enter, leave = _within(at[0] - at[1], velocity[0] - velocity[1], radius, end - begin)
     hit = np.flatnonzero(enter <= leave)  # false for the NaN of absent hosts
     hit = hit[np.argsort(begin[hit], kind="stable")]
@@ -222,10 +229,10 @@ def _solve(pieces: Pieces, slab: _Slab, pairs: np.ndarray, radius: float) -> np.
     return result
 
 
-def _common_spans(pieces: Pieces, slab: _Slab, pairs: np.ndarray) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
-    """Return the row of `pairs` and the pieces of its two hosts, once for each piece that begins.
+def _common_spans(segments: Segments, slab: _Slab, pairs: np.ndarray) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
+    """Return the row of `pairs` and the segments of its two hosts, once for each segment that begins.
 
-    A common span begins with the slab or where one of the two hosts turns; the piece of the other one at that
+    A common span begins with the slab or where one of the two hosts turns; the segment of the other one at that
     instant is computed by bisection. (Both turning at once gives the same span twice: harmless.)
     """
     low, high = slab.low[pairs], slab.high[pairs]
@@ -234,7 +241,7 @@ def _common_spans(pieces: Pieces, slab: _Slab, pairs: np.ndarray) -> tuple[np.nd
         counts = high[:, one] - low[:, one]
         pair = np.repeat(np.arange(len(pairs)), counts)
         turning = _ranges(low[:, one] + 1, counts)
-        concurrent = _bisect(pieces.begin, low[pair, other], high[pair, other], pieces.begin[turning])
+        concurrent = _bisect(segments.begin, low[pair, other], high[pair, other], segments.begin[turning])
         result.append((pair, turning, concurrent) if one == 0 else (pair, concurrent, turning))
     pair, p, q = (np.concatenate(column) for column in zip(*result))
     return pair, p, q

@@ -29,37 +29,37 @@ class Origin(NamedTuple):
     longitude: float
 
     def to_meters(self, latitude: np.ndarray, longitude: np.ndarray) -> np.ndarray:
-        """(k, 2): m east and north, for k points in degrees."""
-        return np.column_stack(self._plane()(longitude, latitude))
+        """Project k points in degrees to (k, 2), in m east and north."""
+        return np.column_stack(self._projection()(longitude, latitude))
 
     def to_degrees(self, points: np.ndarray) -> np.ndarray:
-        """(k, 2): latitude and longitude, for points (k, 2 or 3) in m."""
-        longitude, latitude = self._plane()(points[:, 0], points[:, 1], inverse=True)
+        """Return (k, 2) of latitude and longitude, for points (k, 2 or 3) in m."""
+        longitude, latitude = self._projection()(points[:, 0], points[:, 1], inverse=True)
         return np.column_stack((latitude, longitude))
 
-    def _plane(self) -> Proj:
+    def _projection(self) -> Proj:
         from pyproj import Proj  # most scenarios do not need it
 
         return Proj(proj="aeqd", ellps="WGS84", lat_0=self.latitude, lon_0=self.longitude)
 
 
 def crs_problem(crs: object) -> str | None:
-    """What is wrong with the "crs" member of a GeoJSON file, if anything. All that it says must be WGS 84."""
-    said = [name for outer in _said(crs) for name in _said(outer)]
-    if crs and not (said and all(_WGS84.fullmatch(str(name)) for name in said)):
+    """Return an error message if the "crs" member of a GeoJSON file names anything but WGS 84."""
+    names = [name for outer in _crs_values(crs) for name in _crs_values(outer)]
+    if crs and not (names and all(_WGS84.fullmatch(str(name)) for name in names)):
         return 'found a "crs" other than WGS 84; convert the file with `ogr2ogr -t_srs EPSG:4326`'
     return None
 
 
-def _said(crs: object) -> list[object]:
-    """The values of an object, except a usual "type"."""
+def _crs_values(crs: object) -> list[object]:
+    """Return the values of an object, except a usual "type"."""
     if not isinstance(crs, dict):
         return [crs]
     return [value for key, value in crs.items() if key != "type" or str(value).lower() not in _CRS_TYPES]
 
 
 def origin_of(latitude: np.ndarray, longitude: np.ndarray) -> Origin:
-    """The middle of points in degrees, also across the 180th meridian; rounded, so that a scenario can repeat it."""
+    """Return the median of points in degrees, also across the 180th meridian, rounded for use in a scenario."""
     east = (longitude - longitude[0] + 180) % 360 - 180
     middle = (longitude[0] + np.median(east) + 180) % 360 - 180
     return Origin(round(float(np.median(latitude)), 5), round(float(middle), 5))

@@ -11,9 +11,9 @@ import numpy as np
 from scipy.spatial import cKDTree
 
 from roamcast.diagnostics import Diagnostic
-from roamcast.mobility.contacts import TooDense, clipped, effort, find_contacts, united
+from roamcast.mobility.contacts import TooDense, clip_contacts, find_contacts, merge_contacts, search_cost
 from roamcast.mobility.geo import Origin
-from roamcast.mobility.segments import Pieces, pieces
+from roamcast.mobility.segments import Segments, split_segments
 from roamcast.mobility.trajectory import Trajectory, shifted
 
 _PROBES = 4  # instants at which `Movement.met` looks before it computes contacts
@@ -64,8 +64,8 @@ class Movement:
         self.origin, self.projected = origin, projected
         self.links = None if links is None else _validate_links(links, len(names))
         self.dimensions = max((t.points.shape[1] for t in self.trajectories), default=2)
-        self._pieces: Pieces | None = None
-        self._span = (np.inf, np.inf)  # while the current pieces hold
+        self._segments: Segments | None = None
+        self._span = (np.inf, np.inf)  # while the current segments hold
         self._current = np.empty(0, dtype=np.intp)
 
     @classmethod
@@ -81,10 +81,17 @@ class Movement:
     def __len__(self) -> int:
         return len(self.names)
 
+    @property
+    def is_graph(self) -> bool:
+        """Whether this is a static topology, whose links never end."""
+        return self.links is not None and len(self.links) > 0 and bool(np.isinf(self.links.down).all())
+
     def summary(self) -> str:
         """Return one line on the hosts, duration, area and mean speed, followed by the cleaning and assumptions."""
         facts = [f"{len(self):,} host{'s' * (len(self) != 1)}", f"{round(self.duration, 3):.15g} s"]
-        if self.links is not None:
+        if self.links is not None and self.is_graph:
+            facts[1] = f"{len(self.links):,} permanent link{'s' * (len(self.links) != 1)}"
+        elif self.links is not None:
             facts.append(f"{len(self.links):,} contact{'s' * (len(self.links) != 1)}")
         elif self.trajectories:
             paths = [trajectory.points[:, :2] for trajectory in self.trajectories]
@@ -96,17 +103,17 @@ class Movement:
         return "; ".join((", ".join(facts), *self.assumptions))
 
     @property
-    def pieces(self) -> Pieces:
+    def segments(self) -> Segments:
         if self.links is not None:
             raise ValueError("a contact trace has no positions")
-        if self._pieces is None:
-            self._pieces = pieces(self.trajectories, self.dimensions)
-        return self._pieces
+        if self._segments is None:
+            self._segments = split_segments(self.trajectories, self.dimensions)
+        return self._segments
 
     def positions(self, t: float) -> np.ndarray:
         """Return all positions at `t` as a new (n, dimensions) array in m, with NaN for absent hosts.
 
-        Cheap when `t` advances in small steps: the current pieces are remembered.
+        Cheap when `t` advances in small steps: the current segments are remembered.
         """
         if not self._span[0] <= t < self._span[1]:
             self._seek(t)
@@ -125,8 +132,8 @@ class Movement:
         """
         end = self.duration if end is None else end
         if self.links is not None:
-            return clipped(_clip_to_presence(self.links, self.trajectories), start, end)
-        return find_contacts(self.pieces, radius, start, end)
+            return clip_contacts(_clip_to_presence(self.links, self.trajectories), start, end)
+        return find_contacts(self.segments, radius, start, end)
 
     def met(self, radius: float, max_effort: int) -> np.ndarray | None:
         """Return an (n,) mask of the hosts that ever come within `radius` (m) of another host.
@@ -138,7 +145,7 @@ class Movement:
             contacts = self.contacts(radius)
             has_met[contacts.i] = has_met[contacts.j] = True
             return has_met
-        if effort(self.pieces, radius, 0.0, self.duration) > max_effort:
+        if search_cost(self.segments, radius, 0.0, self.duration) > max_effort:
             return None
         for t in np.linspace(0.0, self.duration, _PROBES):  # most hosts meet somebody soon, and need no more
             positions = self.positions(t)
@@ -149,7 +156,7 @@ class Movement:
                     < np.inf
                 )
         try:
-            contacts = find_contacts(self.pieces, radius, 0.0, self.duration, np.flatnonzero(~has_met))
+            contacts = find_contacts(self.segments, radius, 0.0, self.duration, np.flatnonzero(~has_met))
         except TooDense:
             return None
         has_met[contacts.i] = has_met[contacts.j] = True
@@ -158,7 +165,7 @@ class Movement:
     def window(self, start: float, duration: float) -> Movement:
         """Return `duration` seconds from `start`, with times relative to `start`."""
         parts = [trajectory.window(start, duration) for trajectory in self.trajectories]
-        links = None if self.links is None else clipped(self.links, start, start + duration)
+        links = None if self.links is None else clip_contacts(self.links, start, start + duration)
         if links is not None:
             links.up = np.minimum(shifted(links.up, start), duration)
             down = shifted(links.down, start).clip(links.up, duration)
@@ -178,8 +185,8 @@ class Movement:
         return Movement(**{name: getattr(self, name) for name in signature(Movement).parameters} | changes)
 
     def _seek(self, t: float) -> None:
-        """Find the piece of every host that holds at `t`, from the last ones if time went on."""
-        p = self.pieces
+        """Find the segment of every host that holds at `t`, from the last ones if time went on."""
+        p = self.segments
         forward = t >= self._span[1]
         current = self._current if forward else p.first[:-1].copy()
         late = np.flatnonzero(p.end[current] <= t)
@@ -205,7 +212,7 @@ def _clip_to_presence(links: np.recarray, trajectories: Sequence[Trajectory]) ->
         for span in _intersect(lives[i], up, down)
         for part in _intersect(lives[j], *span)
     ]
-    return united(np.concatenate((links[~affected], np.array(parts, dtype=links.dtype))))
+    return merge_contacts(np.concatenate((links[~affected], np.array(parts, dtype=links.dtype))))
 
 
 def _intersect(borders: list[float], up: float, down: float) -> Iterator[tuple[float, float]]:
@@ -221,4 +228,4 @@ def _validate_links(links: np.recarray, hosts: int) -> np.recarray:
     low, high = np.minimum(links.i, links.j), np.maximum(links.i, links.j)
     if not ((low >= 0) & (low < high) & (high < hosts) & (links.up <= links.down)).all():
         raise ValueError("a contact must join two different hosts of the movement, and must not end before it begins")
-    return united(links)
+    return merge_contacts(links)

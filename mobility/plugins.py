@@ -15,7 +15,7 @@ METRICS: Kind = ("roamcast.metrics", "ROAMCAST_METRICS", "METRICS")
 
 
 def models() -> dict[str, Part]:
-    """The mobility models by name. Raises OutsideError."""
+    """Return the mobility models by name. Raises OutsideError."""
     by_name: dict[str, Part] = {}
     for part in parts(MODELS):
         functions = part.value if isinstance(part.value, dict) else {part.name: part.value}

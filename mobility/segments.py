@@ -1,4 +1,4 @@
-"""All trajectories of a movement, cut into pieces of constant velocity, in flat arrays.
+"""All trajectories of a movement, cut into segments of constant velocity, in flat arrays.
 
 The positions of all hosts and the search for contacts both use these arrays.
 """
@@ -14,11 +14,11 @@ from roamcast.mobility.trajectory import Trajectory
 
 
 @dataclass(frozen=True, eq=False)
-class Pieces:
-    """Piece p of a host covers [begin[p], end[p]) and is at origin[p] + velocity[p] * (t - reference[p]).
+class Segments:
+    """Segment p of a host covers [begin[p], end[p]) and is at origin[p] + velocity[p] * (t - reference[p]).
 
-    The pieces of host h are first[h] .. first[h + 1] - 1, in order of time, without gaps from
-    -inf to inf; a piece in which the host is absent has a NaN origin.
+    The segments of host h are first[h] .. first[h + 1] - 1, in order of time, without gaps from
+    -inf to inf; a segment in which the host is absent has a NaN origin.
     """
 
     first: np.ndarray  # (n + 1,) int
@@ -30,14 +30,14 @@ class Pieces:
     velocity: np.ndarray  # (p, d) m/s
 
 
-def pieces(trajectories: Sequence[Trajectory], dimensions: int) -> Pieces:
-    """Split trajectories into pieces of constant velocity; a missing third coordinate is 0."""
+def split_segments(trajectories: Sequence[Trajectory], dimensions: int) -> Segments:
+    """Split trajectories into segments of constant velocity; a missing third coordinate is 0."""
     parts = [_split_trajectory(trajectory, dimensions) for trajectory in trajectories]
     counts = np.array([len(part[0]) for part in parts], dtype=np.intp)
     first = np.concatenate(([0], np.cumsum(counts)))
     empty = (np.empty(0),) * 3 + (np.empty((0, dimensions)),) * 2
     begin, end, reference, origin, velocity = (np.concatenate(column) for column in zip(*parts)) if parts else empty
-    return Pieces(first, np.repeat(np.arange(len(parts)), counts), begin, end, reference, origin, velocity)
+    return Segments(first, np.repeat(np.arange(len(parts)), counts), begin, end, reference, origin, velocity)
 
 
 def _split_trajectory(trajectory: Trajectory, dimensions: int) -> tuple[np.ndarray, ...]:
@@ -45,7 +45,7 @@ def _split_trajectory(trajectory: Trajectory, dimensions: int) -> tuple[np.ndarr
     if points.shape[1] < dimensions:
         points = np.hstack((points, np.zeros((len(points), dimensions - points.shape[1]))))
     duration = np.diff(times)
-    leg = duration > 0  # a jump takes no time and has no piece
+    leg = duration > 0  # a jump takes no time and has no segment
     still = np.zeros((1, dimensions))
     velocity = np.diff(points, axis=0)[leg] / duration[leg, None]
     begin = np.concatenate(([-np.inf], times[:-1][leg], times[-1:]))
@@ -61,7 +61,7 @@ def _split_trajectory(trajectory: Trajectory, dimensions: int) -> tuple[np.ndarr
 def _with_absence(
     lives: np.ndarray, begin: np.ndarray, reference: np.ndarray, origin: np.ndarray, velocity: np.ndarray
 ) -> tuple[np.ndarray, ...]:
-    """Cut the pieces where the host arrives or leaves, and set the origin to NaN while it is absent."""
+    """Cut the segments where the host arrives or leaves, and set the origin to NaN while it is absent."""
     borders = lives[np.isfinite(lives)]
     cuts = np.union1d(begin, borders)
     source = np.searchsorted(begin, cuts, side="right") - 1

@@ -21,29 +21,29 @@ IDLE = 0.99  # share of a trace; if nothing happens for that long, its clock did
 
 
 def period(movement: Movement) -> tuple[float, float]:
-    """The start and end (s) of the time worth describing: from the first record, but not before 0, to the duration.
+    """Return the start and end (s) of the statistics: from the first record, but not before 0, to the duration.
 
     Contact traces and ns-2 files may begin at 0 long before their first contact or move; they then count from that.
     A snapshot, which has no duration, counts as one second.
     """
-    start = max(0.0, min(float(way.times[0]) for way in movement.trajectories))
+    start = max(0.0, min(float(trajectory.times[0]) for trajectory in movement.trajectories))
     if movement.duration < start:  # it can only count from the first record
         return start, start + (movement.duration or SNAPSHOT)
     links = movement.links
-    events = movement.pieces.begin[movement.pieces.velocity.any(axis=1)] if links is None else links.up
+    events = movement.segments.begin[movement.segments.velocity.any(axis=1)] if links is None else links.up
     if start == 0 and len(events) and IDLE * movement.duration < events.min() < movement.duration:
         start = float(events.min())
     return start, movement.duration if movement.duration > start else start + SNAPSHOT
 
 
 def before_zero(movement: Movement) -> float:
-    """How long (s) the trace goes on before 0, where `period` begins at the earliest."""
+    """Return how long (s) the trace goes on before 0, where `period` begins at the earliest."""
     if movement.links is not None:
         return -float(movement.links.up.min(initial=0.0))
-    return -min(0.0, *(float(way.times[0]) for way in movement.trajectories))
+    return -min(0.0, *(float(trajectory.times[0]) for trajectory in movement.trajectories))
 
 
-class Spread(NamedTuple):
+class Distribution(NamedTuple):
     """A distribution in six numbers. Quantiles are values that occur; they are not interpolated."""
 
     mean: float
@@ -54,8 +54,8 @@ class Spread(NamedTuple):
     maximum: float
 
 
-def spread(values: np.ndarray, weights: np.ndarray | None = None) -> Spread | None:
-    """The distribution of (k,) values, ignoring those of weight 0. None if there are no others."""
+def spread(values: np.ndarray, weights: np.ndarray | None = None) -> Distribution | None:
+    """Return the distribution of (k,) values, ignoring those of weight 0. None if there are no others."""
     weights = np.ones(len(values)) if weights is None else weights
     values, weights = values[weights > 0], weights[weights > 0]
     if not len(values):
@@ -63,7 +63,7 @@ def spread(values: np.ndarray, weights: np.ndarray | None = None) -> Spread | No
     order = np.argsort(values)
     below = np.cumsum(weights[order])
     quantiles = values[order[np.searchsorted(below, below[-1] * np.array((0.1, 0.5, 0.9)))]]
-    return Spread(*map(float, (np.average(values, weights=weights), values.min(), *quantiles, values.max())))
+    return Distribution(*map(float, (np.average(values, weights=weights), values.min(), *quantiles, values.max())))
 
 
 @dataclass(frozen=True, eq=False)
@@ -76,21 +76,21 @@ class Legs:
     speed: np.ndarray  # (k,) m/s
 
     def area(self) -> np.ndarray:
-        """(2, d) in m: the lowest and the highest coordinates. Raises ValueError if there are no legs."""
+        """Return (2, d) in m: the lowest and the highest coordinates. Raises ValueError if there are no legs."""
         return np.array([self.ends.min(axis=(0, 1)), self.ends.max(axis=(0, 1))])
 
-    def speeds(self) -> Spread | None:
-        """In m/s, weighted by time, including pauses."""
+    def speeds(self) -> Distribution | None:
+        """Return the speeds in m/s, weighted by time, including pauses."""
         return spread(self.speed, self.seconds * (self.seconds > INSTANT))
 
     def paused(self) -> float:
-        """The share of their time that hosts stand still."""
+        """Return the share of their time that hosts stand still."""
         return float(self.seconds[self.speed == 0].sum() / self.seconds.sum())
 
 
 def legs(movement: Movement, start: float, end: float) -> Legs:
-    """The legs of a movement that has positions, clipped to [start, end] (s)."""
-    p = movement.pieces
+    """Return the legs of a movement that has positions, clipped to [start, end] (s)."""
+    p = movement.segments
     kept = (p.end > start) & (p.begin < end) & ~np.isnan(p.origin[:, 0])
     times = np.column_stack((p.begin[kept], p.end[kept])).clip(start, end)
     ends = p.origin[kept, None] + p.velocity[kept, None] * (times - p.reference[kept, None])[..., None]
@@ -108,38 +108,38 @@ class Network:
     partitions: np.ndarray  # (k,) an isolated host is a partition too
 
     def degree(self) -> np.ndarray:
-        """(k,): the mean number of links of the hosts that are present; NaN while there are none."""
+        """Return (k,): the mean number of links of the hosts that are present; NaN while there are none."""
         return np.asarray(2 * self.links / np.where(self.hosts > 0, self.hosts, np.nan))
 
-    def over_time(self, values: np.ndarray) -> Spread | None:
-        """The distribution of (k,) values over the time during which any host is present."""
+    def over_time(self, values: np.ndarray) -> Distribution | None:
+        """Return the distribution of (k,) values over the time during which any host is present."""
         return spread(values, np.diff(self.times) * (self.hosts > 0))
 
     def durations(self) -> np.ndarray:
-        """How long each contact lasts (s), counting only the part between the first and the last of `times`."""
+        """Return each contact's duration (s), counting only the part between the first and the last of `times`."""
         return np.asarray(self.contacts.down - self.contacts.up)
 
     def complete(self) -> np.ndarray:
-        """Of bool: which contacts are cut off by neither the first nor the last of `times`."""
+        """Return a mask of the contacts that are cut off by neither the first nor the last of `times`."""
         return np.asarray((self.contacts.up > self.times[0]) & (self.contacts.down < self.times[-1]))
 
     def inter_contact_times(self) -> np.ndarray:
-        """The times (s) from the end of a contact to the start of the same pair's next one."""
+        """Return the times (s) from the end of a contact to the start of the same pair's next one."""
         c = self.contacts[np.lexsort((self.contacts.up, self.contacts.j, self.contacts.i))]
         same = (c["i"][1:] == c["i"][:-1]) & (c["j"][1:] == c["j"][:-1])
         return np.asarray((c["up"][1:] - c["down"][:-1])[same])
 
     def contacts_per_pair(self) -> np.ndarray:
-        """The number of contacts of each pair that ever meets."""
+        """Return the number of contacts of each pair that ever meets."""
         return np.unique(self.contacts.i.astype(np.int64) << 32 | self.contacts.j, return_counts=True)[1]
 
     def contacts_per_host(self, count: int) -> np.ndarray:
-        """(count,): the number of contacts of each of the movement's `count` hosts."""
+        """Return (count,): the number of contacts of each of the movement's `count` hosts."""
         return np.bincount(np.concatenate((self.contacts.i, self.contacts.j)), minlength=count)
 
 
 def network(movement: Movement, radius: float, start: float, end: float) -> Network:
-    """The network within `radius` (m; a contact trace ignores it) from `start` to a later `end` (s).
+    """Return the network within `radius` (m; a contact trace ignores it) from `start` to a later `end` (s).
 
     Raises TooDense.
     """
@@ -152,12 +152,12 @@ def network(movement: Movement, radius: float, start: float, end: float) -> Netw
         return np.asarray(begun - ended)
 
     hosts = open_spans(lives[:, 0], lives[:, 1])
-    joins = open_spans(_joining_from(contacts, len(movement)), contacts.down)
+    joins = open_spans(_join_times(contacts, len(movement)), contacts.down)
     return Network(contacts, times, hosts, open_spans(contacts.up, contacts.down), hosts - joins)
 
 
-def _joining_from(contacts: np.recarray, count: int) -> np.ndarray:
-    """For each contact, the time from which the contacts before it no longer connect its hosts (at most its `down`).
+def _join_times(contacts: np.recarray, count: int) -> np.ndarray:
+    """Return the time (at most `down`) from which earlier contacts no longer connect each contact's hosts.
 
     From then until its `down`, it lowers the number of partitions by one. This is union-find with links that expire
     (Smirnov and Morozov, Triplet Merge Trees, 2017): host h stays connected to parent[h] < h until expiry[h]. It takes
@@ -165,7 +165,7 @@ def _joining_from(contacts: np.recarray, count: int) -> np.ndarray:
     """
     rank = np.random.default_rng(0).permutation(count)  # keeps the trees shallow; the result does not depend on it
     parent, expiry = list(range(count)), [-math.inf] * count
-    found = np.empty(len(contacts))
+    join_times = np.empty(len(contacts))
     columns = (rank[contacts.i], rank[contacts.j], contacts.up, contacts.down)
     for row, (a, b, now, until) in enumerate(zip(*(np.ascontiguousarray(column).data for column in columns))):
         while until > now:
@@ -179,5 +179,5 @@ def _joining_from(contacts: np.recarray, count: int) -> np.ndarray:
             displaced = parent[a], expiry[a]
             parent[a], expiry[a] = b, until
             a, until = displaced  # the former parent stays connected too, for a shorter time
-        found[row] = max(now, until)
-    return found
+        join_times[row] = max(now, until)
+    return join_times

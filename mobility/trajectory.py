@@ -138,7 +138,7 @@ class Trajectory:
         return Trajectory(times[keep], points[keep], lives)
 
     def held(self, t: float, side: Literal["left", "right"] = "right") -> np.ndarray:
-        """The position at `t`, even while the host is absent; `side` chooses at a jump."""
+        """Return the position at `t`, even while the host is absent; `side` chooses at a jump."""
         leg = int(np.searchsorted(self.times, t, side=side)) - 1
         if leg < 0:
             return np.array(self.points[0])

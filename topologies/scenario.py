@@ -128,7 +128,7 @@ class Scenario(Section):
         if isinstance(table, Trace):
             return read_trace(table.model_dump()).first(count).window(table.start, duration)
         if isinstance(table, Outside):
-            return table.moved(count, duration, self.run.seed).window(0.0, duration)
+            return table.movement(count, duration, self.run.seed).window(0.0, duration)
         if isinstance(table, Static):
             paths = [mobility.Trajectory.fixed(position) for position in table.positions]
             return Movement([str(host) for host in range(len(paths))], paths, duration)

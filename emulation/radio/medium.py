@@ -266,7 +266,7 @@ class Medium:
             self._send(radio, frame, now)
 
     def _senses(self, host: int, now: float) -> bool:
-        """Whether `host` has sensed a frame within the last DIFS; sensing takes one slot."""
+        """Return whether `host` has sensed a frame within the last DIFS; sensing takes one slot."""
         return self._busy_since[host] + SLOT - ROUNDING <= now < self._on_air[host].end + DIFS - ROUNDING
 
     def _back_off(self, radio: _Radio, frame: Frame) -> None:

@@ -81,6 +81,8 @@ def write(
     Raises TraceError, and writes nothing, if the format cannot hold the movement.
     """
     path = Path(path)
+    if movement.is_graph:
+        raise TraceError(path, None, "found a graph, which has no times to write; use the graph as mobility.trace")
     if not path.name:
         raise TraceError(path, None, "found no name to write to; name a file or a new folder")
     writable = [other for other in FORMATS.values() if other.write]

@@ -81,7 +81,7 @@ class GaussMarkov(SpeedRangeModel):
             speed, interval = self._limit_speed(stream.gauss(speed, self.speedStdDev)), self.updateFrequency
 
     def _inward_heading(self, x: float, y: float, heading: float) -> float:
-        """The heading back to the area for a host outside it, otherwise `heading`."""
+        """Return the heading back to the area for a host outside it, otherwise `heading`."""
         dx, dy = (x < 0) - (x > self.area[0]), (y < 0) - (y > self.area[1])
         return math.atan2(dy, dx) if dx or dy else heading
 

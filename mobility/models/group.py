@@ -77,7 +77,7 @@ class ReferencePointGroup(SpeedRangeModel):
         check_work(legs * (1 + changes) * candidates, "pGroupChange", "a lower probability, a shorter ignore")
 
     def _reference_area(self) -> Pair:
-        """The size of the reference points' area, which keeps whole groups within the border."""
+        """Return the size of the reference points' area, which keeps whole groups within the border."""
         return self.area[0] - 2 * self.maxdist, self.area[1] - 2 * self.maxdist
 
     def _mean_leg_time(self) -> float:
@@ -138,7 +138,7 @@ class ReferencePointGroup(SpeedRangeModel):
                 yield groups[index - 1]
 
     def _meeting_time(self, leg: _Polyline, group: _Polyline) -> float:
-        """The time of closest approach when a host on `leg` first runs into a group, or infinity."""
+        """Return the time of closest approach when a host on `leg` first runs into a group, or infinity."""
         start, end = leg.times
         if abs(leg.at(start) - group.at(start)) <= self.maxdist:
             return math.inf

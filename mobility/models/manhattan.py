@@ -94,7 +94,7 @@ class ManhattanGrid(Model):
         return max(self.minSpeed, stream.gauss(self.meanSpeed, self.speedStdDev))
 
     def _update(self, stream: Random) -> float | None:
-        """The pause (s, possibly 0) before a new speed, or None if the host carries on."""
+        """Return the pause (s, possibly 0) before a new speed, or None if the host carries on."""
         chance = stream.random()
         if chance < self.pauseProb:
             return stream.uniform(0.0, self.maxPause)

@@ -63,7 +63,7 @@ class Model(BaseModel):
     area: Area
 
     def movement(self, count: int, duration: float, seed: int) -> Movement:
-        """The 2D movement of hosts "0", "1", ... from 0 to `duration` (s). Raises ParameterError."""
+        """Return the 2D movement of hosts "0", "1", ... from 0 to `duration` (s). Raises ParameterError."""
         check_size(count, duration)
         self.check(count, duration)
         paths = [path.window(0.0, duration) for path in self._trajectories(count, duration, seed)]
@@ -77,7 +77,7 @@ class Model(BaseModel):
         return iter(())
 
     def speeds(self) -> tuple[str, Pair] | None:
-        """The key that sets the speed, and the range of typical speeds (m/s); None if nobody moves."""
+        """Return the key that sets the speed, and the range of typical speeds (m/s); None if nobody moves."""
         return None
 
     @abstractmethod

@@ -16,12 +16,12 @@ Waypoint = tuple[float, float, float]  # t, x, y
 
 
 def random_streams(count: int, seed: int, purpose: str = "mobility") -> Iterator[Random]:
-    """An independent stream for each of `count` hosts or groups, keyed by (seed, purpose, index)."""
+    """Return an independent stream for each of `count` hosts or groups, keyed by (seed, purpose, index)."""
     return (Random(f"{seed}/{purpose}/{index}") for index in range(count))
 
 
 def random_position(stream: Random, area: Pair) -> Pair:
-    """A uniformly random position in the area."""
+    """Return a uniformly random position in the area."""
     return stream.random() * area[0], stream.random() * area[1]
 
 
@@ -38,7 +38,7 @@ def mean_pace(speed: Pair) -> float:
 
 
 def collect(waypoints: Iterable[Waypoint], duration: float) -> Trajectory:
-    """The part of a possibly endless path that covers 0 to `duration`."""
+    """Return the part of a possibly endless path that covers 0 to `duration`."""
     numbers = array("d")
     for waypoint in waypoints:
         if waypoint[0] <= 0:
@@ -86,5 +86,5 @@ def reflected_leg(
 
 
 def bounce_rate(area: Pair, speed: float) -> float:
-    """An upper bound on the reflections per second of a host that goes straight."""
+    """Return an upper bound on the reflections per second of a host that goes straight."""
     return speed / area[0] + speed / area[1]

@@ -36,7 +36,7 @@ class Footprint(NamedTuple):
         return isinstance(self.shape, shapely.Polygon)
 
     def outlines(self) -> list[np.ndarray]:
-        """The corners (k, 2) of each ring, with the inside on the left, or those of the line."""
+        """Return the corners (k, 2) of each ring, with the inside on the left, or those of the line."""
         lines = shapely.get_rings(orient(self.shape)) if self.solid else [self.shape]
         return [shapely.get_coordinates(line) for line in lines]
 

@@ -65,7 +65,7 @@ class Site:
 
 
 def read(path: Path, origin: Origin, default: Loss, kinds: Sequence[tuple[str, Loss]] = ()) -> Site:
-    """The obstacles in a GeoJSON or OSM XML file, in m east and north of `origin`.
+    """Return the obstacles in a GeoJSON or OSM XML file, in m east and north of `origin`.
 
     default: the loss of buildings and walls; in a file without OSM tags, of every feature.
     kinds: the losses of features with a tag, "key" or "key=value"; the first match applies.
@@ -107,7 +107,7 @@ def _deduplicate(footprints: dict[_Key, Footprint], linear: Collection[_Key]) ->
 
 
 def _read_features(path: Path) -> tuple[list[Feature], bool]:
-    """The features, and whether they have OSM tags."""
+    """Return the features, and whether they have OSM tags."""
     with open_bytes(path) as stream:
         first = stream.read(4096).decode("utf-8-sig", "replace").lstrip()[:1]
     if first not in ("<", "{"):
@@ -122,7 +122,7 @@ def _read_features(path: Path) -> tuple[list[Feature], bool]:
 
 
 def _has_walls(tags: Tags) -> bool:
-    """Whether OSM tags describe something with walls above the ground."""
+    """Return whether OSM tags describe something with walls above the ground."""
     if has_tag(tags, "barrier=wall") or has_tag(tags, "barrier=city_wall"):
         return not has_tag(tags, "location=underground")
     return has_tag(tags, "building") and not any(has_tag(tags, tag) for tag in _NO_WALLS)

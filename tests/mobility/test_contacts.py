@@ -215,7 +215,7 @@ def test_the_index_loses_nothing():
 
 
 def test_a_crowd_past_counting_is_refused_before_it_takes_the_memory(monkeypatch):
-    monkeypatch.setattr("roamcast.mobility.contacts.MOST_PAIRS", 10_000)
+    monkeypatch.setattr("roamcast.mobility.contacts.MAX_PAIRS", 10_000)
     crowd = [mobility.Trajectory(np.zeros(1), np.zeros((1, 2))) for _ in range(200)]
     names = [str(k) for k in range(200)]
     with pytest.raises(mobility.TooDense, match="more than 10,000 pairs of hosts .*; use fewer hosts"):
@@ -245,7 +245,7 @@ def test_who_ever_meets_somebody_is_who_has_a_contact(seed, radius):
     contacts = movement.contacts(radius)
     assert set(np.flatnonzero(movement.met(radius, 10**9)).tolist()) == {*contacts.i.tolist(), *contacts.j.tolist()}
     some = np.array([3, 10, 17])
-    of = find_contacts(movement.pieces, radius, 0.0, 120.0, some)
+    of = find_contacts(movement.segments, radius, 0.0, 120.0, some)
     assert of.tolist() == contacts[np.isin(contacts.i, some) | np.isin(contacts.j, some)].tolist()
     assert movement.met(radius, 39) is None
 

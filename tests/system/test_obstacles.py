@@ -172,6 +172,11 @@ def test_a_contact_trace_is_refused(example):
 class TestInNamespaces:
     pytestmark = test_world.pytestmark
 
+    def test_a_stronger_sender_is_heard_one_way(self, example, tmp_path):
+        values = {"run": {"duration": 3, "deadline": 1, "world": "netns"}, "hosts.0.tx_power": 45}
+        path = runner.run(topologies.load(example, values), tmp_path / "run")  # its self-check probes with real frames
+        assert runs.manifest(path)["outcome"] == "complete" and links(path) == AROUND | {(0, 1)}
+
     def test_real_frames_go_around_the_house(self, example, tmp_path):
         text = SCENARIO.replace("duration = 30", 'duration = 4\ndeadline = 1\nworld = "netns"')
         done = test_system_limits.run(tmp_path, text)
@@ -190,7 +195,7 @@ def test_the_worked_example_delivers_around_the_house(example):
     [
         ({}, []),
         ({"mobility.positions": [[0, 0], [10, 0]]}, ["map-coverage"]),
-        ({"mobility.positions": [[0, 0], [345, 0]]}, ["map-coverage"]),
+        ({"mobility.positions": [[0, 0], [170, 0], [345, 0]]}, ["map-coverage"]),
         ({"radio.obstacles.kinds": [{"tag": "wod", "wall_loss": 1, "depth_loss": 0}]}, ["unused-key"]),
     ],
 )

@@ -26,7 +26,7 @@ def check(scenario: Scenario) -> Iterator[Diagnostic]:
     if isinstance(table, Model):
         yield from table.warnings()
     elif isinstance(table, Outside):
-        yield from table.moved(count, run.duration, run.seed).warnings
+        yield from table.movement(count, run.duration, run.seed).warnings
     elif isinstance(table, Trace) and (trace := scenario.trace()) is not None:
         yield from trace.warnings
         yield from check_tail(trace, "run.duration", table.start, table.start + run.duration)

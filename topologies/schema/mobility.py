@@ -1,4 +1,4 @@
-"""[mobility]: a model with its parameters, fixed places, or a trace file."""
+"""[mobility]: a model with its parameters, fixed positions, or a trace file."""
 
 from __future__ import annotations
 
@@ -14,12 +14,14 @@ from roamcast.mobility import Movement, TraceError, plugins
 from roamcast.mobility.models import MODELS, Model
 from roamcast.topologies.schema.base import AsTuple, NotNegative, Section
 
-FARTHEST = 1e9  # m
-Coordinate = Annotated[float, Field(ge=-FARTHEST, le=FARTHEST)]
-Place = Annotated[tuple[Coordinate, ...], AsTuple, Field(min_length=2, max_length=3)]
+MAX_COORDINATE = 1e9  # m
+Coordinate = Annotated[float, Field(ge=-MAX_COORDINATE, le=MAX_COORDINATE)]
+Position = Annotated[tuple[Coordinate, ...], AsTuple, Field(min_length=2, max_length=3)]
 
 
 class Outside(Section):
+    """A mobility model from a plug-in."""
+
     model: Literal["outside"] = Field(
         "outside",
         description="a model from outside the checkout ([extending.md](extending.md#from-outside-the-checkout))",
@@ -27,34 +29,38 @@ class Outside(Section):
     name: str = Field(min_length=1, max_length=64, description="the model's name")
     parameters: dict[str, Any] = Field(default={}, description="the model's parameters")
 
-    def moved(self, hosts: int, duration: float, seed: int) -> Movement:
-        """What the model says. Raises TraceError for a model that is not there or does not work."""
+    def movement(self, hosts: int, duration: float, seed: int) -> Movement:
+        """Call the plug-in. Raises TraceError if it is missing, fails, or returns the wrong hosts."""
         try:
             part = plugins.models()[self.name]
         except (plugins.OutsideError, KeyError) as error:
             raise TraceError(self.name, None, f"the model is not there ({error})") from None
         try:
-            found = part.value(hosts, duration, seed, **self.parameters)
-        except Exception as error:  # other people's code
+            movement = part.value(hosts, duration, seed, **self.parameters)
+        except Exception as error:  # a plug-in may raise anything
             raise TraceError(
                 part.file,
                 None,
                 f"{self.name} failed: {type(error).__name__}: {error}; correct its parameters, or the model",
             ) from None
-        if not isinstance(found, Movement) or len(found) != hosts:
-            what = f"a movement of {len(found)} hosts" if isinstance(found, Movement) else type(found).__name__
-            raise TraceError(part.file, None, f"{self.name}: found {what}; expected a Movement of {hosts} hosts")
-        return found
+        if not isinstance(movement, Movement) or len(movement) != hosts:
+            actual = (
+                f"a movement of {len(movement)} hosts" if isinstance(movement, Movement) else type(movement).__name__
+            )
+            raise TraceError(part.file, None, f"{self.name}: found {actual}; expected a Movement of {hosts} hosts")
+        return movement
 
 
 class Static(Section):
+    """Hosts at fixed positions."""
+
     model: Literal["static"] = Field("static", description="nobody moves")
-    positions: Annotated[tuple[Place, ...], AsTuple] = Field(
+    positions: Annotated[tuple[Position, ...], AsTuple] = Field(
         min_length=1, max_length=100_000, description="m: position of each host, [x, y] or [x, y, z]"
     )
 
 
-def _of_a_format(name: str) -> str:
+def _check_format(name: str) -> str:
     if name not in mobility.FORMATS:
         raise PydanticCustomError(
             "literal_error", "one of {expected}", {"expected": " or ".join(map(repr, mobility.FORMATS))}
@@ -64,7 +70,7 @@ def _of_a_format(name: str) -> str:
 
 class _TraceFile(Section):
     trace: str = Field(min_length=1, description="the file or folder, relative to the scenario's")
-    format: Annotated[str, AfterValidator(_of_a_format)] = Field(
+    format: Annotated[str, AfterValidator(_check_format)] = Field(
         description="format of the file (see [formats](formats/README.md)); by default recognized by its content"
     )
     start: NotNegative = Field(
@@ -79,7 +85,7 @@ class Trace(mobility.Options, _TraceFile):
 
 
 def reader_options(table: Mapping[str, Any]) -> dict[str, object]:
-    """The valid options in [mobility] that its format takes. The schema and the checks report the others."""
+    """Return the valid options in [mobility] that its format takes. The schema and the checks report the others."""
     options: dict[str, object] = {}
     for key in filter(mobility.FORMATS[table["format"]].takes, table):
         with suppress(ValidationError):
@@ -88,7 +94,7 @@ def reader_options(table: Mapping[str, Any]) -> dict[str, object]:
 
 
 def kind_of(table: object) -> str | None:
-    """The model that a checked or unchecked table selects, or "trace"; None if it is not a table."""
+    """Return the model that a checked or unchecked table selects, or "trace"; None if it is not a table."""
     if isinstance(table, Section | Model):
         table = dict(table)
     if not isinstance(table, dict):

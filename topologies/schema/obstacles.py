@@ -47,7 +47,7 @@ class Obstacles(Section):
     )
 
     def site(self, origin: Origin | None) -> Site:
-        """The footprints in m, for a movement with this origin. Raises mobility.TraceError."""
+        """Return the footprints in m, for a movement with this origin. Raises mobility.TraceError."""
         origin = Origin(*self.origin) if self.origin else origin
         if origin is None:
             raise TraceError(

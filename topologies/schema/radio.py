@@ -14,7 +14,7 @@ TAIL = 3.0  # standard deviations of shadowing and fading beyond which the mediu
 
 
 def link_exists(probability: float) -> bool:
-    """Whether a link counts as up with this reception probability, allowing for rounding."""
+    """Return whether a link counts as up with this reception probability, allowing for rounding."""
     return probability >= LINK_EXISTS - 1e-12
 
 

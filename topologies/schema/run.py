@@ -11,7 +11,7 @@ from pydantic_core import PydanticCustomError
 from roamcast.diagnostics import CODES
 from roamcast.mobility.io.options import Degrees
 from roamcast.topologies.schema.base import AsTuple, NotNegative, Section
-from roamcast.topologies.schema.mobility import Place
+from roamcast.topologies.schema.mobility import Position
 from roamcast.topologies.schema.worlds import Fidelity
 
 MAX_HOSTS = 100_000
@@ -78,7 +78,9 @@ Command = Annotated[tuple[Annotated[str, Field(min_length=1)], ...], AsTuple, Fi
 class HostSettings(Section):
     """[hosts.N], [hosts.name]: the position, radio and programs of one host."""
 
-    position: Place | None = Field(None, description="m: the host stays at [x, y] or [x, y, z]; a new name adds a host")
+    position: Position | None = Field(
+        None, description="m: the host stays at [x, y] or [x, y, z]; a new name adds a host"
+    )
     location: Degrees | None = Field(None, description="fixed [latitude, longitude], with a trace in degrees")
     range: float | None = Field(
         None, ge=1e-2, le=1e6, description="m: how far this host's frames reach, instead of radio.range"

@@ -127,6 +127,7 @@ def scenario(movement: Movement, keys: Mapping[str, object], radius: float | Non
     end = usable_end(movement, start, end)
     if start > 0:
         lines.append(f"start = {start!r}")
-    run = ["[run]", f"duration = {int(end - start) or end - start}", ""]
+    duration = "60  # a graph fits any duration" if movement.is_graph else int(end - start) or end - start
+    run = ["[run]", f"duration = {duration}", ""]
     radio = ["[radio]", f"range = {radius:.12g}", ""] if radius else []
     return ["To use the trace in a scenario:", "", *run, *radio, "[mobility]", *lines]

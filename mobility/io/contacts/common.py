@@ -27,7 +27,7 @@ _WRONG_HEADINGS = {"HOST": _TIME_HEADINGS, "START": {"end", "stop"}, "END": {"du
 
 
 def split_fields(text: str) -> list[str]:
-    """The fields of a line, separated by blanks, commas or semicolons."""
+    """Return the fields of a line, separated by blanks, commas or semicolons."""
     words = text.split()
     if words and not words[0][0].isdigit() and not words[-1][-1].isdigit() and sum(map(is_number, words)) < 2:
         for separator in ";\t,":
@@ -88,7 +88,7 @@ class ContactParser:
         return TraceError(self._path, self.line, problem)
 
     def layout_error(self) -> FormatMismatch:
-        """The error for a line with another layout. Nothing is quoted, since the file may not be a trace."""
+        """Return the error for a line with another layout. Nothing is quoted, since the file may not be a trace."""
         return FormatMismatch(self._path, self.line, f"found another kind of line; expected `{self._layout}`")
 
     def time(self, word: str) -> float:
@@ -169,5 +169,5 @@ class ContactParser:
 
 
 def is_header(words: list[str]) -> bool:
-    """Whether fields are the names of columns."""
+    """Return whether fields are the names of columns."""
     return len(words) >= 3 and all(re.match(r'"?[A-Za-z]', word) for word in words)

@@ -65,7 +65,7 @@ def _read_linkdump(source: Source) -> Movement:
 
 
 def _intervals(head: Head, widths: tuple[int, ...]) -> list[list[str]]:
-    """The first records, if they all could be `a b start end` with one of these numbers of fields."""
+    """Return the first records, if they all could be `a b start end` with one of these numbers of fields."""
     rows = [split_fields(line) for line in head.lines]
     rows = rows[1:] if rows and is_header(rows[0]) else rows
     fits = all(

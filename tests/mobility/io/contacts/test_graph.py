@@ -57,3 +57,8 @@ def test_variants_give_links_that_last_for_any_duration(tmp_path, graph, names):
 def test_malformed_graphs_are_refused(tmp_path, graph, message):
     with pytest.raises(mobility.TraceError, match=message):
         read(tmp_path, graph)
+
+
+def test_a_graph_is_not_converted(tmp_path):
+    with pytest.raises(mobility.TraceError, match="no times to write"):
+        mobility.write(read(tmp_path, NETJSON), tmp_path / "net.contacts")
