@@ -21,6 +21,8 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
+import roamcast
+
 __all__ = ["AttachError", "attach"]
 
 _PACKAGE = Path(__file__).resolve().parent
@@ -75,7 +77,8 @@ def attach(
 
 def _load_driver() -> ModuleType:
     """Load the driver by path, because its packages import Roamcast's dependencies."""
-    spec = importlib.util.spec_from_file_location("driver", _PACKAGE / "emulation/worlds/mininet/driver.py")
+    path = Path(roamcast.__path__[0], "emulation/worlds/mininet/driver.py")
+    spec = importlib.util.spec_from_file_location("driver", path)
     assert spec is not None and spec.loader is not None
     module = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)

@@ -91,7 +91,7 @@ def test_what_it_runs_of_ours_is_there(tmp_path):
     (home / "roamcast").symlink_to(ROOT)
     text = scripts()["roamcast"].replace("/home/vagrant", str(home)).replace("/usr/local/bin", str(binaries))
     *before, last = text.strip().splitlines()
-    assert last.strip() == f"{home}/roamcast/roamcast check {home}/topologies/park-12.toml"
+    assert last.strip() == f"{home}/roamcast/roamcast doctor mininet"
     subprocess.run(["sh"], input="\n".join(before), text=True, check=True)
     assert (ROOT / "roamcast").stat().st_mode & 0o111
     assert (home / "topologies" / "park-12.toml").is_file()

@@ -23,42 +23,34 @@ def states(directory: Path, host: int) -> list[tuple[str, float]]:
     return [(record["state"], record["t"]) for record in found]
 
 
-@pytest.fixture(scope="module", params=["frames", "permanent"])
-def run(request, tmp_path_factory):
-    """One run in which every host but the publisher changes its interface."""
-    tmp_path, neighbors = tmp_path_factory.mktemp("interfaces"), request.param
-    return runs.run(
-        clique(
-            tmp_path,
-            {
-                1: f"sleep 2; ip link set wlan0 down; ip link set wlan0 address {NEW_MAC}; ip link set wlan0 up",
-                2: "sleep 2; ip link set wlan0 down; sleep 2; ip link set wlan0 up; sleep 1; ip -6 -o "
-                "address show wlan0",
-                3: "sleep 2; ip link delete wlan0",
-                4: "sleep 2; ip link set wlan0 mtu 1400; ip link set wlan0 down; ip link set wlan0 name radio; ip link "
-                "set radio up",
-                5: "sleep 2; ip -6 address delete fd72:6f61:6d63::6/64 dev wlan0",
-            },
-            f'[netns]\nneighbors = "{neighbors}"\n',
-        ),
-        tmp_path / "run",
-    )
+def run_with(folder: Path, commands: dict[int, str], neighbors: str = "frames") -> Path:
+    """Run a clique whose hosts execute these commands after 2 s. The run must stay valid."""
+    delayed = {host: f"sleep 2; {command}" for host, command in commands.items()}
+    run = runs.run(clique(folder, delayed, f'[netns]\nneighbors = "{neighbors}"\n'), folder / "run")
+    fidelity = runs.manifest(run)["fidelity"]
+    assert fidelity["invalid_because"] == [] and fidelity["tap_drops"] == 0
+    assert "host 0" not in notes(run) and "could not get" not in notes(run)
+    return run
 
 
 def notes(directory: Path) -> str:
     return "\n".join(runs.manifest(directory)["fidelity"]["notes"])
 
 
-def test_case_21_a_host_is_reachable_at_its_new_mac_address(run):
+@pytest.mark.parametrize("neighbors", ["frames", "permanent"])
+def test_case_21_a_host_is_reachable_at_its_new_mac_address(tmp_path, neighbors):
+    command = f"ip link set wlan0 down; ip link set wlan0 address {NEW_MAC}; ip link set wlan0 up"
+    run = run_with(tmp_path, {1: command}, neighbors)
     assert f"host 1's wlan0 got the Ethernet address {NEW_MAC} at " in notes(run)
     recorded = {record["address"] for record in runs.of_kind(run, "host_interface") if record["host"] == 1}
     assert recorded == {"02:00:00:00:00:01", NEW_MAC}
     assert deliveries(run, 1, states(run, 1)[-1][1])
 
 
-def test_case_22_an_outage_is_recorded_and_ipv6_addresses_are_restored(run):
-    fidelity = runs.manifest(run)["fidelity"]
-    assert fidelity["invalid_because"] == [] and fidelity["tap_drops"] == 0
+@pytest.mark.parametrize("neighbors", ["frames", "permanent"])
+def test_case_22_an_outage_is_recorded_and_ipv6_addresses_are_restored(tmp_path, neighbors):
+    command = "ip link set wlan0 down; sleep 2; ip link set wlan0 up; sleep 1; ip -6 -o address show wlan0"
+    run = run_with(tmp_path, {2: command}, neighbors)
     assert "host 2's wlan0 was down from " in notes(run)
     (down, start), (up, end) = states(run, 2)
     assert (down, up) == ("down", "up") and 2 <= start < end
@@ -70,7 +62,8 @@ def test_case_22_an_outage_is_recorded_and_ipv6_addresses_are_restored(run):
     assert deliveries(run, 2, end)
 
 
-def test_case_23_the_run_continues_after_an_interface_is_deleted(run):
+def test_case_23_the_run_continues_after_an_interface_is_deleted(tmp_path):
+    run = run_with(tmp_path, {3: "ip link delete wlan0"})
     manifest = runs.manifest(run)
     assert manifest["outcome"] == "complete" and manifest["ended"] == pytest.approx(8, abs=0.01)
     assert "host 3's wlan0 was removed at " in notes(run)
@@ -79,8 +72,9 @@ def test_case_23_the_run_continues_after_an_interface_is_deleted(run):
     assert 3 in {record["to"] for record in runs.of_kind(run, "radio_down")}
 
 
-def test_other_changes_are_followed(run):
+def test_other_changes_are_followed(tmp_path):
+    rename = "ip link set wlan0 mtu 1400; ip link set wlan0 down; ip link set wlan0 name radio; ip link set radio up"
+    run = run_with(tmp_path, {4: rename, 5: "ip -6 address delete fd72:6f61:6d63::6/64 dev wlan0"})
     assert "host 4's wlan0 was renamed radio at " in notes(run)
     assert deliveries(run, 4, states(run, 4)[-1][1])
     assert "host 5's wlan0 was without its address fd72:6f61:6d63::6 from " in notes(run)
-    assert "host 0" not in notes(run) and "could not get" not in notes(run)

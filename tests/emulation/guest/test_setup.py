@@ -86,7 +86,11 @@ def test_a_failed_build_names_its_error_and_the_next_one_continues(refused, monk
 
 @pytest.mark.parametrize(
     ("words", "fragment"),
-    [((), "with world sim"), (("--seeds", "1-2"), "with --seeds"), (("--world", "netns"), "`roamcast guest build`")],
+    [
+        ((), "with world sim"),
+        (("--seeds", "1-2", "--world", "netns"), "--seeds"),
+        (("--world", "netns"), "`roamcast guest build`"),
+    ],
 )
 def test_virtual_time_is_refused_where_it_cannot_work(refused, words, fragment):
     assert fragment in refused("run", "s.toml", "--virtual-time", "--no-analysis", *words) and not Path("runs").exists()

@@ -11,6 +11,7 @@ from roamcast import topologies
 from roamcast.cli.main import main
 from roamcast.emulation.worlds.mininet.custom import Tracks
 from tests.support import runs
+from tests.support.checkout import copy_checkout, lose_symlinks
 
 SCENARIO = f'base = "{runs.LIBRARY / "chain-5.toml"}"\n[run]\nworld = "mininet"\n[mininet]\ntopology = "mine.py"\n'
 
@@ -52,10 +53,14 @@ def test_what_does_not_go_with_a_script_is_refused(scenario, key, value, fragmen
         topologies.load(scenario, {key: value})
 
 
-def test_attach_needs_only_the_standard_library():
-    subprocess.run(
-        [sys.executable, "-S", "-c", "from roamcast.mininet import attach"], cwd=runs.ROOT / "src", check=True
-    )
+@pytest.mark.parametrize("links", ["intact", "text files"])
+def test_attach_finds_its_driver_and_launcher_with_only_the_standard_library(tmp_path, links):
+    checkout = copy_checkout(tmp_path)
+    if links != "intact":
+        lose_symlinks(checkout, links)
+    code = "from roamcast import mininet; print(mininet._load_driver().SOCKET, *mininet._command())"
+    output = subprocess.check_output([sys.executable, "-SE", "-c", code], cwd=checkout / "src", text=True)
+    assert output == f"ROAMCAST_MININET {checkout / 'roamcast'}\n"
 
 
 def test_a_station_that_jumps_is_not_shown_walking():
