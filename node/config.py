@@ -15,8 +15,6 @@ from roamcast.node.schema import config, doubts, stabilization
 from roamcast.node.schema.config import Finding
 from roamcast.node.schema.keys import Keys
 
-LONG = 30.0  # s, beyond which hardly anybody waits on purpose
-
 
 @dataclass(frozen=True, slots=True)
 class NodeConfig(Keys):
@@ -53,24 +51,8 @@ class NodeConfig(Keys):
                 yield key, 'has no effect without roaming clients, which node.advertisements = "on" refuses'
         yield from doubts.doubts(values, roaming=True)
         yield from stabilization.doubts(values, max(self.diameter + 1, 2))
-        first = self.hello_interval * self.hello_up
-        if first > LONG:
-            yield (
-                "hello_interval",
-                f"{self.hello_up} beacons at {self.hello_interval:g} s are needed to accept a neighbor, so neighbors "
-                f"take about {first:g} s",
-            )
         if not self.diameter and stabilization.bound(values, 2) is not None:
             yield "diameter", "not set, so the lease was checked for one hop only; give the number of brokers minus one"
-        if self.tree != "maodv":
-            return
-        for key, then in (
-            ("leader_interval", "a tree hears from its leader only this often"),
-            ("request_wait", "a seeker waits this long before it joins"),
-            ("merge_wait", "two trees that meet wait this long to merge"),
-        ):
-            if (seconds := getattr(self, key)) > LONG:
-                yield key, f"{seconds:g} s: {then}"
 
 
 def parts(key: str) -> dict[str, Any]:

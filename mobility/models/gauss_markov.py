@@ -43,7 +43,7 @@ class GaussMarkov(SpeedRangeModel):
     speed: Speeds = Field((0.0, 1.5), description="m/s: a constant, or [min, max]")
     updateFrequency: float = Field(2.5, ge=1e-3, le=1e6, description="s: time between changes of speed and heading")
     angleStdDev: float = Field(
-        math.pi / 8, ge=0, le=math.tau, description="standard deviation of a change of heading, in radians"
+        math.pi / 8, ge=0, le=math.tau, description="rad: standard deviation of a change of heading"
     )
     speedStdDev: Speed = Field(0.5, description="m/s: standard deviation of a change of speed")
     bounce: bool = Field(True, description="reflect hosts at the border; if false, they cross it and then turn back")

@@ -75,7 +75,7 @@ def notes_in(file: Path) -> str:
 )
 def test_a_measured_run_has_the_notes_of_its_analysis(tmp_path, more, said):
     scenario = topologies.build(PAIR | more)
-    measured = Measure().run(scenario, runner.notes(scenario))["notes"]
+    measured = Measure().run(scenario, list(map(str, runner.warnings(scenario))))["notes"]
     assert measured == findings(Local(), runs.read(runner.run(scenario, tmp_path / "run"))).notes
     assert any(note.startswith(said) for note in measured)
 

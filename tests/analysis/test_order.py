@@ -16,6 +16,7 @@ from roamcast.analysis.findings import findings
 from roamcast.analysis.local import Local
 from roamcast.analysis.order import Step, check
 from roamcast.analysis.summary import Summary
+from roamcast.topologies import lint
 from tests.analysis.rundirs import Log
 
 A, B, C = ((node, 1, "app") for node in range(3))
@@ -125,4 +126,4 @@ def test_no_verdict_without_a_check(tmp_path, order):
 def test_check_says_how_far_the_promise_goes(tmp_path):
     path = tmp_path / "ordered.toml"
     path.write_text(f'base = "{Path(topologies.__file__).with_name("park-12.toml")}"\n[node]\norder = "fifo"\n')
-    assert any(note.startswith("node.order") for note in topologies.notes(topologies.load(path)))
+    assert any(warning.key == "node.order" for warning in lint.check(topologies.load(path)))

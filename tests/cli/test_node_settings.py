@@ -35,16 +35,16 @@ def field(tmp_path, monkeypatch, capsys):
     """What a node with this table [node] says before it starts."""
     monkeypatch.setattr(daemon, "run", lambda settings: None)
 
-    def said(node, *flags):
+    def wording(node, *flags):
         (tmp_path / "node.toml").write_text(tomli_w.dumps({"id": 1, "interface": "lo", "node": node}))
         assert main(["node", "--config", str(tmp_path / "node.toml"), *flags]) == 0
         return capsys.readouterr().err.splitlines()
 
-    return said
+    return wording
 
 
 @pytest.mark.parametrize(
-    ("node", "told"),
+    ("node", "message"),
     [
         ({"recovery": "push", "cache_bytes": 256}, "fewer than ten events"),
         ({"recovery": "combined", "cache_bytes": 1500}, "fewer than ten events"),
@@ -52,13 +52,13 @@ def field(tmp_path, monkeypatch, capsys):
         ({"secret": "$ROAMCAST_SECRET_2"}, "this very text"),
     ],
 )
-def test_a_field_node_and_a_scenario_doubt_the_same_values(park, field, node, told):
+def test_a_field_node_and_a_scenario_warn_about_the_same_values(park, field, node, message):
     for notes in (field(node), map(str, runner.warnings(topologies.load(park, {"node": node})))):
-        assert sum(f"node.{list(node)[-1]}: " in note and told in note for note in notes) == 1
+        assert sum(f"node.{list(node)[-1]}: " in note and message in note for note in notes) == 1
 
 
-def test_a_field_node_tells_a_long_time_once_and_takes_all_defaults_in_silence(field):
-    assert len(field({"leader_interval": 2000})) == len(field({"gossip_interval": 1000})) == 1
+def test_a_field_node_accepts_slow_timers_and_all_defaults_without_warning(field):
+    assert field({"leader_interval": 60, "hello_interval": 60, "data_rate": 50_000}) == []
     assert field(asdict(NodeConfig())) == field({"hello_interval": 0.5, "channel_give_up": 5}) == []
 
 
@@ -76,22 +76,12 @@ def parsed(command, *words):
     return parser.parse_args(map(str, words))
 
 
-def test_a_node_says_that_it_does_not_set_up_the_radio(park, capsys):
-    park.write_text('id = 1\ninterface = "lo"\n[radio]\nibss = "walk"\nchannel = 6')
-    node_command._settings(parsed(node_command, "--config", park), settings.read(park))
-    assert "[radio] takes effect through `roamcast radio up`" in capsys.readouterr().err
-
-
 def test_the_unit_of_a_node_that_goes_by_its_address_gets_past_the_radio(park):
     park.write_text('id = 1\naddress = "10.77.0.1"')
     assert radio_command.run(parsed(radio_command, "up", "--config", park)) == 0
 
 
-def test_a_field_node_says_which_keys_lack_records_or_devices(park, capsys):
-    park.write_text('id = 1\ninterface = "lo"\nnode.traffic_interval = 5')
-    for flags in ((), ("--records", "a")):
-        node_command._settings(parsed(node_command, "--config", park, *flags), settings.read(park))
-        assert ("traffic_interval: has no effect" in capsys.readouterr().err) == (not flags)
+def test_client_keys_are_unused_with_advertisements():
     for advertisements in ("on", "off"):
         doubts = dict(NodeConfig(advertisements=advertisements, client_age=9.0).doubts())
         assert ("client_age" in doubts) == (advertisements == "on")
@@ -109,14 +99,14 @@ def test_a_node_says_where_a_relative_path_of_its_file_leads(tmp_path, capsys):
     (tmp_path / "node.toml").write_text('id = 1\ninterface = "lo"\nstate = "epoch.json"\n')
     node_command.add_arguments(parser := argparse.ArgumentParser())
     args = parser.parse_args(["--config", str(tmp_path / "node.toml")])
-    node_command._settings(args, settings.read(args.config))
+    node_command._merge_settings(args, settings.read(args.config))
     assert "state: relative to the current folder" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize(("own", "root", "noted"), [(1, "", True), (0, "", False), (1, "root = 0", False)])
-def test_a_field_node_says_that_it_waits_for_a_root_that_nobody_named(tmp_path, capsys, own, root, noted):
+@pytest.mark.parametrize(("own", "root", "warned"), [(1, "", True), (0, "", False), (1, "root = 0", False)])
+def test_a_field_node_says_that_it_waits_for_a_root_that_nobody_named(tmp_path, capsys, own, root, warned):
     (tmp_path / "node.toml").write_text(f'id = {own}\ninterface = "lo"\n{COLORED}{root}')
     node_command.add_arguments(parser := argparse.ArgumentParser())
     args = parser.parse_args(["--config", str(tmp_path / "node.toml")])
-    node_command._settings(args, settings.read(args.config))
-    assert ("node.root: " in capsys.readouterr().err) == noted
+    node_command._merge_settings(args, settings.read(args.config))
+    assert ("node.root: " in capsys.readouterr().err) == warned

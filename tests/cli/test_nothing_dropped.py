@@ -11,7 +11,6 @@ from roamcast import mobility, topologies
 from roamcast.cli.arguments import Parser
 from roamcast.cli.commands import node, radio, reproduce, run, runs
 from roamcast.cli.errors import UserError
-from roamcast.emulation import runner
 from roamcast.emulation.field.collect import collect
 from roamcast.emulation.studies import backends
 from roamcast.emulation.studies import study as sweep
@@ -132,18 +131,6 @@ def test_a_command_within_a_line_for_god_is_refused():
 def test_a_comment_among_parameters_continues_after_a_backslash():
     write("x.ns_params", "set val(nn) 1\n# old \\\nset val(duration) 900\n")
     assert mobility.read(write("x.tcl", LEG)).duration == 100
-
-
-@pytest.mark.parametrize(
-    "text, said",
-    [
-        ('hosts = {names = ["1", "2", "3"], numbers = "ids"}\nworkload.log = "x.csv"', "is read as a name"),
-        ("run.fidelity = {host = 2, stall = 3}", "host, run.fidelity.stall: have no effect"),
-    ],
-)
-def test_keys_that_do_not_apply_are_noted(text, said):
-    write("x.csv", "time,host,a\n20,1,5\n")
-    assert any(said in note for note in runner.notes(load(STILL + text)))
 
 
 @pytest.mark.parametrize(

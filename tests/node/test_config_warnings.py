@@ -78,7 +78,7 @@ def test_keys_that_are_said_to_have_no_effect_have_none(chosen):
 
 
 @pytest.mark.parametrize(
-    ("values", "told"),
+    ("values", "message"),
     [
         ({"ack_delay": 1.0}, "ack_delay: 1 s, but"),
         ({"channel_give_up": 0.1}, f"channel_give_up: 0.1 s, but a link also needs {FEWEST_TRIES} unanswered tries"),
@@ -98,10 +98,10 @@ def test_keys_that_are_said_to_have_no_effect_have_none(chosen):
         ({"reconcile": "notified", "advertisements": "on", "flush": "piggyback"}, "flush: with advertisements ="),
     ],
 )
-def test_a_scenario_and_a_field_node_have_the_same_doubts(park, values, told):
+def test_a_scenario_and_a_field_node_have_the_same_warnings(park, values, message):
     [of_scenario] = map(str, runner.warnings(topologies.load(park, under("node", values))))
     [of_node] = map(": ".join, NodeConfig(**values).doubts())
-    assert of_node.startswith(told) and of_scenario.startswith(f"node.{of_node}")
+    assert of_node.startswith(message) and of_scenario.startswith(f"node.{of_node}")
 
 
 def test_a_field_node_says_when_it_uses_no_rate():
@@ -136,15 +136,15 @@ def test_a_roaming_client_does_not_pass_over_its_address():
 
 
 @pytest.mark.parametrize(
-    ("text", "doubted"),
+    ("text", "warned"),
     [
         *((text, True) for text in ("/etc/roamcast/group.key", "${ROAMCAST_SECRET}", "$(cat /etc/group.key)")),
         *((text, False) for text in ("/9j4AAQSkZJRgABAQ/EASABIAAD2wBDA", "$2b$12$R9h/cIPz0gi.URNNX3kh2O")),
     ],
 )
-def test_a_secret_is_no_reference_to_one(text, doubted):
-    told = dict(NodeConfig(secret=text).doubts()).get("secret", "")
-    assert bool(told) == doubted and text not in told
+def test_a_secret_is_no_reference_to_one(text, warned):
+    message = dict(NodeConfig(secret=text).doubts()).get("secret", "")
+    assert bool(message) == warned and text not in message
 
 
 def test_each_choice_that_is_not_built_is_idle():

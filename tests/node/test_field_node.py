@@ -282,13 +282,8 @@ def test_a_file_that_is_not_there_and_a_flag_that_cannot_be(tmp_path):
 
 
 @pytest.mark.parametrize(("line", "told"), [
-    ("hello_interval = 500", "node.hello_interval: 3 beacons at 500 s are needed to accept a neighbor, "
-         "so neighbors take about 1500 s"),
-    ("leader_interval = 3600", "node.leader_interval: 3600 s: a tree hears from its leader only this often"),
-    ("request_wait = 60", "node.request_wait: 60 s: a seeker waits this long before it joins"),
-    ("merge_wait = 60", "node.merge_wait: 60 s: two trees that meet wait this long to merge"),
     ("hierarchical = true", 'node.hierarchical: has no effect without node.strategy = "leased" or "wrapped"'),
-    ("hello_interval = 2", None),
+    ("hello_interval = 60", None),
     ('tree = "none"\nstrategy = "flood"\nmerge_wait = 60',
          'node.merge_wait: has no effect without node.tree = "maodv"'),
 ])  # fmt: skip

@@ -16,9 +16,9 @@ PLACES = {  # everywhere that a scenario names a host
 }
 
 
-def scenario(tmp_path, tail: str, said: str = "", nodes=NODES) -> topologies.Scenario:
+def scenario(tmp_path, tail: str, setting: str = "", nodes=NODES) -> topologies.Scenario:
     (tmp_path / "cars.ns_movements").write_text("".join(f"$node_({node}) set X_ {50 * node}\n" for node in nodes))
     path = tmp_path / "cars.toml"
-    hosts_ = f"[hosts]\n{said}\n" if said else ""
+    hosts_ = f"[hosts]\n{setting}\n" if setting else ""
     path.write_text(f'[run]\nduration = 60\nworld = "netns"\n{hosts_}[mobility]\ntrace = "cars.ns_movements"\n{tail}')
     return topologies.load(path)

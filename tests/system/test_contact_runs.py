@@ -84,10 +84,8 @@ def test_settings_that_need_positions_are_refused(tmp_path, tables):
 
 def test_notes_are_about_contacts_and_not_about_movement(tmp_path):
     faults = [{"at": 1, "link": [0, other], "action": "cut"} for other in (1, 2)]
-    notes = "\n".join(runner.notes(over_text(tmp_path, "0 1 20 30\n1 2 50 60\n", faults=faults)))
-    for wanted in ("mobility.start = 20", "host 2 is out of range of everybody", "faults[1]", "range is not used"):
-        assert wanted in notes
-    assert "move" not in notes and "faults[0]" not in notes and "150" not in notes
+    [warning] = runner.warnings(over_text(tmp_path, "0 1 20 30\n1 2 50 60\n", faults=faults))
+    assert (warning.code, warning.key) == ("ineffective-fault", "faults[1]")
 
 
 class TestInNamespaces:

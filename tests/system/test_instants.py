@@ -30,15 +30,10 @@ def scenario(folder, faults, more=""):
     return runs.scenario_file(folder, TEXT.format(more=more) + "".join(rows))
 
 
-def skipped(notes):
-    return [note.partition(":")[0] for note in notes if "not published" in note]
-
-
 def test_in_the_simulator(tmp_path):
     loaded, records = topologies.load(scenario(tmp_path, RESTART)), []
     observe(loaded, lambda t, node, kind, fields: records.append((kind, node, t)), None)
     assert sorted((node, t) for kind, node, t in records if kind == "published") == [(0, 0), (1, 2), (2, 1)]
-    assert skipped(topologies.notes(loaded)) == ["workload.publish[1]"]
 
 
 @pytest.mark.real_time
@@ -47,9 +42,6 @@ def test_in_real_time(tmp_path):
     path = scenario(tmp_path, (*RESTART, (2, 0.5, "freeze"), (2, 1.5, "thaw")), f'world = "netns"\n{LIMITS}')
     published = {record["node"]: record["t"] for record in runs.of_kind(runs.run(path, tmp_path / "run"), "published")}
     assert published.keys() == {0, 1, 2} and published[1] >= 2 and published[2] >= 1.5
-    notes = topologies.notes(topologies.load(path))
-    assert skipped(notes) == ["workload.publish[1]"]
-    assert any('host 2 during a "freeze" are published together at the "thaw"' in note for note in notes)
 
 
 @pytest.mark.real_time

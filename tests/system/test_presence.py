@@ -57,8 +57,6 @@ def test_a_host_publishes_as_it_arrives_but_not_as_it_leaves(tmp_path):
     publish = [{"hosts": [1], "at": at, "event": {"a": 1}} for at in (5, 10, 30, 40)]
     scenario = together(tmp_path, LIVES, workload={"publish": publish})
     assert times(runner.run(scenario, tmp_path / "run"), 1, "published") == [10, 40]
-    skipped = [note.split(":")[0] for note in runner.notes(scenario) if "due while host 1 is absent, so" in note]
-    assert skipped == ["workload.publish[0]", "workload.publish[2]"]
 
 
 def test_faults_combine_with_absence_and_the_run_can_be_repeated(tmp_path):

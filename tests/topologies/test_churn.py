@@ -36,11 +36,11 @@ def test_any_faults_combine_with_any_stays():
         for at in times:
             faults.append(HostFault(at=at, host=0, action=draw.choice(list(NEXT[state_at(at, first, faults)]))))
         found = churn(faults, Movement(["a"], [way], 10))
-        states = [state_at(t, "down" if found.late else "up", found.of_hosts()) for t in range(10)]
+        states = [state_at(t, "down" if found.late else "up", found.host_changes()) for t in range(10)]
         for t, state in enumerate(states):
             assert (state == "up") == (way.present(t) and state_at(t, first, faults) == "up")
             assert way.present(t) or state == "down"
-        assert len({change.at for change in found.of_hosts()}) == len(found.of_hosts())
+        assert len({change.at for change in found.host_changes()}) == len(found.host_changes())
         assert found.never_up() == ([] if "up" in states else [0])
 
 

@@ -33,7 +33,7 @@ def meant(found: topologies.Scenario, place: str) -> int:
 
 
 @pytest.mark.parametrize(("place", "numbers"), list(itertools.product(PLACES, NUMBERS)))
-def test_what_numbers_are_can_be_said(tmp_path, place, numbers):
+def test_hosts_numbers_resolves_the_ambiguity(tmp_path, place, numbers):
     found = scenario(tmp_path, PLACES[place].format(1), f'numbers = "{numbers}"')
     assert meant(found, place) == NUMBERS[numbers]
     (tmp_path / "again.toml").write_text(found.to_toml())
@@ -47,14 +47,14 @@ def test_a_number_in_quotes_is_a_name(tmp_path, place):
         scenario(tmp_path, PLACES[place].format('"0"'))
 
 
-def test_numbers_that_are_their_hosts_ids_need_no_word(tmp_path):
+def test_numbers_that_are_their_hosts_ids_are_accepted(tmp_path):
     found = scenario(tmp_path, PLACES["faults[0].host"].format(1), nodes=(0, 1, 2))
     assert found.faults[0].host == 1 and found.hosts.numbers is None
     for text in ("1", "'1'"):
         assert scenario(tmp_path, PLACES["faults[0].host"].format(text), nodes=(0, 1, 2)).faults[0].host == 1
 
 
-def test_beyond_the_last_host_a_number_is_no_riddle(tmp_path):
+def test_beyond_the_last_host_a_number_is_out_of_range(tmp_path):
     with pytest.raises(topologies.ScenarioError, match=r"faults\[0\].host: found host 7; expected an id from 0 to 2"):
         scenario(tmp_path, PLACES["faults[0].host"].format(7))
 
@@ -92,7 +92,7 @@ def test_names_and_ids(names, numbers, value, host):
     (["a"], "names", 0),
     (["a"], None, "00"), (["a"], None, "\u0661"),
 ])  # fmt: skip
-def test_what_names_no_host_or_two(names, numbers, value):
+def test_unknown_and_ambiguous_references_are_refused(names, numbers, value):
     with pytest.raises(HostError):
         Naming(names, 5, numbers).host(value)
 
@@ -168,7 +168,7 @@ def test_an_id_that_is_the_number_of_another_host(names, value, ways):
         ["pi0.lan1", "pi1.lan1"],
     ],
 )
-def test_ids_that_nobody_takes_for_another_host_need_no_word(names):
+def test_ids_that_nobody_takes_for_another_host_are_accepted(names):
     naming = Naming(names)
     assert not naming.is_ambiguous and [naming.host(host) for host in range(len(names))] == list(range(len(names)))
 

@@ -39,12 +39,12 @@ def load(folder: Path, text: str, overrides=None) -> topologies.Scenario:
 
 
 def refused(folder: Path, text: str, overrides=None) -> list[str]:
-    with pytest.raises(ScenarioError) as told:
+    with pytest.raises(ScenarioError) as caught:
         load(folder, text, overrides)
-    return [problem.replace(f"{folder}/", "") for problem in told.value.problems]
+    return [problem.replace(f"{folder}/", "") for problem in caught.value.problems]
 
 
-def test_a_scenario_has_what_its_base_has_and_its_own_values(folder):
+def test_a_scenario_merges_its_base_with_its_own_values(folder):
     found = load(folder, 'base = "park.toml"\n[run]\nduration = 90\n[node]\nreplay_window = 0', {"run.seed": 4})
     base = topologies.load(folder / "park.toml")
     assert (found.run.duration, found.run.warm_up, found.run.window, found.run.seed) == (90, 10, (10, 80), 4)
@@ -81,7 +81,7 @@ def test_a_table_of_another_kind_drops_the_keys_of_the_old_kind(folder, text, ke
 
 
 @pytest.mark.parametrize(
-    "base, said",
+    "base, wording",
     [
         ('"prak.toml"', 'mine.toml: base: found "prak.toml", which is not a file; did you mean park.toml?'),
         (
@@ -116,7 +116,7 @@ def test_a_table_of_another_kind_drops_the_keys_of_the_old_kind(folder, text, ke
         ('"torn.toml"', "torn.toml: not TOML: "),
     ],
 )
-def test_what_is_no_base_is_one_sentence(folder, base, said):
+def test_an_invalid_base_is_one_sentence(folder, base, wording):
     for name, text in (
         ("one", 'base = "two.toml"'),
         ("two", 'base = "one.toml"'),
@@ -126,10 +126,10 @@ def test_what_is_no_base_is_one_sentence(folder, base, said):
         (folder / f"{name}.toml").write_text(text)
     (folder / "loop.toml").symlink_to("loop.toml")
     [problem] = refused(folder, f"base = {base}")
-    assert problem.startswith(said), problem
+    assert problem.startswith(wording), problem
 
 
-def test_a_tower_of_bases_has_an_end(folder):
+def test_the_depth_of_bases_is_limited(folder):
     for at in range(loader.MAX_BASES + 1):
         (folder / f"{at}.toml").write_text(f'base = "{f"{at - 1}.toml" if at else "park.toml"}"')
     assert load(folder, f'base = "{loader.MAX_BASES - 2}.toml"').run.duration == 60
@@ -139,8 +139,8 @@ def test_a_tower_of_bases_has_an_end(folder):
 
 def test_a_problem_names_the_file_that_has_the_key(folder):
     (folder / "wrong.toml").write_text('base = "park.toml"\n[run]\nwarm_up = -1\n[node]\nhello_intervall = 3')
-    told = refused(folder, 'base = "wrong.toml"\n[hosts]\ncount = 0', {"node.replay_window": -1})
-    assert sorted(problem.split(": found")[0] for problem in told) == [
+    message = refused(folder, 'base = "wrong.toml"\n[hosts]\ncount = 0', {"node.replay_window": -1})
+    assert sorted(problem.split(": found")[0] for problem in message) == [
         "mine.toml: hosts.count",
         "mine.toml: node.replay_window",
         "wrong.toml: node.hello_intervall",
@@ -198,7 +198,7 @@ def load_with_files(folder, text, overrides=None, **files):
     return topologies.load(folder / "mine.toml", overrides or {})
 
 
-def test_all_radios_of_a_study_keep_what_the_base_says_about_any_radio(tmp_path):
+def test_all_radios_of_a_study_keep_the_common_keys_of_the_base(tmp_path):
     (tmp_path / "park.toml").write_text(THREE_HOSTS + "[radio]\nrange = 90\nloss = 0.2\nretries = 0\ndata_rate = 6e6\n")
     (tmp_path / "study.toml").write_text(
         'base = "park.toml"\nseeds = "1"\n[grid]\nradio = [{ model = "unit_disk" }, { model = "log_distance" }]'

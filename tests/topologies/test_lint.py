@@ -111,7 +111,7 @@ def test_warnings_that_are_not_ignored_reach_the_manifest_and_the_analysis(tmp_p
 def test_the_range_and_unexpected_ids_are_in_the_summary_instead():
     scenario = chain(LOG | {"radio.data_sensitivity": -80, "hosts.names": ["1", "2", "3"]})
     ranges, ids = summary.derived_values(scenario)
-    assert "196 m" in ranges and "94 m" in ranges and 'host "1" has the id 0' in ids
+    assert "196 m" in ranges and "94 m" in ranges and 'host "3" has the id 2' in ids
 
 
 RUN = "[run]\nduration = 60\n"
@@ -125,7 +125,7 @@ def load_with_files(folder, text, overrides=None, **files):
     return topologies.load(folder / "mine.toml", overrides or {})
 
 
-def test_a_corruption_is_noted_exactly_if_chance_spares_every_running_broker(tmp_path):
+def test_a_corruption_gets_a_warning_exactly_if_chance_spares_every_running_broker(tmp_path):
     faults = 'faults = [{ at = 0.5, action = "corrupt", chance = 0.3 }, { at = 0.2, action = "crash", host = 0 }]\n'
     outcomes = set()
     for seed in range(8):

@@ -11,7 +11,7 @@ import pytest
 from roamcast import mobility, topologies
 from roamcast.mobility.models import RandomWaypoint
 from roamcast.topologies import errors, study
-from roamcast.topologies.schema import faults, netns, node, radio, run, workload
+from roamcast.topologies.schema import faults, node, radio, run, workload, worlds
 from roamcast.topologies.schema import mobility as motion
 from roamcast.topologies.validation import scenario as check
 
@@ -21,7 +21,7 @@ VALUES = [
 ]  # fmt: skip
 TABLES = {
     "[run]": (run.Run, ""),
-    "[run.fidelity]": (netns.Fidelity, ""),
+    "[run.fidelity]": (worlds.Fidelity, ""),
     "[hosts]": (run.Hosts, ""),
     "[hosts.1]": (run.HostSettings, ""),
     "[mobility]": (RandomWaypoint, 'model = "random_waypoint"\narea = [300, 200]'),
@@ -34,7 +34,7 @@ TABLES = {
     "[workload]": (workload.Workload, ""),
     "[[workload.subscribe]]": (workload.Subscribe, 'filter = "a exists"'),
     "[[workload.publish]]": (workload.Publish, "event = {a = 1}"),
-    "[netns]": (netns.Netns, ""),
+    "[netns]": (worlds.Netns, ""),
     "[[faults]]": (faults.HostFault, 'at = 1\nhost = 1\naction = "stop"'),
     "[[faults]] ": (faults.LinkFault, 'at = 1\nlink = [0, 1]\naction = "cut"'),
 }
@@ -57,8 +57,8 @@ def outcome(path) -> list[str]:
     try:
         topologies.load(path)
     except topologies.ScenarioError as error:
-        told = str(error).splitlines()
-        assert error.problems and 1 <= len(told) <= 21
+        message = str(error).splitlines()
+        assert error.problems and 1 <= len(message) <= 21
         for problem in error.problems:
             assert problem.startswith(f"{path}: ") and problem.isprintable() and len(problem) < 600
         return error.problems
@@ -109,7 +109,7 @@ def test_files_that_are_no_scenarios(tmp_path, data):
 
 @pytest.mark.parametrize("key", ["a" + ".a" * 50_000, '"a b"' + ' . "\\" = ."' * 9_000, "x." * 8 + "y"])
 @pytest.mark.parametrize("line", ["{} = 1", "[{}]", "[[{}]]", "x = {{ {} = 1 }}", 'y = "=" # "\nx = [{{{} = 1}}]'])
-def test_a_key_of_too_many_parts_is_told_before_it_is_read(tmp_path, key, line):
+def test_a_key_of_too_many_parts_is_refused_before_it_is_read(tmp_path, key, line):
     """tomllib takes memory with the square of the parts: 50,000 of them ten gigabytes."""
     (tmp_path / "x.toml").write_text(GOOD + "\n" + line.format(key))
     [problem] = outcome(tmp_path / "x.toml")
@@ -120,7 +120,7 @@ def test_a_key_of_too_many_parts_is_told_before_it_is_read(tmp_path, key, line):
     )
 
 
-def test_what_only_looks_like_a_long_key_is_read(tmp_path):
+def test_text_that_looks_like_a_long_key_is_read(tmp_path):
     words = "one.two.three.four.five.six.seven.eight nine. ten .eleven"
     (tmp_path / "x.toml").write_text(f"# {words}\n{GOOD}\n[hosts.0]\n# 1.5, 2.5, 3.5, 4.5, 5.5, 6.5, 7.5, 8.5, 9.5\n")
     assert outcome(tmp_path / "x.toml") == []
@@ -136,14 +136,14 @@ def strange_files(folder, ending):
     return [*names, f"pipe{ending}/deeper"]
 
 
-def test_what_is_no_file_is_told_at_once(tmp_path):
+def test_a_special_file_is_refused_at_once(tmp_path):
     for name in strange_files(tmp_path, ".toml"):
         with pytest.raises(topologies.ScenarioError) as caught:
             topologies.load(tmp_path / name)
         assert len(caught.value.problems) == 1 and "\n" not in str(caught.value)
 
 
-def test_a_trace_that_is_no_file_is_told_at_once(tmp_path):
+def test_a_trace_that_is_a_special_file_is_refused_at_once(tmp_path):
     for name in strange_files(tmp_path, ".movements"):
         text = name.replace("\0", "\\u0000")
         (tmp_path / "x.toml").write_text(f'[run]\nduration = 60\n[mobility]\ntrace = "{text}"\nformat = "bonnmotion"\n')
@@ -198,7 +198,7 @@ def test_a_gzip_bomb_is_not_unpacked(tmp_path, monkeypatch):
     ("".join(f"[[workload.subscribe]]\nhosts = [1]\nfilter = 'a > {k}'\n" for k in range(1025)),
      "expected at most 1024"),
 ])  # fmt: skip
-def test_what_would_fill_the_memory_is_refused(tmp_path, text, found):
+def test_an_oversized_scenario_is_refused(tmp_path, text, found):
     hosts = "" if "[hosts]" in text else "[hosts]\ncount = 3\n"
     (tmp_path / "x.toml").write_text(f"[run]\nduration = 60\n[mobility]\n{NEEDED['[mobility]']}\n{hosts}{text}\n")
     [problem] = outcome(tmp_path / "x.toml")
@@ -222,7 +222,7 @@ ENTRIES = ", ".join(f'"n{k}"' for k in range(MANY))
     GOOD.replace("count = 3", f"names = [{ENTRIES}]") + f"[workload]\nroam = [{ENTRIES.replace('n', 'm')}]\n",
     f"{GOOD}[[workload.publish]]\nevent = {{ {ENTRIES.replace(',', ' = [],')} = [] }}\n",
 ])  # fmt: skip
-def test_of_very_many_problems_only_those_are_put_into_words_that_are_read(tmp_path, text):
+def test_the_number_of_described_problems_is_limited(tmp_path, text):
     """Each takes a search among all known words: 400,000 unknown keys took minutes."""
     (tmp_path / "x.toml").write_text(text)
     assert len(outcome(tmp_path / "x.toml")) <= 2 * errors.MAX_REPORTED + check.MAX_FINDINGS
@@ -234,7 +234,7 @@ def test_telling_a_study_from_a_scenario_reads_the_file_once(monkeypatch):
     assert not study.is_study("x.toml") and len(read) == 1
 
 
-def test_what_is_twice_is_found_without_a_search_for_each(tmp_path):
+def test_a_duplicate_is_found_without_a_search_for_each(tmp_path):
     names = ", ".join(f'"n{k}"' for k in range(90_000))
     (tmp_path / "x.toml").write_text(GOOD.replace("count = 3", f'names = [{names}, "n89999"]'))
     assert outcome(tmp_path / "x.toml") == [

@@ -53,7 +53,7 @@ def test_a_log_is_replayed_exactly_and_from_the_run_directory_again(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("text", "told"),
+    ("text", "message"),
     [
         ("", 'no column "time"'),
         ("time,host\n1,0\n", "no column of an attribute"),
@@ -75,12 +75,14 @@ def test_a_log_is_replayed_exactly_and_from_the_run_directory_again(tmp_path):
         ("time,host,a\n1,0,9007199254740993.5\n", "more digits than a number can hold"),
     ],
 )
-def test_a_log_that_cannot_be_replayed_is_refused_in_a_sentence(tmp_path, text, told):
+def test_a_log_that_cannot_be_replayed_is_refused_in_a_sentence(tmp_path, text, message):
     with pytest.raises(ScenarioError) as error:
         logged(tmp_path, text)
     problem = str(error.value)
     assert (
-        problem.startswith(f"{tmp_path / 'x.toml'}: workload.log: found ") and told in problem and "\n" not in problem
+        problem.startswith(f"{tmp_path / 'x.toml'}: workload.log: found ")
+        and message in problem
+        and "\n" not in problem
     )
 
 

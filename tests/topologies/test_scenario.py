@@ -263,7 +263,7 @@ def tables(draw):
 
 @settings(max_examples=80, deadline=None)
 @given(tables())
-def test_what_is_written_loads_to_an_equal_scenario(tmp_path_factory, table):
+def test_written_toml_loads_to_an_equal_scenario(tmp_path_factory, table):
     folder = tmp_path_factory.mktemp("equal")
     (folder / "empty.toml").write_text("")
     scenario = topologies.load(folder / "empty.toml", table)
@@ -278,7 +278,7 @@ def test_log_distance_reads_its_parameters(tmp_path):
     assert isinstance(scenario.radio, LogDistanceRadio) and scenario.radio.tx_power == 10.0
 
 
-def test_both_rates_reach_equally_far_unless_it_is_said(tmp_path):
+def test_both_rates_reach_equally_far_by_default(tmp_path):
     def sensitivities(keys: str) -> tuple[float, float]:
         radio = load(tmp_path, BASE + f'[radio]\nmodel = "log_distance"\n{keys}\n').radio
         return radio.sensitivity, radio.data_sensitivity

@@ -63,7 +63,7 @@ def test_settings_may_be_listed_with_labels_and_whole_tables(tmp_path):
 
 
 @pytest.mark.parametrize(
-    "text, said",
+    "text, wording",
     [
         (
             'seeds = "1-3"\n[grid]\nnode.hello_intrval = [1]',
@@ -90,7 +90,10 @@ def test_settings_may_be_listed_with_labels_and_whole_tables(tmp_path):
         ("seeds = 10\n[grid]\nradio.loss = [0]", "mine.toml: seeds: found 10; give numbers and ranges"),
         ("seeds = [-1]\n[grid]\nradio.loss = [0]", "mine.toml: seeds: found [-1]; give numbers and ranges"),
         ('seeds = "1-3"\n[grid]', "mine.toml: grid: found nothing in it; give a key"),
-        ('seeds = "1-3"\n[grid]\nradio.loss = []', "mine.toml: grid.radio.loss: found an empty list; give the values"),
+        (
+            'seeds = "1-3"\n[grid]\nradio.loss = []',
+            "mine.toml: grid.radio.loss: found an empty list; give at least one value",
+        ),
         (
             'seeds = "1-3"\n[grid]\nradio.loss = 0.1',
             "mine.toml: grid.radio.loss: found 0.1; give a list of values, [..]",
@@ -142,29 +145,29 @@ def test_settings_may_be_listed_with_labels_and_whole_tables(tmp_path):
         ("", "mine.toml: found no seeds, no grid and no settings; give a study"),
     ],
 )
-def test_a_bad_study_is_one_sentence(tmp_path, text, said):
-    with pytest.raises(ScenarioError) as told:
+def test_a_bad_study_is_one_sentence(tmp_path, text, wording):
+    with pytest.raises(ScenarioError) as caught:
         load(tmp_path, text)
-    assert len(told.value.problems) == 1
-    assert str(told.value).removeprefix(f"{tmp_path}/").startswith(said), told.value
+    assert len(caught.value.problems) == 1
+    assert str(caught.value).removeprefix(f"{tmp_path}/").startswith(wording), caught.value
 
 
 @pytest.mark.parametrize(
-    "base, said",
+    "base, wording",
     [
         ('base = "prak.toml"\n', 'base: found "prak.toml", which is not a file; did you mean'),
         ("", "base: found nothing"),
-        ('base = "mine.toml"\n', "base: found a circle"),
+        ('base = "mine.toml"\n', "base: found a cycle"),
     ],
 )
-def test_a_bad_base_is_one_sentence(tmp_path, base, said):
-    with pytest.raises(ScenarioError) as told:
+def test_a_bad_base_is_one_sentence(tmp_path, base, wording):
+    with pytest.raises(ScenarioError) as caught:
         load(tmp_path, 'seeds = "1"\n[grid]\nradio.loss = [0]', base)
-    [problem] = told.value.problems
-    assert problem.startswith(f"{tmp_path}/mine.toml: {said}"), problem
+    [problem] = caught.value.problems
+    assert problem.startswith(f"{tmp_path}/mine.toml: {wording}"), problem
 
 
-def test_what_is_wrong_in_the_base_is_told_of_the_base(tmp_path):
+def test_an_error_in_the_base_names_the_base(tmp_path):
     (tmp_path / "broken.toml").write_text(BASE.replace("warm_up = 5", "warm_up = -5"))
     with pytest.raises(ScenarioError, match=r"broken\.toml: run\.warm_up: found -5"):
         load(tmp_path, 'seeds = "1"\n[grid]\nradio.loss = [0]', 'base = "broken.toml"\n')
@@ -199,10 +202,16 @@ def of_study(park, text):
     return study.load(park.with_name("study.toml"))
 
 
-def test_the_notes_of_a_study_are_of_a_seed_that_it_runs(park):
+def test_a_study_is_checked_with_a_seed_that_it_runs(park):
     assert of_study(park, 'seeds = "7-9"\n[grid]\nradio.loss = [0]').settings[0].scenario.run.seed == 7
 
 
 def test_a_study_names_its_file_for_such_a_key(park):
     with pytest.raises(topologies.ScenarioError, match='study.toml: found the key "a b"'):
         of_study(park, 'seeds = "1-2"\n[grid]\n"a b" = [1]')
+
+
+def test_a_thousands_separator_is_not_a_list_of_seeds():
+    with pytest.raises(ValueError, match="with a leading zero"):
+        study.parse_seeds("1-1,000")
+    assert study.parse_seeds("0,10-11,100") == (0, 10, 11, 100)

@@ -8,6 +8,7 @@ import pytest
 
 from roamcast import mobility, topologies
 from roamcast.cli import tracetext
+from roamcast.cli.main import main
 from roamcast.emulation import runner
 from roamcast.mobility import statistics
 
@@ -46,18 +47,18 @@ def test_dimensions_and_jumps_are_played(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("name", "text", "cure"),
+    ("name", "text", "hint"),
     [
         ("x.scen", FIRST + '$ns_ at 1 "$node_(0) setdest 5 16 1"\n', "x.ns_params"),
         ("x.movements", "0 1 1 20 9 9\n", "x.params"),
         ("x.txt", "0 1 1 20 9 9\n", "x.params"),
     ],
 )
-def test_a_trace_that_is_too_short_names_the_file_that_declares_more(tmp_path, name, text, cure):
+def test_a_trace_that_is_too_short_names_the_file_that_declares_more(tmp_path, name, text, hint):
     rest = 'format = "bonnmotion"' if name.endswith("txt") else ""
-    with pytest.raises(topologies.ScenarioError, match=f"in {cure} next to it declares more"):
+    with pytest.raises(topologies.ScenarioError, match=f"in {hint} next to it declares more"):
         _scenario(tmp_path, name, text, rest)
-    (tmp_path / cure).write_text("set val(duration) 30\nduration=30\n")
+    (tmp_path / hint).write_text("set val(duration) 30\nduration=30\n")
     _scenario(tmp_path, name, text, rest)
 
 
@@ -95,3 +96,9 @@ def test_statistics_of_a_contact_trace_leave_out_absent_hosts(tmp_path):
     movement = mobility.read(tmp_path / "few.contacts")
     assert movement.contacts(1).tolist() == [(2, 3, 0, 10), (0, 1, 2, 4), (1, 2, 3, 3), (0, 1, 6, 7)]
     assert statistics.network(movement, 1, 0, 10).partitions.min() == 2
+
+
+def test_generated_contacts_cannot_have_an_origin(tmp_path, capsys):
+    options = "--hosts 2 --duration 9 --set area=[90,90] --to contacts --range 50 --origin 50 8".split()
+    assert main(["trace", "generate", "static_random", str(tmp_path / "contacts"), *options]) == 2
+    assert "--origin: found together with --range" in capsys.readouterr().err

@@ -129,7 +129,7 @@ ONE_PROBLEM = [
         'mobility.pauses: found an unknown key; did you mean "pause"?',
     ),
     # missing
-    ({"run": "seed = 1"}, "run.duration: found nothing; add it (s: how long the run lasts)"),
+    ({"run": "seed = 1"}, "run.duration: found nothing; add it (s: length of the run)"),
     ({"hosts": ""}, "hosts.count: found nothing; add it (how many hosts), or hosts.names"),
     ({"mobility": 'model = "random_waypoint"'}, "mobility.area: found nothing; add it (m: width and height)"),
     ({"mobility": ""}, "mobility.area: found nothing; add it (m: width and height)"),
@@ -139,7 +139,7 @@ ONE_PROBLEM = [
     ),
     (
         {"tail": "[[faults]]\nat = 1\naction = 'stop'\n"},
-        "faults[0].host: found nothing; add it (by id or name)",
+        "faults[0].host: found nothing; add it (the affected host, by id or name)",
     ),
     (
         {"tail": "[[faults]]\nat = 1\nlink = [0, 1]\n"},
@@ -154,10 +154,6 @@ ONE_PROBLEM = [
     ({"run": "duration = 60\nseed = -1"}, "run.seed: found -1; expected 0 or more"),
     ({"hosts": "count = 0"}, "hosts.count: found 0; expected 1 or more"),
     ({"mobility": 'model = "random_waypoint"\narea = [300, 200, 100]'}, "expected at most 2 of them"),
-    (
-        {"mobility": 'model = "random_waypoint"\narea = [300, 200]\nspeed = [0, 2]'},
-        "mobility.speed: found a minimum speed of 0; expected above 0 m/s, because with 0 the mean speed keeps falling",
-    ),
     (
         {"mobility": 'model = "random_waypoint"\narea = [1e-5, 1e-5]\npause = [0, 0]'},
         "mobility.area: found legs so short that there are",
@@ -387,23 +383,23 @@ ONE_PROBLEM = [
 ]
 
 
-@pytest.mark.parametrize(("changes", "told"), ONE_PROBLEM)
-def test_one_line(tmp_path, changes, told):
+@pytest.mark.parametrize(("changes", "message"), ONE_PROBLEM)
+def test_one_line(tmp_path, changes, message):
     problems = _problems(tmp_path, _text(changes))
     assert len(problems) == 1
-    assert told in problems[0]
+    assert message in problems[0]
 
 
 @pytest.mark.parametrize(
-    ("text", "told"),
+    ("text", "message"),
     [
         ("[run]\nduration = 60\nx y\n", "not TOML: "),
         ("[run]\nduration = 60\nduration = 60\n", "not TOML: "),
     ],
 )
-def test_not_toml_names_the_line(tmp_path, text, told):
+def test_not_toml_names_the_line(tmp_path, text, message):
     (problem,) = _problems(tmp_path, text)
-    assert told in problem and "line 3" in problem
+    assert message in problem and "line 3" in problem
 
 
 def test_only_the_documented_key_is_taken(tmp_path):

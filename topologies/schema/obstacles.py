@@ -38,7 +38,7 @@ class Obstacles(Section):
 
     file: str = Field(description="path of a GeoJSON or OSM XML file, relative to the scenario")
     origin: Degrees | None = Field(
-        None, description="[latitude, longitude] of x = y = 0; needed unless the movement has an origin"
+        None, description="degrees: [latitude, longitude] of x = y = 0; needed unless the movement has an origin"
     )
     wall_loss: float = Field(9.0, ge=0, le=1000, description="dB: loss for each wall that a path crosses")
     depth_loss: float = Field(0.4, ge=0, le=1000, description="dB/m: loss per meter of a path inside a building")

@@ -81,7 +81,7 @@ class HostSettings(Section):
     position: Position | None = Field(
         None, description="m: the host stays at [x, y] or [x, y, z]; a new name adds a host"
     )
-    location: Degrees | None = Field(None, description="fixed [latitude, longitude], with a trace in degrees")
+    location: Degrees | None = Field(None, description="degrees: fixed [latitude, longitude], with a trace in degrees")
     range: float | None = Field(
         None, ge=1e-2, le=1e6, description="m: how far this host's frames reach, instead of radio.range"
     )

@@ -32,9 +32,7 @@ def test_the_generator_serves_some_hosts_for_a_while_with_more_attributes():
             **keys,
             hosts=(1,),
             until=50.0,
-            event={
-                "value": topologies.workload.Publish.model_validate({"event": {"x": {"uniform": [1, 3]}}}).event["x"]
-            },
+            event={"value": Publish.model_validate({"event": {"x": {"uniform": [1, 3]}}}).event["x"]},
         ),
         hosts=3,
     )
@@ -66,7 +64,7 @@ PUBLISH = "[[workload.publish]]\nevent = {{ a = {} }}\n{}\n"
         {"every": 5.0, "until": 333.0, "at": 50.0},
     ],
 )
-def test_what_is_expected_is_what_is_drawn_on_average(keys):
+def test_the_expected_count_is_the_mean_of_the_drawn_counts(keys):
     hosts, seeds, end = 5, 40, 1000.0
     row = Publish.model_validate({"event": {"a": 1}, **keys})
     found = sum(len(times(end, hosts, host, seed, **keys)) for host in range(hosts) for seed in range(seeds))

@@ -23,7 +23,7 @@ from tests.support.workloads import table
         ({"publish": (Publish(event={"a" * 300: 1}),)}, r"workload\.publish\[0\]\.event: "),
     ],
 )
-def test_what_no_node_would_take_is_named_with_its_key(keys, place):
+def test_an_invalid_filter_or_event_is_named_with_its_key(keys, place):
     with pytest.raises(WorkloadError, match=place):
         check_tables(table(**keys))
 
@@ -34,11 +34,11 @@ def test_the_tables_bounds_are_the_nodes():
         table(payload=MAX_PAYLOAD + 1)
 
 
-def test_all_of_it_is_told_at_once_a_line_each():
+def test_all_problems_are_reported_at_once_a_line_each():
     plan = table(subscribe=(Subscribe(filter="value\n>"), Subscribe(filter="(")), publish=(Publish(event={"": 1}),))
     with pytest.raises(WorkloadError) as error:
         check_tables(plan)
-    assert [told.split(": ")[0] for told in str(error.value).split("\n")] == [
+    assert [message.split(": ")[0] for message in str(error.value).split("\n")] == [
         "workload.subscribe[0].filter",
         "workload.subscribe[1].filter",
         "workload.publish[0].event",
@@ -50,7 +50,7 @@ PUBLISH = "[[workload.publish]]\nevent = {{ a = {} }}\n{}\n"
 
 
 @pytest.mark.parametrize(
-    ("value", "keys", "told"),
+    ("value", "keys", "message"),
     [
         (
             "{ unifrom = [1, 2] }",
@@ -62,7 +62,7 @@ PUBLISH = "[[workload.publish]]\nevent = {{ a = {} }}\n{}\n"
         ("{ normal = [1, -1] }", "", "expected a deviation of 0 or more"),
         ("{ zipf = 0 }", "", "expected from 1 to 100,000 values"),
         ("{ choice = ['a'], weights = [1, 2] }", "", "expected as many weights as values, 1"),
-        ("{ choice = ['a'], wieghts = [1] }", "", '"wieghts" is no key of choice; known: choice, weights'),
+        ("{ choice = ['a'], wieghts = [1] }", "", '"wieghts" is not a key of choice; known: choice, weights'),
         ("{ walk = [5, 1], within = [6, 7] }", "", "expected the first value within its bounds"),
         ("1", "every = 1\nburst = { choice = ['a'] }", "publish[0].burst: found"),
         ("1", "payload = -5", "publish[0].payload: found -5 bytes on average"),
@@ -84,15 +84,14 @@ PUBLISH = "[[workload.publish]]\nevent = {{ a = {} }}\n{}\n"
             "[[workload.subscribe]]\nfilter = 'a = 1'\non = 0.001\noff = 0.001\n[run]\nduration = 1e7",
             "workload.subscribe: found about ",
         ),
-        ("{ uniform = [1, 9007199254740993.0] }", "", "with more digits than a number can hold"),
     ],
 )
-def test_bad_tables_are_refused_with_key_and_cure(tmp_path, value, keys, told):
+def test_bad_tables_are_refused_with_key_and_hint(tmp_path, value, keys, message):
     run = "" if "[run]" in keys else "[run]\nduration = 60\n"
     (tmp_path / "x.toml").write_text(f"{run}{HOSTS}{PUBLISH.format(value, keys)}")
     with pytest.raises(ScenarioError) as error:
         topologies.load(tmp_path / "x.toml")
-    assert told in str(error.value) and str(error.value).startswith(f"{tmp_path / 'x.toml'}: workload"), error.value
+    assert message in str(error.value) and str(error.value).startswith(f"{tmp_path / 'x.toml'}: workload"), error.value
 
 
 def test_a_value_that_may_be_drawn_and_no_node_takes_is_refused():

@@ -10,7 +10,12 @@ from roamcast.topologies.errors import UNITS
 from roamcast.topologies.study import StudyFile
 
 COMPUTED = {"Run.name", "Run.window", "Hosts.count", "Trace.format", "Workload.kinds", "Workload.subscriptions"}
-DIMENSIONLESS = set("".split())
+# Shares and counts, and values whose unit depends on another key.
+DIMENSIONLESS = {
+    *"burst chance dropped exponent gossip_forward gossip_subscribers groupsize_E groupsize_S jitter loss".split(),
+    *"night pGroupChange pauseProb publish_jitter records_lost roam_margin share speedChangeProb turnProb".split(),
+    *"choice event exponential half_width modeDelta normal uniform walk weights within zipf".split(),
+}
 
 
 def types_in(annotation) -> set[type]:
@@ -43,4 +48,4 @@ def test_every_quantity_starts_with_its_unit():
         for name, field in table.model_fields.items()
         if float in types_in(field.annotation) and field.description.partition(": ")[0] not in UNITS
     }
-    assert without_unit <= DIMENSIONLESS, " ".join(sorted(without_unit - DIMENSIONLESS))
+    assert without_unit - DIMENSIONLESS == set()

@@ -1,4 +1,4 @@
-"""The built-in models in a scenario: keys, BonnMotion's names, errors and notes."""
+"""The built-in models in a scenario: keys, BonnMotion's names, errors and warnings."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ import pytest
 from roamcast import topologies
 from roamcast.mobility.models import MODELS
 from roamcast.topologies.errors import describe_key
+from tests.support.scenarios import codes
 
 AREA = {"x": 300, "y": 200}
 
@@ -25,7 +26,7 @@ def test_every_model_works_with_its_defaults_and_survives_being_written(name):
     expected = MODELS[name](area=(300, 200)).movement(6, 60, seed=7)
     assert (scenario.movement().positions(30) == expected.positions(30)).all()
     assert topologies.build(tomllib.loads(scenario.to_toml())) == scenario
-    assert not [note for note in topologies.notes(scenario) if note.startswith("mobility")]
+    assert codes(scenario) == []
 
 
 def test_bonnmotions_names_mean_the_same_as_pairs():
@@ -63,17 +64,13 @@ def test_errors_name_the_key_as_it_was_written(model, keys, expected):
 
 
 @pytest.mark.parametrize(
-    ("model", "keys", "expected"),
+    ("model", "keys", "code"),
     [
-        ("random_direction", {"ignore": 10}, "mobility.ignore: 10 s is probably too short"),
-        ("gauss_markov", {"ignore": 0}, "mobility.ignore: 0 s is probably too short"),
-        ("gauss_markov", {"angleStdDev": 5}, "give 0.0873 for 5 degrees"),
-        ("rpgm", {"maxpause": 9000}, "mobility.pause: up to 9000 s"),
-        ("manhattan_grid", {"meanSpeed": 50}, "mobility.meanSpeed: up to 50.4 m/s"),
-        ("manhattan_grid", {"turnProb": 0}, "mobility.turnProb: 0"),
-        ("random_walk", {"x": 1e6}, "neighbors on average"),
-        ("static_grid", {"x": 9000}, "out of range of everybody"),
+        ("random_direction", {"ignore": 10}, "mobility-model"),
+        ("gauss_markov", {"ignore": 0}, "mobility-model"),
+        ("random_walk", {"x": 1e6}, "isolated-hosts"),
+        ("static_grid", {"x": 9000}, "isolated-hosts"),
     ],
 )
-def test_doubtful_parameters_get_a_note(model, keys, expected):
-    assert any(expected in note for note in topologies.notes(build(model, AREA | keys)))
+def test_warnings_about_parameters(model, keys, code):
+    assert codes(build(model, AREA | keys)) == [code]

@@ -93,7 +93,7 @@ def build(network: int, node: dict[str, object]) -> topologies.Scenario:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("by", "choice", "key"), claims())
-def test_a_key_that_a_choice_claims_changes_a_run_or_is_noted(by, choice, key):
+def test_a_key_that_a_choice_claims_changes_a_run_or_gets_a_warning(by, choice, key):
     node = {by: choice} | NEEDS.get(choice, {}) | NEEDS.get(by, {})
     for network in range(len(NETWORKS)):
         usual = outcome(network, tuple(node.items()))
