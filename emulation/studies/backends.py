@@ -24,6 +24,7 @@ from types import FrameType
 from typing import Any, NamedTuple
 
 from roamcast import topologies
+from roamcast.analysis import notes
 from roamcast.analysis.tally import Known, Tally
 from roamcast.emulation import rundir, runner
 from roamcast.emulation.studies.engine import Params, Result
@@ -179,7 +180,7 @@ def run_and_analyse(params: dict[str, Any]) -> dict[str, Any]:
         "numbers": {
             metric.key: None if math.isnan(value := numbers[metric.key]) else value for metric in metrics.METRICS
         },
-        "notes": analysis.notes,
+        "notes": notes.warnings(analysis.notes),
     }
 
 

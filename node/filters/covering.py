@@ -24,7 +24,6 @@ from roamcast.node.filters.caching import cached
 from roamcast.node.filters.language import MAX_CHOICES, Constraint, Filter, FilterError, Value, type_of
 from roamcast.node.filters.meter import searching
 
-WIDE = 5  # two values of `in` that are closer are more likely two rooms or levels than the ends of an interval
 _TYPES = ("text", "number", "bool", "bytes")
 _LARGEST = sys.float_info.max
 _FIRST: dict[str, Any] = {"text": "\0", "bytes": b"\0"}  # the least letter
@@ -134,17 +133,6 @@ def _compatible(together: Sequence[Constraint]) -> bool:
         if one.op == "=":
             return all(other.test(one.values[0]) for other in together)
     return not _exclude(together)
-
-
-def like_interval(constraint: Constraint) -> str:
-    """A note on `in [20, 60]`, which is an interval in mathematics; empty for other constraints."""
-    ends = sorted(one for one in constraint.values if isinstance(one, int | float) and not isinstance(one, bool))
-    if constraint.op != "in" or not len(constraint.values) == len(ends) == 2 or ends[1] - ends[0] < WIDE:
-        return ""
-    return (
-        f"{constraint} matches only these two values; for the whole range, write >= {ends[0]} and <= {ends[1]} as "
-        "two constraints"
-    )
 
 
 def never(f: Filter) -> str:

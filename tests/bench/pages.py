@@ -31,7 +31,7 @@ def table(printed: str, name: str) -> str:
     """What `roamcast run` prints of a run, from the line that begins with its name to before the report's."""
     lines = printed.splitlines()
     first = next(at for at, line in enumerate(lines) if line.startswith(f"{name}: "))
-    last = next(at for at, line in enumerate(lines) if line.startswith("Report: "))
+    last = next(at for at, line in enumerate(lines) if line.startswith(("Add --full", "Report: ")))
     return "\n".join(lines[first:last]).rstrip()
 
 

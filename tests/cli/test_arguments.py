@@ -73,3 +73,12 @@ def test_a_negative_value_is_refused_by_the_command(tmp_path, arguments):
     (tmp_path / "x.movements").write_text("0 1 1 9 2 2\n")
     result = here(*f"{arguments}=-5".split(), cwd=tmp_path)
     assert result.returncode == 2 and "-5" in result.stderr
+
+
+@pytest.mark.parametrize(
+    "arguments", ["run --batch x --out y --seed 0", "runs --keep 0", "node --config n --unit --id 0"]
+)
+def test_an_option_that_cannot_be_honored_is_refused(tmp_path, arguments):
+    (tmp_path / "n").write_text("id = 1")
+    result = here(*arguments.split(), cwd=tmp_path)
+    assert result.returncode == 2 and "found together with" in result.stderr

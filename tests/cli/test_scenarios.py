@@ -8,6 +8,7 @@ import os
 
 import pytest
 
+from roamcast.cli import scenarios
 from tests.support.command import here, roamcast
 
 PARK = "run.duration = 30\nhosts.count = 3\nmobility.area = [90, 90]\n"
@@ -118,3 +119,18 @@ def test_run_starts_them_with_it(scenario):
         pytest.skip(missing[0])
     roamcast("run", "programs.toml", "--allow-commands", "--no-analysis", cwd=scenario)
     assert (scenario / "touched").exists()
+
+
+@pytest.mark.parametrize("other", ["--seed 3", "--seeds 1-3", "--set run.seed=3"])
+def test_a_value_is_not_set_again_in_a_table(refused, other):
+    assert "seed: found its value twice" in refused(f"run s.toml {other} --set run={{seed=4}}")[0]
+
+
+@pytest.mark.parametrize("value", ['workload.event."a=1', "workload.event.a=12#3", 'run."seed"=1 --seed 2'])
+def test_set_refuses_open_quotes_comments_and_a_second_spelling(refused, value):
+    assert refused(f"run s.toml --set {value}")[0].startswith("--set")
+
+
+def test_a_table_of_another_model_keeps_values_set_in_it(tmp_path):
+    (tmp_path / "s.toml").write_text(PARK)
+    assert scenarios.load(tmp_path / "s.toml", ["radio.loss=0.2", 'radio={model="log_distance"}']).radio.loss == 0.2

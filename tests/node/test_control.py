@@ -181,3 +181,10 @@ def test_an_answer_that_comes_too_late_is_not_taken_for_that_of_the_next_request
                 client._timeout = 60
                 with pytest.raises(ClientError, match="too long"):
                     client.publish({"a": 2})
+
+
+@pytest.mark.parametrize("number", [b"9007199254740993.0", b"1e-400"])
+def test_the_control_socket_rounds_no_number(number):
+    assert lines.decode(b'{"a": 0.10000000000000001}') == {"a": 0.1}
+    with pytest.raises(lines.BadLine, match="more digits"):
+        lines.decode(b'{"a": %s}' % number)

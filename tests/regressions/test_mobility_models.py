@@ -9,7 +9,7 @@ import numpy as np
 from roamcast import topologies
 from roamcast.emulation import runner
 from tests.support import runs
-from tests.support.command import here
+from tests.support.command import ROOT, here
 
 CASES = Path(__file__).parents[1] / "data" / "cases"
 
@@ -41,3 +41,8 @@ def test_round2_case_10_a_network_as_a_graph(tmp_path):
     changes = [(record["t"], record["from"], record["to"]) for record in runs.of_kind(path, "radio_up", "radio_down")]
     assert changes == [(0, 0, 1), (0, 1, 0), (0, 1, 2), (0, 2, 1)]
     assert runs.contents(runs.run(path / "scenario.toml", tmp_path / "again")) == runs.contents(path)
+
+
+def test_round2_case_02_check_takes_set(tmp_path):
+    result = here("check", ROOT / "tests/data/cases/textbook.toml", "--set", "hosts.count=37", cwd=tmp_path)
+    assert (result.returncode, result.stderr) == (0, "") and "OK: 37 hosts" in result.stdout

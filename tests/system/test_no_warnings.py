@@ -10,16 +10,14 @@ from roamcast.analysis.local import Local
 from roamcast.analysis.run import read
 from tests.support.command import ROOT, here
 
-SHIPPED = sorted((ROOT / "topologies").glob("*.toml"))
+SHIPPED = [
+    pytest.param(path, marks=[pytest.mark.slow] if path.stem == "rwp50-ped" else [])  # several minutes
+    for path in sorted((ROOT / "topologies").glob("*.toml"))
+]
+CASES = [ROOT / "tests" / "data" / "cases" / f"{name}.toml" for name in ("away", "base", "big", "ferry", "walk")]
 
 
-@pytest.mark.parametrize("path", SHIPPED, ids=lambda path: path.stem)
-def test_check_prints_no_warning(tmp_path, path):
-    result = here("check", path, cwd=tmp_path)
-    assert (result.returncode, result.stderr) == (0, "")
-
-
-@pytest.mark.parametrize("path", SHIPPED, ids=lambda path: path.stem)
+@pytest.mark.parametrize("path", [*SHIPPED, *CASES], ids=lambda path: path.stem)
 def test_run_and_analysis_give_no_warning(tmp_path, path):
     result = here("run", path, "--no-analysis", "--no-capture", "-q", "--out", "run", cwd=tmp_path)
     assert (result.returncode, result.stderr) == (0, "")

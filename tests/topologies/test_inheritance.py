@@ -214,3 +214,8 @@ def test_another_model_keeps_the_speeds_of_the_base(tmp_path, model):
         tmp_path, f'base = "a.toml"\n[mobility]\nmodel = "{model}"\narea = [900, 900]', a_toml=base
     ).mobility
     assert (motion.area, motion.speed, getattr(motion, "pause", (1, 2))) == ((900, 900), (10, 20), (1, 2))
+
+
+def test_only_the_table_hosts_loses_its_count_to_names():
+    found = loader.on_top({"own": {"hosts": {"count": 1}}}, {"own": {"hosts": {"names": 2}}})
+    assert found == {"own": {"hosts": {"count": 1, "names": 2}}}

@@ -102,3 +102,8 @@ def test_the_page_shows_what_check_prints(check):
 def test_what_check_says_about_the_wrapper(check, more, code, said):
     found, text = check(more, "wrapped")
     assert found == code and said in text
+
+
+@pytest.mark.parametrize(("strategy", "unused"), [("hierarchical", False), ("event", True)])
+def test_the_replay_window_is_unused_only_where_nothing_replays(check, strategy, unused):
+    assert ("replay_window: has no effect" in check("replay_window = 5", strategy)[1]) == unused

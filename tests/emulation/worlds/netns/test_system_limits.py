@@ -79,7 +79,7 @@ def covered(path: str) -> tuple[str, ...]:
 def refused(done: subprocess.CompletedProcess, tmp_path: Path) -> str:
     """The one sentence of a run that did not begin and left nothing."""
     assert done.returncode == 2 and done.stdout == "" and not (tmp_path / "run").exists(), done
-    [sentence] = [line for line in done.stderr.splitlines() if not line.startswith("roamcast: note: ")]
+    [sentence] = [line for line in done.stderr.splitlines() if not line.startswith("warning: ")]
     return sentence.removeprefix("roamcast: ")
 
 

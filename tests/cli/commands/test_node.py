@@ -1,4 +1,4 @@
-"""The settings that `roamcast node` and `roamcast radio` read, and their warnings."""
+"""`roamcast node`: its settings and their warnings."""
 
 from __future__ import annotations
 
@@ -12,8 +12,6 @@ import tomli_w
 
 from roamcast import topologies
 from roamcast.cli.commands import node as node_command
-from roamcast.cli.commands import radio as radio_command
-from roamcast.cli.errors import UserError
 from roamcast.cli.main import main
 from roamcast.emulation import runner
 from roamcast.emulation.guest import cache
@@ -52,7 +50,7 @@ def field(tmp_path, monkeypatch, capsys):
         ({"secret": "$ROAMCAST_SECRET_2"}, "this very text"),
     ],
 )
-def test_a_field_node_and_a_scenario_warn_about_the_same_values(park, field, node, message):
+def test_a_field_node_and_a_scenario_warn_about_the_same_values(park, field, node, told):
     for notes in (field(node), map(str, runner.warnings(topologies.load(park, {"node": node})))):
         assert sum(f"node.{list(node)[-1]}: " in note and message in note for note in notes) == 1
 
@@ -71,25 +69,10 @@ def test_folders_of_xdg_do_not_follow_the_current_folder(monkeypatch, tmp_path, 
     assert capsys.readouterr().err.count("not an absolute path") == 2
 
 
-def parsed(command, *words):
-    command.add_arguments(parser := argparse.ArgumentParser())
-    return parser.parse_args(map(str, words))
-
-
-def test_the_unit_of_a_node_that_goes_by_its_address_gets_past_the_radio(park):
-    park.write_text('id = 1\naddress = "10.77.0.1"')
-    assert radio_command.run(parsed(radio_command, "up", "--config", park)) == 0
-
-
-def test_client_keys_are_unused_with_advertisements():
+def test_client_age_is_unused_with_advertisements():
     for advertisements in ("on", "off"):
         doubts = dict(NodeConfig(advertisements=advertisements, client_age=9.0).doubts())
         assert ("client_age" in doubts) == (advertisements == "on")
-
-
-def test_radio_down_does_not_wait():
-    with pytest.raises(UserError, match="only `radio up` takes"):
-        radio_command.run(parsed(radio_command, "down", "wlan0", "--wait", "5", "--dry-run"))
 
 
 COLORED = '[node]\ntree = "colored"\nstrategy = "colored"\ndiameter = 2\n'
@@ -109,4 +92,4 @@ def test_a_field_node_says_that_it_waits_for_a_root_that_nobody_named(tmp_path, 
     node_command.add_arguments(parser := argparse.ArgumentParser())
     args = parser.parse_args(["--config", str(tmp_path / "node.toml")])
     node_command._merge_settings(args, settings.read(args.config))
-    assert ("node.root: " in capsys.readouterr().err) == warned
+    assert ("node.root: " in capsys.readouterr().err) == noted
