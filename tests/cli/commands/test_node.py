@@ -50,7 +50,7 @@ def field(tmp_path, monkeypatch, capsys):
         ({"secret": "$ROAMCAST_SECRET_2"}, "this very text"),
     ],
 )
-def test_a_field_node_and_a_scenario_warn_about_the_same_values(park, field, node, told):
+def test_a_field_node_and_a_scenario_warn_about_the_same_values(park, field, node, message):
     for notes in (field(node), map(str, runner.warnings(topologies.load(park, {"node": node})))):
         assert sum(f"node.{list(node)[-1]}: " in note and message in note for note in notes) == 1
 
@@ -92,4 +92,4 @@ def test_a_field_node_says_that_it_waits_for_a_root_that_nobody_named(tmp_path, 
     node_command.add_arguments(parser := argparse.ArgumentParser())
     args = parser.parse_args(["--config", str(tmp_path / "node.toml")])
     node_command._merge_settings(args, settings.read(args.config))
-    assert ("node.root: " in capsys.readouterr().err) == noted
+    assert ("node.root: " in capsys.readouterr().err) == warned
