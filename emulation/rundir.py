@@ -67,7 +67,7 @@ class RunDirectory:
         now: Callable[[], float],
         **extra: object,
     ) -> None:
-        """Create the directory. `notes` and `extra` go into the manifest. Raises RunDirError."""
+        """Create the directory. `extra` goes into the manifest. Raises RunDirError."""
         try:
             str(path.absolute()).encode()
         except UnicodeEncodeError:

@@ -64,7 +64,7 @@ def test_nothing_is_written_through_a_link_that_took_the_files_place(tmp_path):
     assert (tmp_path / "victim").read_text() == "mine"
 
 
-def test_what_is_no_json_is_refused(tmp_path):
+def test_a_non_json_value_is_refused(tmp_path):
     writer = records.RecordWriter(tmp_path / "0.jsonl", 0, lambda: 0.0)
     with pytest.raises(TypeError, match="cannot hold a bytes"):
         writer.record("n", data=b"x")

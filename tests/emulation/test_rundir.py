@@ -28,7 +28,7 @@ def test_the_commit_of_a_checkout(tmp_path, files):
 
 
 @pytest.mark.parametrize("head", [None, "", "ref: refs/heads/none\n", "what else\n"])
-def test_what_is_no_checkout_has_none(tmp_path, head):
+def test_there_is_no_commit_outside_a_checkout(tmp_path, head):
     if head is not None:
         (tmp_path / "HEAD").write_text(head)
     assert _commit(tmp_path) is None

@@ -20,7 +20,7 @@ def test_actions_run_in_order_of_time_and_then_of_asking(times):
     assert clock.actions == len(times) and clock.now() == 100.5
 
 
-def test_what_is_due_at_the_end_waits_for_the_next_run():
+def test_an_action_due_at_the_end_waits_for_the_next_run():
     clock, ran = Clock(), []
     clock.call_at(5.0, lambda: ran.append(clock.now()))
     clock.run(5.0)
@@ -29,7 +29,7 @@ def test_what_is_due_at_the_end_waits_for_the_next_run():
     assert ran == [5.0]
 
 
-def test_what_is_asked_for_in_the_past_runs_now():
+def test_an_action_scheduled_in_the_past_runs_now():
     clock, ran = Clock(), []
     clock.call_at(5.0, lambda: clock.call_at(1.0, lambda: ran.append(clock.now())))
     clock.run(10.0)

@@ -460,13 +460,13 @@ def _widen_errors(
             rows := [*network[b].deliveries.get(a, ()), *contacts]
         ):
             spans[a, b] = np.array(rows)
-    errors = {name: clock.errors for name, clock in clocks.items()}
+    errors = {name: clock.error for name, clock in clocks.items()}
     for pair, bound in sorted(bounds.errors(timelines, ranges, spans).items(), key=lambda item: -item[1]):
         tighter, other = sorted(pair, key=lambda name: (clocks[name].method != DATAGRAMS, errors[name]))
         if clocks[other].method == DATAGRAMS:
             errors[other] = max(errors[other], bound / 2)
         errors[tighter] = max(errors[tighter], bound - errors[other])
-    return {name: clock._replace(errors=errors[name]) for name, clock in clocks.items()}
+    return {name: clock._replace(error=errors[name]) for name, clock in clocks.items()}
 
 
 def _distance(times: Sequence[float], t: float) -> float:

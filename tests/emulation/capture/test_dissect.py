@@ -137,7 +137,7 @@ def test_scapy_reads_a_capture(capture, seal):
     assert 'kind = "te\\"mp", on = true, n = -1, f = 1.5, b = 0x01' in shown
 
 
-def test_a_capture_is_told_a_line_a_frame(capture):
+def test_dissect_prints_one_line_per_frame(capture):
     datagram = wire.encode(ME, 12, MESSAGES)
     ours = capture(datagram)[0]
     frames = [frame(datagram), frame(b"of another program"), Ether(src="02:00:00:00:00:01") / ARP(pdst="10.0.0.2")]
@@ -182,7 +182,7 @@ def test_a_frame_that_was_snapped_or_garbled_says_so(tmp_path):
     assert f"says that {len(whole)} bytes of 20 were kept" in line
 
 
-def test_a_capture_without_a_frame_is_told(tmp_path):
+def test_a_capture_without_a_frame_is_reported(tmp_path):
     (tmp_path / "air.pcap").write_bytes(file_header(ETHERNET))
     with pytest.raises(ValueError, match="a capture without frames"):
         list(dissect_lines(tmp_path / "air.pcap"))

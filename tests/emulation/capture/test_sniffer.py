@@ -58,7 +58,7 @@ def test_every_frame_is_in_the_file_once_in_order_and_whole(tmp_path):
     assert elsewhere(job) == ""
 
 
-def test_what_the_ring_cannot_take_is_counted(tmp_path):
+def test_ring_overflow_is_counted(tmp_path):
     def job() -> None:
         tap = device()
         sniffer = Sniffer(addresses.INTERFACE, tmp_path / "some.pcap")
@@ -130,7 +130,7 @@ def test_frames_of_another_kind_end_the_capture(tmp_path, turns):
     assert elsewhere(job) == ""
 
 
-def test_what_cannot_be_listened_to_is_one_sentence(tmp_path):
+def test_an_unusable_interface_is_refused(tmp_path):
     with pytest.raises(SnifferError, match=r"^there is no interface nothing0; there are .*\blo\b"):
         Sniffer("nothing0", tmp_path / "none.pcap")
     assert not (tmp_path / "none.pcap").exists()

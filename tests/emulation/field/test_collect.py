@@ -46,7 +46,7 @@ START = '{"t":0.0,"node":%d,"kind":"node_started","epoch":%d,"version":"1"}\n'
         (lambda f: (files(f, a=START % (1, 5)), (f / "a.jsonl.1").mkdir()), "a.jsonl.1: not a regular file"),
     ],
 )
-def test_files_that_cannot_be_put_together_are_one_sentence(tmp_path, make, says):
+def test_unusable_input_is_refused_in_one_line(tmp_path, make, says):
     (tmp_path / "in").mkdir()
     make(tmp_path / "in")
     done = here("collect", tmp_path / "in", "--out", tmp_path / "run", cwd=tmp_path)
@@ -56,7 +56,7 @@ def test_files_that_cannot_be_put_together_are_one_sentence(tmp_path, make, says
         collect([tmp_path / "gone.jsonl"], tmp_path / "run", NodeConfig())
 
 
-def test_damaged_lines_and_torn_ends_are_left_out_and_said(tmp_path):
+def test_damaged_lines_and_torn_ends_are_left_out_and_reported(tmp_path):
     good = START % (0, 5) + '{"t":1.5,"node":0,"kind":"clock","wall":1700000000.0}\n'
     damage = (
         '{"t":2.0,"node":0,"kind":"clock"}\n{"t":3.0,"node":0,"kind":"delivered","event":7}\nrubbish\n[[[\n\0\0\0\n'
@@ -110,7 +110,7 @@ def test_damaged_lines_and_torn_ends_are_left_out_and_said(tmp_path):
         lambda r: r | {"kind": "link_gained", "link": "7-3.00000001", "neighbor": 1},
     ],
 )
-def test_one_record_that_cannot_be_is_left_out_and_moves_nothing(tmp_path, spoiled):
+def test_an_invalid_record_is_left_out_and_changes_no_time(tmp_path, spoiled):
     sound, bad = node_records(0, 1), node_records(0, 1)
     bad.insert(40, spoiled(sound[40]))
     collect([write(tmp_path / "sound", n0=sound, n1=node_records(1, 0))], tmp_path / "a", NodeConfig())
@@ -121,7 +121,7 @@ def test_one_record_that_cannot_be_is_left_out_and_moves_nothing(tmp_path, spoil
 
 @pytest.mark.parametrize("event", ["1.100.20", "1.100.4294967295", "4294967295.4294967295.1"])
 @pytest.mark.parametrize("claimed", [-1.7e308, -1e7, 3000.0, 1e7, 1.7e308])
-def test_the_time_that_a_forged_event_claims_moves_nothing(tmp_path, event, claimed):
+def test_the_time_that_a_forged_event_claims_changes_no_time(tmp_path, event, claimed):
     bad = node_records(0, 1)
     bad.insert(43, bad[42] | {"event": event, "published": claimed})
     collect([write(tmp_path / "sound", n0=node_records(0, 1), n1=node_records(1, 0))], tmp_path / "a", NodeConfig())
@@ -154,7 +154,7 @@ def test_every_number_that_a_program_may_publish_is_kept(tmp_path):
         b"x" * (3 << 20) + b"\n",
     ],
 )
-def test_one_line_that_is_none_is_left_out_and_moves_nothing(tmp_path, raw):
+def test_an_unparsable_line_is_left_out_and_changes_no_time(tmp_path, raw):
     sound = node_records(0, 1)
     collect([write(tmp_path / "sound", n0=sound, n1=node_records(1, 0))], tmp_path / "a", NodeConfig())
     for place in (0, 1, 40, len(sound)):
@@ -165,7 +165,7 @@ def test_one_line_that_is_none_is_left_out_and_moves_nothing(tmp_path, raw):
 
 @pytest.mark.parametrize("t", [-5000.0, 7200.0, 1e7])
 @pytest.mark.parametrize("place", [0, 1, 40, -1])
-def test_one_time_that_is_wrong_makes_no_life_longer(tmp_path, place, t):
+def test_one_time_that_is_wrong_makes_no_incarnation_longer(tmp_path, place, t):
     life = node_records(0, 1)
     life[place] |= {"t": t}
     result = collect([write(tmp_path / "in", n0=life, n1=node_records(1, 0))], tmp_path / "run", NodeConfig())
@@ -195,7 +195,7 @@ def interleaved(apart: float) -> list[dict]:
 
 
 @pytest.mark.parametrize("apart", [0.25, 7.0, 40.0])
-def test_lives_that_two_nodes_wrote_into_one_file_are_noticed_and_left_out(tmp_path, apart):
+def test_incarnations_that_two_nodes_wrote_into_one_file_are_noticed_and_left_out(tmp_path, apart):
     cards = write(tmp_path / "in", n0=node_records(0, 1), n1=node_records(1, 0), n2=interleaved(apart))
     result = collect([cards], tmp_path / "run", NodeConfig())
     assert result.nodes == [0, 1] and result.excluded.keys() == {(2, 100), (2, 101)}
@@ -209,7 +209,7 @@ def test_records_of_two_nodes_in_one_file_are_refused(tmp_path):
         collect([write(tmp_path / "in", n0=node_records(0, 1) + node_records(1, 0))], tmp_path / "run", NodeConfig())
 
 
-def test_a_piece_that_is_given_for_the_whole_is_refused(tmp_path):
+def test_a_segment_without_its_log_is_refused(tmp_path):
     cards = write(tmp_path / "in", n0=node_records(0, 1), n1=node_records(1, 0))
     (cards / "1.jsonl").rename(cards / "1.jsonl.1")
     (cards / "1.jsonl").touch()
@@ -218,7 +218,7 @@ def test_a_piece_that_is_given_for_the_whole_is_refused(tmp_path):
     assert collect([cards / "0.jsonl", cards / "1.jsonl"], tmp_path / "run", NodeConfig()).nodes == [0, 1]
 
 
-def test_folders_in_a_folder_of_records_are_named_and_not_what_comes_out(tmp_path):
+def test_unread_logs_in_subfolders_are_reported(tmp_path):
     cards = write(tmp_path / "in", n0=node_records(0, 1), n1=node_records(1, 0))
     (cards / "roam-2").mkdir()
     (cards / "roam-2" / "2.jsonl").write_bytes((cards / "1.jsonl").read_bytes())
@@ -234,7 +234,7 @@ def test_a_subfolder_that_was_given_too_is_not_called_unread(tmp_path):
 
 
 @pytest.mark.usefixtures("no_bytecode")
-def test_what_finds_no_room_leaves_nothing_that_looks_like_a_run(tmp_path):
+def test_a_full_disk_leaves_no_directory(tmp_path):
     cards = write(tmp_path / "in", n0=node_records(0, 1)[:-1], n1=node_records(1, 0))
     longest = 24_000  # bytes of a file: the manifest fits, what follows does not
     with (cards / "0.jsonl").open("ab") as file:
@@ -253,7 +253,7 @@ def test_what_finds_no_room_leaves_nothing_that_looks_like_a_run(tmp_path):
     assert not (tmp_path / "run").exists()
 
 
-def test_records_that_were_cut_in_the_middle_end_there_and_it_is_said(tmp_path):
+def test_a_log_that_ends_early_is_reported(tmp_path):
     """By a line, at its end, and where the next life is there, too; what ended in order is not said to be cut."""
     for rest in (b'{"t":31.0,"node":1,"ki', b""):
         cut = [r for r in node_records(1, 0) if r["t"] <= 30.0]
@@ -288,7 +288,7 @@ def two_days() -> tuple[list[dict], list[dict]]:
     return days(0, 1), days(1, 0)
 
 
-def test_of_several_walks_one_is_taken_and_the_others_are_named_and_can_be_taken(tmp_path):
+def test_one_of_several_walks_can_be_selected(tmp_path):
     zero, one = two_days()
     cards = write(tmp_path / "in", n0=zero, n1=one)
     periods = ["2023-11-14 22:13:20 to 22:18:35 UTC", "2023-11-15 22:13:20 to 22:14:35 UTC"]
@@ -307,7 +307,7 @@ def test_of_several_walks_one_is_taken_and_the_others_are_named_and_can_be_taken
     assert done.returncode == 0 and "75.0 s; 2023-11-15 22:13:20 to 22:14:35 UTC" in done.stdout.splitlines()[0]
 
 
-def test_walks_whose_time_nobody_knows_come_last_and_can_be_taken(tmp_path):
+def test_undated_walks_come_last_and_can_be_taken(tmp_path):
     zero, one = ([r for r in day if r["kind"] != "clock" or r["wall"] > WALK + 1] for day in two_days())
     cards = write(tmp_path / "in", n0=zero, n1=one)
     result = collect([cards], tmp_path / "a", NodeConfig())

@@ -111,7 +111,7 @@ def with_delivery(t: float, event: str, published: float) -> list[dict]:
 
 
 @pytest.mark.parametrize(("t", "claimed", "forged"), [(20.5, 20.5, 1), (42.5, 3.0, 1), (42.5, 40.0, 0)])
-def test_an_event_with_the_id_of_another_is_named_and_does_not_pass_for_it(tmp_path, t, claimed, forged):
+def test_an_event_with_the_id_of_another_is_reported_and_does_not_pass_for_it(tmp_path, t, claimed, forged):
     output = notes(tmp_path, n0=with_delivery(t, "1.100.40", claimed), n1=node_records(1, 0))
     assert ("but a different time" in output) == (claimed != 40.0)
     numbers = findings(Local(), runs.read(tmp_path / "run")).numbers

@@ -24,20 +24,20 @@ def test_a_shared_id_is_that_which_the_record_names(tmp_path):
     assert "node 7: node 0 found two running nodes with this id" in notes(tmp_path, n0=life)
 
 
-def test_all_missing_pieces_are_named(tmp_path):
+def test_all_missing_segments_are_reported(tmp_path):
     (write(tmp_path / "in") / "0.jsonl.1").touch()
     life = [record(0, 0, "continued", piece=5, carried=0), *node_records(0, None)]
     assert "segments of 0.jsonl are missing (.2 to .4)" in notes(tmp_path, n0=life)
 
 
-def test_captures_count_from_the_very_start_and_the_nodes_version_is_said(tmp_path):
+def test_captures_count_from_the_very_start_and_the_nodes_version_is_reported(tmp_path):
     notes(tmp_path, n0=node_records(0, None, wall=WALK + 0.9, until=3))
     run = runs.read(tmp_path / "run")
     assert run.began == pytest.approx(WALK + 0.9, abs=1e-3)
     assert any(note.startswith("the nodes ran version 1;") for note in findings(Local(), run).notes)
 
 
-def test_a_life_that_only_an_event_places_is_named_and_has_no_bound(tmp_path):
+def test_an_incarnation_that_only_an_event_places_is_reported_and_has_no_bound(tmp_path):
     assert "aligned by events alone" in notes(tmp_path, n0=node_records(0, None), n1=node_records(1, 0))
     assert [clock["wrong"] for clock in runs.read(tmp_path / "run").manifest["clocks"]] == [0, None]
 
@@ -68,7 +68,7 @@ def set_up(node: int, **values) -> list[dict]:
         ({}, {"leader_interval": 2, "lease": 99, "optimize_filter": 999, "channel_queue": 5000}, ""),
     ],
 )
-def test_settings_that_nodes_do_not_share_are_named_by_collect_and_the_analysis(tmp_path, first, second, output):
+def test_settings_that_nodes_do_not_share_are_reported_by_collect_and_the_analysis(tmp_path, first, second, output):
     lines = notes(tmp_path, n0=set_up(0, **first), n1=set_up(1, **second)).splitlines()
     for told in (lines, findings(Local(), runs.read(tmp_path / "run")).notes):
         assert [output in note for note in told if "the same value" in note] == [True] * bool(output)
@@ -83,7 +83,7 @@ def test_given_settings_are_held_against_the_recorded_ones(tmp_path, given):
 
 def notes_with_config(folder: Path, **files: list[dict | bytes]) -> list[str]:
     folder.mkdir(exist_ok=True)
-    return collect([write(folder / "in", **files)], folder / "run", NodeConfig()).notes_with_config
+    return collect([write(folder / "in", **files)], folder / "run", NodeConfig()).notes
 
 
 def with_neighbor(life: list[dict], other: int, epoch: int = 100) -> list[dict]:
@@ -96,7 +96,7 @@ def with_neighbor(life: list[dict], other: int, epoch: int = 100) -> list[dict]:
     return sorted([*life, *met], key=lambda r: r["t"])
 
 
-def test_a_device_that_others_heard_and_whose_card_is_not_here_is_named(tmp_path):
+def test_a_device_that_others_heard_and_whose_card_is_not_here_is_reported(tmp_path):
     output = "heard by nodes 0, 1, but its records of that time are missing; add its log"
     both = {
         "n0": with_neighbor(with_traffic(node_records(0, 1)), 2),
@@ -115,10 +115,9 @@ def test_a_device_that_was_heard_on_another_walk_alone_is_not_missed(tmp_path):
         )
 
     cards = write(tmp_path / "in", n0=days(0, 1), n1=days(1, 0))
-    assert not any("heard by" in note for note in collect([cards], tmp_path / "2", NodeConfig(), 2).notes_with_config)
+    assert not any("heard by" in note for note in collect([cards], tmp_path / "2", NodeConfig(), 2).notes)
     assert any(
-        "node 2: heard by nodes 0, 1" in note
-        for note in collect([cards], tmp_path / "1", NodeConfig(), 1).notes_with_config
+        "node 2: heard by nodes 0, 1" in note for note in collect([cards], tmp_path / "1", NodeConfig(), 1).notes
     )
 
 
@@ -132,13 +131,13 @@ def continued(life: list[dict], at: float, piece: int) -> list[dict]:
 
 
 @pytest.mark.parametrize(("piece", "there"), [(2, []), (5, []), (3, [1]), (9_000_000_000_000_000, [1])])
-def test_pieces_that_were_not_copied_are_missed_also_right_before_the_file_itself(tmp_path, piece, there):
+def test_missing_segments_before_the_current_file_are_reported(tmp_path, piece, there):
     life = with_traffic(node_records(0, 1))
     cards = write(tmp_path / "in", n0=continued(life, 30.0, piece), n1=with_traffic(node_records(1, 0)))
     for number in there:
         write(tmp_path / "piece", n0=[r for r in life if r["t"] < 15.0])
         (tmp_path / "piece" / "0.jsonl").rename(cards / f"0.jsonl.{number}")
-    result = collect([cards], tmp_path / "run", NodeConfig()).notes_with_config
+    result = collect([cards], tmp_path / "run", NodeConfig()).notes
     [note] = result
     assert note.startswith(f"node 0: segments of 0.jsonl are missing (.{len(there) + 1}") and f".{piece - 1})" in note
 
@@ -162,11 +161,11 @@ def test_a_wall_clock_that_jumps_ahead_without_datagrams_around_it_may_mean_slee
     )
 
 
-def test_a_copy_that_is_named_by_its_date_does_not_make_billions_of_missing_pieces(tmp_path):
+def test_a_copy_that_is_dated_does_not_make_billions_of_missing_segments(tmp_path):
     cards = write(tmp_path / "in", n0=node_records(0, None))
     for number in (1, 202405011030):
         (cards / f"0.jsonl.{number}").touch()
-    assert "(.2 to .202405011029)" in "".join(collect([cards], tmp_path / "run", NodeConfig()).notes_with_config)
+    assert "(.2 to .202405011029)" in "".join(collect([cards], tmp_path / "run", NodeConfig()).notes)
 
 
 @pytest.mark.parametrize(
@@ -178,7 +177,7 @@ def test_a_copy_that_is_named_by_its_date_does_not_make_billions_of_missing_piec
         ("session_away", {"device": 70_000, "reason": "channel", "events": 3}),
     ],
 )
-def test_a_roaming_device_or_its_broker_without_a_file_is_named(tmp_path, kind, fields):
+def test_a_roaming_device_or_its_broker_without_a_file_is_reported(tmp_path, kind, fields):
     left = [record(2.5, 0, "moved_out", broker=7, turn=1, reason="silent", announced=False)] * (kind == "moved_in")
     life = sorted([*with_traffic(node_records(0, 1)), record(1.5, 0, kind, **fields), *left], key=lambda r: r["t"])
     both = {"n0": life, "n1": with_traffic(node_records(1, 0))}

@@ -55,7 +55,7 @@ def checksum_failures(path: Path) -> list[object]:
 
 @pytest.mark.parametrize("budget", [None, 200_000, 60_000])
 @pytest.mark.parametrize("crash", [False, True])
-def test_what_a_node_wrote_fits(tmp_path, budget, crash):
+def test_checksums_of_intact_logs_match(tmp_path, budget, crash):
     path = tmp_path / "0.jsonl"
     for epoch in (100, 101, 102):
         write_as_node(path, epoch, until=101, budget=budget, crash=crash)
@@ -117,7 +117,7 @@ def collected(folder: Path, pieces: dict[str, list]) -> tuple[str, list[dict]]:
     return "\n".join(collect([folder / "in"], folder / "run", NodeConfig()).notes), written(folder / "run")[0]
 
 
-def test_sound_pieces_get_no_note(tmp_path):
+def test_consistent_segments_get_no_note(tmp_path):
     assert collected(tmp_path, SEGMENTS) == ("", UNROTATED)
 
 
@@ -139,7 +139,7 @@ def test_the_known_outcomes_of_an_exchange_are_those_of_the_node():
 JOINED = {"2": [record(5, 0, "joined", first=1, last=2), *EARLY, *MIDDLE], "": SEGMENTS[""]}
 
 
-def test_a_piece_that_a_joined_one_holds_is_left_out_without_a_note(tmp_path):
+def test_a_segment_that_a_joined_one_holds_is_left_out_without_a_note(tmp_path):
     assert collected(tmp_path, JOINED | {"1": EARLY}) == ("", UNROTATED)
 
 
@@ -193,7 +193,7 @@ def test_a_copy_is_found_if_a_task_ends_between_the_two(tmp_path, monkeypatch, t
     assert result.copied == {"0.jsonl": 1} and tables == {"traffic": [1]}
 
 
-def test_two_deliveries_in_one_instant_both_count_and_are_named(tmp_path, monkeypatch):
+def test_two_deliveries_in_one_instant_both_count_and_are_reported(tmp_path, monkeypatch):
     lines = with_records(LIFE, delivery(4.2, "1.100.4", 4), LIFE[TRAFFIC])
     result, tables = ingested(tmp_path / "in", lines, 1, monkeypatch)
     collect([tmp_path / "in" / "0.jsonl"], tmp_path / "run")
@@ -202,12 +202,12 @@ def test_two_deliveries_in_one_instant_both_count_and_are_named(tmp_path, monkey
     assert "as after a bad copy, were left out: 0.jsonl (1)" in output
 
 
-def test_equal_lines_of_two_lives_are_no_copies(tmp_path):
+def test_equal_lines_of_two_incarnations_are_no_copies(tmp_path):
     lives = node_records(0, None, until=8) + node_records(0, None, epoch=101, until=8)
     assert not collect([write(tmp_path / "in", n0=lives)], tmp_path / "run").skipped_lines
 
 
-def test_a_second_life_with_the_same_epoch_is_no_copy(tmp_path):
+def test_a_second_incarnation_with_the_same_epoch_is_no_copy(tmp_path):
     lives = node_records(0, None, until=8) + node_records(0, None, wall=WALK + 100, until=8)
     result = collect([write(tmp_path / "in", n0=lives, n1=node_records(1, None))], tmp_path / "run")
     assert result.excluded == {(0, 100): "the node started twice with this epoch"}

@@ -26,7 +26,7 @@ def test_two_clocks_that_drift_apart_are_brought_together():
     assert max(field.errors(clocks).values()) < min(0.02, clocks[1, 9].error + 0.005)
 
 
-def test_over_several_hops_and_lives_the_surest_way_is_taken():
+def test_over_several_hops_and_incarnations_the_most_accurate_path_is_taken():
     field = Field(
         {(0, 1): (0.0, 1.0), (1, 1): (20.0, 1 - 20e-6), (2, 1): (50.0, 1 + 20e-6), (1, 2): (900.0, 1.0)}, until=1800
     )
@@ -43,7 +43,7 @@ def test_over_several_hops_and_lives_the_surest_way_is_taken():
     assert max(field.errors(clocks).values()) < 0.01  # and not by the way that is 500 ms unsure
 
 
-def test_who_was_heard_one_way_only_and_who_by_nobody():
+def test_one_way_and_isolated_nodes_are_aligned():
     field = Field({(0, 1): (0.0, 1.0), (1, 1): (100.0, 1.0), (2, 1): (200.0, 1.0)}, until=1000)
     field.talk((0, 1), (1, 1), delay=0.003)
     for name, (start, _) in field.clocks.items():
@@ -147,13 +147,13 @@ def test_bounds_from_two_meetings_allow_for_the_drift_between_them():
     assert align(field.lives).clocks[1, 1].error > 0.1
 
 
-def test_a_life_that_heard_an_earlier_life_with_the_same_epoch_is_not_of_the_walk():
+def test_an_incarnation_that_heard_an_earlier_incarnation_with_the_same_epoch_is_not_of_the_walk():
     lives = two_node_walk().lives
     lives[0, 7] = Observations(first=0.0, last=590.0, heard={(1, 1): list(lives[0, 1].heard[1, 1])})
     assert align(lives).excluded.keys() == {(0, 7)}
 
 
-def test_nobody_needs_no_clock():
+def test_empty_input_gives_no_clocks():
     assert align({}) == ({}, {}, {}, [], 0, {})
 
 
@@ -192,7 +192,7 @@ def test_one_record_that_is_wrong_moves_no_clock(error, who):
 
 
 @pytest.mark.parametrize("error", [-1e6, -30.0, -5.0])
-def test_nor_where_one_heard_the_other_and_not_the_other_way_round(error):
+def test_a_one_way_outlier_moves_no_clock(error):
     sound = align(two_node_walk(both=False).lives).clocks
     result = align(corrupt_sample(two_node_walk(both=False), (1, 1), (0, 1), error).lives)
     assert result.clocks[1, 1].method == ONE_WAY and result.outliers[(0, 1), (1, 1)][0] == 1
@@ -239,7 +239,7 @@ def with_isolated_node(wall: float | None, until: float = 600.0, first: float = 
     ],
 )
 @pytest.mark.parametrize("until", [75.0, 600.0])
-def test_a_life_that_heard_nobody_and_whose_clock_cannot_be_believed_is_left_out(wall, says, until):
+def test_an_isolated_node_with_an_implausible_clock_is_left_out(wall, says, until):
     lives = with_isolated_node(wall, until)
     result = align(lives)
     assert (
@@ -253,19 +253,19 @@ def test_a_life_that_heard_nobody_and_whose_clock_cannot_be_believed_is_left_out
         )
 
 
-def test_it_is_no_matter_which_life_is_the_longest():
+def test_an_isolated_node_is_excluded_even_if_it_ran_longest():
     lives = with_isolated_node(12.0)
     lives[2, 7].last = 90_000.0
     assert align(lives).excluded.keys() == {(2, 7)}
 
 
-def test_a_life_that_heard_nobody_is_placed_by_a_clock_that_puts_it_into_the_walk():
+def test_an_isolated_node_is_placed_by_a_clock_that_puts_it_into_the_walk():
     result = align(with_isolated_node(WALL_CLOCK + 60.0))
     assert result.clocks[2, 7].method == WALL and result.excluded == {}
     assert result.clocks[2, 7].run_time(0.0) == pytest.approx(60.0, abs=0.02)
 
 
-def test_of_many_who_all_heard_nobody_those_are_taken_whose_clocks_agree():
+def test_isolated_nodes_with_overlapping_wall_clocks_are_kept():
     wall_offsets = {
         (0, 1): 12.0,
         (1, 1): WALL_CLOCK,
@@ -284,7 +284,7 @@ def test_a_clock_that_stood_still_confirms_no_other_that_did():
     assert len(result.clocks) == len(result.excluded) == 1
 
 
-def test_one_look_at_the_wall_clock_that_is_wrong_moves_nothing():
+def test_one_look_at_the_wall_clock_that_is_wrong_changes_no_time():
     lives = with_isolated_node(WALL_CLOCK + 60.0)
     for place in range(4):
         wall_offsets = [WALL_CLOCK + 60.0] * 3
@@ -299,7 +299,7 @@ def test_a_clock_that_was_set_is_taken_as_it_was_set():
     assert align(lives).clocks[2, 7].run_time(0.0) == pytest.approx(60.0, abs=0.2)
 
 
-def test_no_wall_clock_puts_a_life_where_another_of_its_node_is():
+def test_no_wall_clock_puts_an_incarnation_where_another_of_its_node_is():
     """The second life of node 0 heard nobody, and began with the clock as it stood when the first did."""
     lives = with_isolated_node(None)
     del lives[2, 7]
@@ -410,7 +410,7 @@ def test_a_listener_is_placed_by_datagrams_rather_than_by_a_late_event():
 
 @pytest.mark.parametrize("step", [40, -40])
 @pytest.mark.parametrize("talk", [meet, Field.talk])
-def test_a_clock_that_jumps_between_two_meetings_is_named(talk, step):
+def test_a_clock_that_jumps_between_two_meetings_is_reported(talk, step):
     field = field_of(A, B)
     talk(field, A, B, span=(0, 200))
     field.clocks[B] = 5.0 + step, 1.0
@@ -419,7 +419,7 @@ def test_a_clock_that_jumps_between_two_meetings_is_named(talk, step):
     assert re.search(r"nodes 0 and 1: .* 40\.\d+ s", note)
 
 
-def test_a_host_that_stalls_and_then_reads_its_datagrams_has_a_sound_clock():
+def test_a_host_that_stalls_and_then_reads_its_datagrams_has_a_consistent_clock():
     field = field_of(A, B)
     meet(field, A, B)
     heard = field.lives[B].heard[A]
@@ -437,5 +437,5 @@ def test_all_who_met_are_left_out_if_their_wall_clock_is_disproved():
     assert excluded.keys() == {(0, 2), (3, 2)} and "node 0 would run twice" in excluded[3, 2]
 
 
-def test_sound_walks_get_no_note_but_for_lives_that_only_events_place():
+def test_consistent_walks_get_no_note_but_for_incarnations_that_only_events_place():
     assert [note for seed in range(20) for note in notes(random_walk(seed)[0]) if "events alone" not in note] == []

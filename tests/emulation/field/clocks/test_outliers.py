@@ -70,7 +70,7 @@ def test_guesses_in_place_of_the_true_datagrams_lose_against_those_that_agree():
 
 @pytest.mark.parametrize("shift", [0.3, 20.0])
 @pytest.mark.parametrize("span", [(100, 300), (700, 900)], ids=["meanwhile", "long after"])
-def test_a_forged_meeting_that_is_sound_in_itself_widens_the_bound(shift, span):
+def test_a_forged_meeting_that_is_consistent_in_itself_widens_the_bound(shift, span):
     field = field_of(A, B)
     meet(field, A, B, span=(20, 60))
     unheard(field, A, B, span=span)
@@ -121,5 +121,5 @@ def test_one_wrong_record_among_many_true_ones_costs_no_accuracy():
     assert not result.conflicts and result.clocks[B].method == DATAGRAMS and result.clocks[B].error < 0.05
 
 
-def test_sound_walks_are_not_in_doubt():
+def test_consistent_walks_have_no_conflicts():
     assert not any(align(random_walk(seed)[0]).conflicts for seed in range(20))

@@ -138,12 +138,12 @@ def test_a_neighbors_sleep_between_two_samples_does_not_hide_a_sleep():
     assert sleeps.confirmed[0, 1] + sleeps.undecided[0, 1] == [Jump(20, 4.4)]
 
 
-def test_a_sleep_before_the_first_meeting_is_doubted(tmp_path):
+def test_a_sleep_before_the_first_meeting_is_reported(tmp_path):
     [note] = walk(tmp_path, 900, [1, 1], lambda a, b, t: t > 700, {1: [(120, 600)]}).notes
     assert note.startswith("node 1: its wall clock jumped ahead by 480.0 s at 600.0 s; if the host slept")
 
 
-def test_a_sleep_in_the_first_minute_is_doubted_after_a_publication(tmp_path):
+def test_a_sleep_in_the_first_minute_is_reported_after_a_publication(tmp_path):
     [note] = walk(tmp_path, 900, [1, 1], lambda a, b, t: t > 700, {0: [(40, 600)]}).notes
     assert note.startswith("node 0: its wall clock jumped ahead by 560.0 s")
 
@@ -154,7 +154,7 @@ def test_a_clock_that_is_set_from_1970_after_a_publication_is_no_sleep(tmp_path)
 
 
 @pytest.mark.parametrize(("uptime", "doubted"), [(20.0, False), (3600.0, True)])
-def test_a_jump_in_the_first_minute_is_doubted_long_after_booting(uptime, doubted):
+def test_a_jump_in_the_first_minute_is_reported_long_after_booting(uptime, doubted):
     life = Observations(wall_offsets=[WALK, WALK + 500], machine="a", zero=uptime)
     assert bool(Suspensions({(0, 1): life}, {(0, 1): [Jump(40, 500)]}).undecided) == doubted
 
@@ -173,7 +173,7 @@ def test_a_clock_that_is_set_in_company_or_after_booting_is_no_sleep(tmp_path, a
     assert result.duration == pytest.approx(600, abs=0.01)
 
 
-def test_every_life_has_its_clock_in_the_manifest(tmp_path):
+def test_every_incarnation_has_its_clock_in_the_manifest(tmp_path):
     """The analysis takes a node's worst life, so one that is missing would flatter its bound."""
     lives = [
         record(t, 0, kind, **fields)
@@ -190,13 +190,13 @@ def test_every_life_has_its_clock_in_the_manifest(tmp_path):
     assert len(json.loads((result.path / "manifest.json").read_text())["clocks"]) == len(result.clocks) == 71
 
 
-def test_records_that_are_added_to_a_collected_walk_are_named(tmp_path):
+def test_records_that_are_added_to_a_collected_walk_are_reported(tmp_path):
     result = walk(tmp_path, 60, [1, 1])
     write(result.path / "nodes", n5=node_records(5, None))
     assert any(note.startswith("files were added") and "nodes/5.jsonl" in note for note in read(result.path).notes)
 
 
-def test_each_walk_of_a_thinned_piece_knows_what_it_lost(tmp_path):
+def test_each_walk_of_a_thinned_segment_knows_what_it_lost(tmp_path):
     def life(node: int, epoch: int, day: int) -> list[dict]:
         *before, stop = node_records(node, 1 - node, epoch, WALK + 86400 * day, until=20)
         cheap = record(30, node, "duplicate", event=f"{1 - node}.{epoch}.1", link=None)
@@ -209,7 +209,7 @@ def test_each_walk_of_a_thinned_piece_knows_what_it_lost(tmp_path):
         assert [one["records"] for one in written(result.path)[0] if one["kind"] == "records_thinned"] == lost
 
 
-def test_a_thinned_piece_is_not_taken_for_a_cut_one(tmp_path):
+def test_a_thinned_segment_is_not_taken_for_a_cut_one(tmp_path):
     *before, stop = node_records(0, None, until=20)
     cards = write(tmp_path / "in", n0=[*before, record(30, 0, "duplicate", event="1.1.1", link=None)])
     piece = (cards / "0.jsonl").rename(cards / "0.jsonl.1")

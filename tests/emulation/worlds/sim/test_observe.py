@@ -1,4 +1,4 @@
-"""A run that is only listened to is the run that a directory is written of; who is involved in a change of the tree."""
+"""Simulations without a run directory, and the brokers involved in tree changes."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def line(hosts: int, gap: float = 100.0):
     return [[gap * host, 0.0] for host in range(hosts)]
 
 
-def test_who_is_involved_by_a_link_that_is_lost_for_good():
+def test_brokers_involved_in_a_permanent_link_loss():
     """A line of six, each wanting what nobody else wants, is cut in the middle: with strawman all unsubscribe."""
     tables = {
         "run": {"duration": 30, "warm_up": 10},
