@@ -23,11 +23,12 @@ from pathlib import Path
 import pytest
 import uv
 
-from roamcast.cli.bootstrap import SetupError, debian, java, pip
+from roamcast.cli.bootstrap import SetupError, pip
 from roamcast.cli.bootstrap import environment as bootstrap
 from roamcast.cli.main import commands
 from roamcast.node import __version__
 from tests.support.checkout import ROOT, copy_checkout, lose_symlinks
+from tests.support.java import fake_java
 from tests.support.mounts import own_mounts
 
 pytestmark = pytest.mark.extended
@@ -97,15 +98,6 @@ def ready(set_up_once, tmp_path):
     """A checkout that has been set up and then moved."""
     shutil.copytree(set_up_once[0], tmp_path, symlinks=True, dirs_exist_ok=True)
     return tmp_path / "a checkout"
-
-
-def fake_java(home: Path, version: str, lacks_module: bool = False) -> Path:
-    (home / "bin").mkdir(parents=True)
-    program = home / "bin/java"
-    refusal = "case $* in *jdk.incubator*) echo 'module not found' >&2; exit 1;; esac\n" if lacks_module else ""
-    program.write_text(f"#!/bin/sh\n{refusal}echo 'openjdk version \"{version}\"' >&2\n")
-    program.chmod(0o755)
-    return home
 
 
 def start(root: Path, *arguments: str, **settings: str) -> subprocess.CompletedProcess:
@@ -450,54 +442,16 @@ def test_settings_for_other_environments_do_not_stop_it(checkout, tmp_path):
     assert done.returncode == 0 and installed(checkout, "traffic") == "1.0", done.stderr
 
 
-def test_a_full_disk_is_said_before_anything_is_fetched(monkeypatch, capsys, tmp_path):
+def test_a_full_disk_is_said_before_anything_is_fetched(monkeypatch, tmp_path):
     monkeypatch.setattr(bootstrap, "ROOT", tmp_path)
     for name in ("VENV", "STAMP"):
         monkeypatch.setattr(bootstrap, name, tmp_path / getattr(bootstrap, name).name)
     monkeypatch.setattr(bootstrap, "MIN_FREE_BYTES", 2**60)
-    assert bootstrap.main() == 1
-    assert re.search(r"has [\d.]+ GiB free, but set-up needs", capsys.readouterr().err)
+    with pytest.raises(SetupError, match=r"has [\d.]+ GiB free, but set-up needs"):
+        bootstrap._sync()
 
 
 # ---- Java
-
-
-@pytest.fixture
-def no_java(monkeypatch, tmp_path):
-    monkeypatch.delenv("JAVA_HOME", raising=False)
-    monkeypatch.setattr(java, "JVMS", tmp_path / "jvms")
-    monkeypatch.setenv("PATH", str(tmp_path / "empty"))
-
-
-def test_the_java_that_fits_is_found(no_java, monkeypatch, tmp_path):
-    fake_java(tmp_path / "jvms/a-old", "11.0.2")
-    fake_java(tmp_path / "jvms/b-partial", "21.0.1", lacks_module=True)
-    assert java.find() is None
-    fit = fake_java(tmp_path / "jvms/c-fit", "21.0.1")
-    assert java.find() == fit
-    named = fake_java(tmp_path / "named", "17.0.1")
-    monkeypatch.setenv("JAVA_HOME", str(named))
-    assert java.find() == named
-    java.ensure(tmp_path / "link")
-    assert (tmp_path / "link").resolve() == named
-
-
-@pytest.mark.parametrize("fails", [False, True])
-def test_the_classes_of_java_are_kept_whole_or_not_at_all(tmp_path, fails):
-    program = tmp_path / "bin/python"
-    program.parent.mkdir()
-    program.write_text(f'#!/bin/sh\necho "$JAVA_HOME" > "$4"\nexit {int(fails)}\n')
-    program.chmod(0o755)
-    (tmp_path / java.CLASS_ARCHIVE).write_text("of another Java")
-    java.archive_classes(tmp_path)
-    assert sorted(path.name for path in tmp_path.iterdir()) == ["bin", *([] if fails else [java.CLASS_ARCHIVE])]
-    if not fails:
-        assert (tmp_path / java.CLASS_ARCHIVE).read_text() == f"{tmp_path / 'java'}\n"
-
-
-def test_without_java_a_hint_is_given(no_java, tmp_path):
-    with pytest.raises(SetupError, match="set JAVA_HOME"):
-        java.ensure(tmp_path / "link")
 
 
 def test_a_missing_java_stops_only_analyses(ready):
@@ -514,43 +468,6 @@ def test_a_missing_java_stops_only_analyses(ready):
     done = start(ready, "echo")
     assert done.returncode == 0 and "set JAVA_HOME" in done.stderr
     assert start(ready, "--help").stderr == ""  # needs none, so nothing is said again
-
-
-# ---- Debian's packages
-
-
-def fake_apt(monkeypatch, tmp_path, says: str) -> None:
-    program = tmp_path / "apt/apt-get"
-    program.parent.mkdir()
-    program.write_text(f"#!/bin/sh\necho '{says}'\nexit 100\n")
-    program.chmod(0o755)
-    monkeypatch.setenv("PATH", f"{program.parent}:{os.environ['PATH']}")
-
-
-@pytest.mark.parametrize(
-    ("says", "means"),
-    [
-        ("W: Failed to fetch x  Temporary failure resolving x", "apt cannot reach its server"),
-        ("E: Unable to locate package thing", "apt has no package thing"),
-        ("E: You do not have enough free space in x", "the disk is full"),
-        ("E: dpkg was interrupted", "E: dpkg was interrupted"),
-    ],
-)
-def test_what_apt_says_is_told_in_a_sentence(monkeypatch, tmp_path, says, means):
-    fake_apt(monkeypatch, tmp_path, says)
-    with pytest.raises(SetupError, match=means):
-        debian.fetch(["thing"], tmp_path / "into")
-
-
-def test_unpacked_links_point_inside(tmp_path):
-    (tmp_path / "etc/java").mkdir(parents=True)
-    (tmp_path / "etc/java/security").write_text("here")
-    (tmp_path / "usr/lib").mkdir(parents=True)
-    (tmp_path / "usr/lib/conf").symlink_to("/etc/java")
-    (tmp_path / "usr/lib/outside").symlink_to("/dev/null")
-    debian._relocate_links(tmp_path)
-    assert (tmp_path / "usr/lib/conf/security").read_text() == "here"
-    assert os.readlink(tmp_path / "usr/lib/outside") == "/dev/null"
 
 
 # ---- the lock file

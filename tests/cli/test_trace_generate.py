@@ -49,6 +49,8 @@ def test_bad_input_is_one_sentence_and_writes_nothing(tmp_path, words, expected)
     done = generate(tmp_path, f"rpgm t.movements {words}")
     assert done.returncode == 2 and expected in done.stderr and done.stderr.count("\n") == 1
     assert not list(tmp_path.iterdir())
+
+
 def test_contacts_take_no_origin(tmp_path):
     options = "--hosts 2 --duration 9 --set area=[90,90] --to contacts --range 50 --origin 50 8"
     result = here("trace", "generate", "static_random", "out", *options.split(), cwd=tmp_path)

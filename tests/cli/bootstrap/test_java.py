@@ -1,0 +1,44 @@
+"""Finding a Java that suits Spark."""
+
+import pytest
+
+from roamcast.cli.bootstrap import SetupError, java
+from tests.support.java import fake_java
+
+
+@pytest.fixture
+def no_java(monkeypatch, tmp_path):
+    monkeypatch.delenv("JAVA_HOME", raising=False)
+    monkeypatch.setattr(java, "JVMS", tmp_path / "jvms")
+    monkeypatch.setenv("PATH", str(tmp_path / "empty"))
+
+
+def test_the_java_that_fits_is_found(no_java, monkeypatch, tmp_path):
+    fake_java(tmp_path / "jvms/a-old", "11.0.2")
+    fake_java(tmp_path / "jvms/b-partial", "21.0.1", lacks_module=True)
+    assert java.find() is None
+    fit = fake_java(tmp_path / "jvms/c-fit", "21.0.1")
+    assert java.find() == fit
+    named = fake_java(tmp_path / "named", "17.0.1")
+    monkeypatch.setenv("JAVA_HOME", str(named))
+    assert java.find() == named
+    java.ensure(tmp_path / "link")
+    assert (tmp_path / "link").resolve() == named
+
+
+@pytest.mark.parametrize("fails", [False, True])
+def test_the_classes_of_java_are_kept_whole_or_not_at_all(tmp_path, fails):
+    program = tmp_path / "bin/python"
+    program.parent.mkdir()
+    program.write_text(f'#!/bin/sh\necho "$JAVA_HOME" > "$4"\nexit {int(fails)}\n')
+    program.chmod(0o755)
+    (tmp_path / java.CLASS_ARCHIVE).write_text("of another Java")
+    java.archive_classes(tmp_path)
+    assert sorted(path.name for path in tmp_path.iterdir()) == ["bin", *([] if fails else [java.CLASS_ARCHIVE])]
+    if not fails:
+        assert (tmp_path / java.CLASS_ARCHIVE).read_text() == f"{tmp_path / 'java'}\n"
+
+
+def test_without_java_a_hint_is_given(no_java, tmp_path):
+    with pytest.raises(SetupError, match="set JAVA_HOME"):
+        java.ensure(tmp_path / "link")
