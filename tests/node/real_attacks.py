@@ -393,6 +393,7 @@ def _common(chain: Chain) -> Numbers:
         "links_lost": [one for node in NODES for one in chain.records(node, "link_lost") if one["t"] < chain.stopped],
         "stopped": chain.stopped,
         "late": chain.late,
+        "timer_delay": max(chain.timer_delays),
         "crowded": any(one["what"].startswith(CROWDED) for node in NODES for one in chain.records(node, "refused")),
     } | {
         kind: sum(len(chain.records(node, kind)) for node in NODES)

@@ -28,7 +28,7 @@ from typing import NamedTuple
 
 from roamcast.cli import main as command
 from roamcast.emulation.linux import kernel
-from roamcast.node import wire
+from roamcast.node import daemon, wire
 from roamcast.node.client import Client, ClientError
 from roamcast.node.ids import Peer
 from roamcast.node.keyring import KEY_BYTES, Key
@@ -92,6 +92,7 @@ class Chain:
         self.published: dict[str, float] = {}  # when each event of the stream was published
         self.arrived: dict[str, float] = {}
         self.late = 0.0  # s that this process has overslept at worst
+        self.timer_delays = FORK.Array("d", max(NODES) + 1, lock=False)  # s, the worst of each node
         self.clients: dict[int, Client] = {}
         self._zero = time.monotonic()
         self._began = self._zero + max(time.time() - time.monotonic() for _ in range(5))  # a stall may part one pair
@@ -169,7 +170,7 @@ class Chain:
         file = self.path(node, "toml")
         lines = (f"id = {node}", 'interface = "radio"', *(f'{name} = "{path}"' for name, path in paths.items()))
         file.write_text("\n".join((*lines, settings)))
-        self.spawn(node, lambda: sys.exit(command.main(["node", f"--config={file}", f"--began={self._began}"])))
+        self.spawn(node, partial(self._run_node, node, file))
 
         def connected() -> bool:
             with contextlib.suppress(ClientError):
@@ -177,6 +178,20 @@ class Chain:
             return node in self.clients
 
         self.until(connected, f"node {node} did not start")
+
+    def _run_node(self, node: int, config: Path) -> None:
+        """Run the node in this forked process, and report how late its timers fire."""
+
+        def note(seconds: float) -> None:
+            self.timer_delays[node] = max(self.timer_delays[node], seconds)
+
+        class MeasuredPort(daemon.Port):
+            def __init__(self, *arguments) -> None:
+                super().__init__(*arguments)
+                self.late = note
+
+        daemon.Port = MeasuredPort
+        sys.exit(command.main(["node", f"--config={config}", f"--began={self._began}"]))
 
     def begin(self, settings: str = "") -> None:
         """Start all three, and wait until events flow."""

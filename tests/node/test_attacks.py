@@ -56,6 +56,9 @@ def judge(results):
         numbers = results[trial]
         # A sleeper is woken in time even while a busy node gets too small a share to keep up with a flood.
         starved = numbers["late"] > BUSY / 4 or numbers.get("crowded")
+        # The harness does not notice a stall of one node either. After about 0.5 s, the node's neighbors rightly give
+        # up its links as `unanswered`.
+        starved = starved or numbers.get("timer_delay", 0) > BUSY
         if ("failed" in numbers or not holds(numbers)) and starved:
             numbers = measure([trial], 1)[trial]
         assert "failed" not in numbers, numbers["failed"]
