@@ -20,10 +20,11 @@ TOLD = {
     "event_recovered": ["node"],
     "publication_dropped": ["node"],
     "buffer_dropped": ["t", "node", "device", "reason"],
+    "limit_reached": ["node"],
     "refused": ["node"],
 }
 SIGNS = ("published", "forwarded", "delivered", "undelivered", "duplicate", "event_dropped")  # that it came to a host
-_REFUSED = r"^event (?P<event>\d+\.\d+\.\d+) "  # in `what` of a record that a limit was reached
+_REFUSED = r"^event (?P<event>\d+\.\d+\.\d+) "  # in `what` of the `refused` records of older nodes
 
 
 class Event:
@@ -85,6 +86,8 @@ def named(table: pa.Table, kind: str) -> pa.Table:
     if kind == "refused":
         found = pc.struct_field(pc.extract_regex(table["what"], _REFUSED), "event")
         table = table.append_column("event", found).filter(pc.is_valid(found))
+    elif kind == "limit_reached":
+        table = table.filter(pc.is_valid(table["event"]))
     return table.select(["event", *TOLD[kind]])
 
 

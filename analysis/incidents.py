@@ -20,8 +20,10 @@ UNREADABLE = ("authenticated", "unauthenticated", "key", "forged", "version")  #
 def incidents(counted: dict[str, pd.DataFrame], hosts: dict[int, str]) -> list[str]:
     """A note for each kind that was met. `counted`: how often, by node and what portion.COUNTED says, and all records
     of `event_rejected`; `hosts`: their names."""
+    limits = _all_limits(counted)
+    counted = counted | {"limit_reached": limits}
     told = [tell(counted[kind], hosts) for kind, tell in _TELL.items() if len(counted[kind])]
-    told += _flood_rate(counted["refused"], hosts), _rejected_unrecorded(counted), _unreadable(counted["dropped"])
+    told += _flood_rate(limits, hosts), _rejected_unrecorded(counted), _unreadable(counted["dropped"])
     return [note for note in told if note is not None]
 
 
@@ -101,9 +103,18 @@ def _unreadable(drops: pd.DataFrame) -> str | None:
     )
 
 
-def _flood_rate(refused: pd.DataFrame, hosts: dict[int, str]) -> str | None:
+def _all_limits(counted: dict[str, pd.DataFrame]) -> pd.DataFrame:
+    """Return the `limit_reached` rows together with the `refused` rows of older nodes."""
+    current, old = counted["limit_reached"], counted["refused"]
+    if not len(old):
+        return current
+    old = old.rename(columns={"what": "name"}).replace({"name": {"flooded events to repeat, a second": FLOOD_RATE}})
+    return pd.concat([current, old]) if len(current) else old
+
+
+def _flood_rate(limits: pd.DataFrame, hosts: dict[int, str]) -> str | None:
     """Flooding is the baseline of comparisons, so this limit has a line of its own."""
-    found = refused[refused["what"] == FLOOD_RATE] if len(refused) else refused
+    found = limits[limits["name"] == FLOOD_RATE] if len(limits) else limits
     if not len(found):
         return None
     return (
@@ -113,12 +124,12 @@ def _flood_rate(refused: pd.DataFrame, hosts: dict[int, str]) -> str | None:
     )
 
 
-def _refused(table: pd.DataFrame, hosts: dict[int, str]) -> str | None:
-    table = table[table["what"] != FLOOD_RATE]
-    found = sorted(table.groupby(["what", "limit"]), key=lambda group: (-group[1]["n"].sum(), *group[0]))
+def _limits(table: pd.DataFrame, hosts: dict[int, str]) -> str | None:
+    table = table[table["name"] != FLOOD_RATE]
+    found = sorted(table.groupby(["name", "limit"]), key=lambda group: (-group[1]["n"].sum(), *group[0]))
     told = [
-        f"{what} (limit {limit}; {_times(rows['n'].sum())} at {_names(rows['node'], hosts)})"
-        for (what, limit), rows in found
+        f"{name} (limit {limit}; {_times(rows['n'].sum())} at {_names(rows['node'], hosts)})"
+        for (name, limit), rows in found
     ]
     return f"nodes refused something at a limit: {_some(told)}" if told else None
 
@@ -188,7 +199,7 @@ _TELL = {
     "unicasts_missing": _missing,
     "partition_heard": _partitions,
     "event_rejected": _rejected,
-    "refused": _refused,
+    "limit_reached": _limits,
     "queue_overflow": _queues,
     "radio_overflow": _radios,
     "settings_differ": _settings,

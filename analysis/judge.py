@@ -200,7 +200,7 @@ class Judge:
             foreign=any(node != source for _, node, *_ in made),
             doubled=len({one["name"] for one in event.attributes}) < len(event.attributes),
         )
-        if event.told.keys() - {"refused"}:
+        if event.told.keys() - {"limit_reached", "refused"}:
             life = (source, int(event.life.partition(".")[2]))
             beyond = event.number > self._known.ends.numbers.get(event.life, 0)
             one = Numbered(event.number, bool(made), bool(came) and not made, beyond)

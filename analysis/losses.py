@@ -141,7 +141,7 @@ class Signs:
         dropped = sorted(event.of("event_dropped"), reverse=True)
         self.dropped = {(near, link): (at, reason) for at, near, link, reason in dropped}
         self.unread = {(node, client) for _, node, client in event.of("undelivered")}
-        self.refused = bool(event.of("refused"))  # the publisher's own node turned it away
+        self.refused = bool(event.of("limit_reached") or event.of("refused"))  # by the publisher's own node
         self.given_up = {device: reason for _, _, device, reason in sorted(event.of("buffer_dropped"), reverse=True)}
         self.unsent = bool(event.of("publication_dropped"))
 

@@ -63,6 +63,7 @@ COUNTED = {
     "acknowledgement_forged": ([], [], []),
     "partition_heard": (["broker", "other"], [], []),
     "unicasts_missing": (["neighbor"], [], []),
+    "limit_reached": (["name", "limit"], [], []),
     "refused": (["what", "limit"], [], []),
     "queue_overflow": (["message"], [], []),
     "radio_overflow": (["host", "t"], ["frames"], []),

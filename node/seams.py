@@ -26,6 +26,7 @@ from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter
 from roamcast.node.ids import LinkId, NodeId, Peer
 from roamcast.node.routes import Route
+from roamcast.node.util.ratelimit import RateLimiter
 
 Digest = tuple[NodeId, int, int, bytes]  # neighbor, nonce, channel position, digest of the filters told up to there
 
@@ -54,6 +55,8 @@ class Host(Protocol):
     def config(self) -> NodeConfig: ...
     @property
     def env(self) -> Runtime: ...
+    @property
+    def limiter(self) -> RateLimiter: ...
     def dropped(self, reason: str) -> None:
         """Count a received datagram or message that was rejected."""
 

@@ -20,6 +20,7 @@ from roamcast.node.ids import Epoch, NodeId, Peer
 from roamcast.node.keyring import Keyring
 from roamcast.node.quota import Quota
 from roamcast.node.traffic import Traffic
+from roamcast.node.util.ratelimit import RateLimiter
 
 DATAGRAMS = "datagrams of one life"  # as a record `refused` names it
 ONLY_COUNTED = (*wire.REASONS, "own", "stale", "unproven")  # what `only_counts` may say
@@ -71,6 +72,7 @@ class Station:
         self.me = Peer(node, epoch)
         self.config = config
         self.env = env
+        self.limiter = RateLimiter(env)
         self.traffic = Traffic(config, env)
         self.counter = 0  # of the datagrams sent in this life
         self.running = False

@@ -79,6 +79,7 @@ NOUNS = {
     "node.parts",
     "node.quality",
     "node.quota",
+    "node.util.ratelimit",
     "node.reconcile",
     "node.recovery",
     "node.rhythm",

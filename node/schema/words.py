@@ -21,7 +21,7 @@ _FALLBACK = "link_lost timeout overflow"
 _SESSION = "stopped left idle expired restarted unclaimed room identity flood"
 _STATE = "up down gone"
 REJECTIONS = ("unsigned", "signed_elsewhere", "unknown_signer", "unchecked", "bad_signature")  # among DROPPED
-FLOOD_RATE = "flooded events to repeat, a second"  # `what` of the `refused` that the analysis tells apart
+FLOOD_RATE = "flood_rate"  # `name` of the `limit_reached` that the analysis tells apart
 
 
 @cache

@@ -10,6 +10,7 @@ from __future__ import annotations
 import heapq
 import random
 from collections import Counter, deque
+from functools import cached_property
 from itertools import count
 
 from roamcast.emulation.reproduction.overlay.scripted_tree import Script, Scripted
@@ -24,6 +25,7 @@ from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.forwarding import SubscriptionForwarding
 from roamcast.node.routing.strategy import Surroundings
 from roamcast.node.routing.table import SubscriptionTable
+from roamcast.node.util.ratelimit import RateLimiter
 from tests.node.radio_world import Env
 
 PACES = (0.001, 0.001, 0.003, 0.01, 0.03)  # s, the mean delay of one direction of a link
@@ -70,6 +72,10 @@ class Core:
 
     def acknowledged_position(self, link):
         return self.world.cores[link.far_end(self.me.node)].received_position(link)
+
+    @cached_property
+    def limiter(self):
+        return RateLimiter(self.env)
 
     def dropped(self, reason):
         self.world.drops[reason] += 1

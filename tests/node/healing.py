@@ -15,7 +15,7 @@ import random
 import sys
 import time
 from collections import Counter, deque
-from functools import cache, partial
+from functools import cache, cached_property, partial
 from heapq import heappop, heappush
 from itertools import count
 
@@ -33,6 +33,7 @@ from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.schema import config as schema
 from roamcast.node.schema import stabilization
 from roamcast.node.seams import TreeStatus
+from roamcast.node.util.ratelimit import RateLimiter
 from tests.node.timed_world import Timer
 
 ALGORITHMS = [
@@ -74,6 +75,10 @@ class Core:
 
     def record(self, kind, **fields):
         self.records.append((kind, fields))
+
+    @cached_property
+    def limiter(self):
+        return RateLimiter(self.env)
 
     def dropped(self, reason):
         self.drops.append(reason)

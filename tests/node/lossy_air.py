@@ -10,7 +10,7 @@ import heapq
 import random
 from collections import Counter
 from collections.abc import Callable
-from functools import lru_cache
+from functools import cached_property, lru_cache
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
@@ -18,6 +18,7 @@ from roamcast.node.ids import LinkId, NodeId, Peer
 from roamcast.node.links import Links
 from roamcast.node.neighbors import Neighbors
 from roamcast.node.trees import TreeStatus
+from roamcast.node.util.ratelimit import RateLimiter
 
 decode = lru_cache(maxsize=1024)(wire.decode)
 
@@ -182,6 +183,10 @@ class Host:
 
     def digests(self) -> list[tuple]:
         return self.told
+
+    @cached_property
+    def limiter(self):
+        return RateLimiter(self.env)
 
     def dropped(self, reason: str) -> None:
         self.drops[reason] += 1

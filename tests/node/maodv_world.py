@@ -14,6 +14,7 @@ import heapq
 import itertools
 import math
 import random
+from functools import cached_property
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
@@ -22,6 +23,7 @@ from roamcast.node.relay import Relay
 from roamcast.node.trees import Surroundings
 from roamcast.node.trees.maodv import Maodv
 from roamcast.node.trees.position import SEEKING
+from roamcast.node.util.ratelimit import RateLimiter
 
 STEP = 0.2  # s between two looks at where the hosts are
 
@@ -77,6 +79,10 @@ class Core:
     @property
     def two_way(self):
         return self.neighbors
+
+    @cached_property
+    def limiter(self):
+        return RateLimiter(self.env)
 
     def dropped(self, reason):
         self.drops[reason] = self.drops.get(reason, 0) + 1

@@ -9,6 +9,7 @@ from __future__ import annotations
 import heapq
 import random
 from collections import Counter, defaultdict
+from functools import cached_property
 from itertools import combinations, count, pairwise
 from typing import NamedTuple
 
@@ -16,6 +17,7 @@ from roamcast.node.config import NodeConfig, parts
 from roamcast.node.ids import EventId, LinkId, Peer
 from roamcast.node.optimize import Surroundings
 from roamcast.node.routing.table import SubscriptionTable
+from roamcast.node.util.ratelimit import RateLimiter
 from tests.node.radio_world import Env
 
 HOP = 0.001  # s; a period is 1 s
@@ -108,6 +110,10 @@ class Member:
         self.table = SubscriptionTable()
         around = Surroundings(self, self, self.links, self, self, self.table)
         self.optimizer = parts("optimize")[world.config.optimize](around)
+
+    @cached_property
+    def limiter(self):
+        return RateLimiter(self.env)
 
     def dropped(self, reason):
         self.world.dropped[reason] += 1

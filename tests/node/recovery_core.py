@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+from functools import cached_property
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
@@ -11,6 +12,7 @@ from roamcast.node.ids import EventId, LinkId, Peer
 from roamcast.node.recovery import Surroundings
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import SubscriptionTable
+from roamcast.node.util.ratelimit import RateLimiter
 from tests.node.tree_world import Courier
 
 ME = 5
@@ -80,6 +82,10 @@ class Core:
     def deliver_recovered(self, event, born):
         self.delivered.append(event)
         return 1
+
+    @cached_property
+    def limiter(self):
+        return RateLimiter(self.env)
 
     def dropped(self, reason):
         self.drops.append(reason)

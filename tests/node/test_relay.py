@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import random
+from functools import cached_property
 
 import pytest
 
 from roamcast.node import wire
 from roamcast.node.ids import Peer
 from roamcast.node.relay import IN_FLIGHT, PEERS, WAITS, Relay
+from roamcast.node.util.ratelimit import RateLimiter
 from tests.node.maodv_world import Timer
 
 LEAVE = wire.Leave(7)
@@ -61,6 +63,10 @@ class Core:
     @property
     def two_way(self):
         return self.neighbors
+
+    @cached_property
+    def limiter(self):
+        return RateLimiter(self.env)
 
     def dropped(self, reason):
         self.drops.append(reason)

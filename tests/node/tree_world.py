@@ -9,6 +9,7 @@ delay of messages against timers can happen.
 from __future__ import annotations
 
 from collections import deque
+from functools import cached_property
 
 from roamcast.emulation.reproduction.overlay.scripted_tree import Script, Scripted
 from roamcast.node import reconcile
@@ -21,6 +22,7 @@ from roamcast.node.routing.forwarding import SubscriptionForwarding
 from roamcast.node.routing.hierarchical import HierarchicalForwarding
 from roamcast.node.routing.strategy import Surroundings
 from roamcast.node.routing.table import SubscriptionTable
+from roamcast.node.util.ratelimit import RateLimiter
 
 TICK = 0.01  # s that a step takes
 
@@ -94,6 +96,10 @@ class Core:
     def relay(self, route, message):
         assert route[0] == self.me.node and len(route) > 1
         self.world.relay(tuple(route), message)
+
+    @cached_property
+    def limiter(self):
+        return RateLimiter(self.env)
 
     def dropped(self, reason):
         self.drops.append(reason)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 import random
 from collections.abc import Callable, Sequence
+from functools import cached_property
 from heapq import heappush
 from typing import NamedTuple, cast
 
@@ -29,6 +30,7 @@ from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.forwarding import SubscriptionForwarding
 from roamcast.node.routing.strategy import Surroundings
 from roamcast.node.seams import LinkMessages, RoutedMessages, TreeStatus
+from roamcast.node.util.ratelimit import RateLimiter
 
 
 class Env:
@@ -190,6 +192,10 @@ class Dispatcher:
 
     def broadcast(self, *messages: wire.Message) -> None:
         raise NotImplementedError("the overlay has no radio")
+
+    @cached_property
+    def limiter(self) -> RateLimiter:
+        return RateLimiter(self.env)
 
     def dropped(self, reason: str) -> None:
         self.env.record("dropped", reason=reason)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import random
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Sequence
-from functools import partial
+from functools import cached_property, partial
 
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.scheduler import Clock, Timer
@@ -27,6 +27,7 @@ from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.seams import COLORS
 from roamcast.node.trees import Surroundings as TreeSurroundings
 from roamcast.node.trees.colored import ColoredTree
+from roamcast.node.util.ratelimit import RateLimiter
 
 CLIENT = "c"  # each broker has one
 OLD, CURRENT, NEW = range(COLORS)
@@ -118,6 +119,10 @@ class Broker:
 
     def record(self, kind: str, **fields: object) -> None:
         self._world.records[kind] += 1
+
+    @cached_property
+    def limiter(self) -> RateLimiter:
+        return RateLimiter(self.env)
 
     def dropped(self, reason: str) -> None:
         self._world.dropped[reason] += 1

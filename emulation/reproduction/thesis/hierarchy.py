@@ -10,7 +10,7 @@ from __future__ import annotations
 import random
 from collections import Counter
 from collections.abc import Callable, Sequence
-from functools import cache, partial
+from functools import cache, cached_property, partial
 from typing import Any, NamedTuple
 
 from roamcast.analysis.markov import CompleteTree
@@ -27,6 +27,7 @@ from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.leased import Leased
 from roamcast.node.routing.strategy import Surroundings
 from roamcast.node.seams import TreeStatus
+from roamcast.node.util.ratelimit import RateLimiter
 
 TREE = CompleteTree(0)
 DELAY = 0.025  # s per hop
@@ -134,6 +135,10 @@ class Broker:
 
     def record(self, kind: str, **fields: object) -> None:
         """Records are not kept."""
+
+    @cached_property
+    def limiter(self) -> RateLimiter:
+        return RateLimiter(self.env)
 
     def dropped(self, reason: str) -> None:
         raise RuntimeError(f"broker {self.me.node} dropped a message: {reason}")

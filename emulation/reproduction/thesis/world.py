@@ -8,7 +8,7 @@ world's hooks, and may add parts to its brokers.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from functools import partial
+from functools import cached_property, partial
 from typing import Any
 
 from roamcast.emulation.radio import keyed_random
@@ -28,6 +28,7 @@ from roamcast.node.routing.forwarding import SubscriptionForwarding
 from roamcast.node.routing.strategy import Surroundings
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.seams import LinkMessages
+from roamcast.node.util.ratelimit import RateLimiter
 
 EVENTS = frozenset({wire.Event, wire.Gray})
 
@@ -159,6 +160,10 @@ class Broker:
 
     def record(self, kind: str, **fields: object) -> None:
         self._world.on_record(self.me.node, kind, fields)
+
+    @cached_property
+    def limiter(self) -> RateLimiter:
+        return RateLimiter(self.env)
 
     def dropped(self, reason: str) -> None:
         self.record("dropped", reason=reason)

@@ -1,0 +1,1 @@
+"""General-purpose building blocks that know nothing of the protocols."""
