@@ -141,3 +141,20 @@ class RadioWorld:
 
     def leaders(self):
         return {broker.tree_status().leader for broker in self.brokers.values()}
+
+
+def tree_of(*edges, **config) -> RadioWorld:
+    """Return a world whose tree has exactly these links."""
+    world = RadioWorld(len(edges) + 1, **config)
+    for ends in edges:
+        world.link(*ends)
+        world.run(8)
+    assert len(world.leaders()) == 1
+    return world
+
+
+def send_on_link(world: RadioWorld, sender: int, receiver: int, *messages: wire.Message) -> None:
+    """Make a broker send arbitrary messages in the channel of a tree link."""
+    broker = world.brokers[sender]
+    for message in messages:
+        broker.links.send([link for link in broker.routing.links if link.far_end(sender) == receiver][:1], message)

@@ -11,7 +11,7 @@ from roamcast.node.filters import Filter, language, parse
 from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, parts
 from tests.node import test_combinations
 from tests.node.exchange_world import ExchangeWorld
-from tests.node.test_aimed import grown, say
+from tests.node.radio_world import send_on_link, tree_of
 from tests.node.test_combinations import TEXTS, Ring, combinations
 
 
@@ -40,7 +40,7 @@ def test_random_filters_that_agree_in_half_their_hash_get_exactly_their_events(h
 @pytest.mark.parametrize("strategy", ["subscription", "leased"])
 @pytest.mark.parametrize("forwarding", ["covering", "merging"])
 def test_a_members_filter_that_stands_for_an_honest_one_is_not_taken_for_another(half_broken, forwarding, strategy):
-    world, got = grown((0, 1), (1, 2), forwarding=forwarding, strategy=strategy), []
+    world, got = tree_of((0, 1), (1, 2), forwarding=forwarding, strategy=strategy), []
     for broker in world.brokers.values():
         broker.attach("member", lambda event: None)
         broker.attach("honest", got.append)
@@ -67,12 +67,12 @@ def cancelling(target: Filter) -> list[Filter]:
 
 
 def test_forged_filters_cannot_hide_a_forged_withdrawal_from_the_digest():
-    world, got = grown((0, 1)), []
+    world, got = tree_of((0, 1)), []
     world.brokers[0].attach("c", print)
     world.brokers[1].attach("c", got.append)
     honest = world.brokers[1].subscribe("c", "x = 5")
     world.run(1)
-    say(world, 1, 0, wire.Unsub((honest.hash,)), *(wire.Sub(part, None) for part in parts(cancelling(honest))))
+    send_on_link(world, 1, 0, wire.Unsub((honest.hash,)), *(wire.Sub(part, None) for part in parts(cancelling(honest))))
     world.run(12)
     world.brokers[0].publish("c", {"x": 5})
     world.run(0.5)

@@ -23,7 +23,6 @@ from roamcast.node.keyring import Key, Keyring
 from roamcast.node.roaming.device import Device
 from roamcast.node.settings import Settings
 from roamcast.node.shell.radio import TURN, Radio, source
-from tests.node.attacked_chain import hello
 from tests.node.roaming_world import DEVICE, World, broker_of, published
 
 OLD, NEW = Key(3, b"o" * 32), Key(4, b"n" * 32)
@@ -519,7 +518,7 @@ def test_a_full_beacon_takes_only_the_replies_that_fit():
     station, mark = world.sim.brokers[0].station, len(world.tape)
     for node in range(100, 220):
         station._challenges._owed.remember(Peer(node, 1), wire.Reply(bytes(8)))
-    station.broadcast(hello(1, *[(2**32 - 1, 2**32 - 1)] * 64))
+    station.broadcast(wire.Hello(1, 500, ((2**32 - 1, 2**32 - 1),) * 64, 64, 0, 0, False, ()))
     assert wire.MAX_DATAGRAM - 13 < len(world.tape[mark][1]) <= wire.MAX_DATAGRAM
 
 
