@@ -3,7 +3,7 @@
 Earliest arrival in the contact graph: hosts store, carry and forward over every radio link between
 living hosts, one-way links too (a broadcast needs no answer); a transmission takes no time, and a host
 that stops keeps what it carries. A protocol that does not carry events delivers less. None delivers
-more over the links that the world recorded; what may pass beside those is in docs/analysis.md.
+more over the links that the world recorded; what may pass beside those is in docs/concepts/delivery.md.
 """
 
 from __future__ import annotations

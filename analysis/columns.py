@@ -1,4 +1,4 @@
-"""What the columns of a run's tables mean, with types and units: docs/analysis.md has it from here
+"""What the columns of a run's tables mean, with types and units: docs/concepts/delivery.md has it from here
 (`python -m roamcast.analysis.columns`).
 
 The tables of records follow from node/schema/records.toml: there a float is in s, and what is called `bytes` in B.
@@ -186,7 +186,7 @@ HEAD = (
     Column("line", "struct<block: int64, row: int64>", "", "the record's position in the file"),
 )
 UNITS = {("clock", "wall"): "s since 1970"}  # of fields that the rule does not tell
-PAGE = Path(__file__).resolve().parent.parent / "docs" / "analysis.md"  # of a checkout
+PAGE = Path(__file__).resolve().parent.parent / "docs/concepts/delivery.md"  # of a checkout
 BEGIN, END = "<!-- columns: written by `python -m roamcast.analysis.columns` -->\n", "<!-- end -->\n"
 
 
@@ -204,7 +204,7 @@ def of_records(kind: str) -> tuple[Column, ...]:
 
 
 def page() -> str:
-    """What docs/analysis.md has to say."""
+    """What docs/concepts/delivery.md has to say."""
     head, _, rest = PAGE.read_text(encoding="utf-8").partition(BEGIN)
     return head + BEGIN + "\n".join(["", *_derived(), *_kinds(), "", END]) + rest.partition(END)[2]
 

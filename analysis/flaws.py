@@ -1,7 +1,7 @@
 """Finds when recorded routing tables were wrong, and whether a fault is to blame.
 
 The right tables (routing.py) are recomputed whenever the tree, a subscription or an advertisement changes.
-docs/stabilization.md explains the rules for blame.
+docs/concepts/stabilization.md explains the rules for blame.
 """
 
 from __future__ import annotations

@@ -30,7 +30,7 @@ from roamcast.analysis.unrecorded import Numbered
 
 _TEXT, _WHOLE, _REAL, _FLAG = pa.string(), pa.int64(), pa.float64(), pa.bool_()
 OUTCOMES = pa.schema(
-    [  # docs/analysis.md has what they mean
+    [  # docs/concepts/delivery.md has what they mean
         ("event", _TEXT),
         ("node", _WHOLE),
         ("client", _TEXT),

@@ -1,6 +1,6 @@
 """Why an event did not come: the way it should have taken through the tree, and where it ended.
 
-The rules are in docs/analysis.md. What the radio ruled out comes first. Then the way decides: the path between
+The rules are in docs/concepts/delivery.md. What the radio ruled out comes first. Then the way decides: the path between
 publisher and subscriber over the tree links that their near ends held when the event was published. The first host on
 it that shows no sign of the event tells the cause. Without a tree there is no such path: what the radio could have
 brought and did not, the radio lost. What no record tells is `unknown`.
@@ -24,7 +24,7 @@ from roamcast.analysis.routing import Place
 from roamcast.analysis.run import Rules
 from roamcast.node.schema import messages
 
-REASONS = {  # what each says; docs/analysis.md has the rules
+REASONS = {  # what each says; docs/concepts/delivery.md has the rules
     "partitioned": "no path over space and time led from publisher to subscriber before the deadline",
     "apart": "no radio path that the protocol can use connected the two at publication; delivery needed a host "
     "carrying the event, or a one-way link",

@@ -1,8 +1,8 @@
 """Every metric, in one table: its name, unit and meaning, which direction is better, and how it is computed.
 
 `roamcast analyse`, `compare` and `run --measure`, the report, the files of `--out` and the table of
-docs/analysis.md (`python -m roamcast.analysis.metrics` writes it) all read it. To add a metric, add a row here
-(docs/extending.md).
+docs/concepts/delivery.md (`python -m roamcast.analysis.metrics` writes it) all read it. To add a metric, add a row here
+(docs/how-to/plugins.md).
 """
 
 from __future__ import annotations
@@ -396,7 +396,7 @@ OURS = tuple(METRICS)  # without those from outside the checkout
 
 
 def _from_outside() -> list[Metric]:
-    """The metrics of others (docs/extending.md). Raises OutsideError."""
+    """The metrics of others (docs/how-to/plugins.md). Raises OutsideError."""
     found: list[Metric] = []
     for part in plugins.parts(plugins.METRICS):
         for metric in part.value if isinstance(part.value, list | tuple) else [part.value]:
@@ -420,7 +420,7 @@ def _from_outside() -> list[Metric]:
 
 METRICS += _from_outside()
 BY_KEY = {metric.key: metric for metric in METRICS}
-PAGE = Path(__file__).resolve().parent.parent / "docs" / "analysis.md"  # of a checkout
+PAGE = Path(__file__).resolve().parent.parent / "docs/concepts/delivery.md"  # of a checkout
 BEGIN, END = "<!-- metrics: written by `python -m roamcast.analysis.metrics` -->\n", "<!-- end -->\n"
 UNITS = {
     "count": "",
@@ -446,7 +446,7 @@ def numbers(*facts: object, unknown: Collection[type] = ()) -> dict[str, float]:
 
 
 def page() -> str:
-    """The up-to-date text of docs/analysis.md."""
+    """The up-to-date text of docs/concepts/delivery.md."""
     text = PAGE.read_text(encoding="utf-8")
     head, _, rest = text.partition(BEGIN)
     return head + BEGIN + "\n".join(["", *_rows(), "", END]) + rest.partition(END)[2]

@@ -20,7 +20,7 @@ NOTHING_EXPECTED = (
 def beyond_bound(deliveries: int) -> str:
     return (
         f"{deliveries} deliveries are beyond the physical bound: a frame passed where the world recorded no radio "
-        'link (docs/analysis.md, "The physical bound")'
+        'link (docs/concepts/delivery.md, "The physical bound")'
     )
 
 

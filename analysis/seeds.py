@@ -24,7 +24,7 @@ from roamcast.analysis.sides import (
 
 SEED_ALONE = "a mean needs runs that differ only in their seed"
 COMPARE = f"{SEED_ALONE}; `roamcast compare` compares these"
-SWEEP = f"{SEED_ALONE}; to compare scenarios, give `roamcast sweep` a study (docs/studies.md)"
+SWEEP = f"{SEED_ALONE}; to compare scenarios, give `roamcast sweep` a study (docs/how-to/sweeps.md)"
 FEW = 5  # runs, below which an interval stands on little
 
 

@@ -1,4 +1,4 @@
-"""The recipes of docs/extending.md hold: all of them, added to a copy of the checkout, pass the tests that they bring;
+"""The recipes of docs/how-to/plugins.md hold: all of them, added to a copy of the checkout, pass the tests that they bring;
 and the strategy and the reconciler from outside run, are refused where they do not fit, and run again from the very
 same text."""
 
@@ -30,7 +30,7 @@ ADDED = (
 
 def test_the_recipes_hold(tmp_path):
     copy_checkout(tmp_path, "tests", "docs")
-    blocks = BLOCK.findall((ROOT / "docs" / "extending.md").read_text(encoding="utf-8"))
+    blocks = BLOCK.findall((ROOT / "docs/how-to/plugins.md").read_text(encoding="utf-8"))
     assert set(ADDED) < {name for name, _ in blocks}
     for name, text in blocks:
         if name == "analysis/metrics.py":
@@ -55,7 +55,7 @@ def test_the_recipes_hold(tmp_path):
     written = subprocess.run(
         [sys.executable, "-m", "roamcast.analysis.metrics"], cwd=tmp_path, env=own, capture_output=True, text=True
     )
-    assert Path(written.stdout.strip()) == tmp_path / "docs" / "analysis.md", written.stderr
+    assert Path(written.stdout.strip()) == tmp_path / "docs/concepts/delivery.md", written.stderr
     done = subprocess.run(
         [
             sys.executable,
@@ -90,7 +90,7 @@ def _among_metrics(path: Path, row: str) -> None:
 
 @pytest.fixture
 def folder(tmp_path):
-    for name, text in BLOCK.findall((ROOT / "docs" / "extending.md").read_text(encoding="utf-8")):
+    for name, text in BLOCK.findall((ROOT / "docs/how-to/plugins.md").read_text(encoding="utf-8")):
         if name in ("near.py", "hasty.py", "near.toml"):
             (tmp_path / name).write_text(text)
     return tmp_path

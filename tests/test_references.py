@@ -25,7 +25,11 @@ def texts() -> list[tuple[str, str]]:
 
 
 def test_every_paper_that_is_named_is_listed():
-    listed = set(re.findall(r"^\| `([a-z-]+)` \|", (ROOT / "docs/design.md").read_text(encoding="utf-8"), re.MULTILINE))
+    listed = set(
+        re.findall(
+            r"^\| `([a-z-]+)` \|", (ROOT / "docs/development/design.md").read_text(encoding="utf-8"), re.MULTILINE
+        )
+    )
     named = {(re.sub(r"\n *", "", found), name) for name, text in texts() for found in SHORT_NAME.findall(text)}
     assert len(named) > 20 and [(paper, name) for paper, name in sorted(named) if paper not in listed] == []
 
@@ -157,9 +161,9 @@ def test_every_command_of_a_page_exists():
 
 
 def test_what_the_first_page_prints_is_what_was_measured():
-    """The README shows the first lines of a table that docs/quickstart.md has whole."""
+    """The README shows the first lines of a table that docs/start/quickstart.md has whole."""
     shown = re.search(
         r"^    (park-30: .*?)^    \.\.\.$", (ROOT / "README.md").read_text(encoding="utf-8"), re.MULTILINE | re.DOTALL
     )
-    whole = {line.strip() for line in (ROOT / "docs" / "quickstart.md").read_text(encoding="utf-8").splitlines()}
+    whole = {line.strip() for line in (ROOT / "docs/start/quickstart.md").read_text(encoding="utf-8").splitlines()}
     assert shown and [line for line in shown[1].splitlines() if line.strip() not in whole] == []

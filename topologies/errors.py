@@ -126,7 +126,7 @@ def suggest(word: str, known: Iterable[str]) -> str:
     if close := _close_matches(word, known):
         return _did_you_mean(close[0])
     shown = known[:MAX_LISTED]
-    more = f" and {len(known) - len(shown)} more, in docs/scenario.md" if len(known) > len(shown) else ""
+    more = f" and {len(known) - len(shown)} more, in docs/reference/scenario.md" if len(known) > len(shown) else ""
     return f"known: {', '.join(shown)}{more}"
 
 
@@ -191,7 +191,7 @@ def _hint(kind: str, context: Mapping[str, Any]) -> str:
         return f"expected at most {context['max_length']} of them"
     if kind == "finite_number":
         return "expected a finite number"
-    return "see docs/scenario.md for valid values"
+    return "see docs/reference/scenario.md for valid values"
 
 
 def _unknown_key_hint(location: tuple[Any, ...], schema: type[BaseModel]) -> str:

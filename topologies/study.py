@@ -114,7 +114,7 @@ def load(path: str | Path) -> Study:
     tables = loader.read(path)
     if not any(name in tables for name in TABLES):
         raise ScenarioError(
-            [f"{path}: found no seeds, no grid and no settings; give a study (docs/studies.md), not a scenario"]
+            [f"{path}: found no seeds, no grid and no settings; give a study (docs/how-to/sweeps.md), not a scenario"]
         )
     try:
         file = StudyFile.model_validate(tables)

@@ -1,6 +1,6 @@
 """The table `frames`: its columns, and the rows of a part of a capture.
 
-`python -m roamcast.analysis.frames.table` writes the columns into docs/captures.md.
+`python -m roamcast.analysis.frames.table` writes the columns into docs/how-to/captures.md.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from roamcast.analysis.frames.packet import Packet, Part
 from roamcast.analysis.frames.reassembly import Reassembler
 
 BATCH = 5000  # rows
-PAGE = Path(__file__).resolve().parents[2] / "docs" / "captures.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs/how-to/captures.md"
 BEGIN, END = "<!-- frames: written by `python -m roamcast.analysis.frames.table` -->\n", "<!-- end -->\n"
 _OURS = datagrams.HEADER.magic + bytes([datagrams.HEADER.version])  # how a datagram begins
 _UDP = re.compile(re.escape(datagrams.PORT.to_bytes(2, "big")) + b".{4}" + re.escape(_OURS), re.DOTALL)

@@ -48,7 +48,7 @@ PAIR = ["receiver", "sender"]
 
 
 class Walk(NamedTuple):
-    """The tables; docs/captures.md has their columns."""
+    """The tables; docs/how-to/captures.md has their columns."""
 
     hearing: pa.Table  # receiver, sender: frames, signals, beacons, losses
     airtime: pa.Table  # by type of message
@@ -263,7 +263,7 @@ def _radios(told: Mapping[str, pa.Table]) -> Iterator[str]:
         named = some([f"{cell} ({some(sorted(nodes))})" for cell, nodes in cells.items()])
         yield (
             f"the nodes sent in {len(cells)} ad hoc cells, {named}: they hear each other only while they share one, "
-            "so pairs that never did are left out of the hidden terminals; see the traps in docs/field.md"
+            "so pairs that never did are left out of the hidden terminals; see the traps in docs/how-to/real-radios.md"
         )
     if len(keyed := _sets(told, "authenticated", "sender")) > 1:
         yield (

@@ -150,7 +150,7 @@ def _print_outcome(outcome: Outcome, evaluation: Evaluation, seconds: float) -> 
 
 
 def _add_overlay_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.epilog = f"{_describe_defaults()}more in docs/reproduction.md"
+    parser.epilog = f"{_describe_defaults()}more in docs/results/index.md"
     parser.add_argument(
         "parameters",
         nargs="*",

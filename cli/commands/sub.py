@@ -45,7 +45,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "filters",
         nargs="+",
         metavar="FILTER",
-        help="""filter, such as 'kind = "temp" and value > 30' (docs/filters.md)""",
+        help="""filter, such as 'kind = "temp" and value > 30' (docs/reference/filters.md)""",
     )
 
 

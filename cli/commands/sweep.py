@@ -36,7 +36,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "study",
         type=Path,
         metavar="STUDY",
-        help="study, a TOML file such as topologies/studies/park-beacons.toml (docs/studies.md)",
+        help="study, a TOML file such as topologies/studies/park-beacons.toml (docs/how-to/sweeps.md)",
     )
     parser.add_argument(
         "--out",

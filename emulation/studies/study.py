@@ -70,7 +70,7 @@ def check(study: Study) -> list[str]:
         matches = difflib.get_close_matches(study.stop.metric, BY_KEY, 1)
         raise StudyError(
             f"{study.path}: stop.metric: found {show(study.stop.metric)}, which is not a metric; "
-            + (f'did you mean "{matches[0]}"?' if matches else "docs/analysis.md lists them by their keys")
+            + (f'did you mean "{matches[0]}"?' if matches else "docs/concepts/delivery.md lists them by their keys")
         )
     return list(_setting_warnings(study))
 

@@ -135,7 +135,7 @@ class Format:
     `target.path` and its side files, or files in the folder `target.path`.
     """
 
-    name: str  # in scenarios, and in docs/formats/README.md
+    name: str  # in scenarios, and in docs/reference/formats/index.md
     title: str  # completes "looks like ..."
     endings: tuple[str, ...]  # lower case, without .gz or .xz
     recognize: Callable[[Head], Match]

@@ -1,4 +1,4 @@
-"""Roaming clients: hosts without a broker that attach to one over the radio and move on (docs/roaming.md).
+"""Roaming clients: hosts without a broker that attach to one over the radio and move on (docs/concepts/roaming.md).
 
 cugola-murphy-picco-mobile-environment, section 4 (JEDI's moveOut and moveIn), over subscription forwarding and a tree
 that changes; correctness is jaeger-self-managing-thesis, definition 5. Terms: a *device* is such a host, a *session* is

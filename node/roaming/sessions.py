@@ -1,7 +1,7 @@
 """The broker's side of devices: they attach, tell their filters, publish, fall silent, and are forgotten.
 
 cugola-murphy-picco-mobile-environment, section 4. Everything that a device may ask is bounded, and what is
-refused is counted (`traffic.dropped`) or recorded. docs/roaming.md has the protocol; what brokers tell each
+refused is counted (`traffic.dropped`) or recorded. docs/concepts/roaming.md has the protocol; what brokers tell each
 other about a device that moved is in handoff.py.
 """
 

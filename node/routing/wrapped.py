@@ -3,7 +3,7 @@
 jaeger-self-managing-thesis, sections 3.4.1 to 3.4.3. A broker runs two instances of the inner strategy, and events
 follow both. Once per lease the root sends SWITCH down the tree. Each broker then discards its older instance and starts
 an empty one, which the next renewals fill. The inner strategies ignore repeated subscriptions, so the thesis's wrapper
-I is not needed. docs/stabilization.md explains where and why this differs from the thesis.
+I is not needed. docs/concepts/stabilization.md explains where and why this differs from the thesis.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """What the codes in records mean that the report shows: why tree links closed, why nodes dropped messages.
 
-The nodes' own words (node/trees, node/neighbors.py, node/links.py, node/wire.py); docs/analysis.md
+The nodes' own words (node/trees, node/neighbors.py, node/links.py, node/wire.py); docs/concepts/delivery.md
 has the same list, and a test holds all three together.
 """
 

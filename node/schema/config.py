@@ -65,7 +65,7 @@ _KEY = set("type default range at_least at_most longest unit doc shared with key
 _CHOICE = {"doc", "part", "supplies", "needs", "excludes", "keys"}
 OPEN = ("strategy", "reconcile")  # keys that take choices from outside the checkout
 LEAST_REPLAY = 1.0  # s of replay_window with advertisements
-FROM_OUTSIDE = f"one from outside, whose file {outside.PARTS[1]} names (docs/extending.md)"
+FROM_OUTSIDE = f"one from outside, whose file {outside.PARTS[1]} names (docs/how-to/plugins.md)"
 
 
 @cache
@@ -122,13 +122,13 @@ def _choice_from_outside(part: Part, where: str, name: object, table: object) ->
             near = (
                 f"; known are {', '.join(known)}"
                 if key != "keys"
-                else "; give keys of [node], as docs/scenario.md lists them"
+                else "; give keys of [node], as docs/reference/scenario.md lists them"
             )
             raise OutsideError(f"{where} {key}: found {strange[0]!r}, which is none{near}")
     try:
         choice = _choice(where, name, {key: value for key, value in table.items() if key != "part"})
     except SchemaError as error:
-        raise OutsideError(f"{error}; docs/extending.md has an example") from None
+        raise OutsideError(f"{error}; docs/how-to/plugins.md has an example") from None
     return choice._replace(outside=part._replace(name=name, value=made))
 
 

@@ -67,7 +67,7 @@ def parts(kind: Kind) -> tuple[Part, ...]:
     if kind in _loading:
         raise OutsideError(
             f"{kind[1]}: a file imports a module that is itself built from the parts, such as the broker; import "
-            "only the modules listed in docs/extending.md"
+            "only the modules listed in docs/how-to/plugins.md"
         )
     _loading.add(kind)
     try:
@@ -119,7 +119,7 @@ def _of_file(file: Path, variable: str, attribute: str) -> Part:
             f"{variable}: {file}: cannot be loaded ({type(error).__name__}: {error}); correct it"
         ) from None
     if not hasattr(module, attribute):
-        raise OutsideError(f"{variable}: {file}: found no {attribute} in it; see docs/extending.md")
+        raise OutsideError(f"{variable}: {file}: found no {attribute} in it; see docs/how-to/plugins.md")
     return Part(file.stem, getattr(module, attribute), file, file.name, digest)
 
 

@@ -1,7 +1,7 @@
 """How long a lease must be, and how long healing takes (jaeger-self-managing-thesis, sections 3.3, 3.4 and 4.5).
 
 Pure functions, shared by the node, the scenario checks and the analysis. Times are in seconds. `values` is a complete
-node configuration by key. docs/stabilization.md lists what the bounds assume.
+node configuration by key. docs/concepts/stabilization.md lists what the bounds assume.
 """
 
 from __future__ import annotations

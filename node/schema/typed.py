@@ -78,8 +78,8 @@ def files() -> dict[Path, str]:
 def _tables() -> dict[str, dict[str, list[str]]]:
     """The written tables of each page, by the name in the comment above them."""
     return {
-        "scenario.md": {"keys": key_rows(), "choices": choice_rows(*config.ours())},
-        "protocols.md": {
+        "reference/scenario.md": {"keys": key_rows(), "choices": choice_rows(*config.ours())},
+        "concepts/protocols.md": {
             "routing": choice_rows("strategy", "forwarding", "advertisements"),
             "reconciliation": choice_rows("reconcile", with_keys=True),
         },
@@ -116,7 +116,7 @@ def _literal(value: object) -> str:
 
 
 def key_rows() -> list[str]:
-    """The table of all keys, as docs/scenario.md has it."""
+    """The table of all keys, as docs/reference/scenario.md has it."""
     rows = ["| key | default | range | meaning |", "|---|---|---|---|"]
     for key in config.ours().values():
         default = "[radio]'s" if key.name in _OF_THE_RADIO else f"`{json.dumps(key.default)}`"

@@ -8,7 +8,7 @@
 
 Client connects to a node on this host and needs only the standard library. RoamingClient runs its own device and has
 the same dependencies as a node, so it is loaded on demand.
-`from roamcast.mininet import attach` is for Mininet-WiFi scripts (docs/mininet.md).
+`from roamcast.mininet import attach` is for Mininet-WiFi scripts (docs/how-to/mininet.md).
 """
 
 from __future__ import annotations

@@ -7,7 +7,7 @@ Most are of one shape (`fork`): a publisher 0 with a companion 4, and two ways, 
 and 3. Cuts and restored links leave one of these ways at a time. With a companion, no end of a cut link is alone, and
 whoever loses its parent seeks, rather than leads at once.
 
-A link's break is noticed after some 0.2 to 1.1 s (docs/protocols.md), and a new neighbor counts after three
+A link's break is noticed after some 0.2 to 1.1 s (docs/concepts/protocols.md), and a new neighbor counts after three
 beacons, 0.9 s at the least; the windows of publication keep clear of both.
 """
 

@@ -1,4 +1,4 @@
-"""docs/analysis.md has every column of every table that a run directory gets, with its type and unit."""
+"""docs/concepts/delivery.md has every column of every table that a run directory gets, with its type and unit."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""docs/notebook.ipynb: a notebook as its format says, whose cells run on real runs and give numbers."""
+"""docs/tutorials/notebook.ipynb: a notebook as its format says, whose cells run on real runs and give numbers."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ import pytest
 from tests.support.command import here
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs" / "notebook.ipynb"
+PAGE = ROOT / "docs/tutorials/notebook.ipynb"
 MOST = 200_000  # bytes
 SMALL = """
 [run]

@@ -1,4 +1,4 @@
-"""Every pair of a run with churn judged again in plain Python and pandas, from the records and docs/analysis.md
+"""Every pair of a run with churn judged again in plain Python and pandas, from the records and docs/concepts/delivery.md
 alone."""
 
 from __future__ import annotations
@@ -77,7 +77,7 @@ def cut(one, other):
 
 
 class Recount:
-    """The words of docs/analysis.md, one by one."""
+    """The words of docs/concepts/delivery.md, one by one."""
 
     def __init__(self, records) -> None:
         self.records, end = records, CHURN["run"]["duration"]

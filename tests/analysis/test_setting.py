@@ -77,5 +77,5 @@ def test_every_code_of_the_nodes_has_its_words_here_and_in_the_docs(pattern, kno
         if code
     }
     assert len(found) > 10 and found <= known.keys()
-    page = (ROOT / "docs" / "analysis.md").read_text()
+    page = (ROOT / "docs/concepts/delivery.md").read_text()
     assert [code for code, words in known.items() if f"| `{code}` | {words} |" not in page] == []

@@ -87,7 +87,12 @@ def test_numbers_are_those_of_the_analysis(study, tmp_path, given):
     if given is ROAM:
         assert studied["roam_moves"] > 10 and 0 < numbers["misrouted_share"] < 0.5
         without = {key for key in studied if key not in numbers}
-        assert {"lost_handoff", "lost_partitioned", "roam_moves", "roam_away"} <= without  # docs/analysis.md says so
+        assert {
+            "lost_handoff",
+            "lost_partitioned",
+            "roam_moves",
+            "roam_away",
+        } <= without  # docs/concepts/delivery.md says so
 
 
 def test_latency_splits_into_the_wait_for_a_radio_path_and_the_rest():

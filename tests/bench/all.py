@@ -1,4 +1,4 @@
-"""The speeds at the top of docs/performance.md, measured again; prints its tables in Markdown.
+"""The speeds at the top of docs/results/performance.md, measured again; prints its tables in Markdown.
 
 Run by name, on a machine that does nothing else: python -m tests.bench.all [--write [bench_X.py]]
 With --write they take the place of the tables in the page; with a benchmark's name only the rows that it
@@ -17,7 +17,7 @@ from roamcast.node import wire
 from tests.bench import bench_filters, bench_medium, bench_sim, bench_wire, measured
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs" / "performance.md"
+PAGE = ROOT / "docs/results/performance.md"
 COMMAND = "tests/bench/all.py --write"
 Row = tuple[str, str, str, str]  # what, target, measured, the benchmark that tells more
 

@@ -2,7 +2,7 @@
 
 Run by name: python -m tests.bench.bench_analysis [--write] [MILLIONS OF RECORDS ...]      (default: 1 3 10)
 A long run is park-30, repeated (long_run.py), with at least one frame for ten records. Processor time and memory are
-sums over all processes of a command, Java and Python, sampled every 0.2 s. --write updates docs/performance.md.
+sums over all processes of a command, Java and Python, sampled every 0.2 s. --write updates docs/results/performance.md.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from pathlib import Path
 from tests.bench import long_run, measured
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE, COMMAND = ROOT / "docs" / "performance.md", "tests/bench/bench_analysis.py --write"
+PAGE, COMMAND = ROOT / "docs/results/performance.md", "tests/bench/bench_analysis.py --write"
 TARGETS = {"chain-5": 3, "park-30": 8}  # s from the end of the simulation to the table
 TRIES = 3
 TICKS = os.sysconf("SC_CLK_TCK")

@@ -2,7 +2,7 @@
 
 Run by name: python -m tests.bench.bench_associativity [--write]
 The brokers run until they are at rest; what an event then costs is computed from the tree. --write puts the table into
-docs/exchange.md.
+docs/results/exchange.md.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from tests.node.optimize_world import paths_from
 from tests.node.test_associativity import VARIANTS, Network
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE, COMMAND = ROOT / "docs" / "exchange.md", "tests/bench/bench_associativity.py --write"
+PAGE, COMMAND = ROOT / "docs/results/exchange.md", "tests/bench/bench_associativity.py --write"
 BROKERS, VALUES, WIDEST, SEEDS = 30, 100, 25, 20
 HEAD = (
     f"| metric, drop; {SEEDS} seeds | links crossed per delivery | hops of a delivery | largest degree | exchanges "

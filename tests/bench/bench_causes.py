@@ -2,7 +2,7 @@
 
 Run by name: python -m tests.bench.bench_causes [--write] [--world netns] [--seeds N] [INJECTION ...]
 The default is all injections in sim; tests/analysis/test_causes.py defines the right answers. --write puts the world's
-table into docs/lab/losses.md. netns runs in real time, up to a minute and a half for each injection and seed.
+table into docs/results/losses.md. netns runs in real time, up to a minute and a half for each injection and seed.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from tests.analysis.test_causes import TIMES, lost, named
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE, COMMAND = ROOT / "docs" / "lab" / "losses.md", "tests/bench/bench_causes.py --write"
+PAGE, COMMAND = ROOT / "docs/results/losses.md", "tests/bench/bench_causes.py --write"
 HEAD = "| injection | cause | losses | named rightly |\n|---|---|---|---|"
 
 

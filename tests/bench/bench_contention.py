@@ -1,7 +1,7 @@
 """What a saturated channel carries on our medium, next to a slot-by-slot simulation of IEEE 802.11.
 
 Run by name: python -m tests.bench.bench_contention [--write]
---write puts the table into docs/worlds.md. Time is virtual, so the machine's load changes nothing. It takes a few
+--write puts the table into docs/results/worlds.md. Time is virtual, so the machine's load changes nothing. It takes a few
 processor seconds.
 """
 
@@ -14,7 +14,7 @@ from tests.bench import measured
 from tests.support.contention import in_the_standard, on_the_medium
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs" / "worlds.md"
+PAGE = ROOT / "docs/results/worlds.md"
 COMMAND = "tests/bench/bench_contention.py --write"
 SECONDS, SEED = 20.0, 1
 HEAD = (

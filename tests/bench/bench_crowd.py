@@ -1,7 +1,7 @@
 """How long a cell of hosts that all hear each other takes to form a tree, and to replace its leader.
 
 Run by name: python -m tests.bench.bench_crowd [--write]
---write puts the table into docs/protocols.md. Time is virtual, so the machine's load changes nothing. It takes about
+--write puts the table into docs/results/protocols.md. Time is virtual, so the machine's load changes nothing. It takes about
 ten processor minutes.
 """
 
@@ -14,7 +14,7 @@ from tests.bench import measured
 from tests.support.crowded_cell import CRASH, END, settling
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs" / "protocols.md"
+PAGE = ROOT / "docs/results/protocols.md"
 COMMAND = "tests/bench/bench_crowd.py --write"
 HOSTS, SEEDS = (30, 50, 80, 100, 120), (1, 2, 3)
 HEAD = "| hosts | one tree after the start, seeds 1 to 3 | after the leader's crash |\n|---|---|---|\n"

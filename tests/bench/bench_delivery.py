@@ -2,7 +2,7 @@
 
 Run by name: python -m tests.bench.bench_delivery [--write | --seeds N] [--keep FOLDER] [ROW ...]   (default: all rows)
 Random waypoint at park-30's density, range 150 m, 2 subscriptions of 20 kinds and an event every 5 s at each host;
-rwp50-ped is the shipped scenario. --write puts the table into docs/protocols.md. Time is virtual, so the machine's load
+rwp50-ped is the shipped scenario. --write puts the table into docs/results/protocols.md. Time is virtual, so the machine's load
 changes nothing. All rows take one to two processor hours; with --keep, a second start does only the missing runs.
 """
 
@@ -20,7 +20,7 @@ from roamcast.emulation.studies import engine, store
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE, COMMAND = ROOT / "docs" / "protocols.md", "tests/bench/bench_delivery.py --write"
+PAGE, COMMAND = ROOT / "docs/results/protocols.md", "tests/bench/bench_delivery.py --write"
 SIDE, HOSTS = 600.0, 30  # m: park-30's density
 SEEDS = 10
 COMMON = {

@@ -22,7 +22,7 @@ from tests.bench import measured
 from tests.node.radio_world import RadioWorld
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE, COMMAND = ROOT / "docs" / "exchange.md", "tests/bench/bench_exchange_idle.py --write"
+PAGE, COMMAND = ROOT / "docs/results/exchange.md", "tests/bench/bench_exchange_idle.py --write"
 NODES = 6
 LOADS = {"beacons only": (60, 0), "20 events a second, to all brokers": (10, 20)}  # s, events a second
 

@@ -1,4 +1,4 @@
-"""The table "Which to choose over radio" in docs/stabilization.md: leases, the HELLO digest, or neither.
+"""The table "Which to choose over radio" in docs/results/protocols.md: leases, the HELLO digest, or neither.
 
 Run by name: python -m tests.bench.bench_healing [--write] [--seeds N] [--hosts N ...]
 All three get the same movement, workload and corrupted hosts. The density of hosts is that of park-30.
@@ -17,7 +17,7 @@ from roamcast.emulation.studies.backends import run_and_analyse
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE, COMMAND = ROOT / "docs" / "stabilization.md", "tests/bench/bench_healing.py --write"
+PAGE, COMMAND = ROOT / "docs/results/protocols.md", "tests/bench/bench_healing.py --write"
 SEEDS = {30: 10, 100: 6, 200: 6}  # by hosts
 FAULT, END = 20, 45  # s
 CURES = {

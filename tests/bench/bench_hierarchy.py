@@ -20,7 +20,7 @@ from roamcast.emulation.worlds.sim.world import reduced_gc
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_hierarchy.py --write"
+PAGE, COMMAND = ROOT / "docs/results/self-stabilizing.md", "tests/bench/bench_hierarchy.py --write"
 SIZE, LIFETIME, REFRESH = 300_000, 600, 60
 SAMPLE = 0.01  # s of processor time
 PARTS = {  # the first match counts

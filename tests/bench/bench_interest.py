@@ -2,7 +2,7 @@
 
 Run by name: python -m tests.bench.bench_interest [--write | --seeds N] [ROW ...]   (default: all rows)
 30 hosts on 600 m x 600 m, with a range of 200 m, form 5 groups. Each host subscribes to its group's events and
-publishes one every 4 s. --write puts the table into docs/exchange.md. Time is virtual, so the machine's load changes
+publishes one every 4 s. --write puts the table into docs/results/exchange.md. Time is virtual, so the machine's load changes
 nothing.
 """
 
@@ -23,7 +23,7 @@ from roamcast.node import schema
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE, COMMAND = ROOT / "docs" / "exchange.md", "tests/bench/bench_interest.py --write"
+PAGE, COMMAND = ROOT / "docs/results/exchange.md", "tests/bench/bench_interest.py --write"
 HOSTS, GROUPS, SEEDS = 30, 5, 6
 WARM_UP, DURATION = 40, 80  # s
 OPTIMIZERS = ("none", "ci", "mst", "mit", "associativity")

@@ -1,4 +1,4 @@
-"""The verdicts of "Layered self-stabilization" in docs/reproduction.md, and the radio table in docs/exchange.md.
+"""The verdicts of "Layered self-stabilization" in docs/results/index.md, and the radio table in docs/concepts/exchange.md.
 
 Run by name: python -m tests.bench.bench_layered [--write] [--seeds N] [--keep FOLDER]
 A second start does only the overlay runs that the folder lacks.

@@ -2,7 +2,7 @@
 
 Run by name: python -m tests.bench.bench_losses [--write] [ROW ...]      (default: all rows)
 A row is a scenario of topologies/ as it is, or park-30 in a setting that loses more. With --write the table takes its
-place in docs/lab/losses.md. In virtual time, so the machine's load changes nothing; some 5 minutes on an idle one.
+place in docs/results/losses.md. In virtual time, so the machine's load changes nothing; some 5 minutes on an idle one.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from roamcast.analysis.losses import REASONS
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE, COMMAND = ROOT / "docs" / "lab" / "losses.md", "tests/bench/bench_losses.py --write"
+PAGE, COMMAND = ROOT / "docs/results/losses.md", "tests/bench/bench_losses.py --write"
 PARK = "park-30"
 NO_REPLAY = {"node.replay_window": 0}
 SETTINGS: dict[str, dict[str, object]] = {  # values as --set takes them

@@ -2,7 +2,7 @@
 
 Run by name: python -m tests.bench.bench_make_before_break [--write] [--times N] [--keep FOLDER] [ROW ...]
 Random waypoint without pauses at park-30's density and workload, on a log-distance radio that loses half of its frames
-at 150 m. --write puts the table into docs/exchange.md; --times multiplies the seeds of every row. Time is virtual, so
+at 150 m. --write puts the table into docs/results/exchange.md; --times multiplies the seeds of every row. Time is virtual, so
 the machine's load changes nothing. All rows take about 20 processor minutes.
 """
 
@@ -21,7 +21,7 @@ from tests.bench import measured
 from tests.bench.bench_delivery import COMMON, HOSTS, SIDE
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE, COMMAND = ROOT / "docs" / "exchange.md", "tests/bench/bench_make_before_break.py --write"
+PAGE, COMMAND = ROOT / "docs/results/exchange.md", "tests/bench/bench_make_before_break.py --write"
 WARM_UP, DEADLINE = 10, 5  # s
 FADING = {"radio.model": "log_distance", "radio.tx_power": 13.1, "radio.shadowing": 0}
 VARIANTS: dict[str, dict[str, object]] = {

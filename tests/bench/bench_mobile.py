@@ -1,4 +1,4 @@
-"""The tables and figures of "Protocols over radio" in docs/reproduction.md, from `roamcast reproduce mobile`.
+"""The tables and figures of "Protocols over radio" in docs/results/mobile.md, from `roamcast reproduce mobile`.
 
 Run by name: python -m tests.bench.bench_mobile [--write] [--seeds N] [--keep FOLDER]
 Thirty seeds take one to three processor hours. A second start does only the runs that the folder lacks.
@@ -17,8 +17,8 @@ from roamcast.emulation.reproduction.runner import reproduce
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_mobile.py --write"
-FIGURES = ROOT / "docs" / "figures" / "mobile"
+PAGE, COMMAND = ROOT / "docs/results/mobile.md", "tests/bench/bench_mobile.py --write"
+FIGURES = ROOT / "docs/results/figures" / "mobile"
 SHOWN = {  # quantity -> its digits, and the figures that the page has a table of
     "delivery": (1, ("hosts", "speed")),
     "price": (0, ("hosts", "speed", "rate", "interest")),

@@ -3,7 +3,7 @@ workload.
 
 Run by name: python -m tests.bench.bench_netns_delivery [--write | --seeds N]
 The namespaces run in real time: 5 seeds take 26 minutes, on a machine that does nothing else. A run that calls itself
-invalid counts as such in the table. With --write the table takes its place in docs/protocols.md.
+invalid counts as such in the table. With --write the table takes its place in docs/results/worlds.md.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from typing import Any
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE, COMMAND = ROOT / "docs" / "protocols.md", "tests/bench/bench_netns_delivery.py --write"
+PAGE, COMMAND = ROOT / "docs/results/worlds.md", "tests/bench/bench_netns_delivery.py --write"
 HEAD = (
     "| park-30, seed | of the bound: netns | sim | bytes per delivery: netns | sim | 95 % latency: netns | sim "
     "| delivered twice, unpublished, unsubscribed | the netns run is valid "

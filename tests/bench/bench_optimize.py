@@ -48,7 +48,7 @@ def main() -> None:
     )
     print(text)
     if "--write" in sys.argv[1:]:
-        measured.write(measured.ROOT / "docs/exchange.md", COMMAND, text)
+        measured.write(measured.ROOT / "docs/results/exchange.md", COMMAND, text)
 
 
 if __name__ == "__main__":

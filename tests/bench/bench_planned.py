@@ -1,4 +1,4 @@
-"""The figures and verdicts of "Planned exchange of links" in docs/reproduction.md.
+"""The figures and verdicts of "Planned exchange of links" in docs/results/planned.md.
 
 Run by name: python -m tests.bench.bench_planned [--write] [--seeds N] [--keep FOLDER]
 A second start does only the runs that the folder lacks.
@@ -19,7 +19,7 @@ from roamcast.emulation.studies import store
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_planned.py --write"
+PAGE, COMMAND = ROOT / "docs/results/planned.md", "tests/bench/bench_planned.py --write"
 FIGURES = "figures/planned"
 SHOWN = ("4.14", "4.14-packed", "4.15", "4.16")
 FULL = 10  # exchanges at the full rate

@@ -2,7 +2,7 @@
 
 Run by name: python -m tests.bench.bench_radio_repair [--seeds N] [--scenario FILE] [--write] [INTERVAL ...]
 Target: repaired within 2 s of the loss at walking speed. With --write the table takes its place in
-docs/protocols.md. In virtual time, so the machine's load changes nothing.
+docs/results/protocols.md. In virtual time, so the machine's load changes nothing.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from tests.bench import measured
 from tests.system import repairs
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE, COMMAND = ROOT / "docs" / "protocols.md", "tests/bench/bench_radio_repair.py --write"
+PAGE, COMMAND = ROOT / "docs/results/protocols.md", "tests/bench/bench_radio_repair.py --write"
 HEAD = (
     "| `hello_interval`, s | repairs | median, s | 95th perc., s | worst, s | within 2 s | delivered "
     "| bytes per delivery | closed in error | cut off / radio back / open at the end |\n"

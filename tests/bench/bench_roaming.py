@@ -1,7 +1,7 @@
 """What a handoff takes, against the client's speed: clients that walk to and fro between two rows of brokers.
 
 Run by name: python -m tests.bench.bench_roaming [--seeds N] [--radio unit_disk|log_distance] [SPEED ...]
---write puts the table into docs/roaming.md. Time is virtual, so the machine's load changes nothing.
+--write puts the table into docs/results/protocols.md. Time is virtual, so the machine's load changes nothing.
 """
 
 from __future__ import annotations
@@ -162,7 +162,7 @@ def main() -> None:
     text = "\n".join(lines) + "\n"
     print(text)
     if args.write:
-        measured.write(ROOT / "docs" / "roaming.md", "tests/bench/bench_roaming.py --write", text)
+        measured.write(ROOT / "docs/results/protocols.md", "tests/bench/bench_roaming.py --write", text)
 
 
 if __name__ == "__main__":

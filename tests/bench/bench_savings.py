@@ -16,7 +16,7 @@ from roamcast.emulation.worlds.sim.observe import observe
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_savings.py --write"
+PAGE, COMMAND = ROOT / "docs/results/self-stabilizing.md", "tests/bench/bench_savings.py --write"
 CASES = (("park-12", "subscription"), ("park-12", "leased"), ("park-30", "subscription"))
 
 

@@ -1,4 +1,4 @@
-"""The figures, verdicts and processor times of "Self-optimizing trees" in docs/reproduction.md.
+"""The figures, verdicts and processor times of "Self-optimizing trees" in docs/results/self-optimizing.md.
 
 Run by name: python -m tests.bench.bench_self_optimizing [--write] [--seeds N] [--keep FOLDER]
 Without --seeds it does the sample below, in about 15 minutes of processor time. With it, it does all points. A second
@@ -29,7 +29,7 @@ from roamcast.emulation.studies.engine import Params
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_self_optimizing.py --write"
+PAGE, COMMAND = ROOT / "docs/results/self-optimizing.md", "tests/bench/bench_self_optimizing.py --write"
 FIGURES = "figures/self-optimizing"
 SHOWN = ("5.10", "5.13", "5.15")
 SEEDS = {  # of the sample, by figures that share runs or claims

@@ -1,4 +1,4 @@
-"""The figures and verdicts of "Self-stabilizing routing" in docs/reproduction.md.
+"""The figures and verdicts of "Self-stabilizing routing" in docs/results/self-stabilizing.md.
 
 Run by name: python -m tests.bench.bench_self_stabilizing [--write] [--seeds N] [--keep FOLDER]
 A second start does only the runs that the folder lacks.
@@ -17,7 +17,7 @@ from roamcast.emulation.reproduction.runner import reproduce
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_self_stabilizing.py --write"
+PAGE, COMMAND = ROOT / "docs/results/self-stabilizing.md", "tests/bench/bench_self_stabilizing.py --write"
 FIGURES = "figures/self-stabilizing"
 SHOWN = ("3.2", "3.3")
 

@@ -1,7 +1,7 @@
 """Time and peak memory for reading large traces, finding contacts and computing their statistics.
 
 Run by name: python -m tests.bench.bench_traces [--write | bonnmotion | ns2 | fcd | contacts ...]
-With --write, the tables replace those in docs/performance.md. Each row is measured in a new process. Times are
+With --write, the tables replace those in docs/results/performance.md. Each row is measured in a new process. Times are
 processor times, and memory is the peak resident size of the process, including Python and its libraries.
 """
 
@@ -24,7 +24,7 @@ from roamcast.mobility import statistics
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs" / "performance.md"
+PAGE = ROOT / "docs/results/performance.md"
 COMMAND = "tests/bench/bench_traces.py --write"
 PARTS = ("bonnmotion", "ns2", "fcd", "contacts")
 WAYPOINTS = 1_000_000

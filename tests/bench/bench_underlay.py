@@ -1,4 +1,4 @@
-"""Our underlays compared with BRITE's: the table under "The underlay" in docs/reproduction.md.
+"""Our underlays compared with BRITE's: the table under "The underlay" in docs/results/planned.md.
 
 Run by name: python -m tests.bench.bench_underlay [--write] [FILE.brite ...]
 The files are BRITE's output for the parameters of Table A.1. Without them, only our underlays are measured.
@@ -17,7 +17,7 @@ from roamcast.emulation.reproduction.verdicts import format_point
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE, COMMAND = ROOT / "docs" / "reproduction.md", "tests/bench/bench_underlay.py --write FILE.brite ..."
+PAGE, COMMAND = ROOT / "docs/results/planned.md", "tests/bench/bench_underlay.py --write FILE.brite ..."
 SEEDS, BROKERS = 50, 100
 DEGREES = {"2": (2, 2), "3": (3, 3), "4 or 5": (4, 5), "6 to 9": (6, 9), "10 or more": (10, np.inf)}
 PERCENTILES = (10, 50, 90)

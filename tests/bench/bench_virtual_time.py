@@ -26,7 +26,7 @@ from tests.bench import measured
 from tests.support.guest import ordinary_user, roamcast
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE, COMMAND = ROOT / "docs" / "virtual-time.md", "tests/bench/bench_virtual_time.py --write"
+PAGE, COMMAND = ROOT / "docs/results/worlds.md", "tests/bench/bench_virtual_time.py --write"
 SAVED = ROOT / "runs" / "bench-virtual-time.json"
 SHORT = {"run.duration": 40, "run.warm_up": 10, "run.deadline": 5}
 TINY = {"run.duration": 8, "run.warm_up": 2, "run.deadline": 1, "hosts.count": 4, "mobility.area": [150, 150]}

@@ -1,4 +1,4 @@
-"""The outputs of docs/notebook.ipynb, made again: its runs and its sweep, then its cells in order.
+"""The outputs of docs/tutorials/notebook.ipynb, made again: its runs and its sweep, then its cells in order.
 
 Run by name: python -m tests.bench.notebook --write      (about two minutes on an idle machine, most of it Spark)
 """
@@ -24,7 +24,7 @@ import matplotlib.pyplot as plt
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs" / "notebook.ipynb"
+PAGE = ROOT / "docs/tutorials/notebook.ipynb"
 DPI = 80
 MEASURED = re.compile(r"^Measured .*$", re.MULTILINE)
 

@@ -1,4 +1,4 @@
-"""The printed tables in docs/quickstart.md and the picture in the README, made again from real runs.
+"""The printed tables in docs/start/quickstart.md and the picture in the README, made again from real runs.
 
 Run by name: python -m tests.bench.pages [park-30 | rwp50-ped | study ...]      (default: all)
 Simulation is deterministic, so the numbers change only with the code. park-30 also gives docs/report.webp, for
@@ -15,7 +15,7 @@ from pathlib import Path
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs" / "quickstart.md"
+PAGE = ROOT / "docs/start/quickstart.md"
 PICTURE = ROOT / "docs" / "report.webp"
 SCENARIOS = ("park-30", "rwp50-ped")
 STUDY = "study"  # park-12 without and with replay, five seeds each

@@ -50,7 +50,7 @@ def examples(text: str) -> list[str]:
     return [*fenced, *map(textwrap.dedent, indented)]
 
 
-@pytest.mark.parametrize("page", ["docs/field.md", "docs/roaming.md"])
+@pytest.mark.parametrize("page", ["docs/how-to/real-radios.md", "docs/concepts/roaming.md"])
 def test_programs_of_the_pages_import_public_names_alone(page):
     found = {
         (item.module, alias.name)

@@ -43,7 +43,7 @@ def row(text: str, label: str) -> list[str]:
 
 
 def test_inspect_prints_what_the_page_shows():
-    page = (ROOT / "docs" / "mobility.md").read_text().partition("## The trace command")[2]
+    page = (ROOT / "docs/how-to/traces.md").read_text().partition("## The trace command")[2]
     done = here(*re.search(r"roamcast (trace inspect .*)", page)[1].split(), cwd=ROOT)
     assert done.returncode == 0 and done.stdout.startswith(re.search(r"(?s)```text\n(.*?)```", page)[1])
     means = [row(done.stdout, label)[0] for label in ("contacts", "mean node degree", "link duration (s)")]

@@ -277,7 +277,7 @@ def test_no_real_file_is_claimed_by_two_formats():
 
 @pytest.mark.parametrize("name", FORMATS)
 def test_the_index_links_to_a_page_and_lists_the_endings(name):
-    index = (ROOT / "docs" / "formats" / "README.md").read_text(encoding="utf-8")
+    index = (ROOT / "docs/reference/formats/index.md").read_text(encoding="utf-8")
     row = re.search(rf"^\| \[`{name}`\]\(([\w.-]+)\) \|[^|]*\|([^|]*)\|", index, re.MULTILINE)
     assert row and set(re.findall(r"`(\S+)`", row[2])) == set(FORMATS[name].endings)
     assert "```" in (ROOT / "docs" / "formats" / row[1]).read_text(encoding="utf-8")

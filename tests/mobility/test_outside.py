@@ -1,4 +1,4 @@
-"""Models and metrics from outside the checkout: the worked examples of docs/extending.md run, and what is wrong is
+"""Models and metrics from outside the checkout: the worked examples of docs/how-to/plugins.md run, and what is wrong is
 told."""
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from roamcast.mobility import plugins
 from roamcast.node.schema import outside as finding
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = (ROOT / "docs" / "extending.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/how-to/plugins.md").read_text(encoding="utf-8")
 SHORT = {"run.duration": 2, "run.deadline": 1, "run.grace": 0, "run.capture": False}
 
 

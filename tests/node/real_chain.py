@@ -133,7 +133,7 @@ class Chain:
         )
 
     def pin_neighbors(self) -> None:
-        """Give each node permanent ARP entries for the others, as docs/field.md advises."""
+        """Give each node permanent ARP entries for the others, as docs/how-to/real-radios.md advises."""
         for host, other in itertools.permutations(NODES, 2):
             kernel.setns(self._namespaces[host], kernel.CLONE_NEWNET)
             try:

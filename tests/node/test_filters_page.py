@@ -1,4 +1,4 @@
-"""docs/filters.md: every example there is as it says."""
+"""docs/reference/filters.md: every example there is as it says."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from roamcast.node import filters
 from roamcast.node.filters import language, parser
 from roamcast.node.wire import MAX_EVENT
 
-PAGE = (Path(__file__).resolve().parents[2] / "docs" / "filters.md").read_text(encoding="utf-8")
+PAGE = (Path(__file__).resolve().parents[2] / "docs/reference/filters.md").read_text(encoding="utf-8")
 
 
 def rows(heading: str) -> list[list[str]]:

@@ -30,7 +30,7 @@ WAIT = 0.5  # s that a dispatcher waits for the word of another, which may be lo
 
 
 def run(parameters: Parameters) -> dict[str, Any]:
-    """What happened, as JSON can carry it; its keys are in docs/reproduction.md. Raises network.Storm."""
+    """What happened, as JSON can carry it; its keys are in docs/results/index.md. Raises network.Storm."""
     began = time.process_time()
     collecting = gc.isenabled()
     gc.disable()  # of a million messages none is part of a cycle, but each is looked at

@@ -1,4 +1,4 @@
-"""BonnMotion's .movements files: docs/formats/bonnmotion.md."""
+"""BonnMotion's .movements files: docs/reference/formats/simulators.md."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Writes BonnMotion's .movements and .params files: docs/formats/bonnmotion.md."""
+"""Writes BonnMotion's .movements and .params files: docs/reference/formats/simulators.md."""
 
 from __future__ import annotations
 

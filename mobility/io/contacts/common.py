@@ -1,4 +1,4 @@
-"""The parser that the line-based contact formats share, and their declarations (docs/formats/contacts.md)."""
+"""The parser that the line-based contact formats share, and their declarations (docs/reference/formats/contacts.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Static topologies as JSON graphs: NetJSON's NetworkGraph, and node-link JSON (docs/formats/graph.md).
+"""Static topologies as JSON graphs: NetJSON's NetworkGraph, and node-link JSON (docs/reference/formats/contacts.md).
 
 A graph becomes a contact trace of duration 0 whose contacts never end, so it fits a run of any duration.
 """

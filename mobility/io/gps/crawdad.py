@@ -1,6 +1,6 @@
 """Two CRAWDAD data sets with a file per host: ncsu/mobilitymodels (KAIST) and epfl/mobility (Cabspotting).
 
-See docs/formats/kaist.md and docs/formats/cabspotting.md.
+See docs/reference/formats/gps.md and docs/reference/formats/gps.md.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Tracks in GeoJSON (RFC 7946), with times where common converters put them: docs/formats/geojson.md."""
+"""Tracks in GeoJSON (RFC 7946), with times where common converters put them: docs/reference/formats/gps.md."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""gpsd's JSON reports (gpsd_json(5)), as `gpspipe -w` logs them: docs/formats/gpsd.md."""
+"""gpsd's JSON reports (gpsd_json(5)), as `gpspipe -w` logs them: docs/reference/formats/gps.md."""
 
 from __future__ import annotations
 

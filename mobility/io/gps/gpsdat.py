@@ -1,4 +1,4 @@
-"""The output of SUMO's `traceExporter.py --gpsdat-output`: docs/formats/gpsdat.md."""
+"""The output of SUMO's `traceExporter.py --gpsdat-output`: docs/reference/formats/simulators.md."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""GPX 1.0 and 1.1 (topografix.com/gpx.asp): docs/formats/gpx.md."""
+"""GPX 1.0 and 1.1 (topografix.com/gpx.asp): docs/reference/formats/gps.md."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""KML 2.2 (OGC 07-147r2) with Google's gx:Track: docs/formats/kml.md."""
+"""KML 2.2 (OGC 07-147r2) with Google's gx:Track: docs/reference/formats/gps.md."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""NMEA 0183 logs, as described in gpsd's "NMEA Revealed": docs/formats/nmea.md."""
+"""NMEA 0183 logs, as described in gpsd's "NMEA Revealed": docs/reference/formats/gps.md."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Node positions in CORE's scenarios, as XML and as the older .imn: docs/formats/core.md."""
+"""Node positions in CORE's scenarios, as XML and as the older .imn: docs/reference/formats/simulators.md."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Location events in EMANE's emulation event logs (EEL): docs/formats/eel.md."""
+"""Location events in EMANE's emulation event logs (EEL): docs/reference/formats/simulators.md."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The files of Mininet-WiFi's replayingMobility example, one per host: docs/formats/mininet-wifi.md."""
+"""The files of Mininet-WiFi's replayingMobility example, one per host: docs/reference/formats/simulators.md."""
 
 from __future__ import annotations
 

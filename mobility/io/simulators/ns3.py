@@ -1,4 +1,4 @@
-"""The course changes that ns-3's MobilityHelper::EnableAscii logs: docs/formats/ns3.md."""
+"""The course changes that ns-3's MobilityHelper::EnableAscii logs: docs/reference/formats/simulators.md."""
 
 from __future__ import annotations
 

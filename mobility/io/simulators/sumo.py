@@ -1,6 +1,6 @@
 """SUMO's floating car data (FCD) as XML and CSV, and traceExporter's files for OMNeT++ and Shawn.
 
-See docs/formats/fcd.md and "FCDOutput" in SUMO's manual.
+See docs/reference/formats/simulators.md and "FCDOutput" in SUMO's manual.
 """
 
 from __future__ import annotations

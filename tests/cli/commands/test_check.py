@@ -83,7 +83,7 @@ def test_what_check_says(check, more, code, said):
 
 
 def test_the_page_shows_what_check_prints(check):
-    page = (Path(__file__).resolve().parents[3] / "docs/stabilization.md").read_text()
+    page = (Path(__file__).resolve().parents[3] / "docs/concepts/stabilization.md").read_text()
     shown = {line.strip() for line in page.splitlines() if line.startswith("    heal.toml: ")}
     assert shown and shown <= set(check("")[1].splitlines())
 

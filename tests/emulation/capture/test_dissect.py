@@ -20,7 +20,7 @@ from roamcast.node.ids import Peer
 from tests.analysis import captures
 from tests.node.sealed import SEAL
 
-PAGE = Path(__file__).resolve().parents[3] / "docs" / "worlds.md"
+PAGE = Path(__file__).resolve().parents[3] / "docs/concepts/worlds.md"
 VERSION = schema.header().version
 ME = Peer(17, 3)
 EVENT = wire.Event(

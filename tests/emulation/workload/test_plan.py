@@ -15,7 +15,7 @@ from roamcast.emulation.workload.plan import table_events
 from roamcast.topologies.schema.workload import Publish
 from tests.support.workloads import diary, table
 
-PAGE = Path(__file__).resolve().parents[3] / "docs" / "workload.md"
+PAGE = Path(__file__).resolve().parents[3] / "docs/how-to/workloads.md"
 HOSTS = "[hosts]\ncount = 4\n[mobility]\narea = [100, 100]\n"
 
 
