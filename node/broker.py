@@ -2,7 +2,7 @@
 
 cugola-murphy-picco-mobile-environment, section 6: a core mediates among exchangeable parts that
 do not see each other. What parts may call of each other, and the rule, is in `seams`. Inputs:
-`datagram_received`, `unicast_ended`, the client operations, `start`, `stop`, `flush_records`, `inject`; they are
+`datagram_received`, the client operations, `start`, `stop`, `flush_records`, `inject`; they are
 handled one at a time, so nothing called back from here may come in again.
 """
 
@@ -271,10 +271,6 @@ class Broker:
                 handler(sender, message)
         return True
 
-    def unicast_ended(self, to: NodeId, acknowledged: bool) -> None:
-        """Whether that host's radio acknowledged a unicast. Not every radio reports that."""
-        self.station.unicast_ended(to, acknowledged)
-
     def _misplaced(self, sender: Peer, message: wire.Message) -> None:
         if sender.node in self.neighbors.two_way:
             self._agreement.misplaced(sender.node, message)
@@ -320,9 +316,6 @@ class Broker:
 
     def suspected(self, peer: Peer, tries: int) -> None:
         self.tree.suspected(peer, tries)
-
-    def doubted(self, peer: Peer) -> None:
-        self.links.doubt(peer.node)
 
     def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
         self.tree.hello_received(peer, hello)

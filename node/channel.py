@@ -10,9 +10,8 @@ from __future__ import annotations
 
 import math
 from collections import deque
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 from enum import auto
-from hashlib import blake2s
 from typing import Any, TypeAlias
 
 from roamcast.node import wire
@@ -30,28 +29,14 @@ SEQUENCES = 2**32  # a channel that has used them up fails; at a thousand a seco
 GRANULARITY = 0.001  # s, G of RFC 6298
 BAD_LUCK = 2e-4  # a link that is alive may be given up this often when a message needs several tries
 FEWEST_TRIES, MOST_TRIES = 3, 10
-STALLED = 5  # times `channel_give_up` that one message may be in flight, if that is longer than its tries take
-TRICKLE = 1500  # bytes a second; a link that carries as much is only slow, and a new one would be no faster
-PAST = 4  # consecutive numbers beyond SPAN that are no stray ones
 JOINED, JOINED_BYTES = 64, 900  # of filters in a message that was joined from several
 HELD, ALL_HELD = 32 << 10, 16 << 20  # bytes of memory for what waits: of any channel, and beyond that of all
 ALL_EVENTS = 16384  # in all queues together, or one for every 16 bytes of a larger `channel_queue`
-LIGHT = 1200  # bytes of memory up to which a delivered message is remembered as it is
 AT_ONCE = 256  # transmissions of all channels in one input, about; each takes 20 microseconds
 ACK_AT = 8  # arrivals that are acknowledged without waiting for company
 
 
 Carrier: TypeAlias = "wire.Data | wire.Fragment"  # of a message, or of a piece of one
-
-
-def _carried(content: Carrier | bytes) -> bytes:
-    """A hash of what it carries."""
-    return content if isinstance(content, bytes) else blake2s(wire.encoded(content._replace(addressees=()))).digest()
-
-
-def _recalled(content: Carrier) -> Carrier | bytes:
-    """Hashing takes time, so only what takes much memory is hashed before it is compared."""
-    return content if footprint_of(content) <= LIGHT else _carried(content)
 
 
 def _joined(first: wire.Message | None, second: wire.Message | None) -> wire.Message | None:
@@ -160,11 +145,7 @@ class Flight:
 
     __slots__ = (
         "broadcast",
-        "carried",
-        "first_at",
         "first_order",
-        "floor",
-        "free_at",
         "order",
         "parcel",
         "sent_at",
@@ -172,18 +153,14 @@ class Flight:
         "tries",
     )
 
-    def __init__(self, parcel: Parcel, sequence: int, floor: int) -> None:
+    def __init__(self, parcel: Parcel, sequence: int) -> None:
         self.parcel = parcel
-        self.floor = floor  # the far end had acknowledged all below this before it was first sent
         self.sequence = sequence
         self.sent_at = 0.0
         self.order = 0  # counts the transmissions of the channel; of the latest one
         self.first_order = 0
         self.tries = 0
         self.broadcast = False  # how it went out first
-        self.first_at = 0.0  # and when
-        self.free_at = 0.0  # from when the far end had no reason to let it wait
-        self.carried = 0  # bytes that the channel had got acknowledged by then
 
 
 class Channel:
@@ -198,7 +175,6 @@ class Channel:
         self.feeder: Feeder | None = None
         self._window = min(config.channel_window, SPAN)
         self._give_up = config.channel_give_up
-        self._longest = max(STALLED * config.channel_give_up, MOST_TRIES * config.rto_max)  # s in flight
         self._all_events = max(ALL_EVENTS, config.channel_queue // 16)
         # sending
         self.round_trip = RoundTrip(config)
@@ -206,42 +182,28 @@ class Channel:
         self.flights: dict[int, Flight] = {}  # by sequence number, ascending
         self.lost: list[Flight] = []  # of the flights, those to send again
         self._waiting: dict[int, str] = {}  # events that came there out of order, and are not delivered yet
-        self.floor = 0  # the highest `expected` of an ACK
-        # the latest that were acknowledged: sequence number, floor, event
-        self._acknowledged: deque[tuple[int, int, str | None]] = deque(maxlen=2 * SPAN)
-        self.unicast_at: list[float] = []  # when the unicasts that the latest ACK told first went out
         self.next_sequence = 0
         self.queued_bytes = 0  # waiting and in flight
         self.queued_footprint = 0  # bytes of memory, likewise
         self.queued_seconds = 0.0  # of the far end's allowance, likewise
         self._clear_at = 0.0  # when the queue was last seen short enough
-        self._paused_until = 0.0  # the far end may let all wait so long, because of the changes that it was sent
         self._drained = 0.0  # s of allowance acknowledged since then
         self.missing = 0.0  # share of broadcasts that did not reach the far end
         self._answered = 0.6  # share of unicasts answered at the first try; a new link gets some credit
-        self._orders = self._carried = 0  # transmissions, and acknowledged bytes
+        self._orders = 0  # transmissions
         self._told_order = 0  # the latest transmission known to have come
         self._since = 0.0  # the retransmission timer runs from here
         self._progress_at = 0.0
         self.timer: Timer | None = None
         self.timer_at = 0.0
-        self.objected = False  # to a CLAIM of the far end
-        self._corrected = False  # the far end has said from where on acknowledgements were forged
-        self.claims = 0  # CLAIMs still to send
-        self.claim_timer: Timer | None = None
-        self.hurried = 0  # with a key: a CLAIM has followed all lower sequence numbers
-        self.answering = False  # a CLAIM of the far end, likewise
         # receiving
         self.expected = 0
         self.held: dict[int, Carrier] = {}  # came before its turn; at most SPAN, a datagram each
         self._held_footprint = 0
-        self.delivered: deque[Carrier | bytes] = deque(maxlen=SPAN)  # the latest, up to `expected`
-        self._past = 0, 0  # the latest run of numbers beyond SPAN: its first, and the next
         self.gap_timer: Timer | None = None
         self.paused = False  # what comes is held, in its turn or not
         self.pause_timer: Timer | None = None
         self.unacknowledged = 0  # arrivals that no ACK has told
-        self.audience: Collection[NodeId] = ()  # whom the datagram of the latest one named
         self.ack_now = False
         self.ack_timer: Timer | None = None
         self._pieces = bytearray()
@@ -252,11 +214,6 @@ class Channel:
     def position(self) -> int:
         """The sequence number that the next message queued will have."""
         return self.next_sequence + len(self.queue)
-
-    @property
-    def is_full(self) -> bool:
-        """Whether further messages wait for an acknowledgement, here or at the feeder."""
-        return bool(self.queue) or self.feeder is not None and self.feeder.is_full
 
     def has_its_share(self, channels: int) -> bool:
         """Whether too many events wait in all queues, and this one of so many is not among the short ones. Each event
@@ -273,8 +230,6 @@ class Channel:
             self.queued_footprint += parcel.footprint
         self.queued_bytes += size
         self.queued_seconds += parcels[-1].seconds
-        if parcels[-1].seconds:
-            self._paused_until = min(max(self._paused_until, now) + parcels[-1].seconds, now + CLOGGED)
 
     def join(self, parcel: Parcel, joined: dict[Parcel, Parcel | None]) -> bool:
         """Add the parcel to the last message, if that waits beyond the window and can take it; returns whether it did.
@@ -308,13 +263,6 @@ class Channel:
         self._clear_at, self._drained = now, 0.0
         return False
 
-    def is_stalled(self, now: float) -> bool:
-        """Whether the oldest message has been in flight for too long, and little else has arrived meanwhile. A
-        stranger who relays between distant nodes can pass just enough to keep their channel from giving up."""
-        oldest = next(iter(self.flights.values()))
-        waited, carried = now - oldest.free_at, self._carried - oldest.carried
-        return oldest.tries > 0 and waited > self._longest and carried < TRICKLE * waited
-
     def due(self) -> int:
         """How many parcels `take_lost` and `take` would give."""
         room = self._window - (self.next_sequence - self.acknowledged_position())
@@ -325,7 +273,7 @@ class Channel:
         oldest = next(iter(self.flights)) if self.flights else self.next_sequence
         taken = []
         while self.queue and self.next_sequence - oldest < self._window:
-            flight = Flight(self.queue.popleft(), self.next_sequence, self.floor)
+            flight = Flight(self.queue.popleft(), self.next_sequence)
             self.flights[self.next_sequence] = flight
             self.next_sequence += 1
             taken.append(flight)
@@ -339,7 +287,6 @@ class Channel:
         if flight.tries == 0:
             flight.first_order = self._orders
             flight.broadcast = broadcast
-            flight.first_at, flight.free_at, flight.carried = now, max(now, self._paused_until), self._carried
         flight.tries += 1
         flight.sent_at = now
 
@@ -366,18 +313,14 @@ class Channel:
         told = [s for s in flights if s < expected or (s > expected and beyond >> s - expected - 1 & 1)]
         if not told:
             return False
-        self.floor = max(self.floor, expected)
-        self.unicast_at = [flights[s].first_at for s in told if not flights[s].broadcast]
         latest: Flight | None = None
         for sequence in told:
             flight = flights.pop(sequence)
             self.queued_bytes -= flight.parcel.size
-            self._carried += flight.parcel.size
             self.queued_footprint -= flight.parcel.footprint
             self._of_all.remove(flight.parcel)
             self.queued_seconds -= flight.parcel.seconds
             self._drained += flight.parcel.seconds
-            self._acknowledged.append((sequence, flight.floor, flight.parcel.event))
             if sequence > expected and flight.parcel.event is not None:
                 self._waiting[sequence] = flight.parcel.event
             if flight.broadcast:
@@ -399,30 +342,9 @@ class Channel:
         self.lost = [f for f in flights.values() if f.order < self._told_order]
         return True
 
-    def exposes_forgery(self, expected: int, beyond: int) -> bool:
-        """Whether this ACK and an earlier one cannot both be the far end's: it lacks what was acknowledged, and is not
-        merely late, because it has something that was sent after that. What it lacks then counts as undelivered."""
-        if expected >= self.floor or not beyond:
-            return False
-        newest = expected + beyond.bit_length()
-        flight = self.flights.get(newest)
-        floor = flight.floor if flight else next((f for s, f, _ in self._acknowledged if s == newest), 0)
-        if floor <= expected:
-            return False
-        return self.lacks(expected)
-
     def names_unsent(self, expected: int, beyond: int) -> bool:
         """Whether this ACK has a number that was never sent."""
         return expected + (beyond and beyond.bit_length() + 1) > self.next_sequence
-
-    def lacks(self, expected: int) -> bool:
-        """The far end says that it still waits for this number. Whether that was acknowledged; if so, the events from
-        there on count as undelivered."""
-        if expected >= self.next_sequence or expected in self.flights:
-            return False
-        self._corrected = True
-        self._waiting |= {s: event for s, _, event in self._acknowledged if s >= expected and event is not None}
-        return True
 
     def timed_out(self, now: float, room: int) -> bool:
         """The deadline has passed: back off and put the oldest flights that fit into `room` bytes in `lost`.
@@ -451,12 +373,9 @@ class Channel:
         lost, self.lost = self.lost, []
         return lost
 
-    def undelivered_events(self, suspect: bool) -> list[str]:
-        """Events that are not known to be delivered at the far end, each once, in order. `suspect`: acknowledgements
-        may have been forged, so they prove nothing unless the far end has said what it lacks."""
+    def undelivered_events(self) -> list[str]:
+        """Events that are not known to be delivered at the far end, each once, in order."""
         sent = self._waiting | {s: f.parcel.event for s, f in self.flights.items()}
-        if suspect and not self._corrected:
-            sent |= {s: event for s, _, event in self._acknowledged}
         events = [sent[s] for s in sorted(sent)] + [p.event for p in self.queue]
         return list(dict.fromkeys(event for event in events if event is not None))
 
@@ -475,7 +394,6 @@ class Channel:
                 self._hold(sequence, content)
             return
         self.expected += 1
-        self.delivered.append(_recalled(content))
         yield content
         yield from self._in_turn()
         if self.held or self.unacknowledged >= ACK_AT:
@@ -492,26 +410,10 @@ class Channel:
         self._held_footprint += more
         self._of_all.held += more
 
-    def contradicts(self, sequence: int, content: Carrier) -> bool:
-        """Whether something else has come under this number. One window of them is remembered. If more were forged,
-        the sender cannot have used them all, and the ACK `names_unsent`."""
-        ahead = sequence - self.expected
-        before = self.delivered[ahead] if -len(self.delivered) <= ahead < 0 else self.held.get(sequence)
-        return before is not None and _carried(before) != _carried(content)
-
     @property
     def has_gap(self) -> bool:
         """Whether messages wait for an earlier one."""
         return bool(self.held) and self.expected not in self.held
-
-    def left_behind(self, sequence: int) -> bool:
-        """Note a number beyond SPAN. Whether the far end's window has moved past what is missing here, which only
-        forged acknowledgements can make it do."""
-        if self.expected in self.held:  # nothing is missing: it waits out a pause, and may have been acknowledged
-            return False
-        first, following = self._past
-        self._past = (first if sequence == following else sequence), sequence + 1
-        return sequence + 1 - self._past[0] >= PAST
 
     def resumed(self) -> Iterator[Carrier]:
         """The pause is over: yields what is in order, as `arrived` does."""
@@ -527,7 +429,6 @@ class Channel:
         while not self.closed and not self.paused and (held := self.held.pop(self.expected, None)) is not None:
             self._count_held(-footprint_of(held))
             self.expected += 1
-            self.delivered.append(_recalled(held))
             yield held
 
     def assemble(self, fragment: wire.Fragment) -> bytes | None:
@@ -562,19 +463,17 @@ class Channel:
     def end(self) -> None:
         """Likewise, and the memory is given back."""
         self._phase, self.closed = changed(CHANGES, self._phase, Phase.ENDED), True
-        for timer in (self.timer, self.ack_timer, self.pause_timer, self.claim_timer, self.gap_timer):
+        for timer in (self.timer, self.ack_timer, self.pause_timer, self.gap_timer):
             if timer is not None:
                 timer.cancel()
-        self.timer = self.ack_timer = self.pause_timer = self.claim_timer = self.gap_timer = None
+        self.timer = self.ack_timer = self.pause_timer = self.gap_timer = None
         for parcel in self.parcels():
             self._of_all.remove(parcel)
         self._count_held(-self._held_footprint)
         self.queue.clear()
         self.flights.clear()
         self._waiting.clear()
-        self._acknowledged.clear()
         self.held.clear()
-        self.delivered.clear()
         self.lost = []
         self._pieces.clear()
         self.decoded = None

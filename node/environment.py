@@ -43,7 +43,7 @@ class Environment(Runtime, Protocol):
         """Hand one datagram to the radio for all in range: one hop, unreliable."""
 
     def unicast(self, to: NodeId, datagram: bytes) -> None:
-        """Hand one datagram to the radio for one host in range. The outcome may come as `unicast_ended`."""
+        """Hand one datagram to the radio for one host in range."""
 
     def source(self) -> bytes:
         """What receivers get as the source of our datagrams, such as the address and ports. Only a node with a key

@@ -13,7 +13,7 @@ with other sources says so.
 Then comes one line an input: `{"t", "n", "in", ...}` with `n` counting these lines from 0 in each life, so that a
 missing one shows, and `in` one of start, stop, flush (the world ended), inject, datagram (data: base64; signal: dBm, if
 the radio reported it; source: base64, if the world has sources; broadcast: true, if it came as one),
-ended (to, acknowledged: the radio's report on a unicast), rekey,
+rekey,
 timer (number: timers count from 0 in the order they were set), attach, detach, subscribe, unsubscribe,
 advertise, unadvertise, publish. Behind an input stands an `untaken` (client, event) for each event that it brought to a
 client that had no room for it. A node that returns appends its next life. Of group keys that the node was given, the
@@ -218,10 +218,6 @@ class JournaledBroker(Broker):
             **({"broadcast": True} if broadcast else {}),
         )
         return super().datagram_received(datagram, signal, source, broadcast)
-
-    def unicast_ended(self, to: NodeId, acknowledged: bool) -> None:
-        self._input("ended", to=to, acknowledged=acknowledged)
-        super().unicast_ended(to, acknowledged)
 
     def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:
         self._input("attach", client=client)
@@ -481,13 +477,9 @@ def _action(broker: Broker, env: Replayed, line: dict[str, Any], keys: Keyring |
         if type(broadcast := line.get("broadcast", False)) is not bool:
             raise ValueError("broadcast is neither true nor false")
         data = binary_in("data", line["data"])
-        if broker.station.only_counts(data, source) in ("forged", "copy", "key"):
+        if broker.station.only_counts(data, source) in ("forged", "key"):
             raise ValueError("the datagram's tag is wrong, and no node journals such a one")
         return partial(broker.datagram_received, data, signal, source, broadcast)
-    if kind == "ended":
-        if type(line["to"]) is not int or type(line["acknowledged"]) is not bool:
-            raise ValueError("this is no report on a unicast")
-        return partial(broker.unicast_ended, line["to"], line["acknowledged"])
     if kind == "junk":
         return partial(_count_junk, broker, _junk(line))
     if kind == "rekey" and broker.station.keyed:

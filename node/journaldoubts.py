@@ -19,7 +19,6 @@ KEYS = {
     "flush": (),
     "inject": Injection._fields,
     "datagram": ("data", "signal", "source", "broadcast"),
-    "ended": ("to", "acknowledged"),
     "junk": ("dropped",),
     "rekey": ("keys", "sending", "checks"),
     "signing": ("roster",),

@@ -12,8 +12,8 @@ state of one channel is in `channel`.
 A neighbor that has had this node tell others more than it may (`allowance`) waits: what follows in its channel is
 neither delivered nor acknowledged for a while, so its own window and queue hold it back.
 
-A forged message takes the number of a true one. So a channel ends when one number carries two messages, or when a
-number is acknowledged that was never sent. `forgery` exposes the other forged acknowledgements.
+A forged DATA or ACK can leave the two ends with different sequence numbers. The link then fails as `out_of_sync`, and
+the tree replaces it: when a number is acknowledged that was never sent, or when the sender never fills a gap.
 """
 
 from __future__ import annotations
@@ -27,12 +27,9 @@ from roamcast.node.airtime import broadcast_is_cheaper
 from roamcast.node.allowance import CHARGED, CLOGGED, LONG, STEPS, Allowance, seconds_of
 from roamcast.node.channel import PIECE, SEQUENCES, SPAN, Carrier, Channel, Flight, Footprints, Parcel, take_ready
 from roamcast.node.event import event_in
-from roamcast.node.forgery import Forgeries
-from roamcast.node.hurry import Hurry
 from roamcast.node.ids import LinkId, NodeId, Peer
 from roamcast.node.intake import Intake
 from roamcast.node.memory import Memory
-from roamcast.node.quota import SharedQuota
 from roamcast.node.seams import Feeder, HopMessages, LinkNotices, Neighborhood, Radio
 from roamcast.node.spool import Spool
 from roamcast.node.turnstile import Turnstile
@@ -55,7 +52,7 @@ RESETS = 64  # RESETs remembered, and the most in RESET_PAUSE
 RESET_PAUSE = 0.2  # s between two RESETs for the same link
 PRESSING = 16  # messages behind one another that wait for the allowance of their neighbor: a record
 NEIGHBORS = 256  # whose allowances are remembered, over all links that they ever had
-CHORUS = 96, 128  # lone ACKs for datagrams that named others, too, at once and per second; further ones wait
+GAP_TIMEOUT = 20.0  # s beyond `channel_give_up` for which a missing message may block later ones
 
 Send = tuple[Channel, Flight]  # one transmission to one neighbor
 S = TypeVar("S", Send, tuple[Channel, None])  # or one that is sent once
@@ -80,23 +77,17 @@ class Links:
         self.intake = Intake(self._env)
         self.drops: Spool[str] = Spool(self._env)  # the ids of events that were lost with their link
         self._resuming = Turnstile(self._env)
-        self._hurry = Hurry(station)
-        self._forgeries = Forgeries(station, self._fail)
         self._flush_set = False
         self._once: dict[Parcel, list[Channel]] = {}  # to be sent at the end of this instant, and that is all
         self._once_bytes = 0
         self._resets: dict[tuple[NodeId, int], float] = {}
         self._last_reset: tuple[NodeId, float] | None = None  # to whom, and when
-        self._chorus = SharedQuota(self._env, None, *CHORUS)
-        self._named: tuple[NodeId, float, set[NodeId]] | None = None  # by a datagram: its sender and time, and whom
         self._allowances: Memory[NodeId, Allowance] = Memory(NEIGHBORS)
         self.hop_messages: HopMessages = {
             wire.Data: self._data,
             wire.Fragment: self._data,
             wire.Ack: self._ack,
             wire.Reset: self._reset,
-            wire.Claim: self._claim,
-            wire.Lack: self._lack,
             wire.Once: self._once_received,
         }
 
@@ -122,7 +113,7 @@ class Links:
         del self._channels[channel.far, link.nonce]
         self._ready.pop(channel, None)
         self._failing.pop(channel, None)
-        undelivered = channel.undelivered_events(self._forgeries.is_suspect(channel.far))
+        undelivered = channel.undelivered_events()
         self.drops.write(undelivered, partial(self._record_lost, link))
         channel.end()
 
@@ -310,8 +301,7 @@ class Links:
         outgoing.setdefault(tuple(channel.far for channel in to), []).append((message, size, []))
 
     def _add_acknowledgements(self, outgoing: dict[tuple[NodeId, ...], list[Item]], ready: Iterable[Channel]) -> None:
-        """An ACK rides with whatever goes to its addressee; alone only if it can wait no longer. One broadcast can
-        make a whole cell send one, so that has a rate. A repetition names only one, and is always answered."""
+        """An ACK rides with whatever goes to its addressee; alone only if it can wait no longer."""
         for channel in ready:
             if not channel.unacknowledged or channel.closed:
                 continue
@@ -319,9 +309,6 @@ class Links:
             if company is not None:
                 outgoing[company].append((channel.acknowledgement(), ACK, []))
             elif channel.ack_now:
-                if len(channel.audience) > 1 and not self._chorus.allows(channel.far, len(channel.audience)):
-                    self._acknowledge_later(channel)
-                    continue
                 outgoing[channel.far,] = [(channel.acknowledgement(), ACK, [])]
 
     def _transmit(self, addressees: tuple[NodeId, ...], items: list[Item], now: float) -> None:
@@ -335,23 +322,18 @@ class Links:
             batch.append(message)
             room -= size
             for channel, flight in group:
-                if flight.tries > flight.broadcast:  # a broadcast that was missed says nothing about unicasts
-                    self._station.repeating(channel.far)
                 channel.transmitted(flight, now, len(group) > 1)
         self._hand_over(addressees, batch)
 
     def _hand_over(self, addressees: tuple[NodeId, ...], batch: list[wire.Message]) -> None:
         if len(addressees) > 1:
             self._station.broadcast(*batch)
-        elif type(batch[0]) is wire.Ack:  # nothing else, because they come last
-            self._station.acknowledge(addressees[0], *batch)
         else:
             self._station.unicast(addressees[0], *batch)
 
     # ---- time -------------------------------------------------------------------------------
     def _set_timer(self, channel: Channel) -> None:
         """Have the timer run no later than the deadline; it is not moved back at each ACK, it looks again."""
-        self._hurry.watch(channel)
         deadline = channel.deadline()
         if channel.closed or deadline is None:
             return
@@ -369,9 +351,7 @@ class Links:
         if deadline is None or channel.closed:
             return
         now = self._env.now()
-        if self._station.keyed and channel.is_stalled(now):
-            self._fail(channel, "channel")
-        elif now < deadline - 1e-9:
+        if now < deadline - 1e-9:
             self._set_timer(channel)
         elif channel.timed_out(now, BODY - ENVELOPE - ADDRESSEE):
             self._notices.link_unanswered(channel.link, next(iter(channel.flights.values())).sent_at)
@@ -394,17 +374,11 @@ class Links:
 
     # ---- receiving --------------------------------------------------------------------------
     def _data(self, sender: Peer, message: wire.Data | wire.Fragment) -> None:
-        me, now = self._me, self._env.now()
-        if self._named is None or self._named[:2] != (sender.node, now):
-            self._named = sender.node, now, set()
-        audience = self._named[2]
-        audience.update([one[0] for one in message.addressees])
         for node, nonce, sequence in message.addressees:
-            if node == me:
+            if node == self._me:
                 channel = self._channels.get((sender.node, nonce)) or self._unknown(sender, nonce)
                 if channel is not None and not channel.closed:
-                    channel.audience = audience
-                    self._arrived(channel, sequence, message)
+                    self._take_in(channel, channel.arrived(sequence, message))
                 elif channel is not None:
                     self._station.dropped("dead_link")  # it has failed just now
                 return
@@ -444,16 +418,6 @@ class Links:
         self._station.answer(sender.node, wire.Reset(nonce))
         return None
 
-    def _arrived(self, channel: Channel, sequence: int, message: wire.Data | wire.Fragment) -> None:
-        if sequence >= channel.expected + SPAN and channel.left_behind(sequence):
-            self._forgeries.proven(channel)
-        elif channel.contradicts(sequence, message):
-            # the far end may have taken the forgery's ACK for that of its own message
-            self._station.broadcast(wire.Lack(channel.far, channel.link.nonce, sequence))
-            self._forgeries.proven(channel)
-        else:
-            self._take_in(channel, channel.arrived(sequence, message))
-
     def _take_in(self, channel: Channel, contents: Iterable[Carrier]) -> None:
         """Deliver what has come and is in order, and acknowledge it soon."""
         for content in contents:
@@ -480,7 +444,7 @@ class Links:
                 self._allowance(channel).spend(STEPS + 1, self._env.now())
                 self._pause(channel, self._allowance(channel))
         if channel.held:
-            self._forgeries.watch_gap(channel)
+            self._watch_gap(channel)
         if channel.ack_now:
             self._wake(channel)
         else:
@@ -493,28 +457,17 @@ class Links:
             delay = self._config.ack_delay * self._env.random.uniform(0.5, 1.0)
             channel.ack_timer = self._env.call_later(delay, lambda: self._ack_timer_ran(channel))
 
-    # ---- forged acknowledgements ------------------------------------------------------------------
-    def doubt(self, node: NodeId) -> None:
-        """Somebody else may be sending in this neighbor's name: have it check what was acknowledged."""
-        for channel in self._links.values():
-            if channel.far == node:
-                self._forgeries.doubt(channel)
+    def _watch_gap(self, channel: Channel) -> None:
+        if channel.gap_timer is None and channel.has_gap:
+            timeout = self._config.channel_give_up + GAP_TIMEOUT
+            channel.gap_timer = self._env.call_later(timeout, partial(self._gap_timed_out, channel, channel.expected))
 
-    def _addressed(self, sender: Peer, message: wire.Claim | wire.Lack) -> Channel | None:
-        channel = self._channels.get((sender.node, message.nonce))
-        return channel if message.to == self._me and channel is not None and not channel.closed else None
-
-    def _claim(self, sender: Peer, message: wire.Claim) -> None:
-        channel = self._addressed(sender, message)
-        if channel is not None and channel.expected < message.acknowledged:
-            self._forgeries.object_to_claim(channel)
-        elif channel is not None:
-            self._hurry.claimed(channel)
-
-    def _lack(self, sender: Peer, message: wire.Lack) -> None:
-        channel = self._addressed(sender, message)
-        if channel is not None and channel.lacks(message.expected):
-            self._forgeries.proven(channel)
+    def _gap_timed_out(self, channel: Channel, missing: int) -> None:
+        channel.gap_timer = None
+        if channel.has_gap and channel.expected == missing:
+            self._fail(channel, "out_of_sync")
+        else:
+            self._watch_gap(channel)
 
     # ---- neighbors that spread too much -----------------------------------------------------------
     def _charge(self, channel: Channel, message: wire.Message) -> None:
@@ -572,16 +525,12 @@ class Links:
         channel = self._channels.get((sender.node, message.nonce))
         if channel is None or channel.closed:
             return
-        if channel.exposes_forgery(message.expected, message.beyond):
-            self._forgeries.proven(channel)
-        elif channel.names_unsent(message.expected, message.beyond):
-            self._forgeries.proven(channel)
+        if channel.names_unsent(message.expected, message.beyond):
+            self._fail(channel, "out_of_sync")
         elif channel.is_clogged(self._env.now()):
             self._env.record("refused", what=f"seconds of waiting changes on link {channel.link}", limit=int(CLOGGED))
             self._fail(channel, "overflow")
         elif channel.acknowledged(message.expected, message.beyond, self._env.now()):
-            self._station.answered(channel.far, channel.unicast_at)
-            self._hurry.acknowledged(channel)
             if channel.lost or channel.queue:
                 self._wake(channel)
             else:

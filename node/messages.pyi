@@ -13,8 +13,6 @@ __all__ = [
     "Fragment",
     "Ack",
     "Reset",
-    "Claim",
-    "Lack",
     "Beat",
     "News",
     "Missed",
@@ -165,22 +163,6 @@ class _Reset(NamedTuple):
 
 class Reset(_Reset, Message):
     """The sender has no link with this nonce; the reply to a message from a dead incarnation."""
-
-class _Claim(NamedTuple):
-    to: NodeId  # far end of the link
-    nonce: int  # nonce of the link
-    acknowledged: int  # all lower sequence numbers were acknowledged
-
-class Claim(_Claim, Message):
-    """What the sender holds to be acknowledged on a link. It is broadcast, so that nobody can divert it. Without a key, it is sent while somebody else may be sending in the far end's name. With a key, it is sent when a channel is slow, and asks for an ACK by broadcast."""
-
-class _Lack(NamedTuple):
-    to: NodeId  # far end of the link
-    nonce: int  # nonce of the link
-    expected: int  # as in ACK
-
-class Lack(_Lack, Message):
-    """The broadcast answer to a CLAIM that is wrong: the sender never acknowledged that much. Also sent for a gap that the far end does not fill, and for a number that has carried two messages."""
 
 class _Beat(NamedTuple):
     sequence: int  # beacon sequence number, modulo 16

@@ -62,7 +62,7 @@ class Neighbors:
         self._notices = notices
         self._table: dict[NodeId, Neighbor] = {}
         self._attached = attached
-        self._binding = Binding(station, lambda entry: entry.two_way or attached(entry.peer), notices.doubted)
+        self._binding = Binding(station, lambda entry: entry.two_way or attached(entry.peer))
         self._refusing_until = -math.inf
         self._refusal_recorded = -math.inf
         self._strange = 0  # datagrams of our own id

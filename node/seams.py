@@ -186,10 +186,6 @@ class Transmissions(Protocol):
 class Feeder(Protocol):
     """Hands messages to a channel by a window of its own."""
 
-    @property
-    def is_full(self) -> bool:
-        """Whether that window is."""
-
     def acknowledged(self) -> None:
         """An acknowledgement has told something new."""
 
@@ -332,9 +328,6 @@ class NeighborNotices(Protocol):
 
         It takes `tries` unanswered attempts to distinguish a lost neighbor from bad luck.
         """
-
-    def doubted(self, peer: Peer) -> None:
-        """Without a key: a counter of the neighbor came twice or far too late, so somebody may be forging it."""
 
     def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
         """A beacon arrived from a two-way neighbor."""

@@ -41,10 +41,7 @@ HELD = 256
 CHEAP = 200  # bytes of messages that take little more air by broadcast, and so do not wait
 
 # The types of which a datagram may hold several. The channels answer these together, and nothing answers a REPLY.
-_BATCHED = frozenset(
-    kind.name for kind in (wire.Data, wire.Fragment, wire.Once, wire.Ack, wire.Reset, wire.Lack, wire.Reply)
-)
-_BATCHED_WITHOUT_KEY = _BATCHED | {wire.Claim.name}  # with a key, each CLAIM draws a broadcast (hurry.py)
+_BATCHED = frozenset(kind.name for kind in (wire.Data, wire.Fragment, wire.Once, wire.Ack, wire.Reset, wire.Reply))
 _BULK = (wire.Data, wire.Fragment)
 _ADDRESSED = (wire.Data, wire.Fragment, wire.Once, wire.Ack)  # all but their addressee pass them over
 _FOR_ONE = frozenset((wire.Relay, wire.Knock, wire.Attach, wire.Alive, wire.MoveOut))  # whoever gets them answers
@@ -317,6 +314,6 @@ class Station:
 
 def _repeats(messages: tuple[wire.Message, ...], keyed: bool) -> bool:
     """Whether a type comes twice. Each would get an answer, so one datagram could make a node send hundreds."""
-    batched = _BATCHED if keyed else _BATCHED_WITHOUT_KEY
+    batched = _BATCHED
     names = [message.name for message in messages if message.name not in batched]
     return len(set(names)) < len(names)

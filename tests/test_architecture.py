@@ -60,8 +60,6 @@ NOUNS = {
     "node.binding",
     "node.bucket",
     "node.footprint",
-    "node.forgery",
-    "node.hurry",
     "node.intake",
     "node.channel",
     "node.config",

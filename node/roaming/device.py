@@ -217,10 +217,6 @@ class Device:
                 handler(sender, message)
         return True
 
-    def unicast_ended(self, to: NodeId, acknowledged: bool) -> None:
-        """Whether that host's radio acknowledged a unicast. Not every radio reports that."""
-        self.station.unicast_ended(to, acknowledged)
-
     def relies_on(self, node: NodeId) -> bool:
         """Whether it is the broker that this device is at, or asks. Asking changes nothing."""
         return self._at is not None and self._at.broker.node == node
@@ -376,8 +372,6 @@ class Device:
         self.env.call_later(wait, lambda: self._ask_again(at, request))
 
     def _say(self, broker: NodeId, message: wire.Message, again: bool) -> None:
-        if again:
-            self.station.repeating(broker)
         self.station.unicast(broker, message)
 
     def _invited(self, sender: Peer, message: wire.Invite) -> None:

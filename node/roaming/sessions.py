@@ -150,7 +150,7 @@ class Sessions:
     def _answer(self, device: Peer, message: wire.Attach, key: bytes, session: int, refused: str = "") -> None:
         answer = wire.Attached(message.nonce, session, refused, () if refused else self._path(), b"")
         proof = proofs.of_attached(key, device, message.turn, self._station.me, answer)
-        self._station.acknowledge(device.node, answer._replace(proof=proof))
+        self._station.unicast(device.node, answer._replace(proof=proof))
 
     def _refusal(self, sender: Peer, message: wire.Attach, key: bytes, session: Session | None) -> str:
         """Why a device may not attach; empty if it may."""
@@ -321,11 +321,11 @@ class Sessions:
         if session is None or session.link is None or session.nonce != message.nonce or session.epoch != sender.epoch:
             self._station.answer(sender.node, wire.Reset(message.nonce))
         elif message.digest and self._disagrees(session, session.link, message.digest):
-            self._station.acknowledge(sender.node, wire.Reset(message.nonce))
+            self._station.unicast(sender.node, wire.Reset(message.nonce))
             self._away(session, "digest")
         else:
             session.heard_at = session.alive_at = self._env.now()
-            self._station.acknowledge(sender.node, wire.Served(message.nonce, self._path()))
+            self._station.unicast(sender.node, wire.Served(message.nonce, self._path()))
             if self._station.keyed:
                 session.confirm()
 
@@ -397,7 +397,7 @@ class Sessions:
         linked = session.link
         self._close_channel(session)
         if linked is not None and reason != "left":
-            self._station.acknowledge(session.device, wire.Reset(linked.nonce))
+            self._station.unicast(session.device, wire.Reset(linked.nonce))
         self._take_back(session, list(session.filters))
         del self.of[session.device], self.hops[session.hop]
         self.handoffs.forget(session)

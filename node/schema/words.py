@@ -15,7 +15,7 @@ from roamcast.node.schema.codes import DROPPED, LINK_LOST
 
 SHOWN = 16  # characters of an unknown word
 # What ends a channel or a neighbor also ends whatever uses it.
-_CHANNEL = "channel reset overflow malformed forged"
+_CHANNEL = "channel reset overflow malformed out_of_sync forged"
 _NEIGHBOR = "silent one_way restarted channel"
 _FALLBACK = "link_lost timeout overflow"
 _SESSION = "stopped left idle expired restarted unclaimed room identity flood"

@@ -29,7 +29,6 @@ from roamcast.node.settings import Settings
 from roamcast.node.shell import DaemonError, say
 from roamcast.node.shell.interface import Bell, Look, look, managed, misses_neighbors, named
 from roamcast.node.shell.kinds import CROWDED
-from roamcast.node.shell.outcomes import Outcomes, ask_for_outcomes
 from roamcast.node.shell.room import Room, look_up
 from roamcast.node.shell.signals import Signals, stations
 from roamcast.node.shell.turns import OF_ONE, Turns
@@ -86,9 +85,6 @@ class Receiver(Protocol):
         """Handle a datagram that the radio received, with its signal (dBm) if that is known. Returns whether it was
         accepted."""
 
-    def unicast_ended(self, to: NodeId, acknowledged: bool, /) -> None:
-        """Handle the driver's report on a unicast."""
-
     def relies_on(self, node: NodeId, /) -> bool:
         """Whether that node is a partner, which keeps its address and has its own share of the turns."""
 
@@ -117,7 +113,6 @@ class Radio:
         self._echoes: dict[int, None] = {}  # by their hashes
         self._signals = Signals(self._resolve) if settings.config.make_before_break == "on" else None
         self._room = Room()
-        self._outcomes = Outcomes()
         self._scope: tuple[int, ...] = ()
         self._seen = look(self.interface, self._family)
         self._check(self._seen)
@@ -142,7 +137,6 @@ class Radio:
         if address is None:
             self.unsent += 1
         elif self._seen is None or self._room.admits(self._socket, self._seen.number, address):
-            self._outcomes.expect(to, datagram)
             self._send(datagram, address)
         else:
             self.unsent += 1
@@ -187,9 +181,6 @@ class Radio:
         """Pass received datagrams to the broker, for one turn. Returns False after an error of an earlier datagram, or
         if the interface went down."""
         worked = self._fetch(port, broker)
-        for to, acknowledged in self._outcomes.take(self._socket):  # before the answers to these unicasts
-            port.tick()
-            broker.unicast_ended(to, acknowledged)
         now = port.tick()
         end = now + TURN
         while self._waiting and now <= end:
@@ -379,7 +370,6 @@ class Radio:
                 opened.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, self.interface.encode() + b"\0")
             except PermissionError:
                 pass  # older kernels keep this for root; the addresses do without
-            ask_for_outcomes(opened)
             opened.bind(("", self._port))
         except OSError as error:
             opened.close()

@@ -200,9 +200,6 @@ class Host:
     def suspected(self, peer: Peer, tries: int) -> None:
         self.suspicions.append((self.air.time, peer))
 
-    def doubted(self, peer: Peer) -> None:
-        self.links.doubt(peer.node)
-
     def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
         self.hellos.append((peer, hello))
 

@@ -92,7 +92,6 @@ class Simulation:
             end=end,
             capture=capture,
             off=off,
-            done=self._transmission_ended if radio.retries else None,  # without retries, a failure blocks nobody
         )
 
     def start(self, host: int) -> None:
@@ -149,10 +148,6 @@ class Simulation:
         decoded = wire.decode(datagram, tagged)
         self._decoded = datagram, tagged, decoded
         return decoded
-
-    def _transmission_ended(self, frame: Frame) -> None:
-        if frame.destination is not None and (broker := self.brokers[frame.sender]) is not None:
-            broker.unicast_ended(frame.destination, frame.acknowledged)
 
     def _deliver(self, receiver: int, frame: Frame) -> None:
         broker = self.brokers[receiver]
