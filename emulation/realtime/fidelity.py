@@ -11,7 +11,7 @@ import mmap
 from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
-from roamcast.topologies.schema.worlds import Fidelity as Limits
+from roamcast.topologies.schema.worlds import Fidelity
 
 RESOLUTION = 1e-6  # s
 GROWTH = 1.1
@@ -126,7 +126,7 @@ class Process(NamedTuple):
 
 
 def violations(
-    measured: dict[str, Any], limits: Limits, disturbances: Iterable[str], parts: Iterable[Process] = ()
+    measured: dict[str, Any], limits: Fidelity, disturbances: Iterable[str], parts: Iterable[Process] = ()
 ) -> list[str]:
     """Return the reasons why a run is invalid; empty if it stayed within [run.fidelity].
 
@@ -156,7 +156,7 @@ def violations(
     return reasons + list(disturbances)
 
 
-def _process_violations(part: Process, limits: Limits) -> list[str]:
+def _process_violations(part: Process, limits: Fidelity) -> list[str]:
     """Return the limit that one process exceeded, if any."""
     if part.stats.worst > limits.stall:
         return [

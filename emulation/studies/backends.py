@@ -27,9 +27,9 @@ from roamcast import topologies
 from roamcast.analysis import notes
 from roamcast.analysis.tally import Known, Tally
 from roamcast.emulation import rundir, runner
+from roamcast.emulation.observe import observe
 from roamcast.emulation.studies.engine import Params, Result
 from roamcast.emulation.worlds.sim.involvement import Involvement
-from roamcast.emulation.worlds.sim.observe import observe
 from roamcast.topologies import Scenario
 from roamcast.topologies.keys import split_key
 

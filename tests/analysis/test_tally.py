@@ -11,7 +11,7 @@ from roamcast import topologies
 from roamcast.analysis.constraints import matches
 from roamcast.analysis.tally import Known, Tally
 from roamcast.emulation import runner
-from roamcast.emulation.worlds.sim.observe import observe
+from roamcast.emulation.observe import observe
 from roamcast.node import filters
 from roamcast.node.filters.language import attributes_as_record
 

@@ -17,7 +17,7 @@ from roamcast.analysis.local import Local
 from roamcast.analysis.outages import outages
 from roamcast.analysis.tally import Tally
 from roamcast.emulation import runner
-from roamcast.emulation.worlds.sim.observe import observe
+from roamcast.emulation.observe import observe
 from tests.analysis.rundirs import Log
 from tests.analysis.test_roaming import DEVICE, moved
 

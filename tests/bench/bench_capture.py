@@ -1,5 +1,4 @@
-"""What a capture loses: the ring of emulation/capture/sniffer.py and scapy's sniffer (to a pcap file, nothing dissected),
-side by side.
+"""Frames lost by emulation/capture/sniffer.py and by scapy's sniffer, both writing pcap without dissecting.
 
 Frames go over a pair of virtual interfaces in a network namespace of its own, at a steady pace and as fast as one
 process sends; beside each line, what the capture's process cost. Needs root.

@@ -18,7 +18,7 @@ from typing import Any
 from roamcast import topologies
 from roamcast.analysis import statistics
 from roamcast.analysis.tally import Known, Tally
-from roamcast.emulation.worlds.sim.observe import observe
+from roamcast.emulation.observe import observe
 from roamcast.node import schema
 from tests.bench import measured
 

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from roamcast import topologies
 from roamcast.analysis.roaming import CONTROL
-from roamcast.emulation.worlds.sim.observe import observe
+from roamcast.emulation.observe import observe
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -11,8 +11,8 @@ from collections import Counter
 from pathlib import Path
 
 from roamcast import topologies
+from roamcast.emulation.observe import observe
 from roamcast.emulation.studies.savings import Estimate, estimate
-from roamcast.emulation.worlds.sim.observe import observe
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[2]

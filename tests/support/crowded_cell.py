@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from roamcast import topologies
-from roamcast.emulation.worlds.sim.observe import observe
+from roamcast.emulation.observe import observe
 
 CRASH, END = 12, 32  # s
 SCENARIO = """

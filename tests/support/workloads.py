@@ -2,11 +2,11 @@
 
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.workload.driver import Driver
-from roamcast.topologies.schema.workload import Workload as Table
+from roamcast.topologies.schema.workload import Workload
 
 
-def table(**keys) -> Table:
-    return Table(**{"kinds": 0, "subscriptions": 0, **keys})
+def table(**keys) -> Workload:
+    return Workload(**{"kinds": 0, "subscriptions": 0, **keys})
 
 
 class Diary:
@@ -28,7 +28,7 @@ class Diary:
         self.lines.append((self.clock.now(), self.host, attributes, payload))
 
 
-def diary(plan: Table, hosts: int = 2, seed: int = 1, end: float = 100.0, down: tuple = ()) -> list:
+def diary(plan: Workload, hosts: int = 2, seed: int = 1, end: float = 100.0, down: tuple = ()) -> list:
     """What the clients do; `down` hosts have no broker."""
     clock, lines = Clock(), []
     brokers = [None if host in down else Diary(clock, host, lines) for host in range(hosts)]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from roamcast import topologies
-from roamcast.emulation.worlds.sim.observe import observe
+from roamcast.emulation.observe import observe
 from tests.support import runs
 from tests.support.netns import LIMITS, needs_netns
 

@@ -10,10 +10,10 @@ import pytest
 
 from roamcast import topologies
 from roamcast.emulation import runner
+from roamcast.emulation.observe import observe
 from roamcast.emulation.radio.medium import Medium
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.mininet.carrier import PlannedLinks
-from roamcast.emulation.worlds.sim.observe import observe
 
 HOSTS, END = range(3), 4.0
 TIMES = [second + later for second in range(4) for later in (0.0, 1e-4, 2e-3)]

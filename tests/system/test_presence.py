@@ -16,7 +16,7 @@ from roamcast.analysis.local import Local
 from roamcast.analysis.setting import headline
 from roamcast.analysis.tally import Tally
 from roamcast.emulation import runner
-from roamcast.emulation.worlds.sim.observe import observe
+from roamcast.emulation.observe import observe
 from tests.emulation.worlds.netns import test_world
 from tests.support import runs
 

@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 
 from roamcast import topologies
+from roamcast.emulation.observe import observe
 from roamcast.emulation.radio.medium import propagation_of
-from roamcast.emulation.worlds.sim.observe import observe
 
 
 def pair(**radio) -> topologies.Scenario:

@@ -10,7 +10,7 @@ import pytest
 from roamcast import topologies
 from roamcast.analysis import run as analysis_run
 from roamcast.emulation import runner
-from roamcast.emulation.worlds.sim.observe import observe
+from roamcast.emulation.observe import observe
 from roamcast.topologies import lint, summary
 from tests.support.scenarios import chain, codes, flow
 

@@ -1,8 +1,7 @@
-"""The simulator of the papers' evaluations: dispatchers on a given tree, links replaced on a schedule.
+"""The simulator of the papers' evaluations: dispatchers on a given tree, with links replaced on a schedule.
 
-cugola-frey-murphy-picco-dynamic-topology, section V. No radio and no datagrams: FIFO links pass message objects.
-Routing, reconciliation and forwarding are the node's own code, unchanged. hierarchy.py is the counterpart for the
-thesis's evaluation of leases, and optimizing.py for that of trees that optimize themselves.
+cugola-frey-murphy-picco-dynamic-topology, section V. FIFO links pass message objects, without a radio or datagrams.
+Routing, reconciliation and forwarding are the node's own code.
 """
 
 from __future__ import annotations

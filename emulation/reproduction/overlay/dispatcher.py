@@ -1,7 +1,7 @@
-"""One dispatcher: the core that the node's routing and reconciliation run in, without wire, channels or radio.
+"""A dispatcher: the node's routing and reconciliation, without encoding, channels or radio.
 
-cugola-frey-murphy-picco-dynamic-topology, section V-A: clients are not modeled, a dispatcher that subscribes
-has one of its own. This core gives these parts their surroundings, as node/broker.py does.
+cugola-frey-murphy-picco-dynamic-topology, section V-A. Clients are not modeled, so each subscribing dispatcher has one
+local client.
 """
 
 from __future__ import annotations
@@ -34,12 +34,12 @@ from roamcast.node.util.ratelimit import RateLimiter
 
 
 class Env:
-    """The node's port, as far as these parts use it. Records are counted by kind and not kept."""
+    """The node's environment: time, timers and records. Records are only counted."""
 
-    def __init__(self, network: Network, records: dict[str, int], chance: random.Random) -> None:
+    def __init__(self, network: Network, records: dict[str, int], rng: random.Random) -> None:
         self._network = network
         self._records = records
-        self.random = chance
+        self.random = rng
 
     def now(self) -> float:
         return self._network.time
@@ -50,29 +50,29 @@ class Env:
         return timer
 
     def record(self, kind: str, **fields: object) -> None:
-        said = fields.get("cause") or fields.get("reason")
-        name = f"{kind}:{said}" if said else kind
+        detail = fields.get("cause") or fields.get("reason")
+        name = f"{kind}:{detail}" if detail else kind
         self._records[name] = self._records.get(name, 0) + 1
 
 
-class Reading(NamedTuple):
-    """The parts that take the place of the node's; None: the node's own."""
+class Variant(NamedTuple):
+    """Replacements for the node's routing and reconciler. None keeps the node's own."""
 
     routing: type[SubscriptionForwarding] | None = None
     reconciler: Callable[[reconcile.Surroundings[Routing]], Reconciler] | None = None
 
 
-AS_THE_NODE = Reading()
+DEFAULT_VARIANT = Variant()
 
 
-def reading(parameters: Parameters) -> Reading:
-    """What the figures are read as, where that is not what the node does."""
+def variant(parameters: Parameters) -> Variant:
+    """Return the variant of the paper's pseudocode that the parameters select."""
     literal = Staying if parameters.entries == "kept" else Literal
-    return Reading(literal if parameters.memory == "none" else None, on_timers if parameters.flush == "none" else None)
+    return Variant(literal if parameters.memory == "none" else None, on_timers if parameters.flush == "none" else None)
 
 
 class OutOfBand:
-    """Messages off the tree: one hop, whatever the tree is like."""
+    """Delivers out-of-band messages in one hop, regardless of the tree."""
 
     part_came_at = float("-inf")  # messages travel whole
     neighbors = 0  # and take no air
@@ -83,13 +83,13 @@ class OutOfBand:
     def send(self, route: Route, message: wire.Message) -> None:
         network = self._network
         if message.family == "recovery":
-            takes = network.account_recovery(message, 1)
+            duration = network.account_recovery(message, 1)
             if loses(network.salt(), 0, network.loss):
                 return
         else:
-            takes = network.account(message, 1)
+            duration = network.account(message, 1)
         handler = self._peers[route[-1]].routed[type(message)]
-        network.call_at(network.time + takes, lambda: handler(route, message), network.cause)
+        network.call_at(network.time + duration, lambda: handler(route, message), network.cause)
 
 
 class Dispatcher:
@@ -102,12 +102,12 @@ class Dispatcher:
         network: Network,
         records: dict[str, int],
         peers: list[Dispatcher],
-        chance: random.Random,
-        reading: Reading = AS_THE_NODE,
+        rng: random.Random,
+        variant: Variant = DEFAULT_VARIANT,
     ) -> None:
         self.me = Peer(node, 1)
         self.config = config
-        self.env = Env(network, records, chance)
+        self.env = Env(network, records, rng)
         self.ends: dict[LinkId, End] = {}
         self._network = network
         self._bit = 1 << node
@@ -116,16 +116,16 @@ class Dispatcher:
         self.recovery: Recovery | None = None
         if config.recovery != "none":
             self.recovery = RECOVERIES[config.recovery](recovery.Surroundings(self, self, courier, table, seen, self))
-        self.routing = (reading.routing or STRATEGIES[config.strategy])(
+        self.routing = (variant.routing or STRATEGIES[config.strategy])(
             Surroundings(self, self, self, self, table, seen, self.recovery, quiet=True, slices_links=False)
         )
         if isinstance(self.routing, SubscriptionForwarding):
-            self.reconciler: Reconciler = (reading.reconciler or RECONCILERS[config.reconcile])(
+            self.reconciler: Reconciler = (variant.reconciler or RECONCILERS[config.reconcile])(
                 reconcile.Surroundings(self, self, courier, self.routing, table)
             )
         else:
             self.reconciler = Strawman(reconcile.Surroundings(self, self, courier, self.routing, table))
-        self.since: dict[bytes, float] = {}  # what the client wants -> s, from when on
+        self.since: dict[bytes, float] = {}  # filter hash -> time of subscription
         self.handlers: LinkMessages = {**self.routing.link_messages, **self.reconciler.link_messages}
         self.routed: RoutedMessages = dict(self.reconciler.routed_messages)
         if self.recovery is not None:
@@ -137,25 +137,25 @@ class Dispatcher:
         network = self._network
         kind = type(message)
         if kind in wire.EVENTS:
-            takes = network.event_time
+            duration = network.event_time
             count = len(links)
             network.events += count
             network.messages += count
             loss, salt = network.loss, message[5].salt
             if kind is wire.TaggedEvent:
-                takes += network.account_recovery(message, count)
+                duration += network.account_recovery(message, count)
         elif message.family == "recovery":
-            takes = network.account_recovery(message, len(links))
+            duration = network.account_recovery(message, len(links))
             loss, salt = network.loss, network.salt()
         else:
             loss = salt = 0
-            takes = network.account(message, len(links))
+            duration = network.account(message, len(links))
         ends, heap, now, cause = self.ends, network.heap, network.time, network.cause
         order = network.order
         for link in links:
             end = ends[link]
             at = end.free_at
-            end.free_at = at = (at if at > now else now) + takes
+            end.free_at = at = (at if at > now else now) + duration
             if loss and loses(salt, end.code, loss):
                 continue
             order += 1
@@ -167,7 +167,7 @@ class Dispatcher:
         return True
 
     def deliver_recovered(self, event: AnyEvent, born: float) -> int:
-        """To the one client, if it wanted the event when it was published."""
+        """Deliver the event if the client was subscribed at its publication. Return the number of deliveries."""
         text = cast(Text, event[5])
         if not any(self.since.get(key, math.inf) <= text.at for key in text.patterns):
             return 0

@@ -1,9 +1,8 @@
-"""The paper's events and patterns as the node's own, and what is noted of each event while it travels.
+"""The paper's events and patterns, expressed as the node's events and filters.
 
-cugola-frey-murphy-picco-dynamic-topology, section V-A: an event is a text of mu characters, a pattern one
-character, and an event matches the patterns whose character it holds. As a filter of the node that is `text
-contains "x"`. With one filter a character, matching is to look up the event's characters; the table that does
-so takes the place of the general index, which gives the same answer (a test compares them) ten times slower.
+cugola-frey-murphy-picco-dynamic-topology, section V-A: an event is a text of mu characters, and a pattern is one
+character, equivalent to the filter `text contains "x"`. PatternTable matches by looking up the event's characters,
+which is ten times faster than the general index.
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ CLIENT = "client"  # the one local client of a dispatcher that subscribes
 
 
 class Pattern(Filter):
-    """A filter that asks the event, which knows its patterns."""
+    """A filter that uses the event's precomputed matches."""
 
     __slots__ = ()
 
@@ -32,7 +31,7 @@ class Pattern(Filter):
 
 @cache
 def pattern(number: int) -> Pattern:
-    """The filter of a pattern: printable ASCII first, then the Latin and Greek letters and beyond."""
+    """Return a pattern's filter. Patterns use printable ASCII first, then the code points from U+00A1."""
     return Pattern([Constraint(NAME, "contains", (character(number),))])
 
 
@@ -41,12 +40,11 @@ def character(number: int) -> str:
 
 
 class Text(dict[str, str]):
-    """An event's attributes, shared by all copies of the event.
+    """An event's attributes and statistics, shared by all copies of the event.
 
-    `patterns`: hashes of the filters it matches. `trail`: the link ends it went over, in order of arrival.
-    `salt`: decides on which links it is lost (network.loses).
-    `got`: bit n is set when it was delivered to dispatcher n, of `recovered` when it was lost before. `wanted`: the
-    same for those of the core that had subscribed when it was published, its publisher excepted.
+    `patterns` holds the hashes of the matching filters, and `trail` the link ends crossed, in order of arrival. `salt`
+    selects the links that lose the event (network.loses). `got`, `recovered` and `wanted` are bit sets of dispatchers:
+    all receivers, those reached by recovery, and the core's subscribers at publication other than the publisher.
     """
 
     __slots__ = ("at", "got", "patterns", "recovered", "salt", "source", "trail", "wanted")
@@ -63,12 +61,12 @@ class Text(dict[str, str]):
         self.wanted = 0
 
 
-def draw(at: float, source: int, letters: int, available: int, chance: random.Random, salt: int) -> Text:
-    return Text(at, source, [int(chance.random() * available) for _ in range(letters)], salt)
+def draw(at: float, source: int, letters: int, available: int, rng: random.Random, salt: int) -> Text:
+    return Text(at, source, [int(rng.random() * available) for _ in range(letters)], salt)
 
 
-class _Nothing(Index):
-    """In place of the general index: its upkeep costs more than all the rest of the table."""
+class _NullIndex(Index):
+    """An index that stores nothing, because maintaining the general one would dominate the run time."""
 
     def add(self, filter: Filter, hop: object) -> bool:
         return True
@@ -78,22 +76,21 @@ class _Nothing(Index):
 
 
 class PatternTable(SubscriptionTable):
-    """A subscription table of patterns only. The hops of a pattern are bits of one number, so that an event's
-    hops are found by `or`; which hops the result stands for is remembered."""
+    """A subscription table for patterns. Each pattern's hops are a bit mask, and decoded masks are cached."""
 
     def __init__(self) -> None:
         super().__init__()
-        self.programs = self.devices = self.links = _Nothing()
+        self.programs = self.devices = self.links = _NullIndex()
         self._masks: dict[FilterHash, int] = {}
         self._bits: dict[Hop, int] = {}  # of hops that have a pattern
-        self._meaning: dict[int, tuple[list[LinkId], list[str]]] = {}
+        self._decoded: dict[int, tuple[list[LinkId], list[str]]] = {}
 
     def add(self, hop: Hop, wanted: Filter) -> bool:
         if not super().add(hop, wanted):
             return False
         bit = self._bits.get(hop)
         if bit is None:
-            self._meaning.clear()
+            self._decoded.clear()
             taken = sum(self._bits.values())
             bit = self._bits[hop] = ~taken & taken + 1  # the lowest that is free
         self._masks[wanted.hash] = self._masks.get(wanted.hash, 0) | bit
@@ -107,7 +104,7 @@ class PatternTable(SubscriptionTable):
                 del self._masks[key]
             if not self.filters_of(hop):
                 del self._bits[hop]
-                self._meaning.clear()
+                self._decoded.clear()
         return removed
 
     def match(self, attributes: Attributes, arrival: LinkId | None = None) -> tuple[list[LinkId], list[str]]:
@@ -116,15 +113,15 @@ class PatternTable(SubscriptionTable):
         for key in attributes.patterns:
             if key in masks:
                 found |= masks[key]
-        meaning = self._meaning.get(found)
-        if meaning is None:
+        decoded = self._decoded.get(found)
+        if decoded is None:
             hops = [hop for hop, bit in self._bits.items() if found & bit]
             links = sorted(hop for hop in hops if isinstance(hop, LinkId))
-            meaning = self._meaning[found] = links, sorted(hop for hop in hops if isinstance(hop, str))
-        return meaning[0].copy(), meaning[1]
+            decoded = self._decoded[found] = links, sorted(hop for hop in hops if isinstance(hop, str))
+        return decoded[0].copy(), decoded[1]
 
     def sole(self) -> dict[Hop, set[FilterHash]]:
-        """Per hop the patterns that it wants and no other hop does."""
+        """Return, for each hop, the patterns to which no other hop subscribes."""
         hop_of = {bit: hop for hop, bit in self._bits.items()}
         found: dict[Hop, set[FilterHash]] = {}
         for key, mask in self._masks.items():
@@ -134,7 +131,7 @@ class PatternTable(SubscriptionTable):
 
     def by_filter(self) -> Index:
         """`matching` needs none here."""
-        return _Nothing()
+        return _NullIndex()
 
     def matching(self, attributes: Attributes, meter: Meter = UNLIMITED) -> list[FilterHash]:
         """Hashes of the filters that the event matches."""
@@ -143,10 +140,9 @@ class PatternTable(SubscriptionTable):
 
 
 def useful(text: Text, ends: list[tuple[int, int]]) -> int:
-    """How many of the event's messages lay on a way to a dispatcher that it was delivered to.
+    """Count the event's messages that lay on a path to a receiver. All others were misrouted.
 
-    `ends[code]` is (sender, receiver). The others were misrouted: neither their receiver nor anyone behind it
-    wanted the event. It goes over a tree, so a receiver's own messages come after it on the trail.
+    `ends[code]` is (sender, receiver). On a tree, a receiver's own messages come later in the trail.
     """
     got, count = text.got, 0
     for code in reversed(text.trail):

@@ -1,8 +1,7 @@
-"""The tree of dispatchers while links break and are replaced: sides, paths, and links that reconnect.
+"""Random trees of dispatchers, and the choice of links that replace broken ones.
 
-cugola-frey-murphy-picco-dynamic-topology, section V-A. While links are missing, the parts of the tree and
-the missing links together are a tree again. So the parts at the two ends of a missing link are never the
-same part, and any link between them keeps the graph without cycles, however many are missing.
+cugola-frey-murphy-picco-dynamic-topology, section V-A. The components and the missing links together always form a
+tree. A missing link's ends therefore lie in different components, and no link between those two closes a cycle.
 """
 
 from __future__ import annotations
@@ -15,9 +14,8 @@ from heapq import heapify, heappop, heappush
 Edge = tuple[int, int]  # the lower end first
 
 
-def balanced(count: int, degree: int, chance: random.Random) -> list[Edge]:
-    """Every dispatcher that is no leaf has `degree` neighbors, the last one perhaps fewer. The root is 0, and
-    whoever is nearer to it has the lower number."""
+def balanced(count: int, degree: int, rng: random.Random) -> list[Edge]:
+    """Return a complete tree in breadth-first order, whose inner nodes have `degree` neighbors."""
     edges, parent, room = [], 0, degree
     for child in range(1, count):
         if room == 0:
@@ -27,11 +25,11 @@ def balanced(count: int, degree: int, chance: random.Random) -> list[Edge]:
     return edges
 
 
-def scattered(count: int, degree: int, chance: random.Random) -> list[Edge]:
-    """Each dispatcher joins one of those before it that have fewer than `degree` neighbors."""
+def scattered(count: int, degree: int, rng: random.Random) -> list[Edge]:
+    """Return a random recursive tree: each node joins an earlier one with fewer than `degree` neighbors."""
     edges, free, neighbors = [], [0], [0] * count
     for child in range(1, count):
-        at = chance.randrange(len(free))
+        at = rng.randrange(len(free))
         parent = free[at]
         edges.append((parent, child))
         for end in (parent, child):
@@ -43,31 +41,32 @@ def scattered(count: int, degree: int, chance: random.Random) -> list[Edge]:
     return edges
 
 
-def labelled(count: int, degree: int, chance: random.Random) -> list[Edge]:
-    """All trees of `count` numbered dispatchers with at most `degree` neighbors are equally likely.
+def labelled(count: int, degree: int, rng: random.Random) -> list[Edge]:
+    """Return a uniformly random labelled tree with this maximum degree.
 
-    Such a tree is a sequence of count - 2 numbers (Pruefer's code), in which a dispatcher stands as often as it has
-    neighbors, less one. How often each stands is Poisson's, cut off at degree - 1, given that they make count - 2."""
+    A node of degree d occurs d - 1 times in the tree's Pruefer sequence. These multiplicities follow a Poisson
+    distribution truncated at degree - 1, conditioned on a sum of count - 2.
+    """
     times = range(degree)
-    weights = [_balancing(count, degree) ** k / math.factorial(k) for k in times]
-    found: list[int] = []
-    while len(found) != count - 2:
-        found = [node for node, k in enumerate(chance.choices(times, weights, k=count)) for _ in range(k)]
-    chance.shuffle(found)
-    left = [1 + k for k in _counts(found, count)]
+    weights = [_poisson_rate(count, degree) ** k / math.factorial(k) for k in times]
+    result: list[int] = []
+    while len(result) != count - 2:
+        result = [node for node, k in enumerate(rng.choices(times, weights, k=count)) for _ in range(k)]
+    rng.shuffle(result)
+    left = [1 + k for k in _counts(result, count)]
     leaves = [node for node in range(count) if left[node] == 1]
     heapify(leaves)
     edges = []
-    for parent in found:
+    for parent in result:
         edges.append((heappop(leaves), parent))
         left[parent] -= 1
         if left[parent] == 1:
             heappush(leaves, parent)
-    return _from_root([*edges, (heappop(leaves), heappop(leaves))])
+    return _renumber_breadth_first([*edges, (heappop(leaves), heappop(leaves))])
 
 
-def _balancing(count: int, degree: int) -> float:
-    """The parameter with which the cut-off Poisson numbers make count - 2 on average; any gives the same trees."""
+def _poisson_rate(count: int, degree: int) -> float:
+    """Return the rate at which the multiplicities sum to count - 2 on average. It only speeds up the sampling."""
     low, high = 0.0, 64.0
     for _ in range(40):
         middle = (low + high) / 2
@@ -78,21 +77,20 @@ def _balancing(count: int, degree: int) -> float:
 
 
 def _counts(numbers: list[int], count: int) -> list[int]:
-    found = [0] * count
+    result = [0] * count
     for number in numbers:
-        found[number] += 1
-    return found
+        result[number] += 1
+    return result
 
 
-def kruskal(count: int, degree: int, chance: random.Random) -> list[Edge]:
-    """Two dispatchers of different parts that have fewer than `degree` neighbors join, any two equally likely, until
-    all are one part."""
+def kruskal(count: int, degree: int, rng: random.Random) -> list[Edge]:
+    """Return a tree built by joining random nodes of different components, up to this maximum degree."""
     part = list(range(count))
     members = [[node] for node in range(count)]
     neighbors = [0] * count
     edges: list[Edge] = []
     while len(edges) < count - 1:
-        a, b = chance.randrange(count), chance.randrange(count)
+        a, b = rng.randrange(count), rng.randrange(count)
         if part[a] == part[b] or degree in (neighbors[a], neighbors[b]):
             continue
         edges.append((a, b))
@@ -102,31 +100,31 @@ def kruskal(count: int, degree: int, chance: random.Random) -> list[Edge]:
         for node in members[small]:
             part[node] = large
         members[large] += members[small]
-    return _from_root(edges)
+    return _renumber_breadth_first(edges)
 
 
-def _from_root(edges: list[Edge]) -> list[Edge]:
-    """The same tree, numbered from one of its dispatchers: whoever is nearer to 0 has the lower number."""
+def _renumber_breadth_first(edges: list[Edge]) -> list[Edge]:
+    """Renumber a tree in breadth-first order from node 0."""
     near: dict[int, list[int]] = {}
     for a, b in edges:
         near.setdefault(a, []).append(b)
         near.setdefault(b, []).append(a)
-    names, found, todo = {0: 0}, [], deque([0])
+    names, result, todo = {0: 0}, [], deque([0])
     while todo:
         here = todo.popleft()
         for other in near[here]:
             if other not in names:
                 names[other] = len(names)
-                found.append((names[here], names[other]))
+                result.append((names[here], names[other]))
                 todo.append(other)
-    return found
+    return result
 
 
-def renamed(edges: list[Edge], numbering: str, chance: random.Random) -> list[Edge]:
-    """The same tree with its dispatchers numbered by `chance`, the `root` first, or the `leaves`."""
+def renamed(edges: list[Edge], numbering: str, rng: random.Random) -> list[Edge]:
+    """Renumber a tree at random ("chance"), from the "root" or from the "leaves"."""
     names = list(range(len(edges) + 1))
     if numbering == "chance":
-        chance.shuffle(names)
+        rng.shuffle(names)
     elif numbering == "leaves":
         names.reverse()
     return [edge(names[a], names[b]) for a, b in edges]
@@ -136,11 +134,11 @@ def edge(a: int, b: int) -> Edge:
     return (a, b) if a < b else (b, a)
 
 
-FREE = {"any_two": "uniform", "end_any": "seeker"}  # what they are while the lost link's parts are all there are
+TWO_COMPONENT_RULES = {"any_two": "uniform", "end_any": "seeker"}
 
 
 class Graph:
-    """Links that are there; `near` holds each dispatcher's neighbors in the order in which they came."""
+    """The current links. `near` holds each dispatcher's neighbors in insertion order."""
 
     def __init__(self, count: int, degree: int, edges: list[Edge]) -> None:
         self.degree = degree
@@ -158,91 +156,88 @@ class Graph:
         self.edges.remove(edge(a, b))
 
     def part(self, start: int) -> dict[int, int]:
-        """The dispatchers that `start` reaches, each with the neighbor it is reached from."""
-        found, todo = {start: start}, deque([start])
+        """Return the component of `start`, mapping each node to its predecessor in a breadth-first search."""
+        result, todo = {start: start}, deque([start])
         while todo:
             here = todo.popleft()
             for other in self.near[here]:
-                if other not in found:
-                    found[other] = here
+                if other not in result:
+                    result[other] = here
                     todo.append(other)
-        return found
+        return result
 
     def distances(self, start: int) -> list[int]:
-        """Links from `start` to every dispatcher; -1 where it is not reached."""
-        found = [-1] * len(self.near)
+        """Return the hop count from `start` to each dispatcher, or -1 for an unreachable one."""
+        result = [-1] * len(self.near)
         for node, before in self.part(start).items():
-            found[node] = found[before] + 1
-        return found
+            result[node] = result[before] + 1
+        return result
 
-    def replacement(self, lost: Edge, rule: str, chance: random.Random) -> tuple[int, ...]:
-        """A link that reconnects the two sides of a lost one, as the reconfiguration path it makes: from the
-        lower old end to the new link and over it to the higher old end. No dispatcher gets more than `degree`
-        neighbors, and the lost link comes back only where no other is left.
+    def replacement(self, lost: Edge, rule: str, rng: random.Random) -> tuple[int, ...]:
+        """Choose a link that replaces `lost`, by a rule of parameters.REPLACEMENTS.
 
-        `uniform`: all such links are equally likely. `shared`: those that share an old end are, and no others.
-        `seeker`: one of the old ends, equally likely, seeks; all that it may find on the other side are equally
-        likely (where that is its old neighbor alone, the lost link comes back). An old end that has no room for another
-        neighbor is passed over.
+        Return the reconfiguration path from the lower old end over the new link to the higher old end. No dispatcher
+        exceeds `degree`, and the lost link returns only if there is no alternative.
 
-        `any_two` and `end_any`: any two parts that there are may be joined, not only the lost link's own. While there
-        are no others these are `uniform` and `seeker`. Where the new link joins others, it alone is returned.
+        `any_two` and `end_any` may join other components than those of the lost link, and then return only the new
+        link. With just two components, they equal `uniform` and `seeker`.
         """
-        if rule in FREE:
+        if rule in TWO_COMPONENT_RULES:
             if len(self.part(lost[0])) + len(self.part(lost[1])) != len(self.near) or lost[1] in self.part(lost[0]):
-                return self._anywhere(lost, rule, chance)
-            rule = FREE[rule]
+                return self._join_any_components(lost, rule, rng)
+            rule = TWO_COMPONENT_RULES[rule]
         ends = list(lost)
         parts = [self.part(end) for end in ends]
         sides = [[node for node in part if len(self.near[node]) < self.degree] for part in parts]
-        keep = self._kept(ends, sides, rule, chance)
+        keep = self._shared_end(ends, sides, rule, rng)
         if keep is not None:
             sides[keep] = [ends[keep]]
         while True:
-            new = [side[chance.randrange(len(side))] for side in sides]
+            new = [side[rng.randrange(len(side))] for side in sides]
             if new != ends or len(sides[0]) * len(sides[1]) == 1:
                 break
-        back, onward = (self._way(part, node) for part, node in zip(parts, new))
+        back, onward = (self._path_to_start(part, node) for part, node in zip(parts, new))
         return tuple(back[::-1]) + tuple(onward)
 
-    def _anywhere(self, lost: Edge, rule: str, chance: random.Random) -> tuple[int, ...]:
-        """Of dispatchers with room any two of different parts; with `end_any` one of them an old end, if that has room.
-        Each part has some: the sum of its neighbors is less than two for each."""
+    def _join_any_components(self, lost: Edge, rule: str, rng: random.Random) -> tuple[int, ...]:
+        """Join any two components. With `end_any`, prefer an old end as one end of the new link.
+
+        Every component has a node below the maximum degree, because a tree's mean degree is less than two.
+        """
         part_of: dict[int, int] = {}
         for node in range(len(self.near)):
             if node not in part_of:
                 part_of |= dict.fromkeys(self.part(node), node)
-        able, room = ([node for node in nodes if len(self.near[node]) < self.degree] for nodes in (lost, part_of))
-        seeker = able[chance.randrange(len(able))] if able and rule == "end_any" else None
+        eligible, room = ([node for node in nodes if len(self.near[node]) < self.degree] for nodes in (lost, part_of))
+        seeker = eligible[rng.randrange(len(eligible))] if eligible and rule == "end_any" else None
         while True:
-            one = room[chance.randrange(len(room))] if seeker is None else seeker
-            other = room[chance.randrange(len(room))]
+            one = room[rng.randrange(len(room))] if seeker is None else seeker
+            other = room[rng.randrange(len(room))]
             if part_of[one] != part_of[other] and edge(one, other) != lost:
                 break
         if {part_of[one], part_of[other]} != {part_of[end] for end in lost}:
             return one, other
         if part_of[one] != part_of[lost[0]]:
             one, other = other, one
-        back, onward = (self._way(self.part(end), node) for end, node in zip(lost, (one, other)))
+        back, onward = (self._path_to_start(self.part(end), node) for end, node in zip(lost, (one, other)))
         return tuple(back[::-1]) + tuple(onward)
 
     @staticmethod
-    def _kept(ends: list[int], sides: list[list[int]], rule: str, chance: random.Random) -> int | None:
-        """Which of the old ends is an end of the new link; None: any link will do, also where both old ends have
-        found other neighbors meanwhile and have no room."""
-        able = [place for place in (0, 1) if ends[place] in sides[place]]
-        if rule == "uniform" or not able:
+    def _shared_end(ends: list[int], sides: list[list[int]], rule: str, rng: random.Random) -> int | None:
+        """Return the index of the old end that the new link must share, or None if any link is allowed."""
+        eligible = [place for place in (0, 1) if ends[place] in sides[place]]
+        if rule == "uniform" or not eligible:
             return None
-        if rule == "seeker" or len(able) == 1:
-            return able[chance.randrange(len(able))]
+        if rule == "seeker" or len(eligible) == 1:
+            return eligible[rng.randrange(len(eligible))]
         # as many links to choose from as there are others on the far side
-        return int(chance.randrange(max(len(sides[0]) + len(sides[1]) - 2, 1)) >= len(sides[1]) - 1)
+        return int(rng.randrange(max(len(sides[0]) + len(sides[1]) - 2, 1)) >= len(sides[1]) - 1)
 
     @staticmethod
-    def _way(part: dict[int, int], node: int) -> list[int]:
-        """From `node` to the start of its part."""
-        way = [node]
+    def _path_to_start(part: dict[int, int], node: int) -> list[int]:
+        """Return the path from `node` to the start of its component's search."""
+        path = [node]
         while part[node] != node:
             node = part[node]
-            way.append(node)
-        return way
+            path.append(node)
+        return path

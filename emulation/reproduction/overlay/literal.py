@@ -1,18 +1,14 @@
-"""The papers' figures to the letter, where the node remembers more than they do.
+"""Literal implementations of the paper's pseudocode, for comparison with the node's.
 
-cugola-frey-murphy-picco-dynamic-topology, figures 2 and 7. The node remembers what each neighbor was told and sends
-only what changes that. The figures remember nothing: who is told what follows from how many subscribers of the pattern
-are in `subTab` at that moment. Entries of a lost link are out of it, so a subscription that comes back over the new
-path is a first one again, and goes to all neighbors, who have it; and an unsubscription goes to neighbors that were
-never told. Receivers pass over both, so tables come out the same and only the count of messages differs. What the
-figures leave open and the node decides otherwise stays the node's: entries belong to a link's incarnation, not to the
-neighbor.
+cugola-frey-murphy-picco-dynamic-topology, figures 2 and 7. The node remembers the subscriptions sent to each neighbor
+and sends only changes. The pseudocode decides by the number of a pattern's subscribers in `subTab`, so it sends
+redundant subscriptions and unsubscriptions after a link is lost. Receivers ignore these: the tables are the same, and
+only the message count differs. As in the node, entries belong to a link's incarnation.
 
-`entries = "kept"` is another reading of the lost figure 9: the entries of a lost link stay in `subTab` until FLUSH or
-the timer has them processed. Figure 2's rule then does all the rest, and figure 9's P is not empty where an old end is
-a new end too.
+`entries = "kept"` is another interpretation of figure 9: a lost link's entries stay in `subTab` until FLUSH or the
+timer. Figure 2's rule does the rest, and figure 9's P is not empty where an old end is also a new end.
 
-`flush = "none"`: informed link activation (figure 9) on its two timers alone.
+`flush = "none"` runs informed link activation (figure 9) on its two timers alone.
 """
 
 from __future__ import annotations
@@ -83,7 +79,6 @@ class Literal(SubscriptionForwarding):
         self.holding.hold(link, still)
         self.flush()
 
-    # ---- what a change of the table makes of it: a message, whatever was told before --------------------
     def more_wanted(
         self, link: LinkId, state: Told, key: FilterHash, wanted: Filter, since: float | None = None
     ) -> None:
@@ -97,7 +92,7 @@ class Literal(SubscriptionForwarding):
             self.unsent[link] = state
 
     def wanted_here(self, key: FilterHash, wanted: Filter, since: float | None) -> None:
-        """Figure 9 holds back what is tagged, whoever wants it."""
+        """Do nothing: figure 9 holds back tagged subscriptions even for local subscribers."""
 
     def _silent(self, link: LinkId) -> bool:
         """Before ACTIVATE the paper's new link is not there."""
@@ -114,8 +109,7 @@ class Staying(Literal):
 
 
 class WithoutFlush:
-    """Channels for figure 9 without its steps 5 and the FLUSH of 6: nobody is told that the subscriptions have come;
-    T_u has to outlast them."""
+    """Channels that drop FLUSH (figure 9, steps 5 and 6), so T_u must outlast the propagation of subscriptions."""
 
     def __init__(self, channels: Channels) -> None:
         self._channels = channels

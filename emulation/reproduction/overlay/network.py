@@ -1,12 +1,11 @@
-"""FIFO links, virtual time and the loop that everything in a run of the overlay goes through.
+"""The overlay's FIFO links and event loop.
 
-cugola-frey-murphy-picco-dynamic-topology, section V-A: links of 10 Mbit/s, error-free unless a rate is given at which
-they lose events. A message takes its size over the bandwidth, behind what was sent before it in the same
-direction; messages under way when their link breaks are lost. Out-of-band messages (ACTIVATE, the answers of recovery)
-go as over a link of their own. Of recovery nothing is repeated, so what links lose of it is lost.
+cugola-frey-murphy-picco-dynamic-topology, section V-A: links carry 10 Mbit/s and are error-free by default. Messages
+queue per direction, and are lost if their link breaks. Out-of-band messages (ACTIVATE, recovery's answers) use a link
+of their own. Recovery messages are never retransmitted.
 
-Every action has a cause, the reconfiguration that it comes from or -1: it is inherited by the messages that
-are sent and the timers that are set meanwhile, so overlapping reconfigurations can be told apart.
+Every action has a cause: the index of a reconfiguration, or -1. Messages and timers inherit the cause, which separates
+the costs of overlapping reconfigurations.
 """
 
 from __future__ import annotations
@@ -21,12 +20,12 @@ from roamcast.node import wire
 from roamcast.node.ids import LinkId
 from roamcast.node.seams import LinkMessages
 
-MOST = 50_000_000  # actions in a run: more is a storm
+MAX_ACTIONS = 50_000_000  # per run
 INVOLVING = (wire.Sub, wire.Unsub, wire.SubFlush, wire.Rec, wire.Snapshot)  # section V-C.5
 
 
 class Storm(RuntimeError):
-    """Messages that do not end."""
+    """The run exceeded MAX_ACTIONS."""
 
 
 class End:
@@ -44,7 +43,7 @@ class End:
 
 
 class Timer:
-    """The node's port asks for it; its cause is that of whoever set it."""
+    """A cancellable timer."""
 
     __slots__ = ("action",)
 
@@ -61,8 +60,10 @@ class Timer:
 
 
 def loses(salt: int, link: int, rate: float) -> bool:
-    """Whether what has this salt (64 random bits) is lost on this link: chance that no other draw moves, so that
-    an event meets the same losses whatever is sent besides it. The mixing is SplitMix64's."""
+    """Return whether this link loses the message with this 64-bit salt.
+
+    A hash (SplitMix64) replaces a random draw, so an event's losses do not depend on other traffic.
+    """
     mixed = salt + link * 0x9E3779B97F4A7C15 & _BITS
     mixed = (mixed ^ mixed >> 30) * 0xBF58476D1CE4E5B9 & _BITS
     mixed = (mixed ^ mixed >> 27) * 0x94D049BB133111EB & _BITS
@@ -76,7 +77,7 @@ Entry = tuple[float, int, End | None, Any, int]  # time, order, end or None, mes
 
 
 class Network:
-    """Time, the heap, and what was counted."""
+    """The clock, the event queue and the traffic counters."""
 
     def __init__(
         self,
@@ -86,10 +87,10 @@ class Network:
         control_bits: float,
         number_bits: float = 32.0,
         loss: float = 0.0,
-        chance: random.Random | None = None,
+        rng: random.Random | None = None,
     ) -> None:
         self.time = 0.0
-        self.loss = loss  # rate at which a link loses what is not repeated until it arrives
+        self.loss = loss  # loss rate of events and recovery messages
         self.cause = -1
         self.order = 0
         self.heap: list[Entry] = []
@@ -99,14 +100,14 @@ class Network:
         self.sent: dict[str, list[int]] = {}  # message type -> [messages, patterns in them]
         # message type -> [messages, bits]; of TAGGED_EVENT those of its tags
         self.recovery: dict[str, list[float]] = {}
-        self.late: list[float] = []  # s that recovered events were late
+        self.late: list[float] = []  # delays of recovered events, in s
         self.involved: dict[int, set[int]] = {}  # reconfiguration -> dispatchers
         self.event_time = event_bits / bandwidth
         self._pattern_time = pattern_bits / bandwidth
         self._control_time = control_bits / bandwidth
         self._bandwidth, self._event_bits, self._number_bits = bandwidth, event_bits, number_bits
         self._control_bits = control_bits
-        self._chance = chance or random.Random(0)
+        self._rng = rng or random.Random(0)
 
     def call_at(self, time: float, action: Callable[[], None], cause: int) -> None:
         self.order += 1
@@ -117,8 +118,10 @@ class Network:
         return End(link, receiver, handlers, len(self.ends) - 1)
 
     def account(self, message: wire.Message, copies: int) -> float:
-        """Count a message that is no event; how long one copy takes on a link, in s. A SUB of several patterns
-        counts as the paper counts, which sends one for each."""
+        """Count a control message, and return one copy's transmission time (s).
+
+        As in the paper, a SUB or UNSUB counts once per pattern.
+        """
         held = patterns(message)
         counts = self.sent.setdefault(message.name, [0, 0])
         single = held if type(message) in SINGLE else 1
@@ -128,7 +131,7 @@ class Network:
         return held * self._pattern_time or self._control_time
 
     def account_recovery(self, message: wire.Message, copies: int) -> float:
-        """Count a message of recovery, or the tags of an event that was counted; how long one copy takes, in s."""
+        """Count a recovery message or an event's tags, and return one copy's transmission time (s)."""
         bits = self._number_bits * numbers(message)
         if type(message) is not wire.TaggedEvent:
             self.messages += copies
@@ -139,30 +142,30 @@ class Network:
         return bits / self._bandwidth
 
     def salt(self) -> int:
-        """For `loses`: of a message that is not the same whatever algorithm runs."""
-        return self._chance.getrandbits(64)
+        """Draw a salt for `loses`, for a message that is specific to one algorithm."""
+        return self._rng.getrandbits(64)
 
     def run(self, until: float) -> None:
-        """All actions before `until`, by time and then in the order in which they were asked for."""
+        """Execute all actions before `until`, with ties in scheduling order. Raises Storm."""
         heap = self.heap
         events, involving = wire.EVENTS, frozenset(INVOLVING)
         while heap:
             item = heappop(heap)
-            time, order, end, what, cause = item
+            time, order, end, payload, cause = item
             if time >= until:
                 heappush(heap, item)
                 break
             self.time = time
             self.cause = cause
             if end is None:
-                what()
+                payload()
             elif end.open:
-                kind = type(what)
+                kind = type(payload)
                 if kind in events:
-                    what[5].trail.append(end.code)
+                    payload[5].trail.append(end.code)
                 elif kind in involving and cause >= 0:
                     self.involved[cause].add(end.receiver)
-                end.handlers[kind](end.link, what)
+                end.handlers[kind](end.link, payload)
         self.time = until
-        if self.order > MOST:
-            raise Storm(f"more than {MOST:,} actions by {self.time:.3f} s: the messages never stop")
+        if self.order > MAX_ACTIONS:
+            raise Storm(f"more than {MAX_ACTIONS:,} actions by {self.time:.3f} s: the messages never stop")

@@ -1,7 +1,7 @@
-"""What a run of the overlay is made of: Table I of the paper, and what the paper leaves open.
+"""The parameters of an overlay run: the paper's Table I, and the choices that the paper leaves open.
 
-cugola-frey-murphy-picco-dynamic-topology, section V-A. The defaults are Table I's; `events` is off by
-default (publish = 0), as in the paper's figures on subscription tables.
+cugola-frey-murphy-picco-dynamic-topology, section V-A. The defaults are Table I's, but without events (publish = 0), as
+in the paper's figures on subscription tables.
 """
 
 from __future__ import annotations
@@ -39,12 +39,12 @@ FLUSHES = (*config.keys()["flush"].choices, "none")
 RECOVERY = ("recovery", *config.used("recovery"))  # keys that a node's configuration has too
 
 
-BIN = 0.1  # s, of what is told over time
-WANTED = {int: "a whole number", float: "a number", bool: "true or false", str: "a text"}
+BIN = 0.1  # s, the resolution of time series
+TYPE_NAMES = {int: "a whole number", float: "a number", bool: "true or false", str: "a text"}
 
 
 class OverlayError(ValueError):
-    """A run that cannot be; the text names the key, what was found and what would do."""
+    """An invalid parameter. The message names the key, its value and the valid values."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,7 +54,7 @@ class Parameters:
     protocol: str = "strawman"
     strategy: str = "subscription"  # how events find their way
     flush: str = "broadcast"  # how FLUSH spreads; none: informed on its timers alone
-    memory: str = "told"  # of what neighbors were told: as the node has it; none: figures 2, 7, 8 and 9 to the letter
+    memory: str = "told"  # remember the subscriptions sent, as the node does; none: literal.py
     entries: str = "taken"  # of a lost link: out of the table at once; kept: when they are processed
     seed: int = 1
     # Table I
@@ -88,7 +88,7 @@ class Parameters:
     cache_bytes: int = NODE.cache_bytes
     cache_lifetime: float = NODE.cache_lifetime  # s
     cache_eviction: str = NODE.cache_eviction
-    # not said by the papers
+    # not specified by the papers
     replacement: str = "seeker"  # which link takes a broken one's place: graph.Graph.replacement
     numbering: str = "chance"  # who has low numbers; a reconfiguration path begins at the lower old end
     churn: float = 1.0  # (un)subscriptions a second of each subscriber outside the core
@@ -139,33 +139,33 @@ class Parameters:
             ("number_bits", 1, 1e6),
         ):
             found = getattr(self, key)
-            if not least <= found <= most:  # nor is nan
-                raise OverlayError(f"{key}: found {_shown(found)}; from {_shown(least)} to {_shown(most)}")
+            if not least <= found <= most:  # also refuses NaN
+                raise OverlayError(f"{key}: found {_format(found)}; from {_format(least)} to {_format(most)}")
         for key in RECOVERY:
             if (bounds := config.keys()[key].range) and not bounds[0] <= getattr(self, key) <= bounds[1]:
                 raise OverlayError(
-                    f"{key}: found {_shown(getattr(self, key))}; from {_shown(bounds[0])} to {_shown(bounds[1])}"
+                    f"{key}: found {_format(getattr(self, key))}; from {_format(bounds[0])} to {_format(bounds[1])}"
                 )
         if abs(self.first / BIN - round(self.first / BIN)) > 1e-6:
-            raise OverlayError(f"first: found {_shown(self.first)}; a multiple of {BIN}, as counting begins at one")
+            raise OverlayError(f"first: found {_format(self.first)}; a multiple of {BIN}, as counting begins at one")
         if round(self.first / BIN) >= round(self.duration / BIN):
             raise OverlayError(
-                f"first: found {_shown(self.first)} with duration {_shown(self.duration)}; at least {BIN} less, as "
+                f"first: found {_format(self.first)} with duration {_format(self.duration)}; at least {BIN} less, as "
                 "counting begins there"
             )
-        for key, what, cure in config.mismatches(
+        for key, what, hint in config.mismatches(
             config.defaults() | {"strategy": self.strategy, "recovery": self.recovery}
         ):
-            raise OverlayError(f"{key}: found {what}; {cure}".replace("node.", ""))
-        self._literal()
+            raise OverlayError(f"{key}: found {what}; {hint}".replace("node.", ""))
+        self._check_variant()
         if self.strategy != "subscription" and self.protocol != "strawman":
             raise OverlayError(
                 f"protocol: found {self.protocol!r} with strategy {self.strategy!r}, which has no "
                 "subscription tables to reconcile; leave protocol at strawman"
             )
 
-    def _literal(self) -> None:
-        """Readings of the figures that shut each other out, or would change nothing."""
+    def _check_variant(self) -> None:
+        """Refuse variants of the pseudocode that conflict or have no effect."""
         if self.flush == "none" and self.protocol != "informed":
             raise OverlayError(
                 f"flush: found 'none' with protocol {self.protocol!r}; informed alone has timers for "
@@ -187,7 +187,7 @@ class Parameters:
 
     @classmethod
     def of(cls, values: Mapping[str, object]) -> Parameters:
-        """From keys and values, as a batch has them; texts are converted. OverlayError for what does not fit."""
+        """Build parameters from a mapping, converting strings. Raises OverlayError."""
         kinds: dict[str, type[Any]] = {field.name: type(field.default) for field in dataclasses.fields(cls)}
         chosen: dict[str, Any] = {}
         for key, value in values.items():
@@ -204,11 +204,11 @@ class Parameters:
             except (TypeError, ValueError, OverflowError):
                 exact = False
             if not exact or isinstance(value, bool) != (kind is bool):
-                raise OverlayError(f"{key}: found {value!r}; {WANTED[kind]}")
+                raise OverlayError(f"{key}: found {value!r}; {TYPE_NAMES[kind]}")
         return cls(**chosen)
 
     def warnings(self) -> Iterator[str]:
-        """A sentence for each parameter that differs from its default and has no effect, or spoils a count."""
+        """Yield a warning for each changed parameter that has no effect or distorts a count."""
         chosen = {"strategy": self.strategy, "reconcile": self.protocol, "recovery": self.recovery}
         idle = [
             (keys, without.replace("node.reconcile", "protocol").replace("node.", ""))
@@ -222,10 +222,10 @@ class Parameters:
         if self.rate and not self.changes:
             yield f"rate: {self.rate:g} a second for {self.last - self.first:g} s rounds to no reconfiguration"
         if self.changes:
-            yield from self._ending()
+            yield from self._warn_early_end()
 
-    def _ending(self) -> Iterator[str]:
-        """A run that ends before its last reconfiguration does, or long after it."""
+    def _warn_early_end(self) -> Iterator[str]:
+        """Warn if the run ends before its last reconfiguration does."""
         broken = self.first + (self.changes - 1) / self.rate
         ends = [("last", "the last link is replaced", broken + self.repair)]
         if self.protocol == "timed" or self.flush == "none":  # FLUSH and REC do not wait for the timers
@@ -247,6 +247,6 @@ class Parameters:
         return dataclasses.asdict(self)
 
 
-def _shown(number: float) -> str:
-    """As a person would write it: a whole number with all its digits."""
+def _format(number: float) -> str:
+    """Format a number without rounding integers."""
     return str(number) if isinstance(number, int) else f"{number:.15g}"

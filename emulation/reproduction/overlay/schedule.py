@@ -1,11 +1,10 @@
-"""Everything that chance decides in a run, drawn before it starts and the same for every protocol.
+"""A run's random tree, reconfigurations and subscriptions, drawn in advance and equal for every protocol.
 
-cugola-frey-murphy-picco-dynamic-topology, section V-A: "the same random sequences were applied to all the
-protocols". Each purpose has its stream, keyed by the seed, so that a parameter changes only what it is about:
-a sweep over T_u sees the same reconfigurations, one over epsilon the same subscriptions.
+cugola-frey-murphy-picco-dynamic-topology, section V-A: "the same random sequences were applied to all the protocols".
+Each purpose has its own random stream, so a sweep over T_u keeps the reconfigurations, and a sweep over epsilon keeps
+the subscriptions.
 
-How the evaluation picks the replacing link is not said, nor which end of a broken one has the lower number; both
-are parameters.
+The paper specifies neither the choice of the new link nor the numbering of dispatchers, so both are parameters.
 """
 
 from __future__ import annotations
@@ -61,7 +60,7 @@ def stream(parameters: Parameters, *purpose: object) -> random.Random:
 
 
 def _reconfigurations(parameters: Parameters, edges: list[Edge]) -> list[Reconfiguration]:
-    """At a regular frequency; any link may break, also one that is new. By the time of the break."""
+    """Break random links at regular intervals, and return the reconfigurations in order of time."""
     breaks = stream(parameters, "breaks")
     graph = Graph(parameters.dispatchers, parameters.degree, edges)
     found: list[Reconfiguration] = []
@@ -82,10 +81,10 @@ def _reconfigurations(parameters: Parameters, edges: list[Edge]) -> list[Reconfi
 
 
 def _subscriptions(parameters: Parameters) -> tuple[list[int], list[Subscription]]:
-    """Who subscribes to what and when. The share of subscribers is the same in the core and outside."""
-    chance = stream(parameters, "subscribers")
+    """Return the stable core and all subscriptions. The share of subscribers is equal inside and outside."""
+    rng = stream(parameters, "subscribers")
     nodes = list(range(parameters.dispatchers))
-    chance.shuffle(nodes)
+    rng.shuffle(nodes)
     inside = round(parameters.core * parameters.dispatchers)
     core, others = nodes[:inside], nodes[inside:]
     found = []
@@ -100,7 +99,7 @@ def _subscriptions(parameters: Parameters) -> tuple[list[int], list[Subscription
 
 
 def _churn(parameters: Parameters, node: int, held: list[int], own: random.Random) -> list[Subscription]:
-    """A subscriber outside the core gives up one of its patterns for another, now and then."""
+    """Return the changes of a subscriber outside the core, which replaces a pattern at Poisson times."""
     found, at = [], parameters.settled
     while parameters.churn and parameters.patterns < parameters.available:
         at += own.expovariate(parameters.churn / 2)  # each time two: an unsubscription and a subscription

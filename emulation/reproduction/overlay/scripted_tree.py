@@ -1,10 +1,7 @@
-"""The paper's evaluation tree: given, and changed by a script; every link that breaks is replaced t_rep
-later.
+"""A tree whose links are cut and replaced by a script instead of a protocol.
 
-cugola-frey-murphy-picco-dynamic-topology, section V-A. A `Script` is the whole tree as the script sees it; it
-gives each node the notices of the contract (node/trees/__init__.py), in that order, and knows every
-reconfiguration path because it sees all. A `Scripted` is the tree of one node. How the paper picks the
-replacing link is not said; `choices` are all that the degree allows.
+cugola-frey-murphy-picco-dynamic-topology, section V-A. `Script` holds the whole tree, and notifies each node in the
+same order as a tree protocol would. `Scripted` is one node's view.
 """
 
 from __future__ import annotations
@@ -39,26 +36,25 @@ class Script:
         self._parents: list[NodeId | None] | None = None
         self.planned: set[LinkId] = set()  # new links of exchanges that have neither committed nor fallen back
 
-    # ---- what happens -----------------------------------------------------------------------
     def join(self, a: NodeId, b: NodeId) -> LinkId:
-        """A link that replaces none. ValueError if it would close a cycle."""
-        before = self._standing()
+        """Add a link that replaces none. Raises ValueError if it would close a cycle."""
+        before = self._current_parents()
         link = self._open(a, b)
-        self._tell_parents(before)
+        self._notify_parent_changes(before)
         for node in (a, b):
             self.notify(node, "gained", (link,))
         return link
 
     def cut(self, link: LinkId) -> None:
         """The link breaks, and both of its ends notice."""
-        before = self._standing()
+        before = self._current_parents()
         del self.links[link]
         self._parents = None
         for node, far in (link[:2], link[1::-1]):
             del self.neighbors[node][far]
         for node in link[:2]:
             self.notify(node, "lost", (link, "scripted"))
-        self._tell_parents(before)
+        self._notify_parent_changes(before)
 
     def replace(self, rid: LinkId, near: Edge, far: Edge, name_path: bool = True) -> LinkId:
         """Replace a link that was cut: `near` = (its near end, near end of the new link), `far` likewise.
@@ -66,13 +62,13 @@ class Script:
         Without `name_path`, as a tree that could not find out: path None, and the far old end is not told. The new link
         may then join other parts than those of the lost one.
         """
-        told = (*self.path(*near), *reversed(self.path(*far))) if name_path else None
-        before = self._standing()
+        route = (*self.path(*near), *reversed(self.path(*far))) if name_path else None
+        before = self._current_parents()
         new = self._open(near[1], far[1])
-        self._tell_parents(before)
+        self._notify_parent_changes(before)
         for node, role in ((near[0], "old_near"), (far[0], "old_far"), (near[1], "new_near"), (far[1], "new_far")):
             if name_path or role != "old_far":
-                self.notify(node, "replaced", (rid, rid, new, told, role))
+                self.notify(node, "replaced", (rid, rid, new, route, role))
         for node in new[:2]:
             self.notify(node, "gained", (new,))
         return new
@@ -89,11 +85,11 @@ class Script:
         """
         if plan.new in self.planned and all(b in self.neighbors[a] for a, b in pairwise(plan.cycle)):
             self.planned.remove(plan.new)
-            before = self._standing()
+            before = self._current_parents()
             a, b = plan.cycle[plan.old : plan.old + 2]
             del self.links[self.neighbors[a].pop(b)], self.neighbors[b][a]
             self._add(plan.new)
-            self._tell_parents(before)
+            self._notify_parent_changes(before)
         return plan.new in self.links
 
     def _open(self, a: NodeId, b: NodeId) -> LinkId:
@@ -109,17 +105,16 @@ class Script:
         self._parents = None
         return link
 
-    def _standing(self) -> list[NodeId | None]:
+    def _current_parents(self) -> list[NodeId | None]:
         return [self.parent(node) for node in range(len(self.neighbors))] if self._rooted else []
 
-    def _tell_parents(self, before: list[NodeId | None]) -> None:
-        for node, (old, new) in enumerate(zip(before, self._standing())):
+    def _notify_parent_changes(self, before: list[NodeId | None]) -> None:
+        for node, (old, new) in enumerate(zip(before, self._current_parents())):
             if old != new:
                 self.notify(node, "tree_changed", ())
 
-    # ---- what there is ------------------------------------------------------------------------
     def component(self, node: NodeId) -> list[NodeId]:
-        """All that the node is connected to, itself first, in breadth-first order."""
+        """Return the node's component in breadth-first order."""
         found, seen = [node], {node}
         for one in found:
             for other in self.neighbors[one]:
@@ -129,7 +124,7 @@ class Script:
         return found
 
     def path(self, a: NodeId, b: NodeId) -> tuple[NodeId, ...]:
-        """From a to b, both included. ValueError if they are not connected."""
+        """Return the path from a to b, inclusive. Raises ValueError if there is none."""
         before: dict[NodeId, NodeId] = {b: b}
         todo = [b]
         for one in todo:
@@ -147,7 +142,7 @@ class Script:
         return tuple(path)
 
     def parent(self, node: NodeId) -> NodeId | None:
-        """The next node toward the root, which is the one of lowest id of each component."""
+        """Return the next node toward the root, which is the component's lowest id."""
         if self._parents is None:
             self._parents = [None] * len(self.neighbors)
             seen = set()
@@ -162,8 +157,10 @@ class Script:
 
     # ---- which link may replace a lost one -------------------------------------------------------
     def choices(self, rid: LinkId, degree: int) -> Iterator[tuple[Edge, Edge]]:
-        """All that reconnect the ends of the lost link, as (near, far) of `replace`; none has more than
-        `degree` neighbors then. The link itself is among them. None if the ends are connected."""
+        """Yield (near, far) for `replace`, for each link that reconnects the lost link's ends within `degree`.
+
+        The lost link is included. Nothing is yielded if its ends are connected.
+        """
         a, b = rid[:2]
         near_side = self.component(a)
         if b in near_side:
@@ -176,7 +173,7 @@ class Script:
 
 
 class Scripted(Still):
-    """The tree of one node; all that it hears comes from the script, all that it says are notices."""
+    """One node's tree protocol, which relays the script's notifications."""
 
     def __init__(self, me: NodeId, script: Script, notices: TreeNotices) -> None:
         super().__init__()

@@ -1,7 +1,7 @@
-"""One run of the overlay, from its parameters to what was counted in it.
+"""One run of the overlay.
 
-cugola-frey-murphy-picco-dynamic-topology, section V. The overhead is what is sent from the first
-reconfiguration on; with all dispatchers in the stable core that is what reconfigurations cause.
+cugola-frey-murphy-picco-dynamic-topology, section V. The overhead is the traffic from the first reconfiguration on. If
+all dispatchers are in the stable core, reconfigurations cause all of it.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from itertools import count
 from typing import Any
 
 from roamcast.emulation.reproduction.overlay import scripted_tree
-from roamcast.emulation.reproduction.overlay.dispatcher import Dispatcher, reading
+from roamcast.emulation.reproduction.overlay.dispatcher import Dispatcher, variant
 from roamcast.emulation.reproduction.overlay.events import CLIENT, Text, draw, pattern, useful
 from roamcast.emulation.reproduction.overlay.graph import Graph
 from roamcast.emulation.reproduction.overlay.network import Network
@@ -25,15 +25,15 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.ids import LinkId
 
 _NONE: frozenset[bytes] = frozenset()
-Counts = Mapping[str, Sequence[float]]  # message type -> how many messages, and of what they hold
-WAIT = 0.5  # s that a dispatcher waits for the word of another, which may be lost when reconfigurations overlap
+Counts = Mapping[str, Sequence[float]]  # message type -> (messages, patterns or bits)
+WAIT = 0.5  # s that a dispatcher waits for a reply, which may be lost when reconfigurations overlap
 
 
 def run(parameters: Parameters) -> dict[str, Any]:
-    """What happened, as JSON can carry it; its keys are in docs/results/index.md. Raises network.Storm."""
+    """Simulate a run and return its counts as JSON values. Raises network.Storm."""
     began = time.process_time()
     collecting = gc.isenabled()
-    gc.disable()  # of a million messages none is part of a cycle, but each is looked at
+    gc.disable()  # messages form no cycles, and scanning millions of them is slow
     try:
         return Run(parameters, write(parameters)).result(began)
     finally:
@@ -73,10 +73,12 @@ class Run:
             retransmission=not parameters.loss,
             **{key: getattr(parameters, key) for key in RECOVERY},
         )
-        how = reading(parameters)
+        selected = variant(parameters)
         for node in range(parameters.dispatchers):
-            chance = stream(parameters, "node", node)
-            self.dispatchers.append(Dispatcher(node, config, self.network, self.records, self.dispatchers, chance, how))
+            rng = stream(parameters, "node", node)
+            self.dispatchers.append(
+                Dispatcher(node, config, self.network, self.records, self.dispatchers, rng, selected)
+            )
         for dispatcher in self.dispatchers:
             if dispatcher.recovery is not None:
                 dispatcher.recovery.start()
@@ -85,22 +87,20 @@ class Run:
             self.tree.join(a, b)
         self._schedule()
 
-    # ---- what the script asks for ------------------------------------------------------------------
     def _schedule(self) -> None:
         call_at = self.network.call_at
         for number, change in enumerate(self.script.reconfigurations):
             self.network.involved[number] = {*change.lost, *change.path[change.turn : change.turn + 2]}
             call_at(change.at, partial(self._break, change), number)
             call_at(change.replaced, partial(self._replace, change), number)
-        for wish in self.script.subscriptions:
-            call_at(wish.at, partial(self._subscribe, wish), -1)
+        for subscription in self.script.subscriptions:
+            call_at(subscription.at, partial(self._subscribe, subscription), -1)
         if self.parameters.publish:
             for node in range(self.parameters.dispatchers):
                 self._publisher(node)
 
     def _notice(self, node: int, notice: str, arguments: tuple[Any, ...]) -> None:
-        """The tree's word to a dispatcher. Links open and close here, for both of their ends at once: a message
-        takes longer than nothing, and what was under way on a link that breaks is lost."""
+        """Pass a tree notification to a dispatcher. Both ends of a link open or close at the same instant."""
         link = arguments[0]
         if notice == "gained" and link not in self.dispatchers[node].ends:
             for sender, receiver in (link[:2], link[1::-1]):
@@ -112,7 +112,7 @@ class Run:
                 gone = self.dispatchers[end].ends.pop(link, None)
                 if gone is not None:
                     gone.open = False
-            arguments = (link,)  # why is no matter to a reconciler
+            arguments = (link,)  # a reconciler takes no reason
         getattr(self.dispatchers[node].reconciler, notice)(*arguments)
 
     def _break(self, change: Reconfiguration) -> None:
@@ -138,26 +138,25 @@ class Run:
             dispatcher.routing.unsubscribe(CLIENT, wanted.hash)
 
     def _publisher(self, node: int) -> None:
-        parameters, chance = self.parameters, stream(self.parameters, "events", node)
+        parameters, rng = self.parameters, stream(self.parameters, "events", node)
         salts = stream(parameters, "losses", node)
         network, routing = self.network, self.dispatchers[node].routing
         sequence = count(1)
 
         def publish() -> None:
-            text = draw(network.time, node, parameters.letters, parameters.available, chance, salts.getrandbits(64))
+            text = draw(network.time, node, parameters.letters, parameters.available, rng, salts.getrandbits(64))
             self.texts.append(text)
             for key in text.patterns:
                 text.wanted |= self._wanted.get(key, 0)
             text.wanted &= ~(1 << node)
             text.trail = []
             routing.publish(wire.Event(node, 1, next(sequence), network.time, 0, text, b""))
-            again = network.time + chance.expovariate(parameters.publish)
+            again = network.time + rng.expovariate(parameters.publish)
             if again < parameters.duration:
                 network.call_at(again, publish, -1)
 
-        network.call_at(chance.expovariate(parameters.publish), publish, -1)
+        network.call_at(rng.expovariate(parameters.publish), publish, -1)
 
-    # ---- what was counted -----------------------------------------------------------------------------
     def result(self, began: float) -> dict[str, Any]:
         network, parameters = self.network, self.parameters
         bins = round(parameters.duration / BIN)
@@ -169,11 +168,11 @@ class Run:
                 before, recovery = (
                     {name: list(counts) for name, counts in sent.items()} for sent in (network.sent, network.recovery)
                 )
-            told = network.messages, network.events
+            previous = network.messages, network.events
             network.run(parameters.duration if number + 1 == bins else (number + 1) * BIN)
-            messages.append(network.messages - told[0])
-            events.append(network.events - told[1])
-        whole = network.messages
+            messages.append(network.messages - previous[0])
+            events.append(network.events - previous[1])
+        link_messages = network.messages
         network.run(parameters.duration + BIN)  # events that are under way arrive
         return {
             "parameters": parameters.as_dict(),
@@ -190,14 +189,17 @@ class Run:
             "path": [len(change.path) for change in self.script.reconfigurations],
             "records": dict(sorted(self.records.items())),
             "wrong": self.wrong(),
-            "link_messages": whole,
+            "link_messages": link_messages,
             "actions": network.order,
             "cpu": round(time.process_time() - began, 3),
         }
 
     def _delivery(self, bins: int) -> dict[str, list[int]]:
-        """By time of publication: events; dispatchers that got them; deliveries to the core that were due, made and
-        made by recovery, publishers themselves excepted; messages of the events that were misrouted."""
+        """Return counts per bin of publication time.
+
+        `due`, `made` and `recovered` count deliveries to the core, other than to the publisher. `misrouted` counts
+        messages.
+        """
         published, receivers, due, made, recovered, misrouted = ([0] * bins for _ in range(6))
         for text in self.texts:
             number = min(int(text.at / BIN + 1e-9), bins - 1)
@@ -217,8 +219,10 @@ class Run:
         }
 
     def _distances(self) -> list[int]:
-        """How many deliveries were due at 0, 1, 2, ... links from the publisher, of the events published from `first`
-        to `last`, while the tree is one: what links lose of them can be computed."""
+        """Return the expected deliveries by hop count, for the events published from `first` to `last`.
+
+        Only a static, lossy tree has them. They give the analytical delivery ratio.
+        """
         parameters = self.parameters
         found: list[int] = []
         if self.script.reconfigurations or not parameters.loss:
@@ -237,8 +241,7 @@ class Run:
         return found
 
     def wrong(self) -> int:
-        """Table entries of links, at the end, that differ from those computed from scratch. While something is
-        under way (a timer, a message) they may."""
+        """Count the table entries that differ from those computed from scratch. Pending timers may leave some."""
         if self.parameters.strategy != "subscription":
             return 0
         count = 0
@@ -253,7 +256,7 @@ class Run:
 
 
 def since(before: Counts, now: Counts, second: str) -> dict[str, dict[str, float]]:
-    """By message type what was counted since then: messages, and what the second count is of."""
+    """Return the growth of both counters per message type. `second` names the second counter."""
     found = {}
     for name, (messages, amount) in sorted(now.items()):
         earlier = before.get(name, (0, 0))
@@ -263,6 +266,6 @@ def since(before: Counts, now: Counts, second: str) -> dict[str, dict[str, float
 
 
 def quantiles(values: list[float]) -> list[float]:
-    """Median, 95th percentile and largest; nothing of nothing."""
+    """Return the median, 95th percentile and maximum, or [] without values."""
     ordered = sorted(values)
     return [round(ordered[round(share * (len(ordered) - 1))], 4) for share in (0.5, 0.95, 1.0)] if ordered else []

@@ -1,8 +1,8 @@
-"""How large a message is, and how the papers count it.
+"""Message sizes as the papers count them.
 
-cugola-frey-murphy-picco-dynamic-topology, section V-A and Table II: what carries patterns weighs by them, all else
-as much as `control_bits`. costa-epidemic-reliability gives no sizes; what recovery adds is counted in numbers, of
-`number_bits` each: an id, an epoch, a sequence number is one, a filter's hash two.
+cugola-frey-murphy-picco-dynamic-topology, section V-A and Table II: a message's size is that of its patterns, or
+`control_bits` if it has none. costa-epidemic-reliability gives no sizes, so recovery is counted in numbers of
+`number_bits` each: one for an id, epoch or sequence number, and two for a filter's hash.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from typing import Any
 
 from roamcast.node import wire
 
-# Where a message's patterns stand in it, and which of them the paper sends one by one.
+# The index of each message's patterns, and the messages that the paper sends once per pattern.
 PATTERNS = {wire.Sub: 0, wire.Unsub: 0, wire.SubFlush: 0, wire.Snapshot: 2, wire.Rec: 1, wire.InformedActivate: 3}
 PATTERNS |= {wire.Adv: 0, wire.Unadv: 0, wire.AdvSnapshot: 2}
 SINGLE = frozenset((wire.Sub, wire.Unsub))
@@ -26,14 +26,14 @@ def patterns(message: wire.Message) -> int:
 
 
 def numbers(message: wire.Message) -> int:
-    """Those that a message of recovery, or an event tagged for it, carries."""
+    """Count the numbers in a recovery message or in an event's tags."""
     count = COUNTED.get(type(message))
     return count(message) if count else 0
 
 
 def _digest(digest: Iterable[tuple[int, int, Collection[int]]]) -> int:
-    """A source, its epoch and numbers of its events each."""
-    return sum(2 + len(told) for _, _, told in digest)
+    """Count each entry's source, epoch and sequence numbers."""
+    return sum(2 + len(sequences) for _, _, sequences in digest)
 
 
 def _answered(message: wire.GossipAnswer) -> int:
@@ -46,6 +46,6 @@ COUNTED: dict[type, Callable[[Any], int]] = {  # by the class of the message tha
     wire.GossipRequest: lambda m: _digest(m.digest),
     wire.GossipAnswer: _answered,
     wire.SubscriberPull: lambda m: 2 + len(m.route) + _digest(m.lost),
-    wire.PublisherPull: lambda m: 1 + len(m.route) + sum(2 + len(told) for _, told in m.lost),
+    wire.PublisherPull: lambda m: 1 + len(m.route) + sum(2 + len(sequences) for _, sequences in m.lost),
     wire.Counters: lambda m: sum(2 + 3 * len(rows) for _, rows in m.latest),
 }

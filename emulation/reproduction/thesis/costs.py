@@ -1,4 +1,4 @@
-"""What events cost on a tree of brokers: jaeger-self-managing-thesis, equation (5.2) and the lower bound of 5.6.
+"""The cost of events on a tree of brokers: jaeger-self-managing-thesis, equation (5.2) and the bound of 5.6.
 
 A group is the brokers of one event, V(n): its publisher's first, then those of its subscribers, all different.
 """
@@ -16,7 +16,7 @@ Groups = NDArray[np.intp]  # (groups, brokers in each)
 
 
 class Costs(NamedTuple):
-    """What one message costs."""
+    """The costs of one message."""
 
     processing: Floats  # (brokers,): p_v
     links: Floats  # (brokers, brokers), symmetric: c_e of every possible link

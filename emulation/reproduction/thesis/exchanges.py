@@ -119,7 +119,7 @@ class Experiment:
         return cycle, min(map(cycle.index, old))
 
     def _farthest(self, node: NodeId) -> float:
-        """How long an event may take to reach this broker, in s."""
+        """Return the longest time (s) that an event takes to reach this broker."""
         far, world = {node: 0.0}, self.world
         for one in world.tree.component(node):
             for other in world.tree.neighbors[one]:
@@ -182,7 +182,7 @@ class Experiment:
         }
 
     def wrong(self) -> int:
-        """How many entries of links differ from those computed from the subscribers and the tree."""
+        """Count the table entries that differ from those computed from the subscribers and the tree."""
         tree, brokers = self.world.tree, self.world.brokers
         beyond: list[Counter[bytes]] = [Counter() for _ in brokers]  # subscribers of each filter in a subtree
         for job, (_, subscribers) in enumerate(self._jobs):

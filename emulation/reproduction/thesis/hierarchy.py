@@ -2,7 +2,7 @@
 
 jaeger-self-managing-thesis, section 3.3.3. Subscriptions come and go at the leaves, starting in equilibrium. Filter
 classes do not interact, so a run may simulate only some of them; its results are scaled to all classes. A class is
-one of the patterns of events.py.
+one of the patterns of overlay/events.py.
 """
 
 from __future__ import annotations
@@ -194,7 +194,7 @@ class Hierarchy:
         }
 
     def wrong(self) -> int:
-        """How many remote entries differ from those computed from scratch."""
+        """Count the remote entries that differ from those computed from scratch."""
         below = [{one.hash for one in +broker.subscribers} for broker in self.brokers]
         wrong = 0
         for link in reversed(self._links):

@@ -42,7 +42,7 @@ class Scenario(NamedTuple):
 
 
 class Conditions(NamedTuple):
-    """What holds from one change to the next."""
+    """The conditions between two changes."""
 
     delays: Floats  # (brokers, brokers)
     costs: Costs
@@ -61,7 +61,7 @@ def _delays(seed: int, brokers: int) -> Floats:
 
 
 class Workload:
-    """All that happens to the brokers in one run."""
+    """The jobs, events and changes of one run."""
 
     def __init__(self, scenario: Scenario) -> None:
         self.scenario = scenario

@@ -50,7 +50,7 @@ def config(brokers: int, **others: Any) -> NodeConfig:
 
 
 def bound(chosen: NodeConfig) -> float:
-    """(4.3), in s."""
+    """Return the stabilization time (s) of equation (4.3)."""
     times = chosen.lease, chosen.refresh, chosen.diameter, chosen.hop_delay_min, chosen.hop_delay_max
     return stabilization.colored_bound(stabilization.Timing(*times)).seconds
 
@@ -122,7 +122,7 @@ def forge(world: Overlay, sender: NodeId, link: LinkId) -> None:
 
 
 def healing_time(world: Overlay, periods: int = 7) -> float:
-    """Watch for so many periods. Returns the time (s) of the first look from which on the state was legal."""
+    """Run for `periods`, and return the time (s) from which every sampled state was legal."""
     step, healed = world.config.lease / LOOKS, 0.0
     for look in range(periods * LOOKS):
         if world.flaw() is not None:
@@ -158,7 +158,7 @@ class Load:
         return {frozenset(link[:2]) for link in (self._world.parents(CURRENT) or {}).values()}
 
     def run(self, periods: int, events: int, proposals: int) -> None:
-        """So many events and proposals per period, on average; then three quiet periods."""
+        """Run with these mean numbers of events and proposals per period, and then for three quiet periods."""
         world, draw = self._world, self._draw
         publishers = draw.choices(world.brokers, k=PUBLISHERS)
         actions: list[Callable[[], None]] = [self.propose] * (periods * proposals) + [self._toggle] * (periods * 3)

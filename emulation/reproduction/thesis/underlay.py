@@ -50,35 +50,35 @@ def between_brokers(seed: int, brokers: int, longest: float, domains: int = DOMA
     Each broker is on a different random router of the seed's underlay. The matrix is symmetric, zero only on its
     diagonal, and obeys the triangle inequality.
     """
-    chance = np.random.default_rng(seed)
-    underlay = generate(chance, domains, routers)
-    found = underlay.distances(chance.choice(len(underlay.places), brokers, replace=False))
+    rng = np.random.default_rng(seed)
+    underlay = generate(rng, domains, routers)
+    found = underlay.distances(rng.choice(len(underlay.places), brokers, replace=False))
     scaled: Floats = found / found.max() * longest
     return scaled
 
 
-def generate(chance: np.random.Generator, domains: int = DOMAINS, routers: int = ROUTERS) -> Underlay:
+def generate(rng: np.random.Generator, domains: int = DOMAINS, routers: int = ROUTERS) -> Underlay:
     """An underlay of `domains` domains with `routers` routers each."""
-    places = [_place(chance, routers) for _ in range(domains)]
-    inside = [_waxman(chance, own) + domain * routers for domain, own in enumerate(places)]
-    neighbors = _waxman(chance, _place(chance, domains))
-    across = neighbors * routers + chance.integers(routers, size=neighbors.shape)  # "Edge Connection Model: Random"
+    places = [_place(rng, routers) for _ in range(domains)]
+    inside = [_waxman(rng, own) + domain * routers for domain, own in enumerate(places)]
+    neighbors = _waxman(rng, _place(rng, domains))
+    across = neighbors * routers + rng.integers(routers, size=neighbors.shape)  # "Edge Connection Model: Random"
     return Underlay(np.concatenate(places), np.concatenate([*inside, across]))
 
 
-def _place(chance: np.random.Generator, nodes: int) -> Floats:
+def _place(rng: np.random.Generator, nodes: int) -> Floats:
     """(nodes, 2), "heavy tailed": row by row, each square gets a Pareto number of nodes (shape 1) until all are placed.
 
     The last rows usually stay empty.
     """
     side = round(PLANE / SQUARE)
-    placed = np.floor(1 / (1 - chance.random(nodes))).cumsum()  # at least one node a square, so this many suffice
+    placed = np.floor(1 / (1 - rng.random(nodes))).cumsum()  # at least one node a square, so this many suffice
     squares = np.searchsorted(placed, np.arange(nodes), side="right") % side**2
-    places: Floats = (np.column_stack([squares % side, squares // side]) + chance.random((nodes, 2))) * SQUARE
+    places: Floats = (np.column_stack([squares % side, squares // side]) + rng.random((nodes, 2))) * SQUARE
     return places
 
 
-def _waxman(chance: np.random.Generator, places: Floats) -> Integers:
+def _waxman(rng: np.random.Generator, places: Floats) -> Integers:
     """(links, 2), "incremental": each node links to LINKS earlier ones, and the first LINKS nodes to later ones.
 
     A node at distance d is chosen with weight exp(-d / (BETA * the plane's diagonal)).
@@ -86,7 +86,7 @@ def _waxman(chance: np.random.Generator, places: Floats) -> Integers:
     nodes = len(places)
     distances = np.linalg.norm(places[:, None] - places, axis=2)
     # Taking the largest log-weights plus Gumbel noise is the same as drawing by weight without replacement.
-    scores = chance.gumbel(size=(nodes, nodes)) - distances / (BETA * PLANE * math.sqrt(2))
+    scores = rng.gumbel(size=(nodes, nodes)) - distances / (BETA * PLANE * math.sqrt(2))
     allowed = np.tri(nodes, k=-1, dtype=bool)
     allowed[:LINKS] = False
     late = _best(scores, allowed)

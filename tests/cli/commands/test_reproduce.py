@@ -80,7 +80,7 @@ def test_what_one_run_is_given_is_used_or_refused(tmp_path, given, said):
 def test_a_storm_is_told_in_a_line(tmp_path, monkeypatch, capsys):
     from roamcast.cli.main import main
 
-    monkeypatch.setattr("roamcast.emulation.reproduction.overlay.network.MOST", 200)
+    monkeypatch.setattr("roamcast.emulation.reproduction.overlay.network.MAX_ACTIONS", 200)
     assert main(["reproduce", "overlay", "dispatchers=20", "available=20"]) == 2
     assert "more than 200 actions" in (said := capsys.readouterr().err) and "use a shorter duration" in said
 

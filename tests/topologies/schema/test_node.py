@@ -13,7 +13,7 @@ import pytest
 
 from roamcast import topologies
 from roamcast.emulation import runner
-from roamcast.emulation.worlds.sim.observe import observe
+from roamcast.emulation.observe import observe
 from roamcast.node.schema import config, stabilization
 
 BASE = {

@@ -23,7 +23,7 @@ def strawman(given: Params) -> Params:
 
 
 def normalize(given: Params) -> Params:
-    """Path remembers what its own figure says, and event forwarding has nothing to remember."""
+    """Normalize `memory`, which applies neither to the protocol path nor to event forwarding."""
     if given.get("protocol") == "strawman":
         return strawman(given)
     if given.get("memory") == "told" or given.get("protocol") == "path" or given.get("strategy") == "event":

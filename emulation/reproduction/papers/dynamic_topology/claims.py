@@ -1,4 +1,4 @@
-"""What the paper states of its figures 12 to 29, and how each statement is checked.
+"""The paper's claims about its figures 12 to 29, and their checks.
 
 cugola-frey-murphy-picco-dynamic-topology, section V and the abstract.
 """
@@ -82,8 +82,10 @@ def steady(tables: Tables) -> Finding:
 
 
 def rec(panel: str, x: str, kind: str = "REC") -> Check:
-    """Counted by `kind`. Each REC of the head path and over the new link carries patterns and is acknowledged; those of
-    the tail carry none, so REC_ACK counts those that weigh something."""
+    """Check the REC messages, counted by `kind`.
+
+    Only those on the head path and the new link carry patterns and are acknowledged, so REC_ACK counts these.
+    """
 
     def check(tables: Tables) -> Finding:
         messages, cost = at(tables, panel, f"path {kind} messages", x), at(tables, panel, "path REC normalized", x)
@@ -96,7 +98,7 @@ def rec(panel: str, x: str, kind: str = "REC") -> Check:
 
 
 def ordered(panel: str, x: Swept, names: Sequence[str], digits: int = 1) -> Check:
-    """The first of the names has least."""
+    """Check that the series are in ascending order."""
 
     def check(tables: Tables) -> Finding:
         found = [at(tables, panel, name, x) for name in names]
@@ -218,7 +220,7 @@ def always_beat(panel: str, names: Sequence[str]) -> Check:
 
 
 def never_above(panel: str, names: Sequence[str]) -> Check:
-    """As always_beat, from costs."""
+    """Check the same as always_beat, on a panel of costs."""
 
     def check(tables: Tables) -> Finding:
         gains = {
@@ -251,7 +253,7 @@ def steps_up(names: Sequence[str], below: float, above: float) -> Check:
 
 
 def step(panel: str, names: Sequence[str], below: float, above: float, up: bool) -> Check:
-    """A step of at least a tenth between two values of x."""
+    """Check for a step of at least a tenth between two values of x."""
 
     def check(tables: Tables) -> Finding:
         texts, true = [], True

@@ -1,7 +1,7 @@
-"""From what one run counted to the paper's quantities: normalized cost, misrouted events, dispatchers involved.
+"""The paper's measures of a run: normalized cost, misrouted events and dispatchers involved.
 
-cugola-frey-murphy-picco-dynamic-topology, section V-C.1. The cost is that of one reconfiguration: what was sent
-from the first reconfiguration on, over their number. Table II's weights are in analysis/weights.toml.
+cugola-frey-murphy-picco-dynamic-topology, section V-C.1. The cost per reconfiguration is the traffic from the first one
+on, divided by their number. Table II's weights are in analysis/weights.toml.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ def parts(result: Result) -> Iterator[tuple[str, float, float]]:
 
 
 def normalized(result: Result) -> float:
-    """Of the whole run."""
+    """Return the normalized cost of the whole run."""
     return sum(row[2] for row in parts(result))
 
 
@@ -51,7 +51,7 @@ def traffic(result: Result) -> int:
 
 
 def density(result: Result) -> tuple[int, int]:
-    """Dispatchers that got events, and how many could have, while nothing changes: equation (2)."""
+    """Return the actual and possible numbers of receivers while the tree is static: equation (2)."""
     span = slice(_bin(result, "settled"), _bin(result, "first"))
     return sum(counts(result, "receivers")[span]), sum(counts(result, "published")[span]) * result["parameters"][
         "dispatchers"

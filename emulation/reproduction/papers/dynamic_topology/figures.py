@@ -1,8 +1,7 @@
-"""Figures 12 to 29 as data: what is swept, which curves there are, and which quantity they show.
+"""The sweeps, curves and quantities of figures 12 to 29.
 
-cugola-frey-murphy-picco-dynamic-topology, section V. Parameters are those of `roamcast reproduce overlay`, whose
-defaults are Table I without events; here stands what a figure changes. Where the paper gives a range and no points, the
-points are ours, and so is what is marked so.
+cugola-frey-murphy-picco-dynamic-topology, section V. Each figure lists the parameters of `roamcast reproduce overlay`
+that differ from Table I without events. Where the paper gives only a range, we chose the points.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ def curves(*protocols: str, **overrides: object) -> tuple[Series, ...]:
 
 
 def read(reading: str, *protocols: str, **overrides: object) -> tuple[Series, ...]:
-    """Curves of these protocols under a reading that is not the evaluation's, named after it."""
+    """Return the curves of these protocols under another interpretation of the pseudocode."""
     return tuple(
         Series(f"{name}, {reading}", {"protocol": name, **READINGS[reading], **overrides}) for name in protocols
     )
@@ -88,7 +87,7 @@ def pair(
     labels: tuple[str, str] = (COST, GAIN),
     **rest: Any,
 ) -> tuple[Panel, Panel]:
-    """What it costs, and how much less that is than with strawman."""
+    """Return a panel of costs, and one of the savings relative to strawman."""
     rivals = tuple(one for one in series if one.name != "strawman")
     return (
         Panel(figure, "a", about, quantity, labels[0], sweep, xlabel, series, **rest),
@@ -123,7 +122,7 @@ def against_traffic(rate: float) -> tuple[Series, ...]:
 
 
 def variant_panel(name: str, sweep: Sweep, base: dict[str, object]) -> Panel:
-    """Strawman's cost, and how much less all readings cost and involve than it; not drawn."""
+    """Return a hidden panel with strawman's cost, and each variant's savings in cost and dispatchers involved."""
     rivals = read("literal", *HELD) + BESIDE + curves("path")
     return Panel(
         13,

@@ -1,10 +1,9 @@
-"""What is stated of the epidemic algorithms, and how each statement is checked.
+"""The papers' claims about the epidemic algorithms, and their checks.
 
-costa-epidemic-reliability, section 5, and cugola-murphy-picco-mobile-environment, section 5.3, which reports the
-outcome of the companion's evaluation in words: "neither of the pull solutions alone guarantees a satisfactory
-performance", their combination "performs similarly to push albeit with lower overhead in the case of infrequent
-reconfiguration". What is meant by the words is ours: `alike` is within 5 points of delivery, `less` is more than 5
-points less, and *closed* is the share of the gap between delivery without recovery and 100 % (over radio: the physical
+costa-epidemic-reliability, section 5, and cugola-murphy-picco-mobile-environment, section 5.3, which summarizes the
+evaluation: "neither of the pull solutions alone guarantees a satisfactory performance", their combination "performs
+similarly to push albeit with lower overhead in the case of infrequent reconfiguration". We take "similarly" to mean
+within 5 points of delivery. The *gap* lies between delivery without recovery and 100 % (over radio: the physical
 bound).
 """
 
@@ -28,7 +27,7 @@ ALIKE = 5.0  # points
 
 
 def closed(tables: Tables, panel: str, name: str, x: Swept) -> float:
-    """Share (%) of the gap to what could be had that an algorithm closes."""
+    """Return the share (%) of the gap that an algorithm closes."""
     before, after = (at(tables, panel, series, x).mean for series in ("none", name))
     bound = at(tables, panel, "bound", x).mean if panel.startswith(("radio", "once")) else 100.0
     return 100 * (after - before) / (bound - before) if bound > before else 0.0
@@ -68,7 +67,7 @@ def limited(tables: Tables) -> Finding:
 
 
 def neither_alone(tables: Tables) -> Finding:
-    """Each of the pulls is behind push, behind their combination, by more than `ALIKE`, where much is lost."""
+    """Check that under heavy loss each pull trails push and the combined pull by more than `ALIKE`."""
     loss = BASE["loss"]
     push, both = (at(tables, "loss-delivery", name, loss).mean for name in ("push", "combined"))
     alone = [at(tables, "loss-delivery", name, loss).mean for name in PULLS]
@@ -147,7 +146,7 @@ def adaptive(tables: Tables) -> Finding:
 
 
 def suffers(panel: str, name: str, other: str, mild: float, hard: float) -> Check:
-    """From a mild to a hard setting the first closes more than `ALIKE` points less, and loses more than the other."""
+    """Check that from `mild` to `hard`, `name` drops by more than `ALIKE` points, and by more than `other`."""
 
     def check(tables: Tables) -> Finding:
         shares = {one: [closed(tables, panel, one, x) for x in (mild, hard)] for one in (name, other)}
@@ -164,7 +163,7 @@ def suffers(panel: str, name: str, other: str, mild: float, hard: float) -> Chec
 
 
 def trades(tables: Tables) -> Finding:
-    """More buffer delivers more, and so does more gossip, which costs."""
+    """Check that larger buffers and more gossip improve delivery, and that gossip adds overhead."""
     small, large = (at(tables, "buffer-delivery", "push", x).mean for x in (BUFFER[1][0], BUFFER[1][-1]))
     often, seldom = (at(tables, "gossip-delivery", "push", x).mean for x in (GOSSIP[1][0], GOSSIP[1][-1]))
     dear, cheap = (at(tables, "gossip-bits", "push", x).mean for x in (GOSSIP[1][0], GOSSIP[1][-1]))

@@ -63,7 +63,7 @@ def three(
     log: bool = False,
     more: tuple[Series, ...] = (),
 ) -> tuple[Panel, ...]:
-    """Delivery, and what recovery adds to the traffic in bits and in messages."""
+    """Return panels of delivery, and of recovery's overhead in bits and in messages."""
     active = curves(*more, names=ALGORITHMS[1:])
     return (
         Panel(

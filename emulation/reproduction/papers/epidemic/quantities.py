@@ -19,7 +19,7 @@ def _span(result: Result) -> slice:
 
 
 def _number(result: Result, key: str) -> float:
-    """Of a scenario; what there is nothing to divide by is null."""
+    """Return a metric of a scenario run, in which an undefined ratio is null."""
     value: float | None = result["numbers"][key]
     return math.nan if value is None else value
 
@@ -31,8 +31,8 @@ def _delivery(result: Result) -> float:
     return 100 * sum(counts(result, "made")[span]) / max(sum(counts(result, "due")[span]), 1)
 
 
-def _said(result: Result) -> float:
-    """What lossy links deliver when nobody repeats anything: over d links of error rate e, (1 - e) ** d."""
+def _predicted(result: Result) -> float:
+    """Return the predicted delivery without recovery: (1 - e) ** d over d links of error rate e."""
     kept, distances = 1 - parameter(result, "loss"), counts(result, "distances")
     whole = sum(count * math.pow(kept, links) for links, count in enumerate(distances))
     return 100 * whole / max(sum(distances), 1)
@@ -46,14 +46,13 @@ def _overhead(result: Result) -> float:
 
 
 def _round(result: Result) -> float:
-    """kbit that a dispatcher adds to the traffic in a gossip interval: what goes to the events' tags with the rest.
-    However many events are published, a round is a round."""
+    """Return the kbit that a dispatcher adds per gossip interval, including the events' tags."""
     rounds = (parameter(result, "duration") - parameter(result, "first")) / parameter(result, "gossip_interval")
     return _bits(result) / 1000 / parameter(result, "dispatchers") / rounds
 
 
 def _bits(result: Result) -> int:
-    """Of recovery's messages, and of the tags in events."""
+    """Return the bits of recovery messages and event tags."""
     bits: int = sum(sent["bits"] for sent in result["recovery"].values())
     return bits
 
@@ -68,7 +67,7 @@ SCALAR: dict[str, Callable[[Result], float]] = {
     "overhead": _overhead,
     "messages": _messages,
     "round": _round,
-    "said": _said,
+    "said": _predicted,
     "late": lambda r: r["late"][0] if r["late"] else math.nan,
     "bound": lambda r: 100 * _number(r, "bound"),
     "bytes": lambda r: _number(r, "bytes_per_host_second"),

@@ -1,6 +1,6 @@
 """Layered self-stabilization with colored trees: jaeger-self-managing-thesis, section 4.5.
 
-The section has no evaluation, so the figures are ours. They put its claims to the test in the overlay (runs.py).
+The section has no evaluation, so the figures are ours. They test its claims in the overlay (thesis/layered.py).
 """
 
 from __future__ import annotations

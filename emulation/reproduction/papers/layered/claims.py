@@ -1,4 +1,4 @@
-"""What jaeger-self-managing-thesis claims in section 4.5, each with a computed verdict."""
+"""The claims of jaeger-self-managing-thesis, section 4.5, and their checks."""
 
 from __future__ import annotations
 

@@ -1,5 +1,4 @@
-"""What the paper found with links replaced on a schedule, asked of a tree that radios repair; and that nothing went
-wrong."""
+"""The paper's claims, checked on a tree that is repaired over radio, and safety checks."""
 
 from __future__ import annotations
 

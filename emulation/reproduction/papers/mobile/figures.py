@@ -1,4 +1,4 @@
-"""What is swept: hosts at constant density, their speed, publications, and how many want an event."""
+"""Sweeps over the number of hosts (at constant density), speed, publication rate and subscriber density."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ FEW = (TREE[0], TREE[1], TREE[3], FLOODING)
 
 
 def panels(figure: str, about: str, sweep: Sweep, xlabel: str, tree: bool) -> tuple[Panel, ...]:
-    """tree: all five protocols and what only a tree has; else what a tree costs and brings beside flooding."""
+    """Return panels that compare the five protocols if `tree` is set, and otherwise a tree with flooding."""
 
     def panel(letter: str, title: str, quantity: str, ylabel: str, series: tuple[Series, ...]) -> Panel:
         return Panel(

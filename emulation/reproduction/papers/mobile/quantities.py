@@ -1,6 +1,6 @@
-"""The quantities of the study, from what `roamcast run --measure` keeps of a run (analysis/tally.py).
+"""The study's quantities, from the result of `roamcast run --measure` (analysis/tally.py).
 
-What is paid is counted from the end of the warm-up on: the first subscriptions, which flood any tree, are not.
+Costs exclude the warm-up, in which the first subscriptions flood the tree.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ def _of(key: str, factor: float = 1.0) -> Callable[[Result], float | None]:
 
 
 def _airtime(result: Result) -> float:
-    """ms that a host's frames take of each second; what a neighbor sends meanwhile waits."""
+    """Return a host's airtime in ms per second."""
     share: float = result["numbers"]["paid_airtime_share"]
     return 1000 * share / parameter(result, "hosts.count")
 

@@ -1,6 +1,6 @@
 """The planned exchange of links compared with the strawman: jaeger-self-managing-thesis, section 4.4.3.
 
-overlay/exchanges.py does the runs.
+thesis/exchanges.py does the runs.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Trees that optimize themselves: jaeger-self-managing-thesis, section 5.6, and associativity on the same work.
 
-The runs are in overlay/optimizing.py.
+The runs are in thesis/optimizing.py.
 """
 
 from __future__ import annotations

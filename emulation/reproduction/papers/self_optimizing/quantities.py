@@ -1,4 +1,4 @@
-"""From one run to numbers. A run reports sums for each bin of 1,000 ticks (overlay/meter.py)."""
+"""The figures' quantities, from a run's sums per bin of 1,000 ticks (thesis/meter.py)."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from roamcast.emulation.studies.engine import Result
 
 
 def binned(name: str, result: Result) -> Floats:
-    """(bins,): one of the run's sums, or what is derived from them."""
+    """Return one of the run's sums, or a derived quantity, with shape (bins,)."""
     of = partial(binned, result=result)
     if name == "control":
         return of("broadcasts") + of("reconfigurations")

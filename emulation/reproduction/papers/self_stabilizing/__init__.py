@@ -1,6 +1,6 @@
 """When leased routing is cheaper than flooding: jaeger-self-managing-thesis, sections 3.3.3 and 3.5.
 
-Figures 3.2 and 3.3 are simulated (overlay/hierarchy.py); the others come from the analysis (analysis/markov/).
+Figures 3.2 and 3.3 are simulated (thesis/hierarchy.py); the others come from the analysis (analysis/markov/).
 """
 
 from __future__ import annotations

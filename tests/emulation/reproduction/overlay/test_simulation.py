@@ -178,7 +178,7 @@ def test_effects_have_the_cause_of_what_set_them_off():
 
 
 def test_a_storm_is_ended(monkeypatch):
-    monkeypatch.setattr("roamcast.emulation.reproduction.overlay.network.MOST", 50)
+    monkeypatch.setattr("roamcast.emulation.reproduction.overlay.network.MAX_ACTIONS", 50)
     with pytest.raises(Storm, match="never stop"):
         overlay.run(Parameters(**SMALL))
 

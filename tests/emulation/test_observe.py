@@ -8,8 +8,8 @@ import pytest
 
 from roamcast import topologies
 from roamcast.emulation import runner
+from roamcast.emulation.observe import observe
 from roamcast.emulation.worlds.sim.involvement import Involvement
-from roamcast.emulation.worlds.sim.observe import observe
 
 GIVEN = {
     "run": {"duration": 15, "seed": 2},
