@@ -1,7 +1,7 @@
 """Clients that roam: when they were attached to whom, what each move cost, and how fast the client walked.
 
-cugola-murphy-picco-mobile-environment, section 4, is the protocol (docs/concepts/roaming.md). A *device* is a host that is a
-client only; it stands in the scenario's `workload.roam`, and everywhere else by the records that it leaves.
+cugola-murphy-picco-mobile-environment, section 4, is the protocol (docs/concepts/roaming.md). A *device* is a host that
+is a client only; it stands in the scenario's `workload.roam`, and everywhere else by the records that it leaves.
 """
 
 from __future__ import annotations

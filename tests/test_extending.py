@@ -1,6 +1,6 @@
-"""The recipes of docs/how-to/plugins.md hold: all of them, added to a copy of the checkout, pass the tests that they bring;
-and the strategy and the reconciler from outside run, are refused where they do not fit, and run again from the very
-same text."""
+"""The recipes of docs/how-to/plugins.md hold: all of them, added to a copy of the checkout, pass the tests that they
+bring; and the strategy and the reconciler from outside run, are refused where they do not fit, and run again from the
+very same text."""
 
 from __future__ import annotations
 

@@ -7,8 +7,8 @@
             print(event.attributes)
 
 cugola-murphy-picco-mobile-environment, section 4. It attaches to the broker that it hears best and moves on by itself
-(docs/concepts/roaming.md). No call waits for a broker: subscriptions and events are queued until one is in range. The device
-runs in its own thread over `node.shell.radio`; programs may call it from any other thread.
+(docs/concepts/roaming.md). No call waits for a broker: subscriptions and events are queued until one is in range. The
+device runs in its own thread over `node.shell.radio`; programs may call it from any other thread.
 """
 
 from __future__ import annotations

@@ -3,9 +3,9 @@
 cugola-murphy-picco-mobile-environment, section 4 (JEDI's moveIn): "B2 re-propagates the subscriptions, buffers what
 they bring, asks B1 to stop buffering, to remove the subscriptions and to forward the buffered messages". STOP goes
 along the tree in its channels, behind the subscriptions that it fences; so do the answers, back along the route that it
-took. What follows from that for order and loss is in docs/concepts/roaming.md. The way to a former broker follows from where
-both are in the tree; the device was told so by the one and tells the other. STOP goes through the whole tree where that
-is not known, has changed, or nothing has come back.
+took. What follows from that for order and loss is in docs/concepts/roaming.md. The way to a former broker follows from
+where both are in the tree; the device was told so by the one and tells the other. STOP goes through the whole tree
+where that is not known, has changed, or nothing has come back.
 
 A former broker keeps what it holds until the new one has all of it (FETCH behind the last), so a device that
 moves on in the midst of it finds everything at one of the two. Both ends of every step are repeated by the new

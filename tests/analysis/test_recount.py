@@ -1,5 +1,5 @@
-"""Every pair of a run with churn judged again in plain Python and pandas, from the records and docs/concepts/delivery.md
-alone."""
+"""Every pair of a run with churn judged again in plain Python and pandas, from the records and
+docs/concepts/delivery.md alone."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
 """How long a cell of hosts that all hear each other takes to form a tree, and to replace its leader.
 
 Run by name: python -m tests.bench.bench_crowd [--write]
---write puts the table into docs/results/protocols.md. Time is virtual, so the machine's load changes nothing. It takes about
-ten processor minutes.
+--write puts the table into docs/results/protocols.md. Time is virtual, so the machine's load changes nothing. It takes
+about ten processor minutes.
 """
 
 from __future__ import annotations

@@ -2,8 +2,9 @@
 
 Run by name: python -m tests.bench.bench_delivery [--write | --seeds N] [--keep FOLDER] [ROW ...]   (default: all rows)
 Random waypoint at park-30's density, range 150 m, 2 subscriptions of 20 kinds and an event every 5 s at each host;
-rwp50-ped is the shipped scenario. --write puts the table into docs/results/protocols.md. Time is virtual, so the machine's load
-changes nothing. All rows take one to two processor hours; with --keep, a second start does only the missing runs.
+rwp50-ped is the shipped scenario. --write puts the table into docs/results/protocols.md. Time is virtual, so the
+machine's load changes nothing. All rows take one to two processor hours; with --keep, a second start does only the
+missing runs.
 """
 
 from __future__ import annotations

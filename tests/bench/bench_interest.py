@@ -2,8 +2,8 @@
 
 Run by name: python -m tests.bench.bench_interest [--write | --seeds N] [ROW ...]   (default: all rows)
 30 hosts on 600 m x 600 m, with a range of 200 m, form 5 groups. Each host subscribes to its group's events and
-publishes one every 4 s. --write puts the table into docs/results/exchange.md. Time is virtual, so the machine's load changes
-nothing.
+publishes one every 4 s. --write puts the table into docs/results/exchange.md. Time is virtual, so the machine's load
+changes nothing.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The verdicts of "Layered self-stabilization" in docs/results/index.md, and the radio table in docs/concepts/exchange.md.
+"""Writes the verdicts in docs/results/layered.md, and the radio table in docs/results/exchange.md.
 
 Run by name: python -m tests.bench.bench_layered [--write] [--seeds N] [--keep FOLDER]
 A second start does only the overlay runs that the folder lacks.
@@ -22,7 +22,7 @@ from roamcast.emulation.studies.backends import Measure
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[2]
-DOCS, COMMAND = ROOT / "docs", "tests/bench/bench_layered.py --write"
+DOCS, COMMAND = ROOT / "docs/results", "tests/bench/bench_layered.py --write"
 FIGURES, SHOWN = "figures/layered", ("healing", "delay")
 NODES = {
     "the default": {},
@@ -75,7 +75,7 @@ def main() -> None:
         (DOCS / FIGURES).mkdir(exist_ok=True)
         for name in SHOWN:
             shutil.copyfile(args.keep / f"figure-{name}.svg", DOCS / FIGURES / f"{name}.svg")
-        measured.write(DOCS / "reproduction.md", COMMAND, verdicts)
+        measured.write(DOCS / "layered.md", COMMAND, verdicts)
         measured.write(DOCS / "exchange.md", COMMAND, radio)
 
 

@@ -1,42 +1,30 @@
-"""The printed tables in docs/start/quickstart.md and the picture in the README, made again from real runs.
+"""Writes the outputs and figures of the tutorials, and the README's screenshot, from real runs.
 
-Run by name: python -m tests.bench.pages [park-30 | rwp50-ped | study ...]      (default: all)
-Simulation is deterministic, so the numbers change only with the code. park-30 also gives docs/report.webp, for
-which Chromium must be installed. All need Spark, some 20 s for each run on an idle machine; the study has ten.
+    python -m tests.bench.pages [quickstart | trace-to-figure | churn | screenshot ...]      (default: all)
+
+Simulation is deterministic, so the numbers change only with the code. The screenshot needs Chromium.
 """
 
 from __future__ import annotations
 
+import re
+import shutil
 import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
 from tests.bench import measured
+from tests.support import pages
+from tests.support.command import ROOT, here
 
-ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs/start/quickstart.md"
-PICTURE = ROOT / "docs" / "report.webp"
-SCENARIOS = ("park-30", "rwp50-ped")
-STUDY = "study"  # park-12 without and with replay, five seeds each
-SHOWN = ("delivery ratio", "physical bound", "median", "99th percentile", "bytes per delivery", "link broke", "seeking")
+PICTURE = pages.DOCS / "report.webp"
+COMPARED_ROWS = ("delivery ratio", "physical bound", "99th percentile", "bytes per delivery")
 WINDOW, WIDTH = (1180, 1490), 860  # pixels: of the browser, and of the picture
 
 
-def command(name: str) -> str:
-    return f"tests/bench/pages.py {name}"
-
-
-def table(printed: str, name: str) -> str:
-    """What `roamcast run` prints of a run, from the line that begins with its name to before the report's."""
-    lines = printed.splitlines()
-    first = next(at for at, line in enumerate(lines) if line.startswith(f"{name}: "))
-    last = next(at for at, line in enumerate(lines) if line.startswith(("Add --full", "Report: ")))
-    return "\n".join(lines[first:last]).rstrip()
-
-
 def picture(report: Path, folder: Path) -> None:
-    """The top of the report as the README shows it, below 200 kB."""
+    """Save a screenshot of the top of a report."""
     from PIL import Image
 
     shot = folder / "report.png"
@@ -59,61 +47,37 @@ def picture(report: Path, folder: Path) -> None:
     image.resize((WIDTH, WINDOW[1] * WIDTH // WINDOW[0]), Image.Resampling.LANCZOS).save(PICTURE, quality=90, method=6)
 
 
-def study(folder: Path) -> str:
-    """What the quick start types in its third step, and what `roamcast compare` prints of it."""
-    plain = (ROOT / "topologies" / "park-12.toml").read_text()
-    sides = {"without": plain + "\n[node]\nreplay_window = 0\n", "plain": plain}
-    runs = []
-    for side, text in sides.items():
-        (folder / f"{side}.toml").write_text(text)
-        for seed in range(1, 6):
-            runs.append(f"runs/{side}-{seed}")
-            subprocess.run(
-                [
-                    str(ROOT / "roamcast"),
-                    "run",
-                    f"{side}.toml",
-                    "--seed",
-                    str(seed),
-                    "--no-analysis",
-                    "--out",
-                    runs[-1],
-                ],
-                check=True,
-                cwd=folder,
-            )
-    return subprocess.run(
-        [str(ROOT / "roamcast"), "compare", *runs], check=True, cwd=folder, stdout=subprocess.PIPE, text=True
-    ).stdout
+def excerpt(output: str) -> str:
+    """Shorten a comparison to its heading and main rows. Other output stays whole."""
+    lines = [line.rstrip() for line in output.strip("\n").splitlines()]
+    if "[95% CI]" in output:
+        lines = [line for line in lines if "[95% CI]" in line or any(f"  {row}  " in line for row in COMPARED_ROWS)]
+    return "\n".join(lines)
 
 
-def excerpt(printed: str) -> str:
-    """The heads of the table and some of its rows; three dots for what is left out."""
-    lines = printed.splitlines()
-    first = next(at for at, line in enumerate(lines) if line.startswith("Delivery "))
-    shown = lines[: first + 1] + [line for line in lines[first + 1 :] if line[10:].lstrip().startswith(SHOWN)]
-    return "\n".join([*(line.rstrip() for line in shown), "..."])
+def write_tutorial(name: str, folder: Path) -> None:
+    """Follow a tutorial, and replace its measured blocks and figures."""
+    page, stamp = pages.DOCS / pages.TUTORIALS[name], measured.stamp(load=False)
+    outputs = list(pages.follow(page.read_text(encoding="utf-8"), folder))
+    begin = measured.begin(f"tests/bench/pages.py {name}")
+    text, *parts = page.read_text(encoding="utf-8").split(begin)
+    for output, part in zip(outputs, parts, strict=True):
+        shown = excerpt(output).replace(f"{folder}/", "")
+        text += f"{begin}{stamp}\n```text\n{shown}\n```\n{part[part.index(measured.END) :]}"
+    page.write_text(text, encoding="utf-8")
+    for figure in re.findall(r"\]\((figure-\w+\.svg)\)", text):
+        shutil.copyfile(next(folder.glob(f"studies/*/{figure}")), page.with_name(figure))
 
 
 def main() -> None:
-    for name in sys.argv[1:] or (*SCENARIOS, STUDY):
-        if name == STUDY:
-            with tempfile.TemporaryDirectory() as folder:
-                text = f"{measured.stamp(load=False)}\n```text\n{excerpt(study(Path(folder)))}\n```\n"
-                measured.write(PAGE, command(name), text)
-            continue
-        with tempfile.TemporaryDirectory() as folder:
-            run = Path(folder) / "run"
-            done = subprocess.run(
-                [str(ROOT / "roamcast"), "run", str(ROOT / "topologies" / f"{name}.toml"), "--out", str(run)],
-                check=True,
-                stdout=subprocess.PIPE,
-                text=True,
-            )
-            text = f"{measured.stamp(load=False)}\n```text\n{table(done.stdout, name)}\n```\n"
-            measured.write(PAGE, command(name), text)
-            if name == SCENARIOS[0]:
-                picture(run / "report.html", Path(folder))
+    for name in sys.argv[1:] or (*pages.TUTORIALS, "screenshot"):
+        with tempfile.TemporaryDirectory() as temporary:
+            folder = Path(temporary)
+            if name == "screenshot":
+                here("run", ROOT / "topologies/park-30.toml", "--out", "run", cwd=folder).check_returncode()
+                picture(folder / "run/report.html", folder)
+            else:
+                write_tutorial(name, folder)
 
 
 if __name__ == "__main__":

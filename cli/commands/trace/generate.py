@@ -35,7 +35,7 @@ def add_model(parser: argparse.ArgumentParser) -> None:
         action="append",
         default=[],
         metavar="KEY=VALUE",
-        help="a parameter as in a scenario's [mobility] table, such as x=600 (repeatable; see docs/reference/scenario.md)",
+        help="a parameter as in a scenario's [mobility] table, such as x=600 (repeatable)",
     )
     parser.add_argument("--hosts", type=integer(1, MAX_HOSTS), required=True, metavar="N", help="number of hosts")
     parser.add_argument(

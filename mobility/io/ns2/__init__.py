@@ -1,4 +1,4 @@
-"""ns-2's `setdest` files, and the subset that CORE plays: docs/reference/formats/simulators.md and docs/reference/formats/simulators.md."""
+"""ns-2's `setdest` files, and the subset that CORE plays: docs/reference/formats/simulators.md."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The ONE's external movement (ExternalMovementReader) and its LocationSnapshotReport: docs/reference/formats/simulators.md."""
+"""The ONE's external movement and its LocationSnapshotReport: docs/reference/formats/simulators.md."""
 
 from __future__ import annotations
 
