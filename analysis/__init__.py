@@ -140,6 +140,7 @@ def _save(path: Path, run: Run, summary: Summary) -> None:
             "numbers": numbers,
             "invalid_because": summary.invalid,
             "notes": summary.notes,
+            "infos": summary.infos,
         }
     )
     try:

@@ -23,6 +23,7 @@ from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.facts import Families
 from roamcast.analysis.means import check_name
 from roamcast.analysis.metrics import FORMS, METRICS, Metric
+from roamcast.analysis.notes import Info, format_note
 from roamcast.analysis.sides import REAL_TIME, TRACE, Side, differing, sides
 from roamcast.analysis.statistics import CONFIDENCE, Difference, Estimate, difference, estimate, holm
 from roamcast.analysis.summary import SAFETY, UNSAFE, notes_cell
@@ -153,7 +154,9 @@ def _notes(left: Side, right: Side) -> list[str]:
         notes += side.notes
         for clock in sorted({member.clock for member in side.members} - {"", REAL_TIME}):
             seeds = ", ".join(str(member.seed) for member in side.members if member.clock == clock)
-            notes.append(f"{side.label}, seeds {seeds}: ran in {clock}, where latencies differ from those in real time")
+            notes.append(
+                Info(f"{side.label}, seeds {seeds}: ran in {clock}, where latencies differ from those in real time")
+            )
         for member in side.members:
             name = f"{side.label}, seed {member.seed} ({member.path.name})"
             if member.invalid_because:
@@ -168,7 +171,7 @@ def _notes(left: Side, right: Side) -> list[str]:
                 notes.append(
                     f"{name} has no {TRACE}: there is no way to check that its hosts moved as in the other runs"
                 )
-            notes += [f"{name}: {note}" for note in member.notes]
+            notes += [type(note)(f"{name}: {note}") for note in member.notes]
     return notes
 
 
@@ -208,7 +211,7 @@ def table(found: Comparison) -> str:
         ).rstrip()
         for line in [head, *lines]
     ]
-    text = [title(found), *shown, "", *reading(found), *(f"note: {note}" for note in found.notes)]
+    text = [title(found), *shown, "", *reading(found), *map(format_note, found.notes)]
     return "\n".join(map(one_line, text))  # names and notes come from files
 
 

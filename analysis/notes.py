@@ -19,6 +19,16 @@ def warnings(notes: Iterable[str]) -> list[str]:
     return [note for note in notes if not isinstance(note, Info)]
 
 
+def format_note(note: str) -> str:
+    """Return the note with its level as a prefix."""
+    return f"{'note' if isinstance(note, Info) else 'warning'}: {note}"
+
+
+def of_summary(summary: Mapping[str, Any]) -> list[str]:
+    """Return the notes of a summary.json, with their levels."""
+    return [Info(note) if note in summary.get("infos", ()) else str(note) for note in summary["notes"]]
+
+
 def merge(runs: list[tuple[str, list[str]]]) -> list[str]:
     """Merge the notes of (name, notes) pairs. A note that all runs share appears once; the others name their run."""
     shared = [note for note in runs[0][1] if all(note in notes for _, notes in runs)]

@@ -23,6 +23,7 @@ from roamcast.analysis import metrics, outsiders, plot
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.facts import Delivered
 from roamcast.analysis.metrics import BY_KEY
+from roamcast.analysis.notes import Info
 from roamcast.analysis.roaming import SPEEDS
 from roamcast.analysis.run import Run, read
 from roamcast.analysis.seeds import samples, unlike
@@ -64,7 +65,7 @@ def charts(paths: Sequence[Path], over: str, keys: Sequence[str]) -> list[plot.C
     drawn = [run for runs in lines.values() for run in runs]
     notes = _notes(paths, drawn) + _legend(lines)
     if over == "speed" and any(way.only_jumps for run in drawn for way in _ways(run)):
-        notes += (f"hosts that move only by jumps, as in a trace of steps, count as {UNKNOWN}",)
+        notes += (Info(f"hosts that move only by jumps, as in a trace of steps, count as {UNKNOWN}"),)
     return [_chart(found, names, over, key)._replace(notes=notes) for key in keys]
 
 
@@ -83,7 +84,7 @@ def _legend(lines: Mapping[str, Sequence[Run]]) -> tuple[str, ...]:
     first = next(iter(settings.values()))
     keys = sorted({key for one in settings.values() for key in differing(first, one)})
     return tuple(
-        f"line {label}: " + ", ".join(f"{key} = {json.dumps(one[key])}" for key in keys if key in one)
+        Info(f"line {label}: " + ", ".join(f"{key} = {json.dumps(one[key])}" for key in keys if key in one))
         for label, one in settings.items()
         if keys
     )

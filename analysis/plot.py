@@ -24,6 +24,7 @@ from matplotlib.figure import Figure  # noqa: E402
 
 from roamcast.analysis.errors import AnalysisError  # noqa: E402
 from roamcast.analysis.metrics import BY_KEY, FORMS, Metric  # noqa: E402
+from roamcast.analysis.notes import Info  # noqa: E402
 from roamcast.analysis.statistics import difference, estimate  # noqa: E402
 from roamcast.analysis.summary import SAFETY, notes_cell  # noqa: E402
 from roamcast.analysis.table import EDITED, Table  # noqa: E402
@@ -141,7 +142,7 @@ def _notes(table: Table) -> tuple[str, ...]:
     possible = {
         EDITED: table.edited,
         f"safety is VIOLATED in {unsafe} of {runs} runs; see {', '.join(SAFETY)} in runs.csv": unsafe,
-        f"{noted} of {runs} runs have notes, in the column notes of runs.csv": noted,
+        Info(f"{noted} of {runs} runs have notes, in the column notes of runs.csv"): noted,
         f"{failed} failed runs are excluded; see the column failed in runs.csv for the reasons": failed,
     }
     return tuple(note for note, applies in possible.items() if applies)
@@ -268,6 +269,7 @@ def write(files: Sequence[tuple[Path, bytes | str]]) -> list[Path]:
     """Write the files, unless something is in the way of any of them, and return their paths. Raises AnalysisError."""
     try:
         for path, _ in files:
+            path.parent.mkdir(parents=True, exist_ok=True)
             check_destination(path)
         for path, content in files:
             write_atomic(path, content)

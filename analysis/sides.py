@@ -21,6 +21,7 @@ from roamcast.analysis import RULES, intact, metrics
 from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.facts import Families, Sent
 from roamcast.analysis.metrics import FAMILIES
+from roamcast.analysis.notes import Info, of_summary
 from roamcast.analysis.run import Run, read, some, version_notes
 from roamcast.analysis.summary import SAFETY, UNSAFE
 from roamcast.mobility import plugins
@@ -165,7 +166,7 @@ def _of_study(folder: Path) -> list[Side]:
                     else []
                 ),
                 *(
-                    [f"{setting}: {noted[setting]} of {len(members)} runs have notes, in the table's notes column"]
+                    [Info(f"{setting}: {noted[setting]} of {len(members)} runs have notes, in the column notes")]
                     if noted[setting]
                     else []
                 ),
@@ -412,7 +413,7 @@ def _member(run: Run, found: dict[str, Any], version: str | None) -> Member:
         flat(run.scenario),
         numbers,
         bool(found["correct"]),
-        tuple(dict.fromkeys([*map(str, found["notes"]), *version_notes(run, version)])),
+        tuple(dict.fromkeys([*of_summary(found), *version_notes(run, version)])),
         run.invalid_because,
         (run.manifest.get("roamcast"), run.manifest.get("commit")),
         clock=clock_of(run),
@@ -498,7 +499,7 @@ def caveats(run: Run) -> list[str]:
     if (found := _summary(run, ())) is None:
         return [f"{run.path} has changed since its analysis, or another version made it; analyse it again"]
     unsafe = [] if found["correct"] else [UNSAFE]
-    return [f"{run.path}: {note}" for note in (*unsafe, *found["notes"])]
+    return [type(note)(f"{run.path}: {note}") for note in (*unsafe, *of_summary(found))]
 
 
 def check_outcomes(folder: Path, pairs: int) -> None:

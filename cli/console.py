@@ -58,6 +58,12 @@ def print_lines(lines: Iterable[str]) -> None:
             return
 
 
+def print_report(text: str) -> None:
+    """Print a report on stdout, and its "warning: " lines on stderr, in their original order."""
+    for line in text.split("\n"):
+        print(line, file=sys.stderr if line.startswith("warning: ") else sys.stdout, flush=True)
+
+
 def has_reader() -> bool:
     """Return False once the reader of stdout has closed the pipe, as `head` does."""
     return not isinstance(sys.stdout, _Stdout) or sys.stdout.has_reader

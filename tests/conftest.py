@@ -146,6 +146,14 @@ def _reason(report: pytest.TestReport | pytest.CollectReport) -> str:
     return " ".join(text.removeprefix("Skipped: ").split())
 
 
+@pytest.fixture(scope="session")
+def spark():
+    """The embedded Spark of this process, which takes longer to start than most tests run."""
+    from roamcast.analysis.session import context
+
+    return context()
+
+
 @pytest.fixture
 def no_bytecode(monkeypatch):
     """For children under a file size limit. Python would cache truncated bytecode, which breaks every later import."""

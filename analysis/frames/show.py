@@ -24,6 +24,7 @@ from roamcast.analysis.frames.air import BASE_RATE, DATA_RATE
 from roamcast.analysis.frames.flat import Asked
 from roamcast.analysis.frames.packet import Part
 from roamcast.analysis.frames.walk import doubled, doubts, notes, walk
+from roamcast.analysis.notes import Info, format_note
 from roamcast.analysis.run import Run
 from roamcast.analysis.signals import ASTRAY, LEAST_AGAIN
 from roamcast.topologies.errors import one_line
@@ -162,7 +163,7 @@ def texts(context: SparkContext, run: Run | None, captures: Sequence[Path], out:
         f"{counts['frames']:,} frames, {counts['ours']:,} of Roamcast, {counts['malformed']:,} malformed"
     )
     about = _numbered(captures) if run is None else [*store.about(run), *_timeless(run), *_hostless(run)]
-    said = [f"note: {note}" for note in (*notes(), *about, *merged)]
+    said = [format_note(note) for note in (*notes(), *about, *merged)]
     if counts["unrated"]:
         said.insert(
             0,
@@ -339,8 +340,10 @@ def _is_rate(value: object) -> bool:
 
 def _numbered(captures: Sequence[Path]) -> list[str]:
     return [
-        f"{path}: given without its run, so it is treated as a sniffer's capture, which the tables call \"capture "
-        f'{name}"'
+        Info(
+            f"{path}: given without its run, so it is treated as a sniffer's capture, "
+            f'which the tables call "capture {name}"'
+        )
         for path in captures
         if NUMBER.fullmatch(name := capture.name_of(path))
     ]

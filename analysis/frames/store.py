@@ -24,6 +24,7 @@ from roamcast.analysis.frames import agree, capture, job, table
 from roamcast.analysis.frames.air import BASE_RATE, DATA_RATE
 from roamcast.analysis.frames.flat import Asked
 from roamcast.analysis.frames.walk import HOST
+from roamcast.analysis.notes import format_note
 from roamcast.analysis.run import Run, version_notes
 
 
@@ -113,7 +114,7 @@ def about(run: Run) -> list[str]:
 
 def unchanged(run: Run) -> str:
     """As `told`, of a run that was ingested before."""
-    lines = [f"note: {note}" for note in (*about(run), *stored.notes(run))]
+    lines = [format_note(note) for note in (*about(run), *stored.notes(run))]
     return "\n".join([f"{run.path}: nothing has changed since it was ingested", *lines])
 
 
@@ -125,7 +126,7 @@ def told(run: Run, found: Ingested) -> str:
         f"{run.path}: {'records' if found.records else 'records as before'}, "
         f"{captures}{'' if what.fresh else ' as before'}"
     ]
-    return "\n".join([*lines, *(f"note: {note}" for note in (*about(run), *found.notes))])
+    return "\n".join([*lines, *(format_note(note) for note in (*about(run), *found.notes))])
 
 
 def frames(context: SparkContext, run: Run) -> Frames:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
-from roamcast.cli.console import info
+from roamcast.cli.console import info, print_report
 from roamcast.cli.errors import INVALID, UserError
 
 HELP = "compare runs of one scenario and separate real differences from noise"
@@ -52,7 +52,7 @@ def run(args: Arguments) -> int:
         if args.out is not None:
             means.check_name(args.out, (*means.FORMATS, means.PAGE))
         comparisons = compare.compare(args.runs, args.right, info, __version__)
-        print("\n\n".join(map(compare.table, comparisons)))
+        print_report("\n\n".join(map(compare.table, comparisons)))
         if args.out is not None and args.out.suffix == means.PAGE:
             from roamcast.analysis import several
 

@@ -30,11 +30,28 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: Arguments) -> int:
     """Return 1 if a world was named and is not ready, otherwise 0."""
     sections = dict(_check_world(name, args.virtual_time) for name in ([args.world] if args.world else WORLDS))
+    ready = not any(sections.values())  # a world runs without the analysis
+    sections["analysis"] = _check_analysis()
     for title, problems in sections.items():
         print(f"{title}: {'not ready' if problems else 'ready'}")
         for problem in problems:
             print(f"  - {problem}")
-    return FAILED if args.world and any(sections.values()) else 0
+    return FAILED if args.world and not ready else 0
+
+
+def _check_analysis() -> list[str]:
+    """Return the missing prerequisites of Spark."""
+    from roamcast.analysis import AnalysisError, machine
+    from roamcast.cli.bootstrap import java
+
+    problems = []
+    if java.find() is None:
+        problems.append(f"Spark needs Java {java.MIN_VERSION} or later; {java.install_hint()}")
+    try:
+        machine.check()
+    except AnalysisError as error:
+        problems.append(str(error))
+    return problems
 
 
 def _check_world(name: str, virtual_time: bool) -> tuple[str, list[str]]:

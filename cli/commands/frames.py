@@ -6,13 +6,14 @@ import argparse
 from pathlib import Path
 
 from roamcast.cli.arguments import add_master, add_verbosity
-from roamcast.cli.console import info
+from roamcast.cli.console import info, print_report
+from roamcast.cli.errors import UserError
 
 HELP = "show who heard whom, losses and airtime, from captures alone"
 
 
 class Arguments(argparse.Namespace):
-    what: list[Path]
+    paths: list[Path]
     out: Path | None
     master: str | None
     quiet: bool
@@ -21,7 +22,7 @@ class Arguments(argparse.Namespace):
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
-        "what",
+        "paths",
         type=Path,
         nargs="+",
         metavar="CAPTURE|RUN",
@@ -36,12 +37,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     from roamcast.analysis import AnalysisError, frames
-    from roamcast.cli.errors import UserError
     from roamcast.node import __version__
 
     try:
-        for text in frames.tell(args.what, __version__, args.out, args.master, info):
-            print(text)
+        for text in frames.tell(args.paths, __version__, args.out, args.master, info):
+            print_report(text)
     except AnalysisError as error:
         raise UserError(str(error)) from None
     return 0

@@ -6,7 +6,7 @@ import argparse
 from pathlib import Path
 
 from roamcast.cli.arguments import add_master, add_verbosity
-from roamcast.cli.console import info
+from roamcast.cli.console import info, print_report
 from roamcast.cli.errors import UserError
 
 HELP = "read the records and captures of runs into Parquet tables"
@@ -35,7 +35,7 @@ def run(args: Arguments) -> int:
 
     try:
         for report in frames.ingest(args.runs, __version__, args.master, info):
-            print(report)
+            print_report(report)
     except AnalysisError as error:
         raise UserError(str(error)) from None
     return 0

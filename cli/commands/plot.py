@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
+from roamcast.cli.console import print_report
 from roamcast.cli.errors import UserError
 
 HELP = "plot a study, or runs by time, speed or distance: means with 95 % intervals"
@@ -63,13 +64,11 @@ def _plot_runs(args: Arguments, axis: str) -> int:
     for option, given in (("--x", args.x), ("--against", args.against)):
         if given is not None:
             raise UserError(f"{option}: found together with --over, which plots runs, not a study; leave it out")
-    if args.out is None or not args.out.is_dir():
-        raise UserError(
-            f"--over: found {'no --out' if args.out is None else f'--out {args.out}, which is no folder'}; "
-            "give the folder for the figures"
-        )
+    if args.out is None:
+        raise UserError("--over: found no --out; give the folder for the figures")
     try:
-        for chart in over.charts(args.study, axis, tuple(dict.fromkeys(args.metric or ["ratio"]))):
+        charts = over.charts(args.study, axis, tuple(dict.fromkeys(args.metric or ["ratio"])))
+        for chart in charts:
             paths = plot.draw(chart, args.out / f"figure-{chart.metric.key}-over-{axis}")
             seeds = sorted({point.runs for points in chart.lines.values() for point in points})
             print(
@@ -79,12 +78,11 @@ def _plot_runs(args: Arguments, axis: str) -> int:
             )
             if chart.missing:
                 print(f"note: not drawn because there is no value: {'; '.join(chart.missing)}")
-            for note in chart.notes:
-                print(f"note: {note}")
             if seeds[0] == 1:
                 print("note: points with one seed have no interval")
     except AnalysisError as error:
         raise UserError(str(error)) from None
+    _print_notes(charts[0].notes)
     return 0
 
 
@@ -93,10 +91,8 @@ def _plot_study(args: Arguments, study: Path) -> int:
 
     folder = args.out or study
     try:
-        if not folder.is_dir():
-            raise AnalysisError(
-                f"{folder}: no such folder; {'make it' if args.out else 'give one that `roamcast sweep` wrote'}"
-            )
+        if not study.is_dir():
+            raise AnalysisError(f"{study}: no such folder; give one that `roamcast sweep` wrote")
         results = table.read(study)
         metrics = dict.fromkeys(args.metric or ["ratio"])
         charts = [plot.chart(results, metric, args.x, args.against) for metric in metrics]
@@ -116,6 +112,12 @@ def _plot_study(args: Arguments, study: Path) -> int:
                 print(f"note: points with one {'pair' if args.against else 'run'} have no interval")
     except AnalysisError as error:
         raise UserError(str(error)) from None
-    for note in charts[0].notes:
-        print(f"note: {note}")
+    _print_notes(charts[0].notes)
     return 0
+
+
+def _print_notes(notes: tuple[str, ...]) -> None:
+    from roamcast.analysis.notes import format_note
+
+    for note in notes:
+        print_report(format_note(note))

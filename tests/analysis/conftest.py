@@ -1,4 +1,4 @@
-"""One Spark for all tests of the analysis: to start it takes longer than most of them."""
+"""Fixtures for the tests of the analysis."""
 
 from __future__ import annotations
 
@@ -6,16 +6,9 @@ import pytest
 
 
 @pytest.fixture(scope="session")
-def spark():
-    from roamcast.analysis.session import context
-
-    return context()
-
-
-@pytest.fixture(scope="session")
 def study(spark):
     """study(path) -> the Findings of a run directory."""
     from roamcast.analysis import run as runs
-    from roamcast.analysis.findings import findings as analyse
+    from roamcast.analysis.findings import findings
 
-    return lambda path: analyse(spark, runs.read(path))
+    return lambda path: findings(spark, runs.read(path))

@@ -161,10 +161,10 @@ def test_a_capture_without_some_frames_is_told_in_the_output_and_the_report(spar
     (copy / "captures" / "4.pcap").write_bytes(data[:24] + _records(data)[40:][0] + b"".join(_records(data)[300:]))
     done = here("ingest", copy, cwd=copy)
     assert done.returncode == 0
-    assert "note: frames and records disagree about datagrams sent at 1 host (4)" in done.stdout
-    assert "events delivered from other hosts" in done.stdout
+    assert "warning: frames and records disagree about datagrams sent at 1 host (4)" in done.stderr
+    assert "events delivered from other hosts" in done.stderr
     assert [note for note in study(copy).notes if "disagree" in note] == [
-        line.removeprefix("note: ") for line in done.stdout.splitlines() if "disagree" in line
+        line.removeprefix("warning: ") for line in done.stderr.splitlines() if "disagree" in line
     ]
 
 

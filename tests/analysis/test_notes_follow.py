@@ -126,6 +126,15 @@ def test_csv_files_have_the_notes(tmp_path):
     assert notes_in(tmp_path / "figure.csv").startswith("safety is VIOLATED in 1 of 1 runs")
 
 
+def test_compare_keeps_the_levels_of_stored_notes(tmp_path):
+    paths = test_compare.both(tmp_path, [0.8], [0.9])
+    edit(paths[0], "summary.json", notes=["harmless", "serious"], infos=["harmless"])
+    done = here("compare", *paths, cwd=tmp_path)
+    [warning] = done.stderr.splitlines()
+    assert warning.startswith("warning: ") and warning.endswith("serious")
+    assert "harmless" in done.stdout and "serious" not in done.stdout
+
+
 def test_ingest_and_frames_say_what_they_left_out(path, tmp_path):
     with (path / "nodes" / "1.jsonl").open("a") as file:
         file.write("rubbish\n")

@@ -151,11 +151,10 @@ def test_a_note_names_what_differs_besides_the_labels(runs, spark, tmp_path):
     ("words", "told"),
     [
         (["--over", "speed"], "--over: found no --out"),
-        (["--over", "speed", "--out", "none"], "--out none, which is no folder"),
         (["--over", "height", "--out", "."], "--over: found 'height'"),
         (["--over", "time", "--x", "a", "--out", "."], "--x: found together with --over"),
         (
-            ["--over", "time", "--metric", "bytes", "--out", "."],
+            ["--over", "time", "--metric", "bytes", "--out", "new"],
             "bytes: not a metric for groups of pairs; give one of expected",
         ),
         ([], "found a second folder without --over"),
@@ -165,6 +164,12 @@ def test_what_cannot_be_drawn_is_refused(runs, tmp_path, words, told):
     done = here("plot", *runs[:2], *words, cwd=tmp_path)
     assert done.returncode == 2 and told in done.stderr and done.stderr.count("\n") == 1, done.stderr
     assert not list(tmp_path.iterdir())
+
+
+def test_a_missing_output_folder_is_created(runs, tmp_path):
+    done = here("plot", *runs[:2], "--over", "time", "--out", "paper/figures", cwd=tmp_path)
+    assert (done.returncode, done.stderr) == (0, "")
+    assert (tmp_path / "paper/figures/figure-ratio-over-time.svg").is_file()
 
 
 def test_a_field_run_has_no_distance_and_says_so(runs, tmp_path):

@@ -96,7 +96,7 @@ def test_rows_that_somebody_took_out_of_the_csv_count_and_it_is_said(tmp_path, c
     assert not table.read(tmp_path).edited, "line ends of another system"
     (tmp_path / "runs.csv").write_text("".join(text.splitlines(keepends=True)[:-1]))
     assert table.read(tmp_path).edited
-    assert main(["plot", str(tmp_path)]) == 0 and f"note: {table.EDITED}" in capsys.readouterr().out
+    assert main(["plot", str(tmp_path)]) == 0 and f"warning: {table.EDITED}" in capsys.readouterr().err
     assert all(f"{tmp_path}: {table.EDITED}" in side.notes for side in sides([tmp_path], [], []))
     (tmp_path / "runs.csv").unlink()
     assert not table.read(tmp_path).edited
@@ -183,7 +183,7 @@ def test_differences_are_paired_seed_by_seed():
             "--against nobody: neither a line nor a setting in this study; give one of path; timed; informed; path, 1",
         ),
         (["--metric", "signal_median"], "signal_median: no run has a value for it"),
-        (["--out", "nowhere"], "nowhere: no such folder; make it"),
+        (["--out", "/dev/null"], "/dev/null: cannot be written"),
     ],
 )
 def test_what_cannot_be_drawn_is_one_sentence(tmp_path, capsys, options, said):
@@ -227,11 +227,11 @@ def test_what_is_not_drawn_is_said(tmp_path, capsys):
     rows = [row._replace(numbers={}, failed="died") if row.setting == "flood" else row for row in given.rows]
     table.write(tmp_path, given._replace(rows=rows))
     assert main(["plot", str(tmp_path)]) == 0
-    said = capsys.readouterr().out
+    said, warnings = capsys.readouterr()
     assert (
         "2 settings, 3 seeds" in said
         and "note: not drawn because there is no value: flood" in said
-        and "3 failed runs" in said
+        and "warning: 3 failed runs" in warnings
     )
     table.write(tmp_path, made(LIST, 1))
     assert main(["plot", str(tmp_path)]) == 0

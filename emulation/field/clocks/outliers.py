@@ -12,7 +12,6 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from itertools import accumulate
 from math import inf
-from statistics import median_high
 from typing import NamedTuple
 
 from roamcast.emulation.field.clocks.bounds import MAX_DRIFT, Bound
@@ -103,13 +102,16 @@ def informative_windows(tops: Mapping[int, float], floors: Mapping[int, float], 
 
 
 def _one_way_uncertainty(datagrams: Sequence[Bound]) -> float:
-    """Return the spread (s) of one-way delays if the smallest lies far below the median, else 0."""
+    """Return the spread (s) of one-way delays if many lie far above the smallest, else 0.
+
+    Many means half of them, or a cluster: a clock jump shifts delays equally, whereas a stall spreads them out.
+    """
+    if not datagrams:
+        return 0.0
     values = sorted(bound for _, bound in datagrams)
-    return (
-        values[-1] - values[0]
-        if values and median_high(values) - values[0] > QUEUING_DELAY + _drift(datagrams)
-        else 0.0
-    )
+    late = values[bisect_right(values, values[0] + QUEUING_DELAY + _drift(datagrams)) :]
+    clustered = any(high - low <= SLACK for low, high in zip(late, late[MIN_SAMPLES - 1 :], strict=False))
+    return values[-1] - values[0] if clustered or 2 * len(late) >= len(values) else 0.0
 
 
 def _negate(bounds: Sequence[Bound]) -> list[Bound]:

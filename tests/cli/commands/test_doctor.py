@@ -15,6 +15,7 @@ from roamcast.emulation.linux import programs
 from roamcast.emulation.worlds.mininet import installation
 from tests.support import runs
 from tests.support.command import here
+from tests.support.java import fake_java
 
 pytestmark = pytest.mark.skipif(platform.machine() != "x86_64", reason="the guest needs x86-64")
 DOCTOR = ("doctor", "mininet", "--virtual-time")
@@ -28,6 +29,7 @@ def bare_machine(tmp_path, monkeypatch):
     monkeypatch.setattr(programs, "SYSTEM_PATH", ())
     for name, value in {
         "PATH": "bin",
+        "JAVA_HOME": str(fake_java(tmp_path / "java", "17.0.1")),
         "PYTHONPATH": "lib",
         "XDG_CACHE_HOME": str(tmp_path),
         cache.KIND_VARIABLE: "",
@@ -45,6 +47,13 @@ def test_the_overview_covers_every_world(tmp_path):
     done = here("doctor", cwd=tmp_path)
     assert set(doctor.WORLDS) == set(worlds.WORLDS) and done.returncode == 0
     assert done.stdout.startswith("sim: ready\n") and all(f"\n{name}" in done.stdout for name in doctor.WORLDS[1:])
+
+
+def test_an_old_java_is_reported(tmp_path, monkeypatch):
+    monkeypatch.setattr("roamcast.cli.bootstrap.java.JVMS", tmp_path / "none")
+    assert here("doctor", "sim", cwd=tmp_path).stdout == "sim: ready\nanalysis: ready\n"
+    monkeypatch.setenv("JAVA_HOME", str(fake_java(tmp_path / "old", "11.0.1")))
+    assert "analysis: not ready\n  - Spark needs Java 17" in here("doctor", "sim", cwd=tmp_path).stdout
 
 
 def test_doctor_run_and_build_list_the_same_problems(tmp_path):

@@ -90,7 +90,8 @@ def rec(panel: str, x: str, kind: str = "REC") -> Check:
     def check(tables: Tables) -> Finding:
         messages, cost = at(tables, panel, f"path {kind} messages", x), at(tables, panel, "path REC normalized", x)
         return (
-            f"{format_point(messages, 2)} REC, {format_point(cost)} normalized: {cost.mean / messages.mean:.1f} patterns each",
+            f"{format_point(messages, 2)} REC, {format_point(cost)} normalized: "
+            f"{cost.mean / messages.mean:.1f} patterns each",
             worst(near(3.44, messages), near(90.9, cost)),
         )
 
