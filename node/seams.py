@@ -27,6 +27,7 @@ from roamcast.node.filters import Filter
 from roamcast.node.ids import LinkId, NodeId, Peer
 from roamcast.node.routes import Route
 from roamcast.node.util.ratelimit import RateLimiter
+from roamcast.node.util.workqueue import WorkQueue
 
 Digest = tuple[NodeId, int, int, bytes]  # neighbor, nonce, channel position, digest of the filters told up to there
 
@@ -57,6 +58,8 @@ class Host(Protocol):
     def env(self) -> Runtime: ...
     @property
     def limiter(self) -> RateLimiter: ...
+    @property
+    def work(self) -> WorkQueue: ...
     def dropped(self, reason: str) -> None:
         """Count a received datagram or message that was rejected."""
 

@@ -21,6 +21,7 @@ from roamcast.node.keyring import Keyring
 from roamcast.node.quota import Quota
 from roamcast.node.traffic import Traffic
 from roamcast.node.util.ratelimit import RateLimiter
+from roamcast.node.util.workqueue import WorkQueue
 
 DATAGRAMS = "datagrams of one life"  # as a record `refused` names it
 ONLY_COUNTED = (*wire.REASONS, "own", "stale", "unproven")  # what `only_counts` may say
@@ -70,6 +71,7 @@ class Station:
         self.config = config
         self.env = env
         self.limiter = RateLimiter(env)
+        self.work = WorkQueue(env, self.limiter)
         self.traffic = Traffic(config, env)
         self.counter = 0  # of the datagrams sent in this life
         self.running = False

@@ -193,7 +193,7 @@ class Filter:
     `constraints`: tuple in canonical order. `hash`: 16 bytes that stand for the filter, in tables and on the wire.
     """
 
-    __slots__ = ("_number", "constraints", "footprint", "hash", "key", "scan")
+    __slots__ = ("_number", "constraints", "footprint", "hash", "key", "scan", "value_count")
 
     constraints: tuple[Constraint, ...]
     hash: bytes
@@ -201,6 +201,7 @@ class Filter:
     key: bytes  # the CBOR of the wire form; two filters are equal when their keys are
     footprint: int  # bytes of memory that it takes, about, with its places in the indexes of one table
     scan: int  # of its constraints together
+    value_count: int  # values in all constraints; `exists` counts as one
 
     def __init__(self, constraints: Iterable[Constraint] = ()) -> None:
         ordered = tuple(sorted(set(constraints), key=lambda constraint: constraint.rank))
@@ -216,6 +217,7 @@ class Filter:
         put(self, "constraints", ordered)
         put(self, "footprint", _footprint(ordered, len(key)))
         put(self, "key", key)
+        put(self, "value_count", sum([len(constraint.values) or 1 for constraint in ordered]))
         put(self, "scan", sum([constraint.scan for constraint in ordered]))
         put(self, "hash", _hash(key))
         # Not hash(bytes), which changes from run to run: sets of filters must iterate alike in every run.

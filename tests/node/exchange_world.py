@@ -26,6 +26,7 @@ from roamcast.node.routing.forwarding import SubscriptionForwarding
 from roamcast.node.routing.strategy import Surroundings
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.util.ratelimit import RateLimiter
+from roamcast.node.util.workqueue import WorkQueue
 from tests.node.radio_world import Env
 
 PACES = (0.001, 0.001, 0.003, 0.01, 0.03)  # s, the mean delay of one direction of a link
@@ -76,6 +77,10 @@ class Core:
     @cached_property
     def limiter(self):
         return RateLimiter(self.env)
+
+    @cached_property
+    def work(self) -> WorkQueue:
+        return WorkQueue(self.env, self.limiter)
 
     def dropped(self, reason):
         self.world.drops[reason] += 1

@@ -34,6 +34,7 @@ from roamcast.node.schema import config as schema
 from roamcast.node.schema import stabilization
 from roamcast.node.seams import TreeStatus
 from roamcast.node.util.ratelimit import RateLimiter
+from roamcast.node.util.workqueue import WorkQueue
 from tests.node.timed_world import Timer
 
 ALGORITHMS = [
@@ -79,6 +80,10 @@ class Core:
     @cached_property
     def limiter(self):
         return RateLimiter(self.env)
+
+    @cached_property
+    def work(self) -> WorkQueue:
+        return WorkQueue(self.env, self.limiter)
 
     def dropped(self, reason):
         self.drops.append(reason)

@@ -19,6 +19,7 @@ from roamcast.node.links import Links
 from roamcast.node.neighbors import Neighbors
 from roamcast.node.trees import TreeStatus
 from roamcast.node.util.ratelimit import RateLimiter
+from roamcast.node.util.workqueue import WorkQueue
 
 decode = lru_cache(maxsize=1024)(wire.decode)
 
@@ -187,6 +188,10 @@ class Host:
     @cached_property
     def limiter(self):
         return RateLimiter(self.env)
+
+    @cached_property
+    def work(self) -> WorkQueue:
+        return WorkQueue(self.env, self.limiter)
 
     def dropped(self, reason: str) -> None:
         self.drops[reason] += 1

@@ -24,6 +24,7 @@ from roamcast.node.trees import Surroundings
 from roamcast.node.trees.maodv import Maodv
 from roamcast.node.trees.position import SEEKING
 from roamcast.node.util.ratelimit import RateLimiter
+from roamcast.node.util.workqueue import WorkQueue
 
 STEP = 0.2  # s between two looks at where the hosts are
 
@@ -83,6 +84,10 @@ class Core:
     @cached_property
     def limiter(self):
         return RateLimiter(self.env)
+
+    @cached_property
+    def work(self) -> WorkQueue:
+        return WorkQueue(self.env, self.limiter)
 
     def dropped(self, reason):
         self.drops[reason] = self.drops.get(reason, 0) + 1

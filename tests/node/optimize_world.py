@@ -18,6 +18,7 @@ from roamcast.node.ids import EventId, LinkId, Peer
 from roamcast.node.optimize import Surroundings
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.util.ratelimit import RateLimiter
+from roamcast.node.util.workqueue import WorkQueue
 from tests.node.radio_world import Env
 
 HOP = 0.001  # s; a period is 1 s
@@ -114,6 +115,10 @@ class Member:
     @cached_property
     def limiter(self):
         return RateLimiter(self.env)
+
+    @cached_property
+    def work(self) -> WorkQueue:
+        return WorkQueue(self.env, self.limiter)
 
     def dropped(self, reason):
         self.world.dropped[reason] += 1

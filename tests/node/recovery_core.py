@@ -13,6 +13,7 @@ from roamcast.node.recovery import Surroundings
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.util.ratelimit import RateLimiter
+from roamcast.node.util.workqueue import WorkQueue
 from tests.node.tree_world import Courier
 
 ME = 5
@@ -86,6 +87,10 @@ class Core:
     @cached_property
     def limiter(self):
         return RateLimiter(self.env)
+
+    @cached_property
+    def work(self) -> WorkQueue:
+        return WorkQueue(self.env, self.limiter)
 
     def dropped(self, reason):
         self.drops.append(reason)

@@ -11,6 +11,7 @@ from roamcast.node import wire
 from roamcast.node.ids import Peer
 from roamcast.node.relay import IN_FLIGHT, PEERS, WAITS, Relay
 from roamcast.node.util.ratelimit import RateLimiter
+from roamcast.node.util.workqueue import WorkQueue
 from tests.node.maodv_world import Timer
 
 LEAVE = wire.Leave(7)
@@ -67,6 +68,10 @@ class Core:
     @cached_property
     def limiter(self):
         return RateLimiter(self.env)
+
+    @cached_property
+    def work(self) -> WorkQueue:
+        return WorkQueue(self.env, self.limiter)
 
     def dropped(self, reason):
         self.drops.append(reason)

@@ -23,6 +23,7 @@ from roamcast.node.routing.hierarchical import HierarchicalForwarding
 from roamcast.node.routing.strategy import Surroundings
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.util.ratelimit import RateLimiter
+from roamcast.node.util.workqueue import WorkQueue
 
 TICK = 0.01  # s that a step takes
 
@@ -100,6 +101,10 @@ class Core:
     @cached_property
     def limiter(self):
         return RateLimiter(self.env)
+
+    @cached_property
+    def work(self) -> WorkQueue:
+        return WorkQueue(self.env, self.limiter)
 
     def dropped(self, reason):
         self.drops.append(reason)

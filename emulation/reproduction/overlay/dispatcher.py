@@ -31,6 +31,7 @@ from roamcast.node.routing.forwarding import SubscriptionForwarding
 from roamcast.node.routing.strategy import Surroundings
 from roamcast.node.seams import LinkMessages, RoutedMessages, TreeStatus
 from roamcast.node.util.ratelimit import RateLimiter
+from roamcast.node.util.workqueue import WorkQueue
 
 
 class Env:
@@ -196,6 +197,10 @@ class Dispatcher:
     @cached_property
     def limiter(self) -> RateLimiter:
         return RateLimiter(self.env)
+
+    @cached_property
+    def work(self) -> WorkQueue:
+        return WorkQueue(self.env, self.limiter)
 
     def dropped(self, reason: str) -> None:
         self.env.record("dropped", reason=reason)

@@ -28,6 +28,7 @@ from roamcast.node.seams import COLORS
 from roamcast.node.trees import Surroundings as TreeSurroundings
 from roamcast.node.trees.colored import ColoredTree
 from roamcast.node.util.ratelimit import RateLimiter
+from roamcast.node.util.workqueue import WorkQueue
 
 CLIENT = "c"  # each broker has one
 OLD, CURRENT, NEW = range(COLORS)
@@ -123,6 +124,10 @@ class Broker:
     @cached_property
     def limiter(self) -> RateLimiter:
         return RateLimiter(self.env)
+
+    @cached_property
+    def work(self) -> WorkQueue:
+        return WorkQueue(self.env, self.limiter)
 
     def dropped(self, reason: str) -> None:
         self._world.dropped[reason] += 1

@@ -28,6 +28,7 @@ from roamcast.node.routing.leased import Leased
 from roamcast.node.routing.strategy import Surroundings
 from roamcast.node.seams import TreeStatus
 from roamcast.node.util.ratelimit import RateLimiter
+from roamcast.node.util.workqueue import WorkQueue
 
 TREE = CompleteTree(0)
 DELAY = 0.025  # s per hop
@@ -139,6 +140,10 @@ class Broker:
     @cached_property
     def limiter(self) -> RateLimiter:
         return RateLimiter(self.env)
+
+    @cached_property
+    def work(self) -> WorkQueue:
+        return WorkQueue(self.env, self.limiter)
 
     def dropped(self, reason: str) -> None:
         raise RuntimeError(f"broker {self.me.node} dropped a message: {reason}")

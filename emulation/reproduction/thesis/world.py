@@ -29,6 +29,7 @@ from roamcast.node.routing.strategy import Surroundings
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.seams import LinkMessages
 from roamcast.node.util.ratelimit import RateLimiter
+from roamcast.node.util.workqueue import WorkQueue
 
 EVENTS = frozenset({wire.Event, wire.Gray})
 
@@ -164,6 +165,10 @@ class Broker:
     @cached_property
     def limiter(self) -> RateLimiter:
         return RateLimiter(self.env)
+
+    @cached_property
+    def work(self) -> WorkQueue:
+        return WorkQueue(self.env, self.limiter)
 
     def dropped(self, reason: str) -> None:
         self.record("dropped", reason=reason)
