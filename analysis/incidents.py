@@ -64,14 +64,6 @@ def _missing(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     )
 
 
-def _partitions(table: pd.DataFrame, hosts: dict[int, str]) -> str:
-    return (
-        f"{_names(table['node'], hosts)} stayed at {_names(table['broker'], hosts)} while hearing "
-        f"{_names(table['other'], hosts)} in what seemed another tree, without its events; if a broker was "
-        "in fact out of range, somebody relayed it"
-    )
-
-
 def _rejected(table: pd.DataFrame, hosts: dict[int, str]) -> str:
     told = [f"{reason} ({n})" for reason, n in table.groupby("reason").size().items()]
     return (
@@ -197,7 +189,6 @@ _TELL = {
     "identity_conflict": _identities,
     "acknowledgement_forged": _forged,
     "unicasts_missing": _missing,
-    "partition_heard": _partitions,
     "event_rejected": _rejected,
     "limit_reached": _limits,
     "queue_overflow": _queues,

@@ -61,7 +61,6 @@ KEPT = {
 COUNTED = {
     "identity_conflict": (["other", "epochs"], [], []),
     "acknowledgement_forged": ([], [], []),
-    "partition_heard": (["broker", "other"], [], []),
     "unicasts_missing": (["neighbor"], [], []),
     "limit_reached": (["name", "limit"], [], []),
     "refused": (["what", "limit"], [], []),

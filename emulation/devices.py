@@ -14,7 +14,7 @@ from roamcast.node.station import Decode
 
 
 def device_key(seed: int, host: int) -> bytes:
-    """Return the 16-byte master key of a device, which is stable across restarts."""
+    """Return the 16-byte session token of a device, which is stable across restarts."""
     return keyed_random.stream(seed, "device", host).randbytes(16)
 
 

@@ -38,7 +38,6 @@ from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.recovery import Recovery
 from roamcast.node.relay import Relay
 from roamcast.node.rhythm import Periodic
-from roamcast.node.roaming import proofs
 from roamcast.node.roaming.sessions import Sessions
 from roamcast.node.routes import Route
 from roamcast.node.routing.advertised import AdvertisedForwarding
@@ -75,11 +74,9 @@ class Broker:
         env: Environment,
         decode: Decode = wire.decode,
         keys: Keyring | None = None,
-        entropy: bytes = b"",
         signing: Signing | None = None,
     ) -> None:
-        """`entropy`: secret random bytes of this life, which keep the keys of devices from listeners. Only a
-        simulation, where nobody listens, may leave it out. The same holds for `signing` with `config.signatures`."""
+        """With `config.signatures`, only a simulation may leave out `signing`."""
         for wrong in config.mismatches():
             raise ValueError("{}: found {}; {}".format(*wrong))
         self.config = config
@@ -116,9 +113,7 @@ class Broker:
         self.optimizer = self._optimizer()
         router: FencedRouter = self.routing if self.optimizer is None else Tap(self.routing, self.optimizer)
         self.clients = Clients(self.station, router, self.routing if advertised else None, self.signatures)
-        self.sessions = Sessions(
-            self.station, self.neighbors, self.links, intake, router, self.tree, entropy, self._holds, self.signatures
-        )
+        self.sessions = Sessions(self.station, self.neighbors, self.links, router, self.tree, self.signatures)
         self._agreement = Agreement(self.station, self.links)
         self.fading = self._fading()
         self._injector: Injector | None = None
@@ -148,10 +143,6 @@ class Broker:
 
     def _is_attached(self, device: Peer) -> bool:
         return self.sessions.is_attached(device)
-
-    def _holds(self, proof: bytes, right: bytes) -> bool:
-        """Every verdict on a device's key passes here, so that a journal can note it and a replay repeat it."""
-        return proofs.holds(proof, right)
 
     def _checked(self, handlers: HopMessages) -> HopMessages:
         """The same handlers behind the check of signatures. `link_message` and `routed_message` have their own."""
@@ -230,7 +221,6 @@ class Broker:
 
     def flush_records(self) -> None:
         """The world ends here, in the midst of this life: record what was counted since the last record."""
-        self.sessions.drops.flush()
         self.links.drops.flush()
         self.station.flush_records()
 

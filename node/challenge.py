@@ -185,8 +185,8 @@ class Challenges:
 
     def unicast_riders(self, to: NodeId, messages: Messages) -> Messages:
         """What to add to a unicast. A device has no beacon for the replies that it leaves out, so a broker may lack
-        its proof. Its KNOCK therefore answers that broker's latest call."""
-        life = self._lives.get(to) if type(messages[0]) is wire.Knock else None
+        its proof. Its ATTACH therefore answers that broker's latest call."""
+        life = self._lives.get(to) if type(messages[0]) is wire.Attach else None
         if life is None or life.called is None or self._env.now() - life.called[1] > NONCE_LASTS:
             return ()
         return (life.called[0],)

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import gc
 import heapq
-import os
 import random
 import signal
 import time
@@ -192,12 +191,10 @@ async def serve(
 
 def make_broker(settings: Settings, port: Port, journal: Journal | None = None) -> Broker:
     """The node's broker on its port, with a journal where there is one."""
-    keys, entropy, signing = settings.keys, os.urandom(32), settings.signing
+    keys, signing = settings.keys, settings.signing
     if journal is None:
-        return Broker(settings.node, port.epoch, settings.config, port, keys=keys, entropy=entropy, signing=signing)
-    return JournaledBroker(
-        journal, settings.node, port.epoch, settings.config, port, keys=keys, entropy=entropy, signing=signing
-    )
+        return Broker(settings.node, port.epoch, settings.config, port, keys=keys, signing=signing)
+    return JournaledBroker(journal, settings.node, port.epoch, settings.config, port, keys=keys, signing=signing)
 
 
 class _Timer:

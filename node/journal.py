@@ -21,10 +21,6 @@ header and `rekey` hold only the numbers ("keys", "sending") and a short tag eac
 as key 0, and is not stored either. For signed events, the header and the input `signing` hold the "roster", but not the
 signing key.
 
-Nor does a journal hold the life's entropy, so a replay cannot open the keys of devices. It takes the verdicts from the
-journal instead: behind an input stands a `disproved` (number: a life's checks count from 0) for each key or proof that
-was wrong. All others were right.
-
 With a group key, a datagram that the node only counts is only counted here, too, or any stranger could fill the journal
 with junk or recordings. The input `junk` (dropped: how many, by reason) holds those that came since the input before.
 """
@@ -54,7 +50,7 @@ from roamcast.node.injection import ORDERS, Injection
 from roamcast.node.journaldoubts import Doubts, code_digest
 from roamcast.node.keyring import Key, Keyring
 from roamcast.node.lines import binary_in, binary_out
-from roamcast.node.replayed import Replayed, ReplayedBroker
+from roamcast.node.replayed import Replayed
 from roamcast.node.schema import secret
 from roamcast.node.schema.config import defaults as config_defaults
 from roamcast.node.schema.config import from_outside
@@ -135,11 +131,10 @@ class JournaledBroker(Broker):
         env: Environment,
         decode: Decode = wire.decode,
         keys: Keyring | None = None,
-        entropy: bytes = b"",
         signing: Signing | None = None,
     ) -> None:
         self._journal = journal
-        self._checks, self._inputs = count(), count()
+        self._inputs = count()
         self._junk: Counter[str] = Counter()
         if keys is None and secret.is_private(config.secret):
             keys = Keyring.of_text(config.secret)
@@ -159,7 +154,7 @@ class JournaledBroker(Broker):
                 "t": env.now(),  # parts look at the clock when they are made
             }
         )
-        super().__init__(node, epoch, config, _NumberedTimers(env, self._timer_fired), decode, keys, entropy, signing)
+        super().__init__(node, epoch, config, _NumberedTimers(env, self._timer_fired), decode, keys, signing)
 
     def _write(self, line: Mapping[str, object]) -> None:
         self._journal.write(json.dumps(line, separators=(",", ":")) + "\n")
@@ -172,12 +167,6 @@ class JournaledBroker(Broker):
 
     def _timer_fired(self, number: int) -> None:
         self._input("timer", number=number)
-
-    def _holds(self, proof: bytes, right: bytes) -> bool:
-        number, verdict = next(self._checks), super()._holds(proof, right)
-        if not verdict:
-            self._input("disproved", number=number)
-        return verdict
 
     def start(self) -> None:
         self._input("start")
@@ -305,13 +294,13 @@ def replay(
     doubts = Doubts(say, keys is not None)
     for where, line in read_lines(path, "a line of a journal", say):
         doubts.look(where, line)
-        if before is not None and line.get("in") not in ("untaken", "disproved"):
+        if before is not None and line.get("in") != "untaken":
             yield from _done(*before)
             before = None
         try:
             _check_texts(line)
             if before is not None:
-                before[1].note(line)
+                before[1].untaken.add((line["client"], line["event"]))
                 continue
             if "journal" in line:
                 life = _begin(line, keys)
@@ -362,7 +351,6 @@ def _done(action: Callable[[], object], env: Replayed) -> list[dict[str, object]
     action()
     records, env.records = env.records, []
     env.untaken.clear()
-    env.disproved.clear()
     return records
 
 
@@ -423,7 +411,7 @@ def _begin(header: dict[str, Any], keys: Keyring | None) -> tuple[Broker, Replay
     env.time = _time(header.get("t", 0.0), -LATEST)  # older journals have none; in real time it may precede the run
     ring = _ring(header, keys) if "keys" in header else None
     signing = from_json(node, header["roster"]) if "roster" in header else None
-    return ReplayedBroker(node, epoch, config, env, ring, signing), env
+    return Broker(node, epoch, config, env, keys=ring, signing=signing), env
 
 
 def _ring(line: Mapping[str, Any], keys: Keyring | None) -> Keyring:

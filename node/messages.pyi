@@ -78,8 +78,6 @@ __all__ = [
     "Counters",
     "Part",
     "Once",
-    "Knock",
-    "Invite",
     "Attach",
     "Attached",
     "Alive",
@@ -665,30 +663,12 @@ class _Once(NamedTuple):
 class Once(_Once, Message):
     """A message over one or more tree links that bypasses their channels: sent once, unacknowledged and unordered."""
 
-class _Knock(NamedTuple):
-    nonce: int  # nonce of the ATTACH that will follow
-
-class Knock(_Knock, Message):
-    """A device asks a broker for a challenge, in order to attach. Repeated until INVITE arrives."""
-
-class _Invite(NamedTuple):
-    nonce: int  # nonce of the KNOCK
-    challenge: bytes  # never used before
-    public: bytes  # the broker's Diffie-Hellman value in the group ffdhe2048, big-endian
-
-class Invite(_Invite, Message):
-    """The answer to KNOCK. It admits one ATTACH of that sender, within 5 s."""
-
 class _Attach(NamedTuple):
     nonce: int  # nonce of the channel to open between the two
     turn: int  # increases by one per attachment of (device, epoch)
+    token: bytes  # session token: random, kept across restarts, and no secret; tells two devices with the same id apart
     holders: tuple[tuple[NodeId, int, int], ...]  # brokers that may hold events for the device, earliest first: id, session, serial of the last event received from that broker
-    paths: tuple[tuple[NodeId, ...], ...]  # the last path that each holder reported; empty: none, or no room for it
-    signer: bytes  # the device's public Ed25519 key
-    signature: bytes  # of its move: its life, the turn, the holders and this broker
-    public: bytes  # the device's Diffie-Hellman value, as in INVITE
-    sealed: bytes  # the device's key for this broker and a ticket for each holder, 16 bytes each, XOR a hash of the shared secret, both lives, the INVITE and the fields above; a sender with another key is a different device
-    proof: bytes  # BLAKE2s of that hash under the key
+    paths: tuple[tuple[NodeId, ...], ...]  # the last path that each holder reported; empty: none
 
 class Attach(_Attach, Message):
     """A device (a host without a broker) asks this broker to serve it, which starts moveIn. Repeated until ATTACHED arrives."""
@@ -696,9 +676,8 @@ class Attach(_Attach, Message):
 class _Attached(NamedTuple):
     nonce: int  # nonce of the ATTACH
     session: int  # identifies the device's session at this broker; 0 if refused
-    refused: str  # empty if the channel is open; otherwise the reason: identity, full, moved, too_often, advertisements
+    refused: str  # empty if the channel is open; otherwise the reason: identity, full, moved, advertisements
     path: tuple[NodeId, ...]  # the broker, its parent in the tree and so on: how the next broker finds it
-    proof: bytes  # BLAKE2s of both lives, the turn and the fields above under the device's key for this broker
 
 class Attached(_Attached, Message):
     """The answer to ATTACH."""
@@ -758,7 +737,7 @@ class _Ready(NamedTuple):
     waited: bool  # a former broker did not hand over in time; its events arrive later, if at all
 
 class Ready(_Ready, Message):
-    """The handoff has finished or timed out: the device may publish. With a group key it comes a second time, to show that the channel has lasted."""
+    """The handoff has finished or timed out: the device may publish."""
 
 class _Settled(NamedTuple):
     holder: NodeId  # one of the holders listed in ATTACH
@@ -786,9 +765,8 @@ class _Stop(NamedTuple):
     epoch: Epoch  # its boot epoch
     turn: int  # turn of its ATTACH
     request: int  # identifies this request; each retry has a new number
+    token: bytes  # session token of the ATTACH
     holders: tuple[tuple[NodeId, int, int], ...]  # holders of the ATTACH
-    signature: bytes  # signature of the ATTACH, for brokers that are no holders
-    proofs: tuple[bytes, ...]  # for each holder, BLAKE2s of the request under its ticket
     route: tuple[NodeId, ...]  # brokers so far, the new one first
     way: tuple[NodeId, ...]  # the tree path from the new broker to a former one; empty: the whole tree
 
@@ -798,11 +776,10 @@ class Stop(_Stop, Message):
 class _Handed(NamedTuple):
     device: NodeId  # the device
     request: int  # request number of the STOP
-    status: str  # events; unknown: the broker holds nothing for the device; refused: it knows a different device by this id; astray: the STOP's path is a dead end
+    status: str  # events; unknown: the broker holds nothing for the device; astray: the STOP's path is a dead end
     serial: int  # buffer position of the first of these events
     last: bool  # no more events follow
     events: tuple[Message, ...]  # each an EVENT or a LATE
-    proof: bytes  # BLAKE2s of the preceding fields and both brokers, under the former broker's ticket; empty without events to hand over
     route: tuple[NodeId, ...]  # the former broker first, the new one last
 
 class Handed(_Handed, Message):
@@ -810,9 +787,9 @@ class Handed(_Handed, Message):
 
 class _Fetch(NamedTuple):
     device: NodeId  # the device
+    turn: int  # turn of the STOP
     request: int  # request number of the STOP
     serial: int  # buffer position of the next event
-    proof: bytes  # BLAKE2s of the preceding fields and both brokers, under the former broker's ticket
     route: tuple[NodeId, ...]  # the new broker first, the former one last
 
 class Fetch(_Fetch, Message):

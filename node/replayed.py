@@ -1,18 +1,13 @@
-"""The world and the broker of a life that `journal.replay` runs again."""
+"""The world of a life that `journal.replay` runs again."""
 
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Mapping
-from itertools import count
+from collections.abc import Callable
 from typing import Any
 
-from roamcast.node.broker import Broker
-from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Timer
-from roamcast.node.ids import Epoch, NodeId
-from roamcast.node.keyring import Keyring
-from roamcast.node.signing import Signing
+from roamcast.node.ids import NodeId
 
 
 class Replayed:
@@ -25,16 +20,8 @@ class Replayed:
         self.records: list[dict[str, object]] = []
         self.timers: dict[int, Callable[[], None]] = {}
         self.untaken: set[tuple[str, str]] = set()  # (client, event) of the input at hand
-        self.disproved: set[int] = set()  # likewise, the numbers of its failed checks
         self._node = node
         self._set = 0
-
-    def note(self, line: Mapping[str, Any]) -> None:
-        """Take a line that tells an outcome of the input at hand."""
-        if line["in"] == "untaken":
-            self.untaken.add((line["client"], line["event"]))
-        else:
-            self.disproved.add(int(line["number"]))
 
     def now(self) -> float:
         return self.time
@@ -56,25 +43,6 @@ class Replayed:
 
     def record(self, kind: str, **values: object) -> None:
         self.records.append({"t": round(self.time, 6), "node": self._node, "kind": kind, **values})
-
-
-class ReplayedBroker(Broker):
-    """It has other entropy than the journaled one, so the keys that it opens are noise."""
-
-    def __init__(
-        self,
-        node: NodeId,
-        epoch: Epoch,
-        config: NodeConfig,
-        env: Replayed,
-        keys: Keyring | None,
-        signing: Signing | None,
-    ) -> None:
-        self._checks, self._disproved = count(), env.disproved
-        super().__init__(node, epoch, config, env, keys=keys, signing=signing)
-
-    def _holds(self, proof: bytes, right: bytes) -> bool:
-        return next(self._checks) not in self._disproved
 
 
 class _ReplayedTimer:

@@ -45,7 +45,7 @@ CHEAP = 200  # bytes of messages that take little more air by broadcast, and so 
 _BATCHED = frozenset(kind.name for kind in (wire.Data, wire.Fragment, wire.Once, wire.Ack, wire.Reset, wire.Reply))
 _BULK = (wire.Data, wire.Fragment)
 _ADDRESSED = (wire.Data, wire.Fragment, wire.Once, wire.Ack)  # all but their addressee pass them over
-_FOR_ONE = frozenset((wire.Relay, wire.Knock, wire.Attach, wire.Alive, wire.MoveOut))  # whoever gets them answers
+_FOR_ONE = frozenset((wire.Relay, wire.Attach, wire.Alive, wire.MoveOut))  # whoever gets them answers
 
 Decode = Callable[[bytes, bool], wire.Datagram]
 Heard = Callable[[Peer, int, bytes], bool]

@@ -117,7 +117,7 @@ def _make_node(plan: Plan, settings: Settings, port: daemon.Port, journal: Journ
             port.epoch,
             settings.config,
             port,
-            key=devices.device_key(plan.scenario.run.seed, settings.node),
+            token=devices.device_key(plan.scenario.run.seed, settings.node),
             keys=settings.keys,
         )
     return daemon.make_broker(settings, port, journal)

@@ -9,9 +9,7 @@ a broker's state for one, and a *holder* is a broker that may still have events 
     beacons     which brokers it hears, and how well
     question    whether its broker still answers
     buffer      events waiting for a channel, limited in size and age
-    proofs      proof that a sender knows a device's key
-    sealing     how that key reaches a broker unread
-    door        a broker's challenges to devices: KNOCK, INVITE
+    audit       whether it and its broker agree about its filters
     session     a broker's state for one device
     sessions    the broker's side: attaching, filters, publications, absence
     handoff     messages between brokers: STOP, HANDED, FETCH

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 
 from roamcast.node.routing.table import FilterHash, digest_of
 
-BYTES = 8  # enough, because a forger must match a digest that he has not chosen
+BYTES = 8
 DIFFERENCES = 3  # in a row; a single ALIVE may cross a change
 
 

@@ -35,8 +35,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.event import id_of
 from roamcast.node.filters import FilterError
 from roamcast.node.ids import NodeId
-from roamcast.node.roaming.device import Device
-from roamcast.node.roaming.proofs import KEY_BYTES
+from roamcast.node.roaming.device import TOKEN_BYTES, Device
 from roamcast.node.schema.doubts import doubts
 from roamcast.node.schema.outside import OutsideError
 from roamcast.node.settings import Settings, clash, fault
@@ -78,7 +77,7 @@ class RoamingClient:
 
         `id` must be unique among all devices and nodes; it is random by default. `config` is the network's
         configuration, needed for its beacons and secret. `keys` is the network's key file, in place of a secret.
-        `state` is a file that stores the epoch and the device's own key, so that a restarted program is the same
+        `state` is a file that stores the epoch and the session token, so that a restarted program is the same
         device. `records` is a file for the device's records (JSON Lines). With `config.signatures`, give `id`,
         and the files `signing_key` and `roster` from `roamcast key sign`.
         """
@@ -117,7 +116,7 @@ class RoamingClient:
         try:
             state = None if state is None else Path(state)
             self._locks = daemon.hold({"records": self._settings.records, "state": state})
-            self._epoch, self._key = _identity(self.id, state)
+            self._epoch, self._session_token = _identity(self.id, state)
             if self._settings.keyed:
                 self._epoch = random_epoch()
             self._radio = Radio(self._settings)
@@ -240,7 +239,7 @@ class RoamingClient:
             self._epoch,
             self._settings.config,
             port,
-            key=self._key,
+            token=self._session_token,
             keys=self._settings.keys,
             signing=self._settings.signing,
         )
@@ -329,16 +328,16 @@ def _signing(
 
 
 def _identity(node: NodeId, state: Path | None) -> tuple[int, bytes]:
-    """(epoch, key): new ones, or the next epoch and the key of the device whose state this is."""
+    """Return the epoch and the session token: new ones, or the next epoch and the stored token."""
     if state is None:
-        return max(int(time.time()), 1), os.urandom(KEY_BYTES)
+        return max(int(time.time()), 1), os.urandom(TOKEN_BYTES)
     epoch = next_epoch(state, node)
     path = state.with_name(state.name + ".key")
     if not path.exists():
         descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
         with os.fdopen(descriptor, "wb") as file:
-            file.write(os.urandom(KEY_BYTES))
-    key = path.read_bytes()
-    if len(key) != KEY_BYTES:
-        raise DaemonError(f"{path}: not the key of a device; if you remove it, the device gets a new identity")
-    return epoch, key
+            file.write(os.urandom(TOKEN_BYTES))
+    token = path.read_bytes()
+    if len(token) != TOKEN_BYTES:
+        raise DaemonError(f"{path}: not the token of a device; if you remove it, the device gets a new identity")
+    return epoch, token

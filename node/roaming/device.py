@@ -22,11 +22,8 @@ from roamcast.node.filters import Attributes, Filter
 from roamcast.node.ids import Epoch, EventId, LinkId, NodeId, Peer
 from roamcast.node.keyring import Keyring
 from roamcast.node.links import Links
-from roamcast.node.roaming import identity, proofs
 from roamcast.node.roaming.beacons import Beacons
 from roamcast.node.roaming.question import Question
-from roamcast.node.roaming.sealing import Sealer, Secrets, fitted, is_public
-from roamcast.node.roaming.shares import OWN
 from roamcast.node.roaming.uplink import Uplink
 from roamcast.node.routes import Route
 from roamcast.node.seams import HopMessages
@@ -35,20 +32,16 @@ from roamcast.node.signing import Signing
 from roamcast.node.state import Changes, State, changed
 from roamcast.node.station import Decode, Station
 
+TOKEN_BYTES = 16
 HOLDERS = 8  # brokers that may hold events for this device
-ASK_WAITS = (0.05, 0.1, 0.2, 0.4)  # s for the answer to each KNOCK, and then to each ATTACH
-# The same with a group key. If a stranger diverts the broker's first challenge, its second answers the fourth KNOCK.
-KEYED_WAITS = (0.05, 0.1, 0.2, 0.2, 0.2)
-# He can also delay the first KNOCKs. So if a broker keeps failing, further ones outlast all pauses of its challenges.
-FURTHER_WAITS = (0.3,) * 15
-STRANDED = 3.0  # s beyond `handoff_wait`, for a repair of the tree
+ASK_WAITS = (0.05, 0.1, 0.2, 0.4)  # s for the answer to each ATTACH
 LEAVE_WAITS = (0.05, 0.1)  # s for the answer to each MOVE_OUT but the last
 
 
 class Phase(State):
     """Of one turn at one broker."""
 
-    ASKING = auto()  # KNOCK or ATTACH is out
+    ASKING = auto()  # ATTACH is out
     ATTACHED = auto()  # the channel is open
     SERVED = auto()  # READY came
     LEAVING = auto()  # the channel is closed, MOVE_OUT is out
@@ -67,13 +60,11 @@ CHANGES: Changes[Phase] = {
 class Holding:
     """A broker that may hold events for this device."""
 
-    __slots__ = ("broker", "had", "key", "path", "served", "session")
+    __slots__ = ("broker", "had", "path", "session")
 
     def __init__(self, broker: NodeId, session: int) -> None:
         self.broker = broker
         self.session = session
-        self.key = b""  # that it has of this device
-        self.served = False  # its READY has come
         self.had = 0  # serial of the last event had
         self.path: Route = ()  # towards the root of the brokers' tree, as it told last
 
@@ -81,21 +72,7 @@ class Holding:
 class Attachment:
     """One turn at one broker."""
 
-    __slots__ = (
-        "broker",
-        "holding",
-        "home",
-        "key",
-        "link",
-        "mark",
-        "nonce",
-        "phase",
-        "request",
-        "since",
-        "tries",
-        "turn",
-        "worked",
-    )
+    __slots__ = ("broker", "holding", "link", "nonce", "phase", "since", "turn")
 
     def __init__(self, broker: Peer, turn: int, nonce: int, link: LinkId, now: float) -> None:
         self.broker = broker
@@ -103,14 +80,8 @@ class Attachment:
         self.nonce = nonce
         self.link = link
         self.phase = Phase.ASKING
-        self.request: wire.Knock | wire.Attach = wire.Knock(nonce)
-        self.tries = 0  # of the request
-        self.key = b""  # for this broker, once it has invited
         self.holding = Holding(broker.node, 0)  # as the broker names it, once attached
         self.since = now
-        self.mark: int | None = None  # what we had sent when the second READY came, as a position in the channel
-        self.worked = False  # the broker has acknowledged all that
-        self.home: Peer | None = None  # where the device goes next, if it was stranded here
 
     def enter(self, phase: Phase) -> None:
         self.phase = changed(CHANGES, self.phase, phase)
@@ -137,20 +108,19 @@ class Device:
         config: NodeConfig,
         env: Environment,
         decode: Decode = wire.decode,
-        key: bytes = b"",
+        token: bytes = b"",
         keys: Keyring | None = None,
         signing: Signing | None = None,
     ) -> None:
-        """`key`: 16 bytes, the same in all lives of the device, and not from `env.random`, which listeners can
-        predict; ValueError for another length. `keys`: the group keys. `signing`: as for a broker."""
-        if len(key) != proofs.KEY_BYTES:
-            raise ValueError(f"a device's key has {proofs.KEY_BYTES} bytes, not {len(key)}")
+        """`token` is the session token: 16 random bytes, kept across restarts, that tell two devices with the same id
+        apart. It is not a secret. Raises ValueError for another length. `keys` and `signing` are as for a broker."""
+        if len(token) != TOKEN_BYTES:
+            raise ValueError(f"a session token has {TOKEN_BYTES} bytes, not {len(token)}")
         self.config = config
         self.env = env
         self.station = Station(node, epoch, config, env, decode, keys, self.relies_on)
         self.me = self.station.me
-        self._key = key
-        self._sealer = Sealer(self.me, key)
+        self._token = token
         self._resting = False  # moved out by its program: attach to nobody
         self.links = Links(self.station, Nobody(), self)
         self.uplink = Uplink(self.station, self.links, self)
@@ -158,7 +128,9 @@ class Device:
         self.clients = Clients(self.station, self.uplink, signer=self.signatures)
         self.on_denied: Callable[[str, Filter], object] = lambda client, wanted: None  # the shell tells the program
         self._beacons = Beacons(self.station)
-        self._question = Question(config, env, self._beacons, self._say, self._unanswered, self.uplink.digest)
+        self._question = Question(
+            config, env, self._beacons, self.station.unicast, self._unanswered, self.uplink.digest
+        )
         self._at: Attachment | None = None
         self._turn = 0
         self._holders: list[Holding] = []  # earliest first
@@ -168,7 +140,6 @@ class Device:
             wire.Hello: self._beacons.hello,
             wire.News: self._beacons.short,
             wire.Beat: self._beacons.short,
-            wire.Invite: self._invited,
             wire.Attached: self._attached,
             wire.MovedOut: self._moved_out,
             wire.Served: self._served,
@@ -303,7 +274,7 @@ class Device:
 
     def denied(self, keys: Iterable[bytes]) -> None:
         if self.broker is not None and (news := self.uplink.denied(keys)):
-            self.env.record("refused", what=f"filters for which broker {self.broker} has no room", limit=OWN)
+            self.station.limiter.limit_reached("filters_at_broker", self.uplink.requested, f"broker {self.broker}")
             for client, wanted in news:
                 self.on_denied(client, wanted)
 
@@ -315,32 +286,17 @@ class Device:
         self.uplink.retry()
         at = self._at
         if at is not None and at.is_open:
-            at.worked = at.mark is not None and self.links.acknowledged_position(at.link) >= at.mark
             life = self._beacons.life_of(at.broker.node)
             if life is None:
                 self._leave(at, Phase.OVER, "silent")
             elif life != at.broker:
                 self._leave(at, Phase.OVER, "restarted")
-            elif (home := self._home(at)) is not None:
-                at.worked, at.home = False, home
-                self._say_goodbye(at, "stranded")
-                return
-            elif (at.worked or not self.station.keyed) and self._beacons.better(at.broker.node) is not None:
+            elif self._beacons.better(at.broker.node) is not None:
                 self._say_goodbye(at, "better")
                 return
             else:
                 self._question.look()
         self._seek()
-
-    def _home(self, at: Attachment) -> Peer | None:
-        """With a key: a former broker that the device can reach, but this one cannot. A stranger may be relaying this
-        one from another partition."""
-        if not self.station.keyed:
-            return None
-        beyond = self._beacons.apart_from(at.broker.node)
-        if self.env.now() - at.since >= self.config.handoff_wait + STRANDED:
-            beyond += [one.broker for one in self._holders]
-        return self._beacons.home(beyond, at.broker.node)
 
     def _seek(self) -> None:
         """Ask whom is heard best, if there is nobody and should be."""
@@ -354,51 +310,25 @@ class Device:
         nonce = self.env.random.getrandbits(32)
         link = LinkId.between(self.me.node, broker.node, nonce)
         self._at = Attachment(broker, self._turn, nonce, link, self.env.now())
-        self._ask_again(self._at, self._at.request)
+        holders = tuple((one.broker, one.session, one.had) for one in self._holders)
+        paths = tuple(one.path for one in self._holders)
+        self._ask_again(self._at, wire.Attach(nonce, self._turn, self._token, holders, paths), 0)
 
-    def _ask_again(self, at: Attachment, request: wire.Message) -> None:
-        if self._at is not at or at.phase is not Phase.ASKING or request is not at.request:
+    def _ask_again(self, at: Attachment, request: wire.Attach, tries: int) -> None:
+        if self._at is not at or at.phase is not Phase.ASKING:
             return
-        waits: tuple[float, ...] = KEYED_WAITS if self.station.keyed else ASK_WAITS
-        if self.station.keyed and self._beacons.keeps_failing(at.broker.node):
-            waits += FURTHER_WAITS
-        if at.tries >= len(waits):
+        if tries >= len(ASK_WAITS):
             self._beacons.bar(at.broker.node)
             self._end(at)
             return
-        wait = waits[at.tries] * self.env.random.uniform(0.85, 1.15)
-        at.tries += 1
-        self._say(at.broker.node, request, at.tries > 1)
-        self.env.call_later(wait, lambda: self._ask_again(at, request))
-
-    def _say(self, broker: NodeId, message: wire.Message, again: bool) -> None:
-        self.station.unicast(broker, message)
-
-    def _invited(self, sender: Peer, message: wire.Invite) -> None:
-        """Only the first sound invite of a turn counts, so a turn costs one exponentiation."""
-        at = self._at
-        if at is None or type(at.request) is not wire.Knock or (sender, message.nonce) != (at.broker, at.nonce):
-            return
-        if not is_public(message.public):
-            self.station.dropped("bad_proof")
-            return
-        holders = tuple((one.broker, one.session, one.had) for one in self._holders)
-        paths = tuple(one.path for one in self._holders)
-        move = proofs.move(self.me, at.turn, holders, sender.node)
-        signed = identity.public(self._key), identity.sign(self._key, move)
-        plain = fitted(wire.Attach(at.nonce, at.turn, holders, paths, *signed, b"", b"", b""))
-        at.key = proofs.key_for(self._key, sender, message.public)
-        secrets = Secrets(at.key, tuple(proofs.ticket(one.key, move) for one in self._holders))
-        at.request, at.tries = self._sealer.seal(secrets, sender, message, plain), 0
-        self._ask_again(at, at.request)
+        self.station.unicast(at.broker.node, request)
+        wait = ASK_WAITS[tries] * self.env.random.uniform(0.85, 1.15)
+        self.env.call_later(wait, lambda: self._ask_again(at, request, tries + 1))
 
     def _attached(self, sender: Peer, message: wire.Attached) -> None:
         at = self._at
         if at is None or at.phase is not Phase.ASKING or (sender, message.nonce) != (at.broker, at.nonce):
             return  # the answer to a repetition, or to what is over
-        if not at.key or not proofs.holds(message.proof, proofs.of_attached(at.key, self.me, at.turn, sender, message)):
-            self.station.dropped("bad_proof")
-            return
         if message.refused:
             self.station.dropped("refused")
             self._beacons.bar(sender.node)
@@ -408,9 +338,10 @@ class Device:
         name_of = sender.node, message.session
         known = (one for one in self._holders if (one.broker, one.session) == name_of)
         at.holding = next(known, Holding(*name_of))
-        at.holding.path, at.holding.key = message.path, at.key
+        at.holding.path = message.path
         others = [one for one in self._holders if one is not at.holding]
-        self._note_holder(at.holding)
+        # A broker has one session per device, which has taken over the events of any earlier one.
+        self._holders = [*(one for one in others if one.broker != sender.node), at.holding][-HOLDERS:]
         at.enter(Phase.ATTACHED)
         at.since = self.env.now()
         self.links.open(at.link, self.uplink)
@@ -419,15 +350,6 @@ class Device:
         self.env.record("moved_in", broker=sender.node, turn=at.turn, holders=[one.broker for one in others], away=away)
         self.uplink.open(at.link)
 
-    def _note_holder(self, latest: Holding) -> None:
-        """A broker has one session for a device, and has taken over what its earlier one held. A stranger can relay
-        mere handshakes, so in a full list the earliest that never served gives way."""
-        latest.served = any(one.served for one in self._holders if one.broker == latest.broker)
-        others = [one for one in self._holders if one.broker != latest.broker]
-        if len(others) >= HOLDERS:
-            others.remove(min(others, key=lambda one: one.served))
-        self._holders = [*others, latest]
-
     def _served(self, sender: Peer, message: wire.Served) -> None:
         at = self._at
         if at is not None and at.is_open and (sender, message.nonce) == (at.broker, at.nonce):
@@ -435,11 +357,8 @@ class Device:
         self._question.answered(sender, message)
 
     def _ready(self, at: Attachment, message: wire.Ready) -> None:
-        if at.phase is Phase.SERVED:
-            at.mark = self.links.sent_position(at.link)
-        elif at.phase is Phase.ATTACHED:
+        if at.phase is Phase.ATTACHED:
             at.enter(Phase.SERVED)
-            at.holding.served = True
             self.env.record(
                 "let_in",
                 broker=at.broker.node,
@@ -473,8 +392,6 @@ class Device:
         self.links.close(at.link)
         self.uplink.close()
         self._left_at = self.env.now()
-        if not self._resting:
-            self._beacons.left(at.broker.node, at.worked)
         self.env.record("moved_out", broker=at.broker.node, turn=at.turn, reason=reason, announced=announced)
 
     def _end(self, at: Attachment) -> None:
@@ -500,7 +417,7 @@ class Device:
         if tries > len(LEAVE_WAITS):
             self._gone(at)
             return
-        self._say(at.broker.node, wire.MoveOut(at.nonce, False), tries > 0)
+        self.station.unicast(at.broker.node, wire.MoveOut(at.nonce, False))
         wait = LEAVE_WAITS[min(tries, len(LEAVE_WAITS) - 1)]
         self.env.call_later(wait, lambda: self._goodbye_again(at, tries + 1))
 
@@ -512,6 +429,6 @@ class Device:
     def _gone(self, at: Attachment) -> None:
         """moveOut is done: on to the next at once."""
         self._end(at)
-        broker = None if self._resting else at.home or self._beacons.best(but=at.broker.node)
+        broker = None if self._resting else self._beacons.best(but=at.broker.node)
         if broker is not None:
             self._ask(broker)

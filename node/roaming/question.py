@@ -39,7 +39,7 @@ CHANGES: Changes[Phase] = {
 
 
 class Question:
-    """Of one device. `say(broker, message, again)` sends; `unanswered()` is called once, on giving the broker up.
+    """Of one device. `say(broker, message)` sends; `unanswered()` is called once, on giving the broker up.
     `digest()` is that of ALIVE."""
 
     def __init__(
@@ -47,7 +47,7 @@ class Question:
         config: NodeConfig,
         env: Runtime,
         beacons: Beacons,
-        say: Callable[[NodeId, wire.Message, bool], object],
+        say: Callable[[NodeId, wire.Message], object],
         unanswered: Callable[[], object],
         digest: Callable[[], bytes],
     ) -> None:
@@ -117,7 +117,7 @@ class Question:
         wait = WAITS[min(self._tries, len(WAITS) - 1)] * self._env.random.uniform(0.85, 1.15)
         self._tries += 1
         self._timer = self._env.call_later(wait, self._try)
-        self._say(broker.node, wire.Alive(nonce, self._digest()), self._tries > 1)
+        self._say(broker.node, wire.Alive(nonce, self._digest()))
 
     def _is_hopeless(self, node: NodeId) -> bool:
         """A broker that is heard is asked for as long as a channel to it would try: it may be busy."""

@@ -6,27 +6,22 @@ knows a session as a hop by its name, as it knows a local client; so subscriptio
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from enum import auto
 from functools import partial
 
 from roamcast.node import wire
-from roamcast.node.bucket import Bucket
 from roamcast.node.event import Held, Version, version_of
 from roamcast.node.filters import Filter
 from roamcast.node.ids import PREFIX, Epoch, LinkId, NodeId
 from roamcast.node.memory import Once
 from roamcast.node.roaming.audit import Audit
-from roamcast.node.roaming.buffer import Buffer, Entry, Plan, Pool
-from roamcast.node.roaming.drops import Drops
+from roamcast.node.roaming.buffer import Buffer, Entry, record_dropped
 from roamcast.node.routes import Route
 from roamcast.node.seams import DeviceChannels, Host
 from roamcast.node.state import Changes, State, changed
 
 # events that went into a session and are remembered, so that a holder's copies are known for what they are
 RECENT = 1024
-CHANGES_AT_ONCE, CHANGES_A_SECOND = 2048, 32.0  # of filters: at once, and on and on
-EARLY = 8.0  # s; with a key, the first ALIVE after so long draws the second READY
 
 
 class Phase(State):
@@ -49,24 +44,12 @@ CHANGES: Changes[Phase] = {
 class Session:
     """One device at one broker. It is attached while `link` is set."""
 
-    def __init__(
-        self,
-        station: Host,
-        channels: DeviceChannels,
-        device: NodeId,
-        epoch: Epoch,
-        key: bytes,
-        pool: Pool | None = None,
-        drops: Drops | None = None,
-    ) -> None:
-        """All sessions share `pool`, the memory of their buffers, and `drops`."""
+    def __init__(self, station: Host, channels: DeviceChannels, device: NodeId, epoch: Epoch, token: bytes) -> None:
         self._env, config = station.env, station.config
         self._channels = channels
         self.device = device
         self.epoch = epoch
-        self.key = key  # the device's, for this broker alone
-        self.signer = self.signature = b""  # of the latest ATTACH
-        self.tickets: dict[NodeId, bytes] = {}  # likewise, by holder
+        self.token = token  # tells devices with the same id apart
         self.id: int = self._env.random.getrandbits(32) or 1
         self.hop = f"{PREFIX}{device}"
         self.turn = 0
@@ -77,17 +60,15 @@ class Session:
         self.heard_at = self.attached_at = self.away_since = self._env.now()  # s
         self.alive_at = self.attached_at  # of its latest ALIVE or ATTACH
         self.resumed = False  # this attachment continues what was held here
-        self.confirmed = False  # this attachment has had its second READY
         self.filters: dict[bytes, Filter] = {}
+        self.filter_bytes = 0  # encoded
         self.phase = Phase.TELLING
         self.audit = Audit()
         self.told: set[bytes] = set()  # filters told since ATTACH
-        dropped = partial((drops or Drops(self._env)).add, device)
-        self.buffer = Buffer(config.client_buffer, config.client_age, dropped, pool)
+        dropped = partial(record_dropped, self._env, device)
+        self.buffer = Buffer(config.client_buffer, config.client_age, dropped)
         self._serial = 0  # of the event sent last
         self._recent: Once[Version] = Once(RECENT)
-        self._changes = Bucket(CHANGES_AT_ONCE, CHANGES_A_SECOND, self.heard_at)  # of filters
-        self.refused_filters = False  # recorded once
 
     def enter(self, phase: Phase) -> None:
         self.phase = changed(CHANGES, self.phase, phase)
@@ -99,14 +80,6 @@ class Session:
     @property
     def is_served(self) -> bool:
         return self.phase in (Phase.SERVED, Phase.EARLY)
-
-    def confirm(self) -> None:
-        """Send READY again, once the attachment has lasted. A stranger can save up answers to ALIVE and so keep a dead
-        attachment going, but this one arrives only after all that the channel has taken."""
-        due = self.is_served and not self.confirmed and self._env.now() - self.attached_at >= EARLY
-        if due and self.link is not None:
-            self.confirmed = True
-            self._channels.send([self.link], wire.Ready(False))
 
     # ---- events -----------------------------------------------------------------------------------
     def deliver(self, event: wire.Event, born: float | None = None, late: bool = False) -> bool:
@@ -122,23 +95,11 @@ class Session:
         self.pump()
         return True
 
-    def deliver_all(self, entries: Sequence[Entry], late: bool) -> int:
-        """Like `deliver` for each; how many of them it would have turned away."""
-        now, fresh = self._env.now(), []
-        for entry in entries:
-            if entry.event.source != self.device and self._recent.first_time(entry.version):
-                entry.since, entry.late = now, late or entry.held.born is not None
-                fresh.append(entry)
-        self.buffer.expire(now)
-        self.buffer.extend(fresh)
-        self.pump()
-        return len(entries) - len(fresh)
-
-    def merge(self, earlier: list[Entry], plan: Plan | None = None) -> int:
+    def merge(self, earlier: list[Entry]) -> int:
         """Put what the holders had before all that came here; how many of those came here too."""
         for one in earlier[-RECENT:]:
             self._recent.remember(one.version, None)
-        return self.buffer.put_before(earlier, self._env.now(), plan)
+        return self.buffer.put_before(earlier, self._env.now())
 
     def pump(self) -> None:
         """Hand to the channel what it has room for."""
@@ -161,8 +122,3 @@ class Session:
             self.heard_at = self._env.now()
             self.buffer.acknowledged(self._channels.acknowledged_position(self.link))
             self.pump()
-
-    # ---- filters ----------------------------------------------------------------------------------
-    def may_change(self, filters: int) -> bool:
-        """Whether the device may change so many filters now."""
-        return self._changes.take(filters, self._env.now())

@@ -7,22 +7,16 @@ other about a device that moved is in handoff.py.
 
 from __future__ import annotations
 
-import math
-
 from roamcast.node import wire
+from roamcast.node.clients import MAX_FILTERS_PER_CLIENT
 from roamcast.node.filters import Filter
 from roamcast.node.ids import LinkId, NodeId, Peer
-from roamcast.node.intake import Intake
-from roamcast.node.memory import Memory
 from roamcast.node.neighbor import ROLE_LAPSES
-from roamcast.node.roaming import audit, proofs
-from roamcast.node.roaming.buffer import Entry, Pool, most_footprint
-from roamcast.node.roaming.door import Door
-from roamcast.node.roaming.drops import Drops
+from roamcast.node.roaming import audit
+from roamcast.node.roaming.buffer import Entry, record_dropped
 from roamcast.node.roaming.handoff import Handoffs
 from roamcast.node.roaming.question import ALIVE_BEACONS
-from roamcast.node.roaming.session import CHANGES_A_SECOND, Phase, Session
-from roamcast.node.roaming.shares import Shares
+from roamcast.node.roaming.session import Phase, Session
 from roamcast.node.routes import Route
 from roamcast.node.seams import (
     DeviceChannels,
@@ -36,13 +30,9 @@ from roamcast.node.seams import (
     Watcher,
 )
 
-MAX_SESSIONS = 256  # the highest `max_devices`
 PATH = 16  # brokers of a path that a device is told (schema/messages.toml)
 SILENT_ALIVES = 3.25  # ALIVEs missed, and jitter, until a device is away
-ATTACH_PAUSE = 0.1  # s between two attachments of a device
-SWEPT = 1024  # filters of expired sessions per sweep, about; further sessions and events expire in the next
-LEAST, EVENTS = 16, 8  # filters that a session counts as at least; expired events that count as one
-BARRED = 10.0  # s that an impostor's or a flood's author is refused
+MAX_FILTERS, MAX_FILTER_BYTES = 4096, 131072  # of all sessions together; the bytes are those of the wire form
 
 
 class Sessions:
@@ -53,14 +43,10 @@ class Sessions:
         station: Radio,
         neighbors: Neighborhood,
         channels: DeviceChannels,
-        intake: Intake,
         routing: FencedRouter,
         tree: Placed,
-        secret: bytes,
-        holds: proofs.Holds,
         verifier: Verifier | None = None,
     ) -> None:
-        """`secret`: see `Door`."""
         self._station = station
         self._env, self._config = station.env, station.config
         self._me = station.me.node
@@ -71,20 +57,10 @@ class Sessions:
         self.of: dict[NodeId, Session] = {}
         self.links: dict[LinkId, Session] = {}
         self.hops: dict[str, Session] = {}
-        self._barred: Memory[NodeId, float] = Memory(MAX_SESSIONS)  # device -> until when
-        self._full_recorded = -math.inf
-        self._shares = Shares()
-        self._pool = Pool(most_footprint(self._config.client_buffer))
-        self.drops = Drops(self._env)
         self._sweeping = False
         self._watcher: Watcher = lambda *_: None
-        self._holds = holds
-        self._door = Door(station, neighbors, secret, holds)
-        self.handoffs = Handoffs(station, channels, intake, routing, tree, self, holds, verifier)
+        self.handoffs = Handoffs(station, channels, routing, tree, self, verifier)
         self.hop_messages: HopMessages = {
-            # another broker's answers to a device, if it had to broadcast them
-            **dict.fromkeys((wire.Invite, wire.Attached, wire.Served, wire.MovedOut), lambda sender, message: None),
-            wire.Knock: self._door.knock,
             wire.Attach: self._attach,
             wire.Alive: self._alive,
             wire.MoveOut: self._move_out,
@@ -102,9 +78,8 @@ class Sessions:
         for link, session in self.links.items():
             self._station.unicast(session.device, wire.Reset(link.nonce))
         for session in self.of.values():
-            self.drops.add(session.device, session.buffer.clear(), "broker_stopped")
+            record_dropped(self._env, session.device, session.buffer.clear(), "broker_stopped")
         self.handoffs.stop()
-        self.drops.flush()
 
     def is_attached(self, device: Peer) -> bool:
         session = self.of.get(device.node)
@@ -120,57 +95,53 @@ class Sessions:
             and session.link is not None
         ):
             # our answer was lost
-            self._answer(sender, message, session.key, session.id)
+            self._answer(device, message, session.id)
             return
-        secrets = self._door.admit(sender, message)
-        if secrets is None:
+        if not self._station.limiter.allow("attachments"):
             return
-        key, tickets = secrets
-        refused = self._refusal(sender, message, key, session)
+        refused = self._refusal(sender, message, session)
         if refused:
             self._station.dropped(f"attach_{refused}")
-            self._answer(sender, message, key, 0, refused)
+            self._answer(device, message, 0, refused)
             return
-        if session is not None and sender.epoch != session.epoch:
+        if session is not None and (sender.epoch, message.token) != (session.epoch, session.token):
             self.end(session, "restarted")
             session = None
         if session is None:
             held = self.handoffs.take_back(sender, message)
-            session = self._begin(sender, key)
+            session = self._begin(sender, message.token)
             session.merge(held)
         else:
             self._begin_again(session, message)
-        self._open(session, message, tickets)
+        self._open(session, message)
 
-    def _begin(self, device: Peer, key: bytes) -> Session:
-        session = Session(self._station, self._channels, device.node, device.epoch, key, self._pool, self.drops)
+    def _begin(self, device: Peer, token: bytes) -> Session:
+        session = Session(self._station, self._channels, device.node, device.epoch, token)
         self.of[device.node] = self.hops[session.hop] = session
         return session
 
-    def _answer(self, device: Peer, message: wire.Attach, key: bytes, session: int, refused: str = "") -> None:
-        answer = wire.Attached(message.nonce, session, refused, () if refused else self._path(), b"")
-        proof = proofs.of_attached(key, device, message.turn, self._station.me, answer)
-        self._station.unicast(device.node, answer._replace(proof=proof))
+    def _answer(self, device: NodeId, message: wire.Attach, session: int, refused: str = "") -> None:
+        self._station.unicast(device, wire.Attached(message.nonce, session, refused, () if refused else self._path()))
 
-    def _refusal(self, sender: Peer, message: wire.Attach, key: bytes, session: Session | None) -> str:
-        """Why a device may not attach; empty if it may."""
+    def _refusal(self, sender: Peer, message: wire.Attach, session: Session | None) -> str:
+        """Return the reason why a device may not attach, or "" if it may."""
         if self._station.config.advertisements == "on":  # a handoff does not carry them
             return "advertisements"
-        device, now = sender.node, self._env.now()
-        if device in self._neighbors.two_way or now < self._barred.get(device, -math.inf):
+        if sender.node in self._neighbors.two_way:
             return "identity"
-        link = LinkId.between(self._me, device, message.nonce)
+        link = LinkId.between(self._me, sender.node, message.nonce)
         if link not in self.links and self._channels.is_open(link):  # for the tree or an exchange
-            return "identity"
-        known = self.handoffs.key_of(device) if session is None else session.key
-        if known is not None and not self._holds(key, known):
             return "identity"
         if session is None:
             return "" if len(self.of) < self._config.max_devices or self._make_room() else "full"
+        if self._is_silent(session):  # a stale or forged session must not lock the device out
+            return ""
+        if message.token != session.token:
+            return "identity"
         restarted = self._station.keyed and sender.epoch != session.epoch  # a challenge has shown which life is current
         if not restarted and (sender.epoch, message.turn) <= (session.epoch, session.turn):
             return "moved"
-        return "too_often" if now - session.attached_at < ATTACH_PAUSE else ""
+        return ""
 
     def _make_room(self) -> bool:
         """End the session that is away for longest; False, and a record, when all are attached."""
@@ -178,9 +149,7 @@ class Sessions:
         if away:
             self.end(min(away, key=lambda session: session.away_since), "room")
             return True
-        if self._env.now() - self._full_recorded >= 60.0:
-            self._full_recorded = self._env.now()
-            self._env.record("refused", what="devices (max_devices)", limit=self._config.max_devices)
+        self._station.limiter.limit_reached("max_devices", self._config.max_devices)
         return False
 
     def _begin_again(self, session: Session, message: wire.Attach) -> None:
@@ -190,16 +159,14 @@ class Sessions:
         session.buffer.trim(had)
         session.resumed = True
 
-    def _open(self, session: Session, message: wire.Attach, tickets: tuple[bytes, ...]) -> None:
+    def _open(self, session: Session, message: wire.Attach) -> None:
         me = self._me
         session.turn, session.nonce = message.turn, message.nonce
         session.holders = tuple(one for one in message.holders if one[0] != me)
-        session.signer, session.signature = message.signer, message.signature
-        session.tickets = {one[0]: ticket for one, ticket in zip(message.holders, tickets)}
         session.paths = {one[0]: path for one, path in zip(message.holders, message.paths)}
         session.heard_at = session.alive_at = session.attached_at = self._env.now()
         session.enter(Phase.TELLING)
-        session.told, session.confirmed = set(), False
+        session.told = set()
         session.audit = audit.Audit()
         session.link = LinkId.between(me, session.device, message.nonce)
         self.links[session.link] = session
@@ -212,7 +179,7 @@ class Sessions:
             resumed=session.resumed,
             holders=[node for node, _, _ in session.holders],
         )
-        self._answer(Peer(session.device, session.epoch), message, session.key, session.id)
+        self._answer(session.device, message, session.id)
         for node, held, _ in message.holders:
             if node == me and held != session.id:
                 self._channels.send([session.link], wire.Settled(node, held))
@@ -256,17 +223,13 @@ class Sessions:
     def _want(self, link: LinkId, message: wire.Want) -> None:
         session = self.links[link]
         fresh = [wanted for wanted in message.filters if wanted.hash not in session.filters]
-        if not self._unhurried(session, len(fresh)):
-            return
         admitted, denied = [], []
         for wanted in {wanted.hash: wanted for wanted in fresh}.values():
-            if exceeded := self._shares.take(session.device, wanted):
+            if not self._admits(session, wanted):
                 denied.append(wanted.hash)
-                if not session.refused_filters:
-                    session.refused_filters = True
-                    self._env.record("refused", what=f"{exceeded[0]} of device {session.device}", limit=exceeded[1])
                 continue
             session.filters[wanted.hash] = wanted
+            session.filter_bytes += len(wanted.key)
             admitted.append(wanted)
         if admitted:
             self._routing.subscribe_all(session.hop, admitted)
@@ -279,23 +242,30 @@ class Sessions:
             self._channels.send([link], wire.Denied(tuple(denied)))
             session.audit.position = self._channels.sent_position(link)
 
-    def _unwant(self, link: LinkId, message: wire.Unwant) -> None:
-        session = self.links[link]
-        keys = [key for key in message.filters if key in session.filters]
-        if self._unhurried(session, len(keys)):
-            self._take_back(session, keys)
+    def _admits(self, session: Session, wanted: Filter) -> bool:
+        """Return whether one more filter fits. At the broker's limits, larger sessions of absent devices give way."""
+        if len(session.filters) >= MAX_FILTERS_PER_CLIENT:
+            self._station.limiter.limit_reached("device_filters", MAX_FILTERS_PER_CLIENT, f"device {session.device}")
+            return False
+        while exceeded := self._exceeded_limit(wanted):
+            self._station.limiter.limit_reached(*exceeded, f"device {session.device}")
+            away = (one for one in self.of.values() if one.link is None)
+            largest = max([session, *away], key=lambda one: one.filter_bytes)
+            if largest is session:
+                return False
+            self.end(largest, "room")
+        return True
 
-    def _unhurried(self, session: Session, changes: int) -> bool:
-        """Whether the device keeps to the rate of changes; one that does not is barred for a while, because each
-        change travels through the whole network."""
-        if session.may_change(changes):
-            return True
-        self._station.dropped("flood")
-        self._env.record(
-            "refused", what=f"changes of filters of device {session.device}, a second", limit=int(CHANGES_A_SECOND)
-        )
-        self._bar(session, "flood")
-        return False
+    def _exceeded_limit(self, wanted: Filter) -> tuple[str, int] | None:
+        """Return the name and value of the broker's limit that one more filter would exceed, if any."""
+        if sum(len(one.filters) for one in self.of.values()) >= MAX_FILTERS:
+            return "session_filters", MAX_FILTERS
+        if sum(one.filter_bytes for one in self.of.values()) + len(wanted.key) > MAX_FILTER_BYTES:
+            return "session_filter_bytes", MAX_FILTER_BYTES
+        return None
+
+    def _unwant(self, link: LinkId, message: wire.Unwant) -> None:
+        self._take_back(self.links[link], list(message.filters))
 
     def _take_back(self, session: Session, keys: list[bytes]) -> None:
         gone = {key: session.filters.pop(key) for key in keys if key in session.filters}
@@ -303,7 +273,7 @@ class Sessions:
             self._routing.unsubscribe_all(session.hop, list(gone))
         for key, wanted in gone.items():
             session.told.discard(key)
-            self._shares.give_back(session.device, wanted)
+            session.filter_bytes -= len(wanted.key)
             self._watcher(session.hop, wanted, False)
 
     def _publish(self, link: LinkId, message: wire.Publish) -> None:
@@ -326,8 +296,6 @@ class Sessions:
         else:
             session.heard_at = session.alive_at = self._env.now()
             self._station.unicast(sender.node, wire.Served(message.nonce, self._path()))
-            if self._station.keyed:
-                session.confirm()
 
     def _disagrees(self, session: Session, link: LinkId, digest: bytes) -> bool:
         """Whether the device must attach again. Repetitions of one ALIVE neither count nor cost a digest."""
@@ -367,21 +335,20 @@ class Sessions:
             session.link = None
         session.buffer.rewind()
 
+    def _is_silent(self, session: Session) -> bool:
+        return self._env.now() - session.heard_at > SILENT_ALIVES * ALIVE_BEACONS * self._config.hello_interval
+
     def _sweep(self) -> None:
         """Every beacon interval while there are sessions: who is silent, and whom to forget."""
         now, config = self._env.now(), self._config
-        silent = SILENT_ALIVES * ALIVE_BEACONS * config.hello_interval
-        swept = 0
         for session in list(self.of.values()):
-            if swept < SWEPT:
-                swept += session.buffer.expire(now) // EVENTS
+            session.buffer.expire(now)
             lapsed = now - session.alive_at > ROLE_LAPSES * config.hello_interval
-            if session.link is not None and (lapsed or now - session.heard_at > silent):
+            if session.link is not None and (lapsed or self._is_silent(session)):
                 self._away(session, "silent")
             elif session.link is not None and not self._channels.is_open(session.link):
                 self._away(session, "superseded")  # a former owner of the link's id has closed it late
-            elif session.link is None and now - session.away_since >= config.client_age and swept < SWEPT:
-                swept += max(len(session.filters), LEAST)
+            elif session.link is None and now - session.away_since >= config.client_age:
                 self.end(session, "expired")
         self._sweeping = bool(self.of)
         if self._sweeping:
@@ -390,7 +357,7 @@ class Sessions:
     # ---- the end of a session -------------------------------------------------------------------------
     def end(self, session: Session, reason: str) -> None:
         """Forget a device; what waited for it is dropped."""
-        self.drops.add(session.device, self.release(session, reason), reason)
+        record_dropped(self._env, session.device, self.release(session, reason), reason)
 
     def release(self, session: Session, reason: str) -> list[Entry]:
         """End a session and give out what waited for the device."""
@@ -405,13 +372,3 @@ class Sessions:
             "session_closed", device=session.device, turn=session.turn, reason=reason, events=len(session.buffer)
         )
         return session.buffer.clear()
-
-    def refuse(self, session: Session) -> None:
-        """The device is another one elsewhere: an impostor, or one who came too late with a used id."""
-        self._env.record("refused", what=f"device {session.device}, which is another one elsewhere", limit=1)
-        self._bar(session, "identity")
-
-    def _bar(self, session: Session, reason: str) -> None:
-        self._barred.remember(session.device, self._env.now() + BARRED)
-        if session.device in self.of:
-            self.end(session, reason)

@@ -3,8 +3,8 @@
 cugola-murphy-picco-mobile-environment, section 4. Each broker that the device attaches to is told all that is wanted;
 what is published waits until a broker serves the device, and until that broker is known to have it.
 
-The device itself denies what no broker would admit. Asking for it could overflow the channel or exceed the broker's
-rate. Either ends the attachment, and the next one would ask for the same.
+The device itself denies what no broker would admit. Asking for it could overflow the channel.
+That ends the attachment, and the next one would ask for the same.
 """
 
 from __future__ import annotations
@@ -13,7 +13,6 @@ from collections.abc import Iterable, Sequence
 from typing import Protocol
 
 from roamcast.node import wire
-from roamcast.node.bucket import Bucket
 from roamcast.node.clients import MAX_FILTERS_PER_CLIENT
 from roamcast.node.event import Held, id_of
 from roamcast.node.filters import Attributes, Filter
@@ -21,14 +20,12 @@ from roamcast.node.ids import LinkId
 from roamcast.node.links import CONTROL_RESERVE
 from roamcast.node.roaming import audit
 from roamcast.node.roaming.buffer import Buffer, Entry
-from roamcast.node.roaming.session import CHANGES_A_SECOND, CHANGES_AT_ONCE
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import SubscriptionTable, parts
 from roamcast.node.seams import DeviceChannels, Host
 
 FRAMING = 8  # bytes at most that a WANT adds to each of its filters
 RETRY = 10  # beacon intervals between two messages that ask for denied filters again
-SPARE = 256  # of the changes that a broker allows at once, for those that reach it in a bunch
 
 
 class Delivery(Protocol):
@@ -55,12 +52,16 @@ class Uplink:
         self._room = config.channel_queue + CONTROL_RESERVE - FRAMING  # for these; MOVE_IN follows them
         self._unasked: list[bytes] = []  # to be denied at the end of this instant
         self._told = 0  # the channel's position behind the last message about filters
-        self._changes = Bucket(CHANGES_AT_ONCE, CHANGES_A_SECOND, self._env.now())  # as the broker counts them
 
     @property
     def unsent(self) -> int:
         """Events published and not known to have come to a broker."""
         return len(self._outbox)
+
+    @property
+    def requested(self) -> int:
+        """The number of filters that the broker was asked for and has not denied."""
+        return len(self._asked)
 
     # ---- the channel --------------------------------------------------------------------------
     def open(self, link: LinkId) -> None:
@@ -69,7 +70,6 @@ class Uplink:
         self._denied.clear()
         self._asked.clear()
         self._unasked.clear()
-        self._changes = Bucket(CHANGES_AT_ONCE, CHANGES_A_SECOND, self._env.now())
         filters = self._fitting(wanted for _, wanted in self._table)
         for part in parts(filters):
             self._channels.send([link], wire.Want(part))
@@ -114,7 +114,7 @@ class Uplink:
         return [(str(client), self._table.filter(key)) for key in news for client in self._table.hops_of(key)]
 
     def retry(self) -> None:
-        """Now and then, ask for denied filters again, by turns. Room comes back, and a denial may be forged."""
+        """Now and then, ask for denied filters again, by turns. Room comes back."""
         if self._link is None or not self._denied or self._env.now() < self._retry_at:
             return
         self._retry_at = self._env.now() + self._retry_pause
@@ -150,7 +150,6 @@ class Uplink:
         if self._asked.pop(key, None) and self._link is not None:
             self._channels.send([self._link], wire.Unwant((key,)))
             self._told = self._channels.sent_position(self._link)
-            self._changes.charge(1, self._env.now())
 
     def unsubscribe_all(self, client: str, keys: Sequence[bytes]) -> None:
         for key in keys:
@@ -178,9 +177,7 @@ class Uplink:
         fitting, room = [], self._room - sum(self._asked.values())
         for wanted in filters:
             size = len(wanted.key) + FRAMING
-            unhurried = self._changes.holds(max(len(self._asked) + 2, SPARE), self._env.now())  # all may be withdrawn
-            if len(self._asked) < MAX_FILTERS_PER_CLIENT and size <= room and unhurried:
-                self._changes.charge(1, self._env.now())
+            if len(self._asked) < MAX_FILTERS_PER_CLIENT and size <= room:
                 self._asked[wanted.hash] = size
                 room -= size
                 fitting.append(wanted)
@@ -197,7 +194,7 @@ class Uplink:
     def _send(self) -> None:
         """Hand to the channel what it has room for."""
         while self._link is not None and self._serving and (entry := self._outbox.next()) is not None:
-            self._channels.send([self._link], wire.Publish(entry.held.event))
+            self._channels.send([self._link], wire.Publish(entry.event))
             self._outbox.sent(1, self._channels.sent_position(self._link))
 
     def _unpublished(self, entries: list[Entry], reason: str) -> None:

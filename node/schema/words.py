@@ -18,7 +18,7 @@ SHOWN = 16  # characters of an unknown word
 _CHANNEL = "channel reset overflow malformed out_of_sync forged"
 _NEIGHBOR = "silent one_way restarted channel"
 _FALLBACK = "link_lost timeout overflow"
-_SESSION = "stopped left idle expired restarted unclaimed room identity flood"
+_SESSION = "stopped left idle expired restarted unclaimed room"
 _STATE = "up down gone"
 REJECTIONS = ("unsigned", "signed_elsewhere", "unknown_signer", "unchecked", "bad_signature")  # among DROPPED
 FLOOD_RATE = "flood_rate"  # `name` of the `limit_reached` that the analysis tells apart
@@ -44,7 +44,7 @@ def words() -> dict[str, dict[str, frozenset[str]]]:
         "order_given_up": {"reason": f"queue_full {_FALLBACK}"},
         "moved_out": {"reason": f"unanswered silent restarted better asked stopped {_CHANNEL}"},
         "publication_dropped": {"reason": "bytes age stopped"},
-        "session_away": {"reason": f"moved_out silent {_CHANNEL}"},
+        "session_away": {"reason": f"moved_out silent digest superseded {_CHANNEL}"},
         "session_closed": {"reason": _SESSION},
         "handoff": {"outcome": "fetched unknown abandoned"},
         "buffer_dropped": {"reason": f"bytes age broker_stopped {_SESSION}"},

@@ -41,6 +41,9 @@ LIMITS: Mapping[str, Limit] = {
     "relay_retries": Limit(total=Rate(4, 4)),
     # Overlay
     "route_requests": Limit(per_neighbor=Rate(64, 8)),
+    # Roaming. Each attachment may send a STOP through the whole tree.
+    "attachments": Limit(total=Rate(256, 32)),
+    "handoff_requests": Limit(per_neighbor=Rate(256, 32)),
     # Recovery
     "gossip_reply_bytes": Limit(total=Rate(262144, 131072)),
 }

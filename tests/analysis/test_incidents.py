@@ -120,13 +120,6 @@ def test_an_interrupted_run_is_red_and_a_whole_one_is_not(spark, tmp_path, outco
     ] == []
 
 
-def test_a_device_between_two_trees_is_named(tmp_path, spark):
-    log = Log(3, 60.0, deadline=5.0)
-    log.up(*range(3))
-    log.add(2, 40.0, "partition_heard", broker=0, other=1)
-    assert "h2 stayed at host h0 while hearing host h1" in " ".join(analyse(log.write(tmp_path / "run")).notes)
-
-
 def test_normal_protocol_events_are_metrics(troubled):
     summary, _ = troubled
     assert (summary["links_abandoned"], summary["tables_repaired"]) == (1, 2)

@@ -27,16 +27,16 @@ MUTANTS = [
     ),
     _in(
         "sessions",
-        "any key",
-        "if known is not None and not self._holds(key, known):",
+        "any token",
+        "if message.token != session.token:",
         "if False:",
         "an impostor is let in",
     ),
     _in(
         "sessions",
         "a broker as a device",
-        "if device in self._neighbors.two_way or now",
-        "if now",
+        "if sender.node in self._neighbors.two_way:",
+        "if False:",
         "a broker of this neighborhood may attach as a device",
     ),
     _in(
@@ -45,13 +45,6 @@ MUTANTS = [
         "if not restarted and (sender.epoch, message.turn) <= (session.epoch, session.turn):",
         "if False:",
         "a late ATTACH opens an old turn again",
-    ),
-    _in(
-        "sessions",
-        "attached at will",
-        "if now - session.attached_at < ATTACH_PAUSE else",
-        "if False else",
-        "a device may attach as often as it likes",
     ),
     _in(
         "sessions",
@@ -70,23 +63,16 @@ MUTANTS = [
     _in(
         "sessions",
         "silence unnoticed",
-        "if session.link is not None and (lapsed or now - session.heard_at > silent):",
+        "if session.link is not None and (lapsed or self._is_silent(session)):",
         "if False:",
         "a silent device is attached for ever",
     ),
     _in(
         "sessions",
         "never forgotten",
-        "elif session.link is None and now - session.away_since >= config.client_age and swept < SWEPT:",
+        "elif session.link is None and now - session.away_since >= config.client_age:",
         "elif False:",
         "a device that stays away is held for ever",
-    ),
-    _in(
-        "sessions",
-        "filters at will",
-        "if session.may_change(changes):",
-        "if True:",
-        "a device changes its filters as fast as it likes",
     ),
     _in(
         "sessions",
@@ -105,8 +91,8 @@ MUTANTS = [
     _in(
         "sessions",
         "an answer lost",
-        "self._answer(sender, message, session.key, session.id)",
-        'self._answer(sender, message, session.key, 0, "moved")',
+        "self._answer(device, message, session.id)",
+        'self._answer(device, message, 0, "moved")',
         "who asks again because the answer was lost is refused",
     ),
     _in(
@@ -137,27 +123,9 @@ MUTANTS = [
         "late)",
         "an event that comes late is handed out as if in order",
     ),
-    # ---- the seal
-    _in("sealing", "no pad", "bytes(a ^ b for a, b", "bytes(a for a, b", "the key travels in the clear"),
-    _in("sealing", "no shared secret", '["pad", shared, ', '["pad", ', "a listener computes the pad"),
-    _in("sealing", "fields unbound", "*broker, *said]", "*broker, said[0]]", "an ATTACH can be altered"),
-    _in("sealing", "any value", ' and 1 < int.from_bytes(value, "big") < PRIME - 1', "", "1 is a public value"),
-    _in("door", "one challenge", 'self._challenges.update(b"\\0")', "pass", "a replayed KNOCK admits the old ATTACH"),
-    _in("door", "invite kept", "del self._invites[sender, message.nonce]", "pass", "an ATTACH counts twice"),
-    _in("door", "no rate", "if quota.allows(self._station.me.node):", "if True:", "anyone keeps a broker computing"),
     # ---- handoff
-    _in(
-        "handoff",
-        "STOP without proof",
-        "if not named or not self._holds(proof, proofs.of_stop(ticket, message.request)):",
-        "if False:",
-        "a stranger stops a session",
-    ),
-    _in(
-        "handoff", "any signature", "if identity.verifies(signer, move, message.signature):", "if True:", "anyone moves"
-    ),
-    _in("proofs", "one key for a name", "*broker, public])", "*broker])", "a false broker gets the true one's key"),
-    _in("proofs", "any proof", "return compare_digest(proof, right)", "return True", "no proof is looked at"),
+    _in("handoff", "STOP with any token", " or known.token != message.token", "", "another device stops a session"),
+    _in("handoff", "FETCH of any turn", " or stopped.turn != message.turn", "", "a stale FETCH discards the events"),
     _in(
         "handoff",
         "a late STOP",
@@ -192,8 +160,8 @@ MUTANTS = [
     _in(
         "handoff",
         "late is not late",
-        "(events, late=True)",
-        "(events, late=False)",
+        "(*entry.held, late=True)",
+        "(*entry.held, late=False)",
         "what comes after the wait seems in order",
     ),
     _in(
@@ -234,7 +202,7 @@ MUTANTS = [
     _in(
         "handoff",
         "STOPs without limit",
-        "if not self._may_bring(route):",
+        'if not self._station.limiter.allow("handoff_requests", route[-1]):',
         "if False:",
         "a broker passes on any number of STOPs",
     ),
@@ -267,13 +235,6 @@ MUTANTS = [
         "a STOP may be anywhere but on its way",
     ),
     _in(
-        "handoff",
-        "one bucket for all",
-        "end, share = route[-hops:],",
-        "end, share = (0,) * hops,",
-        "what one neighbor brings does not count",
-    ),
-    _in(
         "device",
         "a path of long ago",
         "if at is not None and at.is_open and (sender, message.nonce) == (at.broker, "
@@ -292,15 +253,15 @@ MUTANTS = [
     _in(
         "buffer",
         "the newest dropped",
-        "[self._entries.popleft() for _ in range(many)]",
-        "[self._entries.pop() for _ in range(many)]",
+        "entry = self._entries[self._sent]\n        del self._entries[self._sent]",
+        "entry = self._entries.pop()",
         "what does not fit drops the latest event",
     ),
     _in(
         "buffer",
         "no age",
-        "now - entry.since < self._age:",
-        "True:",
+        "now - self._entries[self._sent].since >= self._age:",
+        "False:",
         "nothing is too old to wait",
     ),
     _in(
@@ -320,15 +281,15 @@ MUTANTS = [
     _in(
         "buffer",
         "order of places",
-        "own.sort(reverse=True)",
+        'own.sort(key=attrgetter("version"), reverse=True)',
         "own.reverse()",
         "events of one publisher are out of order after a merge",
     ),
     _in(
         "buffer",
         "any number on the air",
-        " or self.bytes_on_the_air >= ON_THE_AIR",
-        "",
+        "self.bytes_on_the_air >= ON_THE_AIR",
+        "False",
         "all that waits is handed to the channel at once",
     ),
     # ---- the device
@@ -349,7 +310,7 @@ MUTANTS = [
     _in(
         "device",
         "no goodbye",
-        "self._say(at.broker.node, wire.MoveOut(at.nonce, False), tries > 0)",
+        "self.station.unicast(at.broker.node, wire.MoveOut(at.nonce, False))",
         "pass",
         "a broker that is left is not told",
     ),
@@ -363,15 +324,15 @@ MUTANTS = [
     _in(
         "device",
         "holders without end",
-        "if len(others) >= HOLDERS:",
-        "if False:",
+        "[-HOLDERS:]",
+        "",
         "any number of holders is named",
     ),
     _in(
         "device",
         "never barred",
-        "if at.tries >= len(waits):\n            self._beacons.bar(at.broker.node)",
-        "if at.tries >= len(waits):\n            pass",
+        "if tries >= len(ASK_WAITS):\n            self._beacons.bar(at.broker.node)",
+        "if tries >= len(ASK_WAITS):\n            pass",
         "a broker that does not answer is asked on and on",
     ),
     _in(

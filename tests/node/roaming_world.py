@@ -18,12 +18,9 @@ from roamcast import mobility
 from roamcast.emulation.devices import node_factory
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.worlds.sim.simulation import Simulation
-from roamcast.node import wire
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.ids import EventId
-from roamcast.node.roaming import proofs
-from roamcast.node.roaming.device import Attachment, Device
 from roamcast.node.roaming.session import Session
 from roamcast.topologies.schema.radio import UnitDiskRadio
 
@@ -104,12 +101,7 @@ class World:
                     )
                     return deliver(session, event, born, late)
 
-                def noting_all(entries, late: bool) -> int:
-                    now = world.clock.now()
-                    world.taken += [(now, host, session.device, EventId(*one.event[:3])) for one in entries]
-                    return Session.deliver_all(session, entries, late)
-
-                session.deliver, session.deliver_all = noting, noting_all
+                session.deliver = noting
                 super().__setitem__(hop, session)
 
         sessions.hops = Watched()
@@ -225,13 +217,6 @@ def begun(hears=(0,), **config) -> World:
 
 def broker_of(world: World, device: int = DEVICE) -> int | None:
     return world.sim.brokers[device].broker
-
-
-def attached(device: Device, at: Attachment, session: int) -> wire.Attached:
-    """The broker's true answer in this turn."""
-    at.key = at.key or b"as if invited".ljust(proofs.KEY_BYTES)
-    answer = wire.Attached(at.nonce, session, "", (), b"")
-    return answer._replace(proof=proofs.of_attached(at.key, device.me, at.turn, at.broker, answer))
 
 
 def published(world: World, count: int, seconds: float = 0.1, host: int = 3) -> list:

@@ -15,7 +15,7 @@ from roamcast.node.roaming.buffer import Entry
 from roamcast.node.roaming.question import ALIVE_BEACONS, MOST_TRIES
 from roamcast.node.roaming.session import RECENT, Phase, Session
 from roamcast.node.station import MOST_DATAGRAMS
-from tests.node.roaming_world import APP, DEVICE, World, attached, begun, broker_of, one, published
+from tests.node.roaming_world import APP, DEVICE, World, begun, broker_of, one, published
 
 
 def test_an_announced_move(monkeypatch):
@@ -332,7 +332,7 @@ def test_a_broker_that_does_not_answer_is_left_alone_for_a_while():
         for _, host, _, fields in world.kinds("traffic")
         if host == 2
         for row in fields["sent"]
-        if row["type"] == "KNOCK"
+        if row["type"] == "ATTACH"
     )
     assert broker_of(world, 2) is None and 4 <= asked <= 4 * 6
     world.hear(2, [0, 1])
@@ -514,7 +514,7 @@ def test_a_device_that_leaves_is_not_attached_again_by_an_answer_that_was_late()
     device = world.sim.brokers[DEVICE]
     at = device._at
     device.move_out()
-    device._hop[wire.Attached](at.broker, attached(device, at, at.holding.session))
+    device._hop[wire.Attached](at.broker, wire.Attached(at.nonce, at.holding.session, "", ()))
     assert device.broker is None and len(world.kinds("moved_in")) == 1
     world.run(2.0)
     assert device.broker is None and device._at is None

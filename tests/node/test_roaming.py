@@ -241,14 +241,14 @@ def remembers_no_event(monkeypatch):
     """The device does not know what it has had."""
     monkeypatch.setattr(SeenEvents, "first_time", lambda *_: True)
     monkeypatch.setattr(
-        Buffer, "put_before", lambda self, earlier, now, plan: [self.add(event.held, now) for event in earlier] and 0
+        Buffer, "put_before", lambda self, earlier, now: [self.add(event.held, now) for event in earlier] and 0
     )
 
 
 def appends_what_it_fetched(monkeypatch):
     """The new broker hands out what it fetched behind what the new routes brought."""
 
-    def put_behind(self, earlier, now, plan):
+    def put_behind(self, earlier, now):
         for event in earlier:
             self.add(event.held, now)
         return 0

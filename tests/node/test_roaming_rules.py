@@ -5,14 +5,13 @@ from __future__ import annotations
 from roamcast.node import wire
 from roamcast.node.event import Held, id_of
 from roamcast.node.ids import LinkId, Peer
-from roamcast.node.roaming import proofs
 from roamcast.node.roaming.beacons import BARRED_FIRST, BARRED_LAST
-from roamcast.node.roaming.buffer import MANY_ON_THE_AIR, ON_THE_AIR, Buffer, Entry
+from roamcast.node.roaming.buffer import MIN_ENTRY_BYTES, ON_THE_AIR, Buffer, Entry
 from roamcast.node.roaming.device import HOLDERS, Attachment, Holding
 from roamcast.node.roaming.fetching import Handoff
 from roamcast.node.roaming.handoff import PART_EVENTS, Stopped
 from roamcast.node.roaming.session import Phase
-from tests.node.roaming_world import DEVICE, attached, begun, published
+from tests.node.roaming_world import DEVICE, begun, published
 
 EVENT = wire.Event(3, 1, 977, 0.0, 0, {"kind": "a"}, b"")
 
@@ -67,7 +66,7 @@ def test_a_device_that_is_back_names_what_it_had_and_does_not_get_it_again():
     for serial in (1, 2):
         session.buffer.add(held(serial), 9.0)
         session.buffer.sent(serial, serial)
-    sessions._begin_again(session, wire.Attach(7, 9, ((0, session.id, 1),), (), b"", b"", b"", b"", b""))
+    sessions._begin_again(session, wire.Attach(7, 9, session.token, ((0, session.id, 1),), ()))
     assert numbers(session.buffer) == [2]
 
 
@@ -104,7 +103,7 @@ def test_who_asks_again_because_the_answer_was_lost_is_answered_again():
     device, sessions = world.sim.brokers[DEVICE], world.sim.brokers[0].sessions
     session, said = sessions.of[DEVICE], []
     sessions._station.unicast = lambda to, *messages: said.extend(messages)
-    sessions._attach(device.me, device._at.request)
+    sessions._attach(device.me, wire.Attach(session.nonce, session.turn, session.token, (), ()))
     assert [(type(one), one.session, one.refused) for one in said] == [(wire.Attached, session.id, "")]
 
 
@@ -146,11 +145,11 @@ def test_so_much_is_on_the_air_and_the_rest_waits():
     assert ON_THE_AIR <= buffer.bytes_on_the_air < ON_THE_AIR * 5 / 4
 
 
-def test_so_many_small_events_are_on_the_air():
-    buffer = waiting(*map(held, range(2 * MANY_ON_THE_AIR)))
-    while buffer.next() is not None:
-        buffer.sent(1, 1)
-    assert buffer.bytes_on_the_air < ON_THE_AIR and buffer._sent == MANY_ON_THE_AIR
+def test_the_byte_limit_bounds_the_number_of_small_events():
+    buffer = Buffer(10 * MIN_ENTRY_BYTES, 60.0, lambda entries, reason: None)
+    for number in range(20):
+        buffer.add(held(number), 0.0)
+    assert numbers(buffer) == list(range(10, 20))
 
 
 # ---- the handoff
@@ -158,11 +157,10 @@ def test_a_part_that_comes_twice_counts_once():
     handoffs = begun().sim.brokers[0].sessions.handoffs
     session = handoffs._sessions.of[DEVICE]
     session.holders = ((3, 9, 0),)
-    session.tickets = {3: bytes(16)}
     handoff = Handoff(session, 0.0, 1.0)
     holder = handoff.holders[3]
     for _ in range(2):
-        handoffs._take(handoff, holder, wire.Handed(DEVICE, 1, "events", 0, False, (EVENT,), b"", (3, 2, 1, 0)))
+        handoffs._take(handoff, holder, wire.Handed(DEVICE, 1, "events", 0, False, (EVENT,), (3, 2, 1, 0)))
     assert [one.event for one in holder.events] == [EVENT]
 
 
@@ -172,17 +170,18 @@ def test_a_holder_keeps_all_until_the_last_part_is_fetched():
     (link,) = broker.routing.links
     events = [Entry(held(number)) for number in range(PART_EVENTS + 1)]
     handoffs._stopped.remember(DEVICE, Stopped(session, 1, 2, events, 0.0, 99.0))
+    handoffs.link_messages[wire.Fetch](link, wire.Fetch(DEVICE, 1, 1, len(events), (1, 0)))  # of an earlier turn
     for serial in (PART_EVENTS, PART_EVENTS + 1):
         assert DEVICE in handoffs._stopped
-        proof = proofs.of_fetch(handoffs._stopped[DEVICE].ticket, DEVICE, 1, serial, 1, 0)
-        handoffs.link_messages[wire.Fetch](link, wire.Fetch(DEVICE, 1, serial, proof, (1, 0)))
+        handoffs.link_messages[wire.Fetch](link, wire.Fetch(DEVICE, 2, 1, serial, (1, 0)))
     assert DEVICE not in handoffs._stopped
 
 
 def test_who_is_back_before_its_new_broker_fetched_finds_what_was_held():
     world = begun()
     handoffs, device = world.sim.brokers[0].sessions.handoffs, world.sim.brokers[DEVICE].me
-    session, message = handoffs._sessions.of[DEVICE], wire.Attach(7, 9, (), (), b"", b"", b"", b"", b"")
+    session = handoffs._sessions.of[DEVICE]
+    message = wire.Attach(7, 9, session.token, (), ())
     events = [Entry(held(1))]
     for epoch, found in ((device.epoch, events), (device.epoch + 1, [])):
         handoffs._stopped.remember(DEVICE, Stopped(session, device.epoch, 2, list(events), 0.0, 99.0))
@@ -228,7 +227,7 @@ def test_it_names_the_latest_holders_and_no_more():
     device.move_out()
     device._holders = [Holding(100 + number, 1) for number in range(HOLDERS)]
     device._at = at = Attachment(Peer(0, 1), 9, 7, LinkId.between(0, DEVICE, 7), 0.0)
-    device._attached(at.broker, attached(device, at, 5))
+    device._attached(at.broker, wire.Attached(at.nonce, 5, "", ()))
     assert [one.broker for one in device._holders] == [*range(101, 100 + HOLDERS), 0]
 
 
