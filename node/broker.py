@@ -31,7 +31,6 @@ from roamcast.node.neighbors import Neighbors
 from roamcast.node.optimize import Optimizer
 from roamcast.node.optimize.radio import RadioCosts
 from roamcast.node.optimize.tap import Tap
-from roamcast.node.passing import Passing
 from roamcast.node.quality import Qualities
 from roamcast.node.reconcile import Reconciler, Routing
 from roamcast.node.reconcile.strawman import Strawman
@@ -87,7 +86,7 @@ class Broker:
         self.me = self.station.me
         self.neighbors = Neighbors(self.station, self, self._is_attached)
         self.signatures = Signatures(self.station, signing) if config.signatures else None
-        self.relay = Relay(self.station, self.neighbors, Passing(self.station, self.neighbors, self.linked).allows)
+        self.relay = Relay(self.station, self.neighbors)
         self.courier = Courier(self.station, self.relay, self)
         self.links = self.channels(self.station, self.neighbors, self)
         self.tree: Tree = TREES[config.tree](

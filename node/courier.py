@@ -10,7 +10,7 @@ radio's queue for longer than the relay waits for an answer, and their repetitio
 from __future__ import annotations
 
 import math
-from collections import Counter, deque
+from collections import deque
 from functools import partial
 
 from roamcast.node import wire
@@ -47,24 +47,13 @@ class Courier:
             return
         if len(parts) == 1:
             self._pass_on(1, parts[0])
-        elif any(self._relay.exceeds(route[1], part) for part in parts) or not self._make_room(route[1], len(parts)):
+        elif len(parts) + sum(len(rest) for queue in self._waiting.values() for rest in queue) > WAITING:
+            self._station.limiter.limit_reached("source_route_queue", WAITING)
             self._station.dropped("not_relayed")
         else:
             if not self._waiting:
                 self._station.env.call_later(0.0, self._send_parts)
             self._waiting.setdefault(route[1], deque()).append(deque(parts))
-
-    def _make_room(self, to: NodeId, parts: int) -> bool:
-        """The neighbor with the most parts gives up its latest messages. Otherwise a slow one could take all places."""
-        taken = Counter({node: sum(map(len, queue)) for node, queue in self._waiting.items()})
-        taken[to] += parts
-        while taken.total() > WAITING:
-            fullest, most = taken.most_common(1)[0]
-            if taken[to] == most:
-                return False
-            taken[fullest] -= len(self._waiting[fullest].pop())
-            self._station.dropped("not_relayed")
-        return True
 
     def _send_parts(self) -> None:
         for to, queue in list(self._waiting.items()):

@@ -266,7 +266,7 @@ class Port:
             self._say_rejected(fields["event"].partition(".")[0], fields["reason"], fields["giver"])
         elif kind == "diameter_exceeded":
             say(f"the tree has a path of {fields['hops']} hops, so leases may expire too early; raise node.diameter")
-        elif kind == "refused" and fields["what"] == DATAGRAMS:
+        elif kind == "limit_reached" and fields["name"] == DATAGRAMS:
             say("the node has reached its datagram limit for this life and is now silent; start the node again")
         elif kind == "refused" and fields["what"].endswith(TOO_LARGE):
             self._say_once(f"an event is too large for a flood ({fields['limit']} bytes), so no other node gets it")

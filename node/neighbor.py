@@ -17,7 +17,6 @@ tries where few datagrams get lost.
 from __future__ import annotations
 
 import math
-from typing import NamedTuple
 
 from roamcast.node.beacon import TURN, Known
 from roamcast.node.environment import Timer
@@ -30,7 +29,6 @@ BEACONS = 16  # beacons remembered a neighbor
 LONGEST_STATED = 0xFFFF  # ms: the longest interval that a beacon can state
 
 PROBES_LEAST, PROBES = 2, len(WAITS)  # tries of the question whether a silent neighbor is there
-WRONGED = 120.0  # s for which a false suspicion is remembered
 RUN_ODDS = 2e-5  # probability a beacon of a run of losses that ends a living neighbor
 PATIENCE_MOST = 10  # beacons
 # A neighbor must send a beacon, and an attached device an ALIVE, within so many of our intervals. Any host sends other
@@ -78,36 +76,23 @@ def believed(stated: int, own: float) -> float:
     return min(max(stated / 1000, least), own * 4)
 
 
-class Elder(NamedTuple):
-    """A neighbor whose id another life or source has taken."""
-
-    peer: Peer
-    source: bytes
-    ousted_at: float
-
-
 class Neighbor:
     """What is known of one life of one node in range."""
 
     __slots__ = (
         "beacon_at",
         "beacons",
-        "contested",
         "counter",
-        "elder",
         "exact",
         "guessed",
         "heard_at",
         "interval",
         "known",
         "lasting",
-        "listed_at",
         "loss",
         "newest",
-        "overruled",
         "patience",
         "peer",
-        "repeats",
         "rival",
         "round",
         "samples",
@@ -128,11 +113,7 @@ class Neighbor:
     def __init__(self, peer: Peer, counter: int, now: float, interval: float, source: bytes = b"") -> None:
         self.peer = peer
         self.source = source  # of its first datagram
-        self.elder: Elder | None = None  # who gets the id back if it speaks again
         self.rival: tuple[Epoch, float] | None = None  # of a datagram in its name that was refused, and when
-        self.contested = False  # somebody else seems to send in its name from its source
-        self.repeats = -math.inf, -math.inf  # when the latest run of repeated counters began and ended
-        self.listed_at = now  # when a beacon last listed us
         self.since = now
         self.counter = counter  # the highest of its datagrams
         self.seen = 1  # bit i: the datagram `counter - i` has come
@@ -158,7 +139,6 @@ class Neighbor:
         self.samples = PRIOR_BEACONS
         self.unlisted = 0  # latest beacons in a row that do not list us
         self.round = 0  # how many of them make the link one-way
-        self.overruled = False  # they would have ended the link, but it is contested
         self.patience = PATIENCE_MOST * self.interval  # s of silence until it is gone
         self.suspicion = self.patience  # s of silence until it is asked
         self.tries = PROBES  # of the question
@@ -197,19 +177,6 @@ class Neighbor:
         if self.sequence is not None and (not self.exact or self.guessed and sequence <= self.sequence):
             self.sequence = sequence - ((sequence - self.sequence) % TURN or TURN)
         self.exact, self.guessed = True, False
-
-    def elder_after(self, lasting: float, now: float, partner: bool) -> Elder | None:
-        """The elder of whoever takes this one's place. One that was heard for less than `lasting` (s) may be forged
-        itself, and does not displace its own elder."""
-        if self.heard_at - self.since >= lasting or self.elder is None and partner:
-            return Elder(self.peer, self.source, now)
-        return self.elder
-
-    def repeats_for(self, now: float) -> float:
-        """Note a counter that has come before; for how long that has been going on, s."""
-        began, ended = self.repeats
-        self.repeats = (now if now - ended > self.patience else began), now
-        return now - self.repeats[0]
 
     def follow(self, counter: int) -> None:
         """Begin the window again at this counter."""

@@ -6,8 +6,7 @@ design's: only two-way links count, a lossy link does not flap, a new epoch repl
 A neighbor comes up when `hello_up` of its last `hello_window` beacons arrived and the latest of them lists
 us. How long it may be silent before it is suspected, and gone, is in `neighbor`.
 
-Without a key anyone can send in a neighbor's name (docs/security.md). So a living node is bound to its source
-(`binding`), and what would end its link is not believed while the node itself says otherwise.
+Restarts and duplicate ids are detected in `binding`.
 """
 
 from __future__ import annotations
@@ -17,16 +16,13 @@ from collections.abc import Callable
 
 from roamcast.node import wire
 from roamcast.node.beacon import Listing, Said, rotates
-from roamcast.node.binding import CONFLICT_PAUSE, STRANGE, Binding
+from roamcast.node.binding import STRANGE, Binding
 from roamcast.node.environment import Timer
 from roamcast.node.ids import Epoch, NodeId, Peer
 from roamcast.node.neighbor import (
     BEACONS,
     LONGEST_STATED,
-    PATIENCE_MOST,
-    PROBES,
     ROLE_LAPSES,
-    WRONGED,
     Neighbor,
     believed,
 )
@@ -39,8 +35,6 @@ DIGESTS = 16  # likewise
 FORGET = 600.0  # s of silence after which a life is no longer remembered
 
 MISSED = 16  # neighbors whose beacons were missed that one beacon names
-HASTY = 0.6  # intervals; a forged beacon is always closer than this to a true one
-STALL = 2.0  # intervals without a beacon of our own: this node stood still, and those of others have piled up
 UNKNOWN = 16  # beacons in a row that do not fit what is known until they no longer count as listing us
 
 BODY = wire.MAX_DATAGRAM - wire.overhead(tagged=True)  # bytes that a beacon may take
@@ -63,12 +57,8 @@ class Neighbors:
         self._table: dict[NodeId, Neighbor] = {}
         self._attached = attached
         self._binding = Binding(station, lambda entry: entry.two_way or attached(entry.peer))
-        self._refusing_until = -math.inf
-        self._refusal_recorded = -math.inf
         self._strange = 0  # datagrams of our own id
         self._sequence = 0
-        self._beaconed_at, self._woke_at = math.inf, -math.inf  # our latest beacon, and the latest after a stall
-        self._rotation = 0
         self._queue: list[NodeId] = []  # who waits to be named, if even the neighbors must take turns
         self._said = Said()
         self._missed: dict[NodeId, None] = {}  # whose beacons did not fit what is known of them
@@ -129,11 +119,8 @@ class Neighbors:
             self._suspect(entry)
 
     def _suspect(self, entry: Neighbor) -> None:
-        """With a key, a neighbor that was lately suspected in vain gets all tries. A stranger can keep its radio busy
-        for the first few, and so would break the link at will."""
-        wronged = self._station.keyed and entry.suspected_at > max(entry.since, entry.heard_at - WRONGED)
         entry.suspected_at = entry.heard_at
-        self._notices.suspected(entry.peer, PROBES if wronged else entry.tries)
+        self._notices.suspected(entry.peer, entry.tries)
 
     def beacons(self, node: NodeId) -> list[bool]:
         """Which of a neighbor's latest beacons arrived, oldest first, up to the last one that is overdue."""
@@ -169,8 +156,6 @@ class Neighbors:
     def _make_room(self, now: float) -> bool:
         """Forget whoever is silent longest. False if all are neighbors that are heard now. Attached devices have
         places of their own: they would leave none for a newcomer, and a forgotten one's id is free for anybody."""
-        if now < self._refusing_until:
-            return False
         others = [e for e in self._table.values() if e.two_way or not self._attached(e.peer)]
         if len(others) < PEERS:
             return True
@@ -179,18 +164,12 @@ class Neighbors:
         spare = (e for e in others if not e.two_way or e.heard_at < lately)
         oldest = min(spare, key=lambda e: e.heard_at, default=None)
         if oldest is None or now - oldest.heard_at <= oldest.patience:
-            self._record_refusal(now)
+            self._station.limiter.limit_reached("neighbors", PEERS)
         if oldest is None:
-            self._refusing_until = now + self._config.hello_interval / 4
             return False
         self._down(oldest, "silent")
         del self._table[oldest.peer.node]
         return True
-
-    def _record_refusal(self, now: float) -> None:
-        if now - self._refusal_recorded >= CONFLICT_PAUSE:
-            self._refusal_recorded = now
-            self._env.record("refused", what="neighbors", limit=PEERS)
 
     # ---- beacons ----------------------------------------------------------------------------
     def _beacon(self) -> None:
@@ -198,10 +177,6 @@ class Neighbors:
         interval = config.hello_interval * self._env.random.uniform(0.9, 1.1)
         self._timer = self._env.call_later(self._rhythm.next(interval), self._beacon)
         self._sequence += 1
-        now = self._env.now()
-        if now - self._beaconed_at > STALL * config.hello_interval:
-            self._woke_at = now
-        self._beaconed_at = now
         missed, self._missed = tuple(self._missed), {}
         digests = tuple(self._notices.digests()[:DIGESTS])
         room = BODY - HELLO_BYTES - DIGEST_BYTES * len(digests) - (MISSED_BYTES + MISSED_ENTRY * len(missed))
@@ -227,35 +202,15 @@ class Neighbors:
         for node in [n for n, e in self._table.items() if not e.two_way and now - e.heard_at > FORGET]:
             del self._table[node]
         heard = [e for e in self._table.values() if e.beacons and now - e.heard_at <= e.patience]
-        named = heard if len(heard) <= most else self._chosen(heard, most)
+        named = heard if len(heard) <= most else self._longest_waiting(heard, most)
         return [(e.peer.node, e.peer.epoch) for e in named], len(heard)
 
-    def _chosen(self, heard: list[Neighbor], most: int) -> list[Neighbor]:
-        """Whom to name of too many. A crowd of strangers must not keep neighbors and newcomers waiting for their turn,
-        so few neighbors are always named, and then those who were heard since our last beacon."""
-        always = [e for e in heard if e.two_way]
-        if len(always) > most // 2:
-            return self._longest_waiting(heard, most)
-        lately = self._env.now() - 1.1 * self._config.hello_interval
-        fresh = [e for e in heard if not e.two_way and e.heard_at >= lately]
-        others = [e for e in heard if not e.two_way and e.heard_at < lately]
-        named = always + self._in_turn(fresh, most - len(always))
-        return named + self._in_turn(others, most - len(named))
-
     def _longest_waiting(self, heard: list[Neighbor], most: int) -> list[Neighbor]:
-        """Arrivals queue at the back. A mere position in the list would let a crowd that comes and goes decide who is
-        passed over, until neighbors take their links for one-way."""
+        """Return the next neighbors to list, round robin. A queue keeps the turns fair while neighbors come and go."""
         present = {e.peer.node: e for e in heard}
         queue = [node for node in dict.fromkeys((*self._queue, *present)) if node in present]
         self._queue = queue[most:] + queue[:most]
         return [present[node] for node in queue[:most]]
-
-    def _in_turn(self, entries: list[Neighbor], most: int) -> list[Neighbor]:
-        if not 0 < most < len(entries):
-            return entries[:most]
-        start = self._rotation % len(entries)
-        self._rotation = start + most
-        return (entries + entries)[start : start + most]
 
     def _hello(self, sender: Peer, hello: wire.Hello) -> None:
         entry = self._table[sender.node]  # `heard` has seen to that
@@ -289,8 +244,7 @@ class Neighbors:
     ) -> None:
         """A beacon, whatever its form. `heard`: whom its sender hears; None if something was missed."""
         entry.beacon(sequence, interval, self._config.hello_losses)
-        now = self._env.now()
-        hasty, entry.beacon_at = now - entry.beacon_at < HASTY * self._config.hello_interval, now
+        entry.beacon_at = self._env.now()
         hello = entry.known.hello
         entry.unknown = entry.unknown + 1 if hello is None else 0
         # the first beacon ever is no wonder: its sender says all as soon as it hears us
@@ -301,28 +255,13 @@ class Neighbors:
         unlisted = entry.unlisted
         listed = self._listed(entry, heard)
         entry.round = max(self._rotations(hello), entry.round if unlisted else 0)  # those before us may have left since
-        if listed:
-            entry.listed_at = now
         if entry.two_way:
-            if hasty and (unlisted or entry.unlisted) and not self._station.keyed and not self._catches_up(now):
-                entry.contested = True  # more beacons than one node sends, and they disagree about us
-            if listed and entry.overruled:
-                entry.overruled = False
-                self._binding.conflict(sender.node, sender.epoch, sender.epoch)
-            elif not listed and entry.unlisted >= entry.round:
-                if entry.contested and now - entry.listed_at < PATIENCE_MOST * self._config.hello_interval:
-                    entry.overruled = True
-                    return
+            if not listed and entry.unlisted >= entry.round:
                 self._down(entry, "one_way")
         elif listed and (entry.beacons & self._window).bit_count() >= self._config.hello_up:
             self._up(entry)
         if entry.two_way and hello is not None:
             self._notices.hello_received(sender, hello)
-
-    def _catches_up(self, now: float) -> bool:
-        """Whether this node has just stood still, and reads at once what came over a long time."""
-        interval = self._config.hello_interval
-        return now - self._beaconed_at > STALL * interval or now - self._woke_at < HASTY * interval
 
     def _missed_ours(self, _sender: Peer, message: wire.Missed) -> None:
         if self._me.node in message.nodes:
@@ -353,7 +292,7 @@ class Neighbors:
     # ---- up and down ------------------------------------------------------------------------
     def _up(self, entry: Neighbor) -> None:
         if len(self.two_way) >= PEERS:  # former devices can leave more entries than that
-            self._record_refusal(self._env.now())
+            self._station.limiter.limit_reached("neighbors", PEERS)
             return
         entry.two_way = True
         entry.unlisted = 0

@@ -6,32 +6,26 @@ that loses frames, within tens of milliseconds: the reliable channels would be t
 these messages would wait there behind events and their round-trip estimate. No order is promised.
 
 Everything is bounded: messages in flight, tries, and what is remembered of each neighbor to tell repetitions.
-Passing a message on has rates (node/passing.py).
 """
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Callable
 
 from roamcast.node import wire
-from roamcast.node.bucket import Bucket
 from roamcast.node.environment import Timer
 from roamcast.node.ids import Epoch, NodeId, Peer
 from roamcast.node.memory import Lately, Memory
 from roamcast.node.seams import HopMessages, Neighborhood, Radio
 
 Misplaced = Callable[[Peer, wire.Message], None]
-MayPass = Callable[[NodeId, NodeId, wire.Message], bool]
 
 WAITS = (0.035, 0.05, 0.07, 0.1, 0.15)  # s for the acknowledgement of each try; a lost frame costs the first
 IN_FLIGHT = 128  # messages that wait for an acknowledgement
 WINDOW = 64  # numbers of each neighbor that are remembered
 PEERS = 256  # neighbors of whom numbers are remembered
-DEAF = 10  # tries in a row without an acknowledgement, after which a neighbor seems deaf
-# Tries to all that seem deaf, at once and per second; further ones are as if lost. A neighbor can provoke messages at
-# will, and the radio would repeat each try while all else waits.
-TO_THE_DEAF = 4, 4
+# Unacknowledged tries in a row after which further ones are rate-limited: the radio retries each while all else waits.
+UNRESPONSIVE_AFTER = 10
 
 Failed = Callable[[], None]
 
@@ -39,14 +33,11 @@ Failed = Callable[[], None]
 class _Flight:
     """A message on its way over one hop."""
 
-    __slots__ = ("failed", "relay", "sent_at", "timer", "to", "tries", "waits")
+    __slots__ = ("failed", "relay", "timer", "to", "tries", "waits")
 
-    def __init__(
-        self, to: NodeId, relay: wire.Relay, failed: Failed | None, waits: tuple[float, ...], now: float
-    ) -> None:
+    def __init__(self, to: NodeId, relay: wire.Relay, failed: Failed | None, waits: tuple[float, ...]) -> None:
         self.to = to
         self.relay = relay
-        self.sent_at = now  # first
         self.tries = 0
         self.waits = waits
         self.timer: Timer | None = None
@@ -56,10 +47,7 @@ class _Flight:
 class Relay:
     """One hop of multi-hop messages: repeated until acknowledged, handed on once."""
 
-    def __init__(self, station: Radio, neighbors: Neighborhood, may_pass: MayPass | None = None) -> None:
-        """`may_pass(giver, to, message)`: whether to pass on what a neighbor has just handed over."""
-        self._may_pass = may_pass
-        self._handling: tuple[NodeId, type[wire.Message]] | None = None  # from whom, and what
+    def __init__(self, station: Radio, neighbors: Neighborhood) -> None:
         self._station = station
         self._env = station.env
         self._neighbors = neighbors
@@ -69,7 +57,6 @@ class Relay:
         self._flights: dict[int, _Flight] = {}
         self._seen: Memory[NodeId, Lately[tuple[Epoch, int]]] = Memory(PEERS)
         self._unanswered: Memory[NodeId, int] = Memory(PEERS)  # tries since the neighbor's latest acknowledgement
-        self._to_the_deaf = Bucket(*TO_THE_DEAF, self._env.now())
         self.hop_messages: HopMessages = {wire.Relay: self._relay, wire.RelayAck: self._ack}
 
     def begin(self, handlers: HopMessages, misplaced: Misplaced | None = None) -> None:
@@ -94,7 +81,7 @@ class Relay:
         can cost a link, and any other neighbor can use up the room.
         """
         self._number = (self._number + 1) & 0xFFFFFFFF
-        flight = _Flight(to, wire.Relay(self._number, message), failed, WAITS[:tries], self._env.now())
+        flight = _Flight(to, wire.Relay(self._number, message), failed, WAITS[:tries])
         if not wire.fits(flight.relay):
             self._station.dropped("oversize")
             return
@@ -102,7 +89,8 @@ class Relay:
             if failed is not None:
                 self._env.call_later(0.0, failed)
             return
-        if self.exceeds(to, message) or not self._make_room(to):
+        if len(self._flights) >= IN_FLIGHT:
+            self._station.limiter.limit_reached("relay_in_flight", IN_FLIGHT)
             self._station.dropped("not_relayed")
             return
         self._flights[self._number] = flight
@@ -122,28 +110,6 @@ class Relay:
             self._give_up(flight)
         self._unanswered.pop(to, None)
 
-    def exceeds(self, to: NodeId, message: wire.Message) -> bool:
-        """Whether this passes on what is being handled, beyond the rates for that. If not, it is counted."""
-        if self._may_pass is None or self._handling is None:
-            return False
-        sender, kind = self._handling
-        return type(message) is kind and to != sender and not self._may_pass(sender, to, message)
-
-    def _make_room(self, to: NodeId) -> bool:
-        """If all places are taken, the neighbor with the most gives up its latest. Otherwise one that never answers
-        could keep all others from getting any."""
-        if len(self._flights) < IN_FLIGHT:
-            return True
-        taken = Counter(flight.to for flight in self._flights.values())
-        fullest, most = taken.most_common(1)[0]
-        if taken[to] == most:
-            return False
-        latest = next(flight for flight in reversed(self._flights.values()) if flight.to == fullest)
-        latest.failed = None
-        self._give_up(latest)
-        self._station.dropped("not_relayed")
-        return True
-
     def _try(self, flight: _Flight) -> None:
         if flight.tries:
             self._unanswered.remember(flight.to, self._unanswered.get(flight.to, 0) + 1)
@@ -151,16 +117,12 @@ class Relay:
             self._give_up(flight)
             return
         # jitter, or two neighbors that collided once collide again
-        wait = flight.waits[flight.tries] * self._env.random.uniform(0.85, 1.15) * self._station.slowness()
+        wait = flight.waits[flight.tries] * self._env.random.uniform(0.85, 1.15)
         flight.tries += 1
         flight.timer = self._env.call_later(wait, lambda: self._try(flight))
-        # an attacker can use up the common rate, and an honest neighbor would then never get the try that clears it
-        limited = self._unanswered.get(flight.to, 0) > DEAF and not self._station.vouches_for(flight.to)
-        if limited and not self._to_the_deaf.take(1, self._env.now()):
-            return
-        if flight.tries > 1:
-            self._station.repeating(flight.to)
-        self._station.unicast(flight.to, flight.relay)
+        responsive = self._unanswered.get(flight.to, 0) <= UNRESPONSIVE_AFTER
+        if responsive or self._station.limiter.allow("relay_retries", flight.to):
+            self._station.unicast(flight.to, flight.relay)
 
     def _give_up(self, flight: _Flight) -> None:
         if self._flights.pop(flight.relay.number, None) is None:
@@ -176,7 +138,6 @@ class Relay:
             return  # of a repetition, mostly
         del self._flights[message.number]
         self._unanswered.pop(sender.node, None)
-        self._station.answered(sender.node, [flight.sent_at])
         if flight.timer is not None:
             flight.timer.cancel()
 
@@ -190,11 +151,9 @@ class Relay:
             if self._misplaced is not None:
                 self._misplaced(sender, message.message)
             return
-        self._station.acknowledge(sender.node, wire.RelayAck(message.number))
+        self._station.unicast(sender.node, wire.RelayAck(message.number))
         if self._first(sender, message.number):
-            self._handling = sender.node, type(message.message)
             handler(sender, message.message)
-            self._handling = None
 
     def _first(self, sender: Peer, number: int) -> bool:
         """Whether this number of the sender's life has not come lately."""

@@ -82,27 +82,7 @@ class Radio(Sender, Protocol):
         """Send these messages in one datagram to one radio neighbor."""
 
     def answer(self, to: NodeId, message: wire.Message) -> bool:
-        """`acknowledge` for what anyone can provoke. Hosts that are no partners share a rate, and so do all
-        broadcasts; False beyond these."""
-
-    def acknowledge(self, to: NodeId, *messages: wire.Message) -> None:
-        """Like `unicast`, for what a neighbor can provoke at will. Beyond a rate it is broadcast, which the radio does
-        not repeat. So the messages must tell whose they are."""
-
-    def handshake(self, to: NodeId, *messages: wire.Message) -> None:
-        """Likewise, with a key, for messages that do not tell that."""
-
-    def repeating(self, to: NodeId) -> None:
-        """The next unicast to this neighbor repeats one that got no answer. With a key, it gets a copy by broadcast."""
-
-    def answered(self, by: NodeId, unicast_at: Sequence[float]) -> None:
-        """This neighbor has acknowledged messages that were first unicast at these times, so its radio should have."""
-
-    def slowness(self) -> int:
-        """By what factor answers may take longer than usual, because the air is full."""
-
-    def vouches_for(self, to: NodeId) -> bool:
-        """Whether the station limits unicasts by its radio's reports now, and has room for one to this neighbor."""
+        """Unicast a reply, rate-limited unless the recipient is an established peer. Return whether it was sent."""
 
 
 # ---- the ways to others ------------------------------------------------------------------------------
@@ -141,9 +121,6 @@ class PacedHop(OneHop, Protocol):
 
     def waits_for(self, to: NodeId) -> bool:
         """Whether a message to this neighbor is in flight."""
-
-    def exceeds(self, to: NodeId, message: wire.Message) -> bool:
-        """For a message that will be sent later: whether it passes on what is being handled, beyond the rates."""
 
 
 class OffTree(Protocol):

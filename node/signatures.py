@@ -2,30 +2,24 @@
 
 docs/security.md, "Signed events". A signature covers the event's id, time, attributes and payload, and a hash of the
 group key that its publisher sent with, so that a new group key makes all recorded events worthless. Two bytes in front
-of it name that key and the publisher's. A node that lacks either sees so without computing. Only a forgery then fails
-the check, and as honest nodes forward none, the rate of failures can be low.
+of it name that key and the publisher's. A node that lacks either sees so without computing.
 """
 
 from __future__ import annotations
 
-from collections.abc import Hashable
 from hashlib import blake2s
 
 from roamcast.node import schema, signing, wire
-from roamcast.node.bucket import Bucket
 from roamcast.node.event import AnyEvent, named, plain
 from roamcast.node.ids import NodeId
 from roamcast.node.keyring import Key
-from roamcast.node.memory import Memory, Once
+from roamcast.node.memory import Once
 from roamcast.node.messages import CLASSES
 from roamcast.node.signing import Signing
 from roamcast.node.station import Station
 
 HEAD, SIGNATURE_BYTES = 2, 66
-BAD = 16, 4.0  # bad signatures of one giver that are checked: at once, and per second
-GIVERS = 1024  # whose bad signatures are remembered
 VALID = 4096  # events that need no second check, as when each neighbor floods a copy
-RECORDS = 256, 1.0  # at once, and per second
 STRANGER = "stranger"  # the way of hosts that are no neighbors; ids cost them nothing, so they share one rate
 
 # Where a message carries another. HANDED has a list, which roaming/handoff.py checks event by event.
@@ -48,8 +42,6 @@ class Signatures:
         self._station = station
         self._env, config = station.env, station.config
         self._oldest = config.replay_window + (0.0 if config.recovery == "none" else config.cache_lifetime)
-        self._bad: Memory[Hashable, Bucket] = Memory(GIVERS)
-        self._records: Bucket | None = None
         self.use(given or Signing(signing.stand_in(station.me.node), None))
 
     def use(self, given: Signing) -> None:
@@ -69,11 +61,10 @@ class Signatures:
             message = message[place]
         if not isinstance(message, (wire.Event, wire.TaggedEvent)):
             return True
-        reason = self._fault(message, way if way == STRANGER else (way, giver))
+        reason = self._fault(message)
         if reason:
             self._station.dropped(reason)
-            self._records = self._records or Bucket(*RECORDS, self._env.now())
-            if self._records.take(1, self._env.now()):
+            if self._station.limiter.allow("event_rejected_records"):
                 self._env.record("event_rejected", **named(message), giver=giver, reason=reason)
         return not reason
 
@@ -82,7 +73,7 @@ class Signatures:
         age, and a client gets no event from before it subscribed."""
         return max(born, self._env.now() - self._oldest)
 
-    def _fault(self, event: AnyEvent, blamed: Hashable) -> str:
+    def _fault(self, event: AnyEvent) -> str:
         """Why the event is dropped; empty if its signature is valid."""
         if len(event.signature) != SIGNATURE_BYTES:
             return "unsigned"
@@ -94,18 +85,13 @@ class Signatures:
         keys = [key for key in self._signing.keys_of(event.source) if key[0] == head[1]]
         if not keys:
             return "unknown_signer"
-        text, now = _text(event, group, head), self._env.now()
+        text = _text(event, group, head)
         name = blake2s(signature + text).digest()
         if name in self._valid:
             return ""
-        bucket = self._bad.get(blamed) or Bucket(*BAD, now)
-        if bucket.wait(now):
-            return "unchecked"
         if any(signing.holds(key, signature, text) for key in keys):
             self._valid.first_time(name)
             return ""
-        bucket.charge(1, now)
-        self._bad.remember(blamed, bucket)
         return "bad_signature"
 
 

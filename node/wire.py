@@ -44,7 +44,7 @@ MAX_STEPS = 6000  # of decoding one message (canonical.steps); a datagram is too
 MAX_FILTER_STEPS = 3400  # likewise of one list of filters, which must also be entered and passed on
 MAX_EVENT = 60000  # bytes of an event's payload, names and values; the rest is for whatever carries it
 PORT = _HEADER.port
-_AUTHENTICATED, ADDRESSED, COPY, ASKING = 1, 2, 4, 8  # bits of the header's flags; see `copies` for the last two
+_AUTHENTICATED, ADDRESSED, _RESERVED = 1, 2, 0b1100  # bits of the header's flags
 _KEY_SHIFT = 4  # the key's number is in the upper four
 _ARRAY_OF = bytes(range(0x80, 0x98))  # first byte of an array, by its length; longer ones take more bytes
 
@@ -60,12 +60,10 @@ REASONS = (
     "authenticated",  # a tag, but this node has no secret to check it with
     "key",  # a tag by a key of a number that this node does not have
     "forged",  # the tag is not that of our key, from this source, to this node
-    "copy",  # the same for the copy of a unicast, which all in range hear and only its addressee can check
     "cbor",  # no CBOR, or CBOR that is not accepted here
     "noncanonical",  # not the encoding that we would make: leftovers, long forms
     "message",  # not an array that begins with the code of a known message
     "scope",  # that message does not belong there
-    "misplaced",  # a type of message twice in a datagram; the station finds that
     "field",  # a field of a message has a wrong type or lies out of bounds
 )
 
@@ -95,7 +93,6 @@ class Seal(NamedTuple):
     key: Key
     source: bytes  # where it is sent from, as the receiver's world will name that: at most 255 bytes
     to: NodeId | None = None  # None: to all in range
-    marks: int = 0  # COPY and ASKING, only with `to`
 
 
 def encode(sender: Peer, counter: int, messages: Iterable[Message], seal: Seal | None = None) -> bytes:
@@ -105,7 +102,7 @@ def encode(sender: Peer, counter: int, messages: Iterable[Message], seal: Seal |
         raise ValueError("a datagram carries at least one message")
     flags = 0
     if seal is not None:
-        flags = _AUTHENTICATED | (0 if seal.to is None else ADDRESSED) | seal.marks | seal.key.number << _KEY_SHIFT
+        flags = _AUTHENTICATED | (0 if seal.to is None else ADDRESSED) | seal.key.number << _KEY_SHIFT
     datagram = _LAYOUT.pack(_HEADER.magic, _HEADER.version, flags, *sender, counter) + _body(messages)
     if seal is not None:
         datagram += _tag(datagram, seal.key, seal.source, seal.to)
@@ -134,13 +131,7 @@ def verify(datagram: bytes, keys: Keyring, source: bytes, receiver: NodeId) -> N
         raise Malformed("key", str(flags >> _KEY_SHIFT))
     signed, tag = datagram[: -_HEADER.tag_bytes], datagram[-_HEADER.tag_bytes :]
     if not compare_digest(tag, _tag(signed, key, source, receiver if flags & ADDRESSED else None)):
-        raise Malformed("copy" if flags & COPY else "forged")
-
-
-def flags_of(datagram: bytes) -> int:
-    """The header's flags of a datagram that `verify` or `decode` has passed."""
-    flags: int = _LAYOUT.unpack_from(datagram)[2]
-    return flags
+        raise Malformed("forged")
 
 
 def decode(datagram: bytes, tagged: bool = False) -> Datagram:
@@ -149,18 +140,6 @@ def decode(datagram: bytes, tagged: bool = False) -> Datagram:
     _, node, epoch, counter = _header(datagram, tagged)
     messages = _messages(datagram[: -_HEADER.tag_bytes] if tagged else datagram)
     return _make(Datagram, (_make(Peer, (node, epoch)), counter, messages))
-
-
-def glance(datagram: bytes) -> tuple[Peer, int, int | None]:
-    """The sender, the counter and the code of the first message, of a datagram that `verify` has passed. It takes the
-    same time whatever the messages are. The code is None where `decode` would find none."""
-    node, epoch, counter = _LAYOUT.unpack_from(datagram)[3:]
-    try:
-        head = datagram[_LAYOUT.size] - _ARRAY_OF[0]  # from 24 messages on, their number follows in one or two bytes
-        code = codec.read_code(datagram, _LAYOUT.size + 1 + max(head - 23, 0))[1]
-    except codec.UNUSUAL:
-        code = None
-    return _make(Peer, (node, epoch)), counter, code
 
 
 def _header(datagram: bytes, tagged: bool) -> tuple[int, NodeId, int, int]:
@@ -174,7 +153,7 @@ def _header(datagram: bytes, tagged: bool) -> tuple[int, NodeId, int, int]:
         raise Malformed("magic")
     if version != _HEADER.version:
         raise Malformed("version", str(version))
-    if flags and (not flags & _AUTHENTICATED or flags & (COPY | ASKING) and not flags & ADDRESSED):
+    if flags and (not flags & _AUTHENTICATED or flags & _RESERVED):
         raise Malformed("flags", f"{flags:#04x}")
     if epoch == 0:
         raise Malformed("epoch", "is 0")

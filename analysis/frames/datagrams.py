@@ -20,6 +20,7 @@ from roamcast.node.schema import canonical
 
 HEADER = schema.header()
 PORT = HEADER.port
+VERSIONS = (5, HEADER.version)  # of version 5, only messages that have since changed or gone count as malformed
 _NAMES = tuple(name for name, _, _ in HEADER.fields)
 _LAYOUT = HEADER.layout
 _AUTHENTICATED = 1  # bit of the header's flags
@@ -57,7 +58,7 @@ def read(payload: bytes) -> Datagram | None:
     if len(payload) < _LAYOUT.size + 1:
         raise Malformed(f"short: a datagram of {len(payload)} bytes")
     head = dict(zip(_NAMES, _LAYOUT.unpack_from(payload), strict=True))
-    if head["version"] != HEADER.version:
+    if head["version"] not in VERSIONS:
         raise Malformed(f"version: {head['version']}, and this is version {HEADER.version}")
     flags = head["flags"]
     if flags and (not flags & _AUTHENTICATED or flags & _OF_UNICASTS and not flags & _ADDRESSED):

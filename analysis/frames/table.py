@@ -21,8 +21,10 @@ from roamcast.analysis.frames.reassembly import Reassembler
 BATCH = 5000  # rows
 PAGE = Path(__file__).resolve().parents[2] / "docs/how-to/captures.md"
 BEGIN, END = "<!-- frames: written by `python -m roamcast.analysis.frames.table` -->\n", "<!-- end -->\n"
-_OURS = datagrams.HEADER.magic + bytes([datagrams.HEADER.version])  # how a datagram begins
-_UDP = re.compile(re.escape(datagrams.PORT.to_bytes(2, "big")) + b".{4}" + re.escape(_OURS), re.DOTALL)
+_OURS = tuple(datagrams.HEADER.magic + bytes([version]) for version in datagrams.VERSIONS)  # how a datagram begins
+_UDP = re.compile(
+    re.escape(datagrams.PORT.to_bytes(2, "big")) + b".{4}(?:%b)" % b"|".join(map(re.escape, _OURS)), re.DOTALL
+)
 CHANNEL = pa.struct([("node", pa.int64()), ("nonce", pa.int64()), ("sequence", pa.int64())])
 MESSAGE = pa.struct(
     [

@@ -189,7 +189,9 @@ def _header_field(name: str, form: str) -> Field[Any, Any]:
     if name == "magic":
         return StrFixedLenField(name, _HEADER.magic, len(_HEADER.magic))
     if name == "flags":
-        return FlagsField(name, 0, 8, ["authenticated", "addressed", "copy", "asking", "key1", "key2", "key4", "key8"])
+        return FlagsField(
+            name, 0, 8, ["authenticated", "addressed", "reserved2", "reserved3", "key1", "key2", "key4", "key8"]
+        )
     plain = {"B": ByteField, "H": ShortField, "I": IntField, "Q": LongField}[form]
     return plain(name, {"version": _HEADER.version, "epoch": 1}.get(name, 0))
 

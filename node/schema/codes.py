@@ -54,7 +54,7 @@ DROPPED = {
     "unknown_signer": "an event whose publisher, or its key, is not in this node's roster",
     "signed_elsewhere": "an event that was signed under a group key that this node does not have (any more)",
     "bad_signature": "an event that was forged or altered",
-    "unchecked": "an event that was not checked, because its giver exceeded the rate of bad signatures",
+    "unchecked": "older nodes: an event that was not checked, because its giver exceeded the rate of bad signatures",
     "misplaced": "a known message that this node's protocols do not accept, or not in that place",
     "malformed": "a channel delivered data that was not a valid message",
     "bad_switch": "a SWITCH that did not come from the parent, or has a reserved tag",

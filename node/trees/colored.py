@@ -20,7 +20,7 @@ from roamcast.node.rhythm import Periodic
 from roamcast.node.routes import Route
 from roamcast.node.seams import COLORS, Coloring, HopMessages, LinkMessages, TreeStatus
 from roamcast.node.trees import Surroundings
-from roamcast.node.trees.degree import Degree
+from roamcast.node.trees.degree import can_add_link
 from roamcast.node.trees.layer import Layer, Share
 from roamcast.node.trees.places import MARGIN, Places
 from roamcast.node.trees.proposals import Proposals
@@ -43,10 +43,8 @@ class ColoredTree:
         self.depth = 0  # in the current tree
         self.silent: set[LinkId] = set()  # children that have not acknowledged the last RECOLOR
         self._recolored_at = 0.0  # s
-        self._place: tuple[NodeId, float] | None = None  # who granted the latest place, and when (s)
         self._turn = 0
         self._open: set[LinkId] = set()
-        self._degree = Degree(self._env, config.max_links)
         self._recorded: TreeStatus | None = None
         self.clock = Periodic(self._env, config.lease, self._period_over)
         # (4.1) subtracts h * delta_min, which is too early for a broker that an exchange has moved down
@@ -151,9 +149,6 @@ class ColoredTree:
             self._timer.cancel()
         for link in sorted(self._open):
             self._relay.send(link.far_end(self._me), wire.Leave(link.nonce), last_word=True)
-        if self._place is not None:
-            self.places.lost(self._place[0], self._recolored_at - self._place[1])
-        self._place = None
         self._begin(None)
         self._settle(reason)
         self.places.start()
@@ -166,8 +161,8 @@ class ColoredTree:
 
     def _asked_for_place(self, sender: Peer, message: wire.AskPlace) -> None:
         """Algorithm 15. The child enters all three trees, so it is served at once."""
-        for link in self._links_to(sender.node):  # it asks, so it has no links, unless a stranger has held this back
-            self._lose(link, "superseded", tell=self._station.keyed)
+        for link in self._links_to(sender.node):  # it asks, so it has no links
+            self._lose(link, "superseded")
         overdue = self._env.now() - self._recolored_at > 2 * self._config.hop_delay_max + MARGIN
         children = sorted(self.new.children - self.silent if overdue else self.new.children)
         stranded = self._waitlist.asks(sender.node)
@@ -176,12 +171,13 @@ class ColoredTree:
         elif len(children) >= self._config.max_children and not stranded:
             child = self._env.random.choice(children).far_end(self._me)
             self._relay.send(sender.node, wire.Pointer(message.nonce, child))
-        elif not self._degree.has_room(len(self._open)):
+        elif not can_add_link(self._station, len(self._open)):
             self._relay.send(sender.node, wire.Pointer(message.nonce, None))
-        elif not self._waitlist.grant(sender.node):
+        elif not self._station.limiter.allow("colored_tree_joins"):
             self._station.dropped("many_places")
             self._relay.send(sender.node, wire.Pointer(message.nonce, None))
         else:
+            self._waitlist.placed(sender.node)
             link = LinkId.between(self._me, sender.node, message.nonce)
             for layer in self.layers:
                 layer.children.add(link)
@@ -194,7 +190,6 @@ class ColoredTree:
             self._station.dropped("bad_place")
             return
         self._begin(link)
-        self._place = link.far_end(self._me), self._env.now()
         self.color, self.depth, self.new.exchanged = message.color, message.depth, message.exchanged
         self.set_timer(self.patience)
         self._settle()

@@ -56,11 +56,7 @@ Liveness. The leader that comes first in a connected part never asks to join ano
 never, or only to a walk that it is about to refuse; whoever borders on its tree is granted. Two that wait
 for each other both get "busy" at once, and try again after random pauses. A liar can claim a long way, and so a long
 wait. A leader's JOIN therefore times out early if it has been out for `join_wait` when a walk comes, or for longer than
-the way of another offer may take; an orphan's whole search has a deadline. Even with a key, a stranger can delay each
-hop until its repetition. After a timeout, a root therefore allows for that until it has joined. He can also relay a
-tree link, keep its channel healthy, and stop only the joins that cross it. So with a key, a link ends if it does not
-carry a JOIN or its answer, and each further timeout allows for one more link that holds both back until their last try.
-He could outlast any fixed number of those, and abuse a large one to keep a root waiting. So in the end chance decides.
+the way of another offer may take; an orphan's whole search has a deadline.
 """
 
 from __future__ import annotations
@@ -70,33 +66,21 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from roamcast.node import wire
-from roamcast.node.bucket import Bucket
-from roamcast.node.config import NodeConfig
-from roamcast.node.copies import SLOWER
 from roamcast.node.environment import Timer
 from roamcast.node.ids import LinkId, NodeId, Peer
 from roamcast.node.memory import Memory, Once
-from roamcast.node.relay import WAITS
 from roamcast.node.routes import Route, place
 from roamcast.node.seams import HopMessages
 from roamcast.node.trees import Surroundings
-from roamcast.node.trees.degree import Degree, Vacancies
-from roamcast.node.trees.detour import Detours
+from roamcast.node.trees.degree import can_add_link
 from roamcast.node.trees.position import Position, Standing
 
 ROUTE = 64  # nodes of a route, from the root that asks to the far new end
 WALK = 128  # nodes of a walk; a join that would go further is refused
 PROMPT_HOPS = 10  # that `join_wait` suffices for; longer ways get their share more
-SLOWED_HOP = 2 * (WAITS[0] + 0.015)  # s there and back, with a repetition each way, its jitter and its airtime
-FALSE_HOP = 2 * 1.15 * sum(WAITS)  # s there and back, each way until the relay gives up
-FALSE_HOPS = 4  # that a root allows for after many timeouts; n times as many with a chance of 1 in n
-MOST_FALSE_HOPS = 32
-OVER_LINKS = 48, 32  # JOINs and answers that a radio has room for: at once, and per second
 OLD_ENDS = ("old_near", "old_far")  # roles of the ends of the lost link
 REMEMBERED = 8  # joins that crossed from one neighbor to this node and may still be granted, or opened
 NEAR_ENDS = 512  # of which they are remembered; more than a node has neighbors, so that no crowd pushes one out
-PARENTS = 8  # the latest to which walks went on, and from which answers may come
-VACANT = 8  # leader intervals beyond `leader_losses`: a child misses its parent within 6, and then has to seek
 WALKED = 128  # walks that passed this node since it was last locked for an exchange, and may still be granted
 
 Done = Callable[[str], None]  # outcome: joined, timeout, or why it was refused: busy, met, gone, far
@@ -111,7 +95,6 @@ class _Pending(NamedTuple):
     route: tuple[NodeId, ...]
     done: Done
     began: float  # s
-    firm: float  # s for which a leader keeps it up, although that refuses the JOINs of others
 
 
 class _Crossing(NamedTuple):
@@ -149,20 +132,12 @@ class Join:
         self._config = self._station.config
         self._me = self._station.me.node
         self._tree = tree
-        self.degree = Degree(self._env, self._config.max_links)
-        vacant = self._config.leader_interval * (self._config.leader_losses + VACANT)
-        self.vacancies = Vacancies(self._env, self._neighbors, vacant)
-        self.detours = Detours(self._env, _search_and_merge(self._config))
         self._request = self._env.random.getrandbits(31)  # a past life's answers shall not fit
         self._pending: _Pending | None = None
         self._timer: Timer | None = None
-        self._timeouts = 0  # with a key: of JOINs, since the latest that succeeded
-        self._false_hops = 0.0  # that the latest JOIN allows for
-        self._over_links, self._busy_until = Bucket(*OVER_LINKS, self._env.now()), -math.inf
         self.sought = False  # another orphan was granted to join this one
         # near end -> (seeker, request) -> its join; one that was granted just now is needed longest
         self._crossings: Memory[NodeId, Memory[tuple[NodeId, int], _Crossing]] = Memory(NEAR_ENDS)
-        self._asked: Memory[NodeId, None] = Memory(PARENTS)
         self._closed = False  # to walks
         self._walked: Once[tuple[NodeId, int]] | None = None  # None: the way was never closed
         self.relayed: HopMessages = {
@@ -180,16 +155,7 @@ class Join:
     def has_room(self, node: NodeId, parent: bool = False) -> bool:
         """Whether a link to this node may open. A parent gets one more, so that no crowd of children keeps it out."""
         links = self._tree.links
-        if node in links or not parent and self._displaced_by(node) is not None:
-            return True
-        return self.degree.has_room(len(links) + (-1 if parent else self.vacancies.against(node)))
-
-    def _displaced_by(self, node: NodeId) -> LinkId | None:
-        """A grant outlasts its neighbor. At a full broker, a link that was opened so gives way to a neighbor's."""
-        tree, neighbors = self._tree, self._neighbors.two_way
-        if len(tree.links) < self._config.max_links or node in tree.links or node not in neighbors:
-            return None
-        return next((link for far, link in tree.links.items() if far not in neighbors and tree.is_child(far)), None)
+        return node in links or can_add_link(self._station, len(links) - 1 if parent else len(links))
 
     def close_way(self) -> None:
         """Refuse walks, as a pending root does, and void those that have passed (turn.py)."""
@@ -207,37 +173,18 @@ class Join:
         That is always later, after `most` s at the latest. `hops`: how many there are to the other root, as claimed.
         """
         self._request = (self._request + 1) & 0xFFFFFFFF
-        self._false_hops = self._allowance(hops)
-        pending = self._pending = _Pending(self._request, rid, path, route, done, self._env.now(), self._firm(route))
+        pending = self._pending = _Pending(self._request, rid, path, route, done, self._env.now())
         self._timer = self._env.call_later(min(self.wait(hops), most), lambda: self._end("timeout"))
-        if self._next_hop(route, 0) is None or self.detours.avoids_route(route):
+        if self._next_hop(route, 0) is None:
             self._timer.cancel()
             self._timer = self._env.call_later(0.0, lambda: self._end("gone"))
             return
-        if self._station.keyed:
-            self.detours.tried(route)
         message = wire.Join(pending.request, rid, path or (), route, ())
-        self._send(route[1], message, lambda: self._end("gone", pending))
-
-    def _allowance(self, hops: int) -> float:
-        """For how many false hops a JOIN waits. A link counts SLOWER times while the air seems full."""
-        if self._timeouts - 1 <= FALSE_HOPS:
-            return max(self._timeouts - 1, 0)
-        return min(FALSE_HOPS / (1.0 - self._env.random.random()), SLOWER * hops, MOST_FALSE_HOPS)
-
-    def _firm(self, route: Route) -> float:
-        """After many tries, chance decides. A stranger could time the JOINs of others so that ours always gives way, or
-        so that theirs always do."""
-        if not self.detours.rank(route):
-            return self._config.join_wait
-        return -math.inf if self._env.random.random() < 0.5 else self.wait(0)
+        self._relay.send(route[1], message, lambda: self._end("gone", pending))
 
     def wait(self, hops: int) -> float:
         """Seconds that a JOIN may take if there are so many hops to the other root."""
-        wait = self._config.join_wait * max(1.0, hops / PROMPT_HOPS)
-        if not self._timeouts:
-            return wait
-        return max(wait, SLOWED_HOP * min(hops, ROUTE + WALK)) + FALSE_HOP * self._false_hops
+        return self._config.join_wait * max(1.0, hops / PROMPT_HOPS)
 
     def time_out_after(self, wait: float) -> None:
         """End the JOIN that is out, if it has been for longer than this (s)."""
@@ -255,35 +202,15 @@ class Join:
         if pending is None or (only is not None and pending is not only):
             return
         self.cancel()
-        self._timeouts += outcome == "timeout" and self._station.keyed
-        self.detours.came_to_nothing(pending.began)
         pending.done(outcome)
 
     def _next_hop(self, route: tuple[NodeId, ...], at: int) -> NodeId | None:
         """The node after position `at` if a message may go there: to a child, or over the crossing."""
         node = route[at + 1]
         if at + 2 == len(route):
-            crosses = node in self._neighbors.two_way and node != self._tree.parent and not self.detours.avoids(node)
+            crosses = node in self._neighbors.two_way and node != self._tree.parent
             return node if crosses and self.has_room(node, parent=True) else None
         return node if self._tree.is_child(node) else None
-
-    def _send(self, to: NodeId, message: wire.Message, failed: Callable[[], None] | None = None) -> None:
-        """Relay a JOIN or its answer. With a key, a tree link that does not carry it ends. A member can make up
-        so many that they only wait in the radio, so beyond a rate no link does."""
-        link = self._tree.links.get(to)
-        if link is None or not self._station.keyed:
-            self._relay.send(to, message, failed)
-            return
-        if not self._over_links.take(1, self._env.now()):
-            self._busy_until = self._env.now() + FALSE_HOP
-
-        def unanswered() -> None:
-            if self._env.now() > self._busy_until:
-                self._tree.lose(link, "unanswered", tell=True)
-            if failed is not None:
-                failed()
-
-        self._relay.send(to, message, unanswered)
 
     # ---- the walk -----------------------------------------------------------------------------------
     def _join(self, sender: Peer, message: wire.Join) -> None:
@@ -317,7 +244,7 @@ class Join:
         elif self._tree.parent != sender or self._next_hop(route, at) is None:
             self._refuse(message, sender, "gone")
         else:
-            self._send(route[at + 1], message, lambda: self._refuse(message, sender, "gone"))
+            self._relay.send(route[at + 1], message, lambda: self._refuse(message, sender, "gone"))
 
     def _walk(self, message: wire.Join, sender: NodeId) -> None:
         """One step of the walk, from this node, which is the last of `walk` already."""
@@ -329,8 +256,8 @@ class Join:
             self._walked.first_time((message.route[0], message.request))
         if parent is None:
             seeking = self._tree.standing is Standing.ORPHAN
-            if not seeking and self._pending is not None:
-                self.time_out_after(self._pending.firm)
+            if not seeking:
+                self.time_out_after(self._config.join_wait)
             if self.pending or (seeking and message.route[0] < self._me):
                 self._refuse(message, sender, "busy")
                 return
@@ -341,17 +268,16 @@ class Join:
         elif len(message.walk) >= WALK:
             self._refuse(message, sender, "far")
         else:
-            self._asked.remember(parent, None)
             self._tree.relay_up(message, sender, failed=lambda: self._refuse(message, sender, "gone"))
 
     # ---- the answer -----------------------------------------------------------------------------------
     def _refuse(self, message: wire.Join, sender: NodeId, reason: str) -> None:
-        self._send(sender, wire.Refuse(message.request, message.route, message.walk, reason))
+        self._relay.send(sender, wire.Refuse(message.request, message.route, message.walk, reason))
 
     def _back(self, message: wire.Grant | wire.Refuse) -> None:
         """Send an answer on to the node before this one."""
         chain = (*message.route, *message.walk[1:])
-        self._send(chain[chain.index(self._me) - 1], message)
+        self._relay.send(chain[chain.index(self._me) - 1], message)
 
     def _answer(self, sender: Peer, message: wire.Grant | wire.Refuse) -> None:
         chain = (*message.route, *message.walk[1:])
@@ -366,8 +292,6 @@ class Join:
             or (not last and chain[at + 1] != sender.node)
         ):
             self._station.dropped("bad_route")
-        elif self._me not in message.route[:-1] and sender.node not in self._asked:
-            self._station.dropped("unasked")  # or whoever overhears a walk could end it
         elif at == 0:
             self._conclude(message)
         elif not isinstance(message, wire.Grant):
@@ -403,8 +327,6 @@ class Join:
             self._end("gone")
         else:
             self.cancel()
-            self._timeouts = 0
-            self.detours.joined(pending.route)
             pending.done("joined")
             self._advance(0, wire.Activate(pending.rid, pending.path or (), pending.route, message.nonce, 0))
 
@@ -470,8 +392,6 @@ class Join:
         rid = crossing.rid
         if rid is not None and self._me in rid[:2]:
             self._tree.lose(rid, "replaced")  # its other end has noticed before we did
-        if (displaced := self._displaced_by(near)) is not None:
-            self._tree.lose(displaced, "superseded", tell=True)
         self._notify(rid, link, crossing.path, (key[0], near, self._me))
         self._tree.gain(near, link.nonce, parent=False)
         if rid is not None and crossing.path and crossing.path[-1] != self._me:
@@ -489,8 +409,7 @@ class Join:
 
     def _memory(self) -> float:
         """Seconds that a join is remembered at its far new end: longer than its root waits for it."""
-        held = FALSE_HOP * MOST_FALSE_HOPS if self._station.keyed else 0.0
-        return self._config.join_wait * (ROUTE + WALK) / PROMPT_HOPS + held
+        return self._config.join_wait * (ROUTE + WALK) / PROMPT_HOPS
 
     def _crossing(self, link: LinkId) -> tuple[NodeId, int] | None:
         far, now = link.far_end(self._me), self._env.now()
@@ -527,12 +446,6 @@ class Join:
         at = message.path.index(self._me) if self._me in message.path else len(message.path)
         if at + 1 < len(message.path):
             self._relay.send(message.path[at + 1], message)
-
-
-def _search_and_merge(config: NodeConfig) -> float:
-    """Seconds for a search that finds nobody, two beacons that offer a merge, and its join."""
-    search = config.request_wait * 1.2 * (2.0**config.request_attempts - 1)
-    return search + 2 * config.hello_interval + config.merge_wait + config.join_wait
 
 
 def _link(rid: tuple[int, int, int] | None) -> LinkId | None:

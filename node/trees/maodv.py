@@ -23,26 +23,26 @@ from collections.abc import Callable
 from roamcast.node import wire
 from roamcast.node.ids import Epoch, LinkId, NodeId, Peer
 from roamcast.node.memory import Memory, Once
-from roamcast.node.quota import SharedQuota
 from roamcast.node.rhythm import Rhythm
 from roamcast.node.routes import has_come
 from roamcast.node.seams import HopMessages, LinkMessages
 from roamcast.node.state import changed
 from roamcast.node.trees import Surroundings, TreeStatus
-from roamcast.node.trees.detour import Service
 from roamcast.node.trees.join import Join
 from roamcast.node.trees.merge import Merge
 from roamcast.node.trees.position import CHANGES, SEEKING, SETTLED, Standing
-from roamcast.node.trees.search import Search
+from roamcast.node.trees.search import Search, response_cost
 from roamcast.node.trees.turn import BROKEN, Turn
 
 PATH = 64  # ids of a root path that are known; a deeper node knows the nearest
-DRIFT = 10  # leader intervals; a repair takes at most four with the defaults
-LONG_DRIFT = 60  # if requests arrive: the root then tries our ways, too, and this link is more likely true
 FORMER = 64  # links lost by this life that are remembered
 DEEPEST = 255  # depths beyond are counted no further
-# What goes up to the parent, at once and per second. Each has its own rate, so a flood of one leaves the others alone.
-RISING: dict[type[wire.Message], tuple[int, int]] = {wire.Rreq: (32, 16), wire.Offer: (32, 16), wire.Join: (48, 32)}
+# The rate-limit class of each message that is relayed to the parent.
+UPSTREAM_CLASSES: dict[type[wire.Message], str] = {
+    wire.Rreq: "route_requests_to_parent",
+    wire.Offer: "offers_to_parent",
+    wire.Join: "joins_to_parent",
+}
 
 
 class Maodv:
@@ -65,15 +65,9 @@ class Maodv:
         self.root_path: tuple[NodeId, ...] = (self.me,)  # this node, its parent and so on, at most PATH
         self._former: Once[LinkId] = Once(FORMER)  # links that this life had and lost
         self._contrary: Memory[LinkId, float] = Memory(FORMER)  # since when a child has sent beacons like a parent
-        self._untold: Memory[Peer, LinkId] = Memory(FORMER)  # links closed because this life seemed to have ended
-        self._rising = {
-            kind: SharedQuota(self._env, f"{kind.name} to the parent", *rate) for kind, rate in RISING.items()
-        }
         self._own_sequence = 0
         self._rhythm = Rhythm(self._env)
         self._news_at = 0.0  # when the leader was last heard anew
-        self._service = Service(self._config.leader_interval)  # of the link to the parent
-        self._unsettled = 0  # ticks, less the settled ones
         self._recorded: TreeStatus | None = None
         self.join = Join(around, self)
         self.search = Search(around, self, self.join)
@@ -102,18 +96,12 @@ class Maodv:
         return TreeStatus(self.leader, self.depth, self.parent, not self.settled)
 
     def neighbor_up(self, peer: Peer) -> None:
-        if peer in self._untold:  # its restart was forged, and it would keep the link until the leader is overdue
-            self._relay.send(peer.node, wire.Leave(self._untold.pop(peer).nonce))
         self.search.neighbor_up(peer.node)
 
     def neighbor_down(self, peer: Peer, reason: str) -> None:
         self.merge.neighbor_down(peer.node)
         link = self.links.get(peer.node)
-        if reason != "silent":
-            self.join.vacancies.doubt(peer.node, link is not None)
         if link is not None:
-            if reason == "restarted":
-                self._untold.remember(peer, link)
             self.lose(link, reason, tell=reason == "channel")
 
     def suspected(self, peer: Peer, tries: int) -> None:
@@ -156,7 +144,7 @@ class Maodv:
         self._contrary.clear()
         self._turn.moved()
         self._enter(Standing.TURNED)
-        self._news_at, self._service = self._env.now(), Service(self._config.leader_interval)
+        self._news_at = self._env.now()
         self._record()
 
     def _become_root(self, standing: Standing) -> None:
@@ -178,15 +166,11 @@ class Maodv:
         """Open the link to a neighbor, as its child or as its parent."""
         link = LinkId.between(self.me, node, nonce)
         old = self.links.get(node)
-        if old is not None:  # the far end may hold that to be the newer one, if a stranger has held this one back
-            self.lose(old, "superseded", tell=self._station.keyed)
+        if old is not None:
+            self.lose(old, "superseded")
         self.links[node] = link
-        self.join.vacancies.fill(node)
         if parent:
             self.set_parent(node)
-        if parent and self._station.keyed:  # without a key, a forged LEAVE would start detours, and they stop no forger
-            self.join.detours.opened(link)
-            self._stand_in_later(link)
         self._notices.gained(link)
         if not parent and self.standing is not Standing.TURNED:
             self._tell([link])
@@ -198,10 +182,6 @@ class Maodv:
         if self.links.get(far) != link:
             return
         del self.links[far]
-        self.join.detours.lost(link, far, self._service.seconds)
-        vacancies = self.join.vacancies
-        if far != self.parent or len(self.links) + len(vacancies) < self._config.max_links:
-            vacancies.keep(far)  # but not a parent's extra place, which it could trade for a child's
         self._former.first_time(link)
         if tell:
             self._relay.send(far, wire.Leave(link.nonce), last_word=True)
@@ -224,7 +204,6 @@ class Maodv:
         """An exchange adds this link, without a notice."""
         far = link.far_end(self.me)
         self.links[far] = link
-        self.join.vacancies.fill(far)
         if parent:
             self.set_parent(far)
         elif self.standing is not Standing.TURNED:
@@ -245,7 +224,7 @@ class Maodv:
         """Relay to the parent, because of that neighbor, whom so many may have heard. If the parent does not answer
         it is lost: sooner than beacons or channel tell. So this has a rate, or a busy radio would cost the link."""
         assert self.parent is not None, "a root has nobody above"
-        if not self._rising[type(message)].allows(asker, hearers):
+        if not self._station.limiter.allow(UPSTREAM_CLASSES[type(message)], asker, response_cost(hearers)):
             self._station.dropped("many_requests")
             return
         link = self.links[self.parent]
@@ -274,19 +253,6 @@ class Maodv:
             self._beacon()
         elif self._env.now() - self._news_at > interval * (self._config.leader_losses + self._patience()):
             self.lose(self.links[self.parent], "no_leader", tell=True)
-        if self._station.keyed:
-            self._limit_drift()
-
-    def _limit_drift(self) -> None:
-        """Leave a parent that seeks for too long, if there is another way. A stranger can keep it seeking, and withhold
-        its requests from this node. He can also pass on a settled beacon now and then, so one does not start anew."""
-        self._unsettled = min(max(self._unsettled + (-1 if self.settled else 1), 0), LONG_DRIFT)
-        is_asked = self._env.now() - self.search.passed_at < DRIFT * self._config.leader_interval
-        limit = LONG_DRIFT if is_asked else DRIFT
-        if self._unsettled >= limit and self.standing is Standing.ADRIFT and self.merge.hears_a_way():
-            assert self.parent is not None, "a member has one"
-            self._unsettled = 0
-            self.lose(self.links[self.parent], "no_leader", tell=True)
 
     def _patience(self) -> float:
         """Intervals to wait longer: those below more than those above, who then speak as orphans in time.
@@ -300,19 +266,6 @@ class Maodv:
         self._own_sequence += 1
         self.sequence = self._own_sequence
         self._changed()
-
-    def _stand_in_later(self, link: LinkId) -> None:
-        self._env.call_later(self._config.leader_interval / 2, lambda: self._stand_in(link))
-
-    def _stand_in(self, link: LinkId) -> None:
-        """Speak like an orphan while the new link to the parent has brought no beacon. A stranger may be withholding
-        them, and the true links below must not time out before his."""
-        if self.standing is Standing.TURNED and self.parent is not None and self.links[self.parent] == link:
-            self._own_sequence += 1
-            if children := self.children():
-                beacon = wire.Leader(self.me, self._epoch, self._own_sequence, depth=0, seeking=True, path=(self.me,))
-                self._channels.send(children, beacon)
-            self._stand_in_later(link)
 
     def _tell(self, links: list[LinkId]) -> None:
         if links:
@@ -359,9 +312,7 @@ class Maodv:
         if not news and standing is self.standing and root_path == self.root_path:
             return
         if news or self.standing is Standing.TURNED:
-            self._news_at = now = self._env.now()
-            if self._station.keyed and not message.seeking:
-                self._service.news(now, self._channels.sent_position(link), self._channels.acknowledged_position(link))
+            self._news_at = self._env.now()
         self.leader, self.leader_epoch, self.sequence = message.leader, message.epoch, message.sequence
         self.depth = message.depth + 1
         self.root_path = root_path

@@ -4,8 +4,8 @@ The order is total, so of two trees always exactly one gives in (in REDS two cou
 node that hears a two-way neighbor of another tree with a leader of lower id offers the crossing to its own
 leader (OFFER, up the tree, collecting the way back); the leader gathers offers for `merge_wait` and joins
 through the best, as in join.py. Refused as busy it tries again after random, growing pauses: the leader of
-lowest id never gives in, so it is never busy for long, and every merge leaves one tree less. If offers go on
-all the same, the neighbors take turns (line.py). A leader that hears a crowd of trees pauses at random first: if all
+lowest id never gives in, so it is never busy for long, and every merge leaves one tree less.
+A leader that hears a crowd of trees pauses at random first: if all
 joined at once, the answers would come too late, and the repetitions would keep the air full.
 """
 
@@ -22,7 +22,6 @@ from roamcast.node.seams import HopMessages
 from roamcast.node.state import Changes, State, changed
 from roamcast.node.trees import Surroundings
 from roamcast.node.trees.join import Join
-from roamcast.node.trees.line import Line
 from roamcast.node.trees.position import Position, Standing
 from roamcast.node.trees.search import CROWDED, stagger
 
@@ -31,7 +30,6 @@ OFFERS = 16  # offers that a leader keeps
 TRIES = 3  # joins through one lot of offers, busy ones not counted
 BUSY_TRIES = 6
 BUSY_PAUSE = 0.05  # s, doubled at each busy answer, times a random share
-CHANGES_AT_ONCE = 4  # of the leader in one input; all further ones share one comparison of the neighbors
 REPEAT = 0.4  # s before the same other leader is offered again by this node
 FORWARDS = 4  # offers toward one other leader passed up in that time
 HEARD = 64  # other leaders that are remembered for that
@@ -86,9 +84,7 @@ class Merge:
         self._heard: dict[NodeId, Heard] = {}  # of two-way neighbors
         # other leader -> window's start, offers passed up
         self._lately: Memory[NodeId, tuple[float, int]] = Memory(HEARD)
-        self._line = Line(self._env, self._config, REPEAT)
         self._leader: NodeId | None = None  # when neighbors were last compared
-        self._changes, self._changed_at = 0, 0.0  # of the leader, at this instant
         self._offers: list[Offer] = []
         self._phase = Phase.IDLE
         self._tries = 0
@@ -99,37 +95,18 @@ class Merge:
     # ---- inputs -------------------------------------------------------------------------------
     def neighbor_down(self, node: NodeId) -> None:
         self._heard.pop(node, None)
-        self._line.remove(node)
 
     def hello_received(self, node: NodeId, hello: wire.Hello) -> None:
         self._heard[node] = Heard(hello.leader, hello.depth, hello.seeking)
-        self._line.add(node)
-        if hello.seeking and self._tree.standing is Standing.LEADER and node not in self._tree.links:
-            self._joins.detours.wait_for(node)
         self._compare(node)
-
-    def hears_a_way(self) -> bool:
-        """Whether a neighbor beside the tree's links is settled or has another root, and does not keep failing."""
-        tree, detours = self._tree, self._joins.detours
-        others = (node for node, heard in self._heard.items() if not heard.seeking or heard.leader != tree.leader)
-        return any(node not in tree.links and not detours.keeps_failing(node) for node in others)
 
     def changed(self) -> None:
         """This node's own leader may have changed: the neighbors' beacons are to be judged anew."""
         standing = self._tree.leader if self._tree.settled else None
         if standing != self._leader:
             self._leader = standing
-            self._line.clear()
-            now = self._env.now()
-            self._changes, self._changed_at = self._changes + 1 if now == self._changed_at else 1, now
-            if self._changes <= CHANGES_AT_ONCE:
-                self._compare_all()
-            elif self._changes == CHANGES_AT_ONCE + 1:
-                self._env.call_later(0.0, self._compare_all)
-
-    def _compare_all(self) -> None:
-        for node in list(self._heard):
-            self._compare(node)
+            for node in list(self._heard):
+                self._compare(node)
 
     # ---- whoever meets another tree --------------------------------------------------------------
     def _compare(self, node: NodeId) -> None:
@@ -137,7 +114,7 @@ class Merge:
         if not tree.settled or heard.seeking or node in tree.links or not self._gives_in(heard):
             return
         if node in self._neighbors.two_way:
-            self._consider(node, wire.Offer(leader=heard.leader, depth=heard.depth, far=node, hops=()), 1)
+            self._consider(wire.Offer(leader=heard.leader, depth=heard.depth, far=node, hops=()), 1)
 
     def _gives_in(self, heard: Heard) -> bool:
         """Whether this tree joins the other, not vice versa: by order, unless a route were too long."""
@@ -146,16 +123,12 @@ class Merge:
             return False
         return heard.leader < tree.leader or heard.depth >= DEEP
 
-    def _consider(self, neighbor: NodeId, message: wire.Offer, most: int) -> None:
-        """Let this offer rise if it is among the first, or else that of the neighbor whose turn it is."""
-        self._line.note(neighbor, message)
+    def _consider(self, message: wire.Offer, most: int) -> None:
+        """Pass an offer toward the leader, unless `most` offers for the same tree went there within REPEAT."""
         if self._phase is Phase.JOINING:  # a way that is claimed to be long does not hold up a shorter one
             self._joins.time_out_after(self._joins.wait(self._seen_from_here(message).hops))
-        if not self._line.is_stuck:
-            if self._allowed(message.leader, most):
-                self._rise(message)
-        elif self._phase is Phase.IDLE and (due := self._line.take(paced=self._tree.parent is not None)):
-            self._rise(due)
+        if self._allowed(message.leader, most):
+            self._rise(message)
 
     def _allowed(self, leader: NodeId, most: int) -> bool:
         """Whether one more offer toward this leader may go up now."""
@@ -193,7 +166,7 @@ class Merge:
         ):
             self._station.dropped("bad_route")
         elif self._tree.settled and message.leader != self._tree.leader:
-            self._consider(sender.node, message, FORWARDS)
+            self._consider(message, FORWARDS)
 
     # ---- the leader that gives in ------------------------------------------------------------------
     def _gather(self, offer: Offer) -> None:
@@ -221,14 +194,13 @@ class Merge:
             self._tree.standing is not Standing.LEADER
             or not self._offers
             or self._tries + self._busy == TRIES + BUSY_TRIES
-            or (self._line.is_stuck and self._env.now() - self._began > self._line.patience)
         ):
             self._end("refused")
             return
         if self._phase is Phase.GATHERING and (trees := self._trees_heard()) > CROWDED:
             self._later(Phase.PAUSING, stagger(trees, self._env))
             return
-        best = min(self._offers, key=lambda offer: (self._joins.detours.rank(offer.route), offer))
+        best = min(self._offers)
         self._enter(Phase.JOINING)
         self._joins.start(best.route, None, None, best.hops, lambda outcome: self._answered(best, outcome))
 

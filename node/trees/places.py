@@ -2,8 +2,6 @@
 
 jaeger-self-managing-thesis, algorithm 14. Over radio the root is often out of range, so the search then starts at the
 neighbor that is closest to it, and follows only pointers to two-way neighbors.
-
-With a key, neighbors whose links keep failing are asked last: a stranger may be relaying them (detour.py).
 """
 
 from __future__ import annotations
@@ -11,11 +9,9 @@ from __future__ import annotations
 from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.ids import LinkId, NodeId, Peer
-from roamcast.node.memory import Memory, Once
+from roamcast.node.memory import Once
 from roamcast.node.trees import Surroundings
-from roamcast.node.trees.detour import FAILURES, NEIGHBORS, YOUNG
 
-UNANSWERED = 64  # brokers that are remembered as such
 ROUND = 256  # neighbors that are remembered as asked; ever new ids would keep a round from ending
 MARGIN = 1e-6  # s added to a timeout, so that a message that takes exactly as long as it may is still in time
 
@@ -30,8 +26,6 @@ class Places:
         self.depths: dict[NodeId, int] = {}  # of the neighbors whose beacons say that they are in the tree
         self._started_at: Once[NodeId] = Once(ROUND)  # in this round
         self._pointers = 0  # followed since the last start
-        self._unanswered: Memory[NodeId, bool] = Memory(UNANSWERED)  # whose latest answer did not come in time
-        self._failures: Memory[NodeId, int] = Memory(NEIGHBORS)  # of the links to each parent, in a row
         self._timer: Timer | None = None
 
     def start(self) -> None:
@@ -40,7 +34,7 @@ class Places:
         untried = [node for node in known if node in self._neighbors.two_way and node not in self._started_at]
         self._pointers = 0
         if untried:
-            best = min(untried, key=lambda node: (self._rank(node), known[node], self._env.random.random()))
+            best = min(untried, key=lambda node: (known[node], self._env.random.random()))
             self._started_at.remember(best, None)
             self._ask(best)
         else:
@@ -53,31 +47,12 @@ class Places:
         if self._timer is not None:
             self._timer.cancel()
 
-    def lost(self, parent: NodeId, worked: float) -> None:
-        """A place is lost. `worked`: s from its grant to the latest RECOLOR."""
-        if worked >= YOUNG or not self._station.keyed:
-            self._failures.pop(parent, None)
-            return
-        self._failures.remember(parent, self._failures.get(parent, 0) + 1)
-        if self._failures[parent] == FAILURES:
-            self._env.record("refused", what=f"links to neighbor {parent} that fail in a row", limit=FAILURES)
-
-    def _rank(self, node: NodeId) -> int:
-        return self._failures.get(node, 0) // FAILURES
-
     def _ask(self, node: NodeId) -> None:
         if self._timer is not None:
             self._timer.cancel()
-        self._timer = self._env.call_later(2 * self._config.hop_delay_max + MARGIN, lambda: self._overdue(node))
+        self._timer = self._env.call_later(2 * self._config.hop_delay_max + MARGIN, self.start)
         self.asked = LinkId.between(self._station.me.node, node, self._env.random.getrandbits(32))
-        if self._unanswered.pop(node, False):
-            self._station.repeating(node)
         self._relay.send(node, wire.AskPlace(self.asked.nonce))
-
-    def _overdue(self, node: NodeId) -> None:
-        """Asking there again is a repetition. The channel of the answer may never last long enough to make one."""
-        self._unanswered.remember(node, True)
-        self.start()
 
     def pointer_received(self, sender: Peer, message: wire.Pointer) -> None:
         if self.asked != LinkId.between(self._station.me.node, sender.node, message.nonce):
@@ -86,7 +61,7 @@ class Places:
         self._pointers += 1
         child = message.child
         near = child in self._neighbors.two_way and self._pointers < self._config.diameter
-        if child is not None and near and self._rank(child) <= self._rank(sender.node):
+        if child is not None and near:
             self._ask(child)
         else:
             self.start()

@@ -17,8 +17,7 @@ its own for that). They gather below the lowest id, who elects itself as soon as
 
 In a crowd with many seekers, only a random few answer. When the leader of 80 hosts in one cell dies, all ask at
 once. If all answered, the replies would fill the air and break further links, without end. For the same
-reason, an orphan there pauses after a join without an answer, and so do merges (merge.py). It never pauses before its
-first request: a made-up crowd could then delay every repair.
+reason, an orphan there pauses after a join without an answer, and so do merges (merge.py).
 """
 
 from __future__ import annotations
@@ -28,11 +27,9 @@ from enum import auto
 from typing import NamedTuple
 
 from roamcast.node import wire
-from roamcast.node.bucket import Bucket
 from roamcast.node.environment import Runtime, Timer
 from roamcast.node.ids import LinkId, NodeId, Peer
 from roamcast.node.memory import Lately
-from roamcast.node.quota import Quota, SharedQuota
 from roamcast.node.routes import Route, has_come, place
 from roamcast.node.seams import HopMessages
 from roamcast.node.state import Changes, State, changed
@@ -45,11 +42,8 @@ HOPS = 18  # ids of a request's way, both trees together
 CANDIDATES = 16  # replies that are kept
 TRIES = 4  # joins through replies to one request
 SEEN = 128  # requests of others that are remembered
-OF_SEEKER = 16, 2  # requests of one seeker that are handled: at once, and per second
-OF_NEIGHBOR = 64, 8  # likewise through one neighbor, who may make up seekers
-REPLIES = 96, 64  # to all neighbors together, likewise
 CROWDED, ANSWERING = 32, 8  # among more neighbors than the first, about so many answer a request
-CALM = 2, 0.5  # requests that all of a crowd answer: at once, and per second
+HEARERS_PER_TOKEN, MAX_RESPONSE_COST = 4, 8
 SLOT, STAGGER = 0.03, 3.0  # s that a pause in a crowd may take: for each of the crowd, and in all
 FORWARD_JITTER = 0.004  # s, so that those who heard one broadcast do not all answer at once
 SETTLE = 0.03  # s after the first reply for a better one
@@ -105,6 +99,11 @@ def meeting(root_path: tuple[NodeId, ...], former: tuple[NodeId, ...]) -> tuple[
     return root_path
 
 
+def response_cost(hearers: int) -> int:
+    """Return the rate-limit tokens for responding to a broadcast. All its hearers may respond, and share the air."""
+    return min(math.ceil(max(hearers, 1) / HEARERS_PER_TOKEN), MAX_RESPONSE_COST)
+
+
 def stagger(crowd: int, env: Runtime) -> float:
     """A random pause (s), so that so many who may want the same do not all send at once."""
     return min(SLOT * crowd, STAGGER) * env.random.random()
@@ -123,10 +122,6 @@ class Search:
         self._join = join
         self._request = self._first_request = self._env.random.getrandbits(31)  # of this repair
         self._seen: Lately[tuple[NodeId, int]] = Lately(SEEN)
-        self._of_seeker = Quota(self._env, "route requests of node {}", *OF_SEEKER)
-        self._of_neighbor = Quota(self._env, "route requests from neighbor {}", *OF_NEIGHBOR)
-        self._replies = SharedQuota(self._env, "replies to route requests", *REPLIES)
-        self._calm = Bucket(*CALM, self._env.now())
         self._phase = Phase.IDLE
         self._rid: LinkId | None = None
         self._former: tuple[NodeId, ...] = ()
@@ -138,7 +133,6 @@ class Search:
         self._candidates: list[Candidate] = []
         self._timer: Timer | None = None
         self._answered = False  # in this attempt, by a fragment that has a leader
-        self.passed_at = -math.inf  # s: when a request last went out from here, ours or the parent's
         self.relayed: HopMessages = {wire.Rreq: self._request_relayed, wire.Rrep: self._reply}
 
     def _enter(self, phase: Phase) -> None:
@@ -191,7 +185,6 @@ class Search:
         self._timer = self._env.call_later(wait, self._choose)
 
     def _ask(self) -> None:
-        self.passed_at = self._env.now()
         self._request = (self._request + 1) & 0xFFFFFFFF
         self._station.broadcast(
             wire.Rreq(
@@ -219,7 +212,7 @@ class Search:
         if not self._candidates or self._tries == TRIES:
             self._next_attempt()
             return
-        best = min(self._candidates, key=lambda one: (self._join.detours.rank(one.route), self._distance(one)))
+        best = min(self._candidates, key=self._distance)
         self._candidates.remove(best)
         self._tries += 1
         self._enter(Phase.JOINING)
@@ -282,8 +275,7 @@ class Search:
             self._candidates.append(Candidate(hops[: crossing + 1], far_path, far_depth, message.seeking))
             if message.seeking:
                 return
-            often = self._join.detours.rank(self._candidates[-1].route)  # a stranger may be delaying the true reply
-            if self._phase is Phase.COLLECTING and not self._answered and not often:
+            if self._phase is Phase.COLLECTING and not self._answered:
                 self._choose_after(SETTLE)
             self._answered = True
 
@@ -304,7 +296,6 @@ class Search:
         if len(hops) == 1 and message.rid is not None and tree.links.get(seeker) == message.rid:
             tree.lose(tree.links[seeker], "far_end")  # the other end has noticed before we did
         if tree.parent == sender.node:
-            self.passed_at = self._env.now()
             if self._first(message) and len(hops) <= self._config.request_hops:
                 forward = message._replace(hops=(*hops, self._me))
                 self._env.call_later(
@@ -339,7 +330,7 @@ class Search:
         if tree.depth > message.depth and message.attempt <= 1 and not seeking:
             if len(hops) < HOPS and len(hops) - crossing <= self._config.request_hops:
                 tree.relay_up(message._replace(hops=hops, crossing=crossing), hops[-2], hearers)
-        elif not self._replies.allows(hops[-2], hearers):
+        elif not self._station.limiter.allow("route_replies", hops[-2], response_cost(hearers)):
             self._station.dropped("many_requests")
         else:
             self._relay.send(
@@ -356,7 +347,7 @@ class Search:
 
     def _leaves_to_others(self, hearers: int) -> bool:
         """A single seeker always gets its reply: it may hear nobody else of the crowd."""
-        return not self._calm.take(1, self._env.now()) and self._env.random.random() * hearers > ANSWERING
+        return not self._station.limiter.allow("dense_cell_replies") and self._env.random.random() * hearers > ANSWERING
 
     def _sound(self, sender: Peer, message: wire.Rreq) -> bool:
         hops = message.hops
@@ -367,7 +358,7 @@ class Search:
         seeker, neighbor = message.hops[0], message.hops[-1]
         if not self._seen.first_time((seeker, message.request), self._env.now()):
             return False
-        if self._of_seeker.allows(seeker) and self._of_neighbor.allows(neighbor):
+        if self._station.limiter.allow("route_requests", neighbor):
             return True
         self._station.dropped("many_requests")
         return False

@@ -31,6 +31,7 @@ from roamcast.node import wire
 from roamcast.node.ids import LinkId, NodeId
 from roamcast.node.seams import LinkMessages
 from roamcast.node.trees import Plan, Surroundings
+from roamcast.node.trees.degree import can_add_link
 from roamcast.node.trees.join import Join
 from roamcast.node.trees.position import Position
 
@@ -58,8 +59,8 @@ class Turn:
         return self._tree.links.get(node)
 
     def may_link(self, node: NodeId) -> bool:
-        links = len(self._tree.links) + self._join.vacancies.against(node)
-        return node in self._neighbors.two_way and node not in self._tree.links and self._join.degree.has_room(links)
+        links = self._tree.links
+        return node in self._neighbors.two_way and node not in links and can_add_link(self._station, len(links))
 
     def hold(self, plan: Plan) -> bool:
         tree = self._tree

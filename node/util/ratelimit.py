@@ -34,13 +34,21 @@ class Limit(NamedTuple):
 
 # Message classes, by their name in `limit_reached` records. A token is one message unless the name says bytes.
 LIMITS: Mapping[str, Limit] = {
-    # Authentication. The radio retries every unicast to the absent sender of a replayed datagram.
+    # Authentication. Only handshakes with unverified peers count: the radio retries every unicast to an absent one.
     "challenges": Limit(total=Rate(32, 8)),
-    "challenge_replies": Limit(total=Rate(32, 8)),
+    "challenge_replies": Limit(per_neighbor=Rate(16, 4), total=Rate(32, 8)),
+    "event_rejected_records": Limit(total=Rate(256, 1)),
     # Link layer
-    "relay_retries": Limit(total=Rate(4, 4)),
-    # Overlay
+    "relay_retries": Limit(total=Rate(4, 4)),  # to unresponsive neighbors
+    "unknown_sender_replies": Limit(total=Rate(16, 8)),
+    # Overlay. In a dense cell, a response to a broadcast costs several tokens.
     "route_requests": Limit(per_neighbor=Rate(64, 8)),
+    "route_replies": Limit(per_neighbor=Rate(48, 64), total=Rate(96, 64)),
+    "dense_cell_replies": Limit(total=Rate(2, 0.5)),  # beyond this, only a random few nodes answer a route request
+    "route_requests_to_parent": Limit(per_neighbor=Rate(16, 16), total=Rate(32, 16)),
+    "offers_to_parent": Limit(per_neighbor=Rate(16, 16), total=Rate(32, 16)),
+    "joins_to_parent": Limit(per_neighbor=Rate(24, 32), total=Rate(48, 32)),
+    "colored_tree_joins": Limit(total=Rate(128, 4)),
     # Roaming. Each attachment may send a STOP through the whole tree.
     "attachments": Limit(total=Rate(256, 32)),
     "handoff_requests": Limit(per_neighbor=Rate(256, 32)),

@@ -16,18 +16,18 @@ from tests.analysis.test_sniffed import ASKED, told
 from tests.node.sealed import SEAL
 
 
-@pytest.mark.parametrize(("to", "marks"), [(None, 0), (5, 0), (5, wire.COPY | wire.ASKING)])
-def test_a_keyed_datagram_is_read(to, marks):
-    seal = SEAL._replace(to=to, marks=marks)
+@pytest.mark.parametrize("to", [None, 5])
+def test_a_keyed_datagram_is_read(to):
+    seal = SEAL._replace(to=to)
     payload = wire.encode(Peer(17, 3), 12, [wire.Challenge(bytes(8)), wire.Reply(b"n" * 8)], seal)
     found = datagrams.read(payload)
     assert found[:4] == (17, 3, 12, True) and [one.type for one in found.messages] == ["CHALLENGE", "REPLY"]
     assert sum(one.bytes for one in found.messages) == len(payload)
 
 
-def keyed(counter: int, messages: list, to: int | None = None, marks: int = 0) -> bytes:
-    payload = wire.encode(Peer(1, 1), counter, messages, SEAL._replace(to=to, marks=marks))
-    return made.radiotap(1, payload, None if marks & wire.COPY else to)
+def keyed(counter: int, messages: list, to: int | None = None) -> bytes:
+    payload = wire.encode(Peer(1, 1), counter, messages, SEAL._replace(to=to))
+    return made.radiotap(1, payload, to)
 
 
 def test_a_beacon_that_a_reply_repeats_is_neither_heard_nor_missed(tmp_path):
@@ -45,9 +45,11 @@ def test_a_beacon_that_a_reply_repeats_is_neither_heard_nor_missed(tmp_path):
     assert (row["beacons"], row["beacons_missed"]) == (4, 1)
 
 
-def test_a_unicast_and_its_copy_are_two_transmissions_and_no_merge(tmp_path):
+def test_in_version_5_a_unicast_and_its_copy_are_two_transmissions_and_no_merge(tmp_path):
     data = wire.Data(((5, 9, 0),), wire.Event(1, 1, 1, 0.0, 0, {}, b""))
-    found = told(tmp_path, made.pcap([keyed(1, [data], 5), keyed(1, [data], 5, wire.COPY)], 127))
+    payload = wire.encode(Peer(1, 1), 1, [data], SEAL)
+    unicast, copy = (b"Rc\x05" + bytes([payload[3] | flag]) + payload[4:] for flag in (0, 4))
+    found = told(tmp_path, made.pcap([made.radiotap(1, unicast, 5), made.radiotap(1, copy, None)], 127))
     tables = walk.walk(found, ASKED)
     assert tables.events["transmissions"].to_pylist() == tables.airtime["messages"].to_pylist() == [2]
     assert list(walk.doubled(found, ASKED)) == [("a", 2, 0)] and tables.channels["again"].to_pylist() == [0]

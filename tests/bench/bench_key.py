@@ -34,11 +34,10 @@ HEAD = (
     "| change by seed, points | 95 % latency, ms |\n|---|---|---|---|---|---|---|"
 )
 BYTES = "paid_bytes_per_host_second"
-TAGS, CALLS, HANDSHAKES, COPIES = CAUSES = (
+TAGS, CALLS, HANDSHAKES = CAUSES = (
     "tags",
     "calls and replies on beacons",
     "other challenges and replies",
-    "copies",
 )
 REST = "all other bytes"
 CAUSES_HEAD = f"| scenario | {' | '.join(CAUSES)} | together | by seed |\n" + "|---" * (len(CAUSES) + 3) + "|"
@@ -58,30 +57,27 @@ def numbers(changes: dict[str, object]) -> dict[str, Any]:
 
 @contextmanager
 def counting() -> Iterator[Counter[str]]:
-    """The bytes that keyed nodes send meanwhile, after the warm-up and by cause. Records do not tell a copy from its
-    unicast."""
+    """The bytes that keyed nodes send meanwhile, after the warm-up and by cause."""
     sent: Counter[str] = Counter()
-    encoded, handshake = Station._encoded, (wire.Challenge, wire.Reply)
+    encoded, handshake = Station._datagram, (wire.Challenge, wire.Reply)
 
-    def counted(station: Station, messages: tuple[wire.Message, ...], *more: Any) -> bytes:
+    def counted(station: Station, messages: tuple[wire.Message, ...], *more: Any) -> bytes | None:
         datagram = encoded(station, messages, *more)
-        if station.env.now() < SCENARIO["run"]["warm_up"]:
+        if datagram is None or station.env.now() < SCENARIO["run"]["warm_up"]:
             return datagram
         if isinstance(messages[0], handshake):
             sent[HANDSHAKES] += len(datagram)
-        elif wire.flags_of(datagram) & wire.COPY:
-            sent[COPIES] += len(datagram)
         else:
             tag = wire.overhead(tagged=True) - wire.overhead()
             riders = sum(wire.encoded_size(one) for one in messages if isinstance(one, handshake))
             sent.update({TAGS: tag, CALLS: riders, REST: len(datagram) - tag - riders})
         return datagram
 
-    Station._encoded = counted
+    Station._datagram = counted
     try:
         yield sent
     finally:
-        Station._encoded = encoded
+        Station._datagram = encoded
 
 
 def causes_line(name: str, runs: list[Counter[str]]) -> str:

@@ -155,20 +155,6 @@ class Host:
         self.unicast(to, message)
         return True
 
-    acknowledge = handshake = unicast
-
-    def answered(self, by: NodeId, unicast_at: object) -> None:
-        """This radio reports no outcomes to compare it with."""
-
-    def slowness(self) -> int:
-        return 1
-
-    def vouches_for(self, to: NodeId) -> bool:
-        return False
-
-    def repeating(self, to: NodeId) -> None:
-        """Without a key, nothing gets a copy."""
-
     def _datagram(self, messages: tuple[wire.Message, ...]) -> bytes:
         self.counter += 1
         return wire.encode(self.me, self.counter, messages)

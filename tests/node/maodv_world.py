@@ -96,23 +96,9 @@ class Core:
         for node in sorted(self.world.adjacent[self.me.node]):
             self.world.datagram(self, node, messages)
 
-    def answered(self, by, unicast_at):
-        """This radio reports no outcomes to compare it with."""
-
-    def slowness(self) -> int:
-        return 1
-
-    def vouches_for(self, to):
-        return False
-
-    def repeating(self, to):
-        """Without a key, nothing gets a copy."""
-
     def unicast(self, to, *messages):
         if to in self.world.adjacent[self.me.node]:
             self.world.datagram(self, to, messages)
-
-    acknowledge = unicast
 
     def send(self, links, message):
         for link in links:

@@ -25,7 +25,7 @@ def test_it_notices_a_node_that_takes_any_tag(monkeypatch):
 
     def only_copies(datagram, *rest):
         """Only its tag says whom a copy is for. If bystanders took copies, they would answer each other for ever."""
-        if len(datagram) < wire._LAYOUT.size or wire.flags_of(datagram) & wire.COPY:
+        if len(datagram) < wire._LAYOUT.size:
             verify(datagram, *rest)
 
     monkeypatch.setattr(wire, "verify", only_copies)

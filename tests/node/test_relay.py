@@ -44,22 +44,8 @@ class Core:
             timer.action()
         return sum(delay for delay, _ in live)
 
-    def answered(self, by, unicast_at):
-        """This radio reports no outcomes to compare it with."""
-
-    def slowness(self) -> int:
-        return 1
-
-    def vouches_for(self, to):
-        return False
-
-    def repeating(self, to):
-        """Without a key, nothing gets a copy."""
-
     def unicast(self, to, *messages):
         self.sent += [(to, message) for message in messages]
-
-    acknowledge = unicast
 
     @property
     def two_way(self):

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import random
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from functools import cached_property, partial
 
 from roamcast.emulation.radio import keyed_random
@@ -138,21 +138,7 @@ class Broker:
     def unicast(self, to: NodeId, *messages: wire.Message) -> None:
         raise NotImplementedError("the overlay has no radio")
 
-    acknowledge = handshake = unicast
-
     def answer(self, to: NodeId, message: wire.Message) -> bool:
-        raise NotImplementedError("the overlay has no radio")
-
-    def answered(self, by: NodeId, unicast_at: Iterable[float]) -> None:
-        raise NotImplementedError("the overlay has no radio")
-
-    def slowness(self) -> int:
-        return 1
-
-    def vouches_for(self, to: NodeId) -> bool:
-        raise NotImplementedError("the overlay has no radio")
-
-    def repeating(self, to: NodeId) -> None:
         raise NotImplementedError("the overlay has no radio")
 
 

@@ -109,11 +109,6 @@ def tshark(files, *arguments: str) -> str:
 # ---- scapy -----------------------------------------------------------------------------------------
 
 
-def test_scapy_names_the_flags_of_a_copy():
-    layer = dissect.Roamcast(wire.encode(ME, 12, MESSAGES, SEAL._replace(marks=wire.COPY | wire.ASKING)))
-    assert layer.flags.copy and layer.flags.asking and len(layer.messages) == len(MESSAGES)
-
-
 @pytest.mark.parametrize("seal", [None, SEAL])
 def test_scapy_reads_a_capture(capture, seal):
     datagram = wire.encode(ME, 12, MESSAGES, seal)

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.emulation.worlds.hwsim import outcomes, reception
+from tests.emulation.worlds.hwsim import reception
 from tests.support.guest import CLI, roamcast
 
 HERE = Path(__file__).parent
@@ -29,14 +29,6 @@ def test_ten_field_nodes_talk_over_ibss(tmp_path):
     for name in ("all", "restarted", "interrupted"):
         assert found[name].get("due") == 500 and found[name]["delivered"] == 500, (name, found)
     assert found["exit"] == 0 and found["dead"] == []
-
-
-@pytest.mark.needs("ip", "iw")
-def test_an_ordinary_user_learns_which_unicasts_failed_once_the_driver_has_reported_a_success(tmp_path):
-    done = roamcast(tmp_path, "guest", "run", "--", sys.executable, HERE / "outcomes.py", "outcomes.json")
-    assert done.returncode == 0, done.stderr
-    due = [[to, to == outcomes.THERE] for to in outcomes.ORDER[1:]]
-    assert json.loads((tmp_path / "outcomes.json").read_text()) == {"ipv4": due, "ipv6": due}
 
 
 @pytest.mark.needs("ip", "iw")
