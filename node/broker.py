@@ -157,11 +157,7 @@ class Broker:
     def _exchange(self, gate: Gate) -> Exchange:
         """config.toml lets a choice exchange links only with a tree and a strategy that can."""
         tree, routing = cast(trees.Exchanging, self.tree), cast(exchange.Routing, self.routing)
-        table, intake = self.routing.table, self.links.intake
-        station = self.station
-        return Exchange(
-            exchange.Surroundings(station, self.links, gate, tree, routing, table, self, intake, station.keyed)
-        )
+        return Exchange(exchange.Surroundings(self.station, self.links, gate, tree, routing, self.routing.table, self))
 
     def _optimizer(self) -> Optimizer | None:
         if self.exchange is None or self.config.optimize == "none":

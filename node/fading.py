@@ -19,7 +19,6 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from roamcast.node import wire
-from roamcast.node.bucket import Bucket
 from roamcast.node.ids import LinkId, NodeId, Peer
 from roamcast.node.memory import Lately
 from roamcast.node.quality import Qualities, Quality
@@ -36,7 +35,6 @@ SPARES = 16  # answers that are kept
 WAIT = 0.02  # s for answers, and as much again for each hop of reach
 JITTER = 0.004  # s, so that those who heard one broadcast do not all send at once
 LONGEST_PAUSE = 16  # beacon intervals between two searches for one link
-SERVED = 20  # scouts of others that are answered or passed on, a second
 PASSED = 32  # scouts that were passed on and are remembered
 PERCENT = 100  # qualities travel in hundredths, counted down from 1
 
@@ -92,7 +90,6 @@ class Fading:
         self._search: _Search | None = None
         self._request = self._env.random.getrandbits(16)
         self._passed: Lately[tuple[NodeId, int]] = Lately(PASSED)
-        self._served = Bucket(SERVED, SERVED, 0.0)
         self.hop_messages: HopMessages = {wire.Scout: self._scout}
         self.routed_messages: RoutedMessages = {
             wire.Fading: self._fading,
@@ -210,7 +207,7 @@ class Fading:
             self._serve(lambda: self._courier.send((self._me, *way[:-1]), spare))
 
     def _serve(self, action: Callable[[], None]) -> None:
-        if self._served.take(1, self._env.now()):
+        if self._station.limiter.allow("scout_replies"):
             self._env.call_later(self._env.random.random() * JITTER, action)
         else:
             self._station.dropped("many_scouts")

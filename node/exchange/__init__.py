@@ -17,7 +17,6 @@ from typing import NamedTuple, Protocol
 from roamcast.node import wire
 from roamcast.node.exchange.gate import Gate
 from roamcast.node.ids import LinkId
-from roamcast.node.intake import Intake
 from roamcast.node.routing.table import FilterHash, SubscriptionTable
 from roamcast.node.seams import ExchangeNotices, Host, LinkMessages, OpeningChannels
 from roamcast.node.trees import Exchanging
@@ -31,7 +30,6 @@ class Routing(Protocol):
 
     @property
     def links(self) -> Mapping[LinkId, object]: ...
-    def told_bytes(self, link: LinkId) -> int: ...
     def add_planned_link(self, link: LinkId) -> None: ...
     def remove_link(self, link: LinkId) -> None: ...
     def redirected(self, link: LinkId) -> None: ...
@@ -52,5 +50,3 @@ class Surroundings(NamedTuple):
     routing: Routing
     table: SubscriptionTable
     notices: ExchangeNotices
-    intake: Intake | None = None  # in a world with devices
-    keyed: bool = False  # the node has a group key

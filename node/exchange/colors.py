@@ -12,7 +12,6 @@ A LATE event has no color and no order: it may cross both links, and the duplica
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -20,7 +19,6 @@ from roamcast.node import wire
 from roamcast.node.event import size_of
 from roamcast.node.exchange import Surroundings
 from roamcast.node.ids import LinkId
-from roamcast.node.routing.backlog import PAUSE, one_slice
 
 
 class Place(NamedTuple):
@@ -37,16 +35,14 @@ class Colors:
     def __init__(self, around: Surroundings, place: Place) -> None:
         self._env, self._config = around.station.env, around.station.config
         self._channels, self._routing = around.channels, around.routing
-        self._place, self._intake = place, around.intake
+        self._place = place
         self.gray = False  # this side's SEPARATOR has passed on its way to the old link
         self.returned = False  # it has come back from there, behind this side's last black event
         self.crossed = False  # the other side's SEPARATOR has come, behind that side's last black event
         self._event_is_gray = False  # of the event that is being routed
         self._given_up = False
-        self._queue: deque[tuple[float, wire.Event]] = deque()  # Q_not, with the times of arrival
+        self._queue: list[tuple[float, wire.Event]] = []  # Q_not, with the times of arrival
         self._bytes = 0
-        self.is_releasing = False  # the queue leaves in slices
-        self.over = False  # the exchange has ended here
         self.queued, self.queued_seconds = 0, 0.0
         self._paint(False)
 
@@ -73,9 +69,6 @@ class Colors:
         place = self._place
         if link != place.new:
             self._route(link, event, marked or (self.gray if link == place.outward else self.cleared))
-        elif self.is_releasing:  # one out for one in, so that the queue cannot grow
-            self._queue.append((self._env.now(), event))
-            self._route_first()
         elif not self._must_wait():
             self._route(link, event, True)
         else:
@@ -115,25 +108,12 @@ class Colors:
 
     def release(self) -> None:
         """Route the events that need not wait any longer."""
-        if self._must_wait() or self.is_releasing:
+        if self._must_wait():
             return
-        for arrived, _ in self._queue:
+        queue, self._queue, self._bytes = self._queue, [], 0
+        for arrived, event in queue:
             self.queued += 1
             self.queued_seconds += self._env.now() - arrived
-        self._bytes = 0
-        self._slice()
-
-    def _slice(self) -> None:
-        one_slice(self._queue, self._route_first, self._intake)
-        self.is_releasing = bool(self._queue)
-        if self.is_releasing:
-            self._env.call_later(PAUSE, self._slice)
-
-    def _route_first(self) -> None:
-        _, event = self._queue.popleft()
-        if self.over:  # by the fallback, so the new link is gone and colors mean nothing
-            self._routing.publish(event)
-        else:
             self._route(self._place.new, event, True)
 
     def give_up(self, reason: str) -> None:

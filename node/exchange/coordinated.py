@@ -3,11 +3,6 @@
 jaeger-self-managing-thesis, section 4.4.2. This is the part that a core builds. It grants or refuses locks and hands
 each message to the `Course` of the exchange that holds the lock. A core offers it every message from a channel
 (`received`), and tells it of lost and failed links.
-
-A fallback makes the ends of the old link repeat all its filters, and two short messages can cause one. So a broker
-whose fallbacks have cost too much refuses to be an old end for a while. A fallback can also keep events off the old
-link for seconds, so a link whose exchanges keep falling back rests for ever longer. With a key, so does a neighbor
-whose new links keep failing: a stranger may be relaying it from afar, and each exchange for it costs a true link.
 """
 
 from __future__ import annotations
@@ -16,23 +11,18 @@ from collections.abc import Callable
 from typing import Any
 
 from roamcast.node import wire
-from roamcast.node.bucket import Bucket
 from roamcast.node.environment import Timer
 from roamcast.node.exchange import Surroundings
 from roamcast.node.exchange.attempts import Attempts
 from roamcast.node.exchange.colors import Place
-from roamcast.node.exchange.course import FALLBACKS, Course
+from roamcast.node.exchange.course import Course
 from roamcast.node.ids import LinkId, NodeId
 from roamcast.node.memory import Memory
-from roamcast.node.neighbors import PEERS
 from roamcast.node.routes import Route, place
 from roamcast.node.trees import Plan
 
 LONGEST = 128  # brokers in a cycle (schema/messages.toml)
 REMEMBERED = 64  # channels that run out, and exchanges that fell back
-WASTED, WASTED_A_SECOND = 65536, 8192  # bytes of filters that fallbacks may repeat
-FORGIVEN, REST, LONGEST_REST = 2, 60.0, 3600.0  # fallbacks of one link; s after the next, doubling, and at most
-PROVEN = 600.0  # s that a new link must last to clear its neighbor's failures
 
 STEPS: dict[type[wire.Message], Callable[[Course, LinkId, Any], bool]] = {
     wire.Lock: Course.lock_returned,
@@ -59,11 +49,6 @@ class Exchange:
         self._request: Attempts | None = None  # this node's own
         self._running_out: Memory[LinkId, Timer] = Memory(REMEMBERED)  # channels that are no tree links
         self._fallen: Memory[tuple[LinkId, int], Plan] = Memory(REMEMBERED)  # by inward link and nonce
-        self._wasted = Bucket(WASTED, WASTED_A_SECOND, self._env.now())
-        self._at_stake = 0  # bytes that a fallback of `course` would charge to it
-        self._rests: dict[LinkId, tuple[int, float]] = {}  # old links -> their fallbacks, and the end of the rest (s)
-        self._failures: Memory[NodeId, tuple[int, float]] = Memory(PEERS)  # likewise, for the far ends of new links
-        self._made: dict[LinkId, float] = {}  # new links -> when (s)
 
     # ---- what others ask ---------------------------------------------------------------------------
     @property
@@ -107,8 +92,6 @@ class Exchange:
 
     def lost(self, link: LinkId) -> None:
         """The tree has lost a link, and the routing knows it."""
-        if link in self._made:
-            self._failed(link.far_end(self._me), self._env.now() - self._made.pop(link))
         course = self.course
         if course is not None and link in (course.place.inward, course.place.outward):
             course.abort("link_lost", begun=True, told_by=link)
@@ -174,50 +157,12 @@ class Exchange:
             return "no_path"
         if plan.is_new_end and (plan.new in self._running_out or not self._tree.may_link(plan.outward)):
             return "refused"
-        if plan.is_new_end and plan.outward in self._failures and self._env.now() < self._failures[plan.outward][1]:
+        if not self._tree.hold(plan):
             return "refused"
-        if plan.is_old_end and inward in self._rests and self._env.now() < self._rests[inward][1]:
-            return "refused"
-        if plan.is_old_end and self._wasted.wait(self._env.now()) or not self._tree.hold(plan):
-            return "refused"
-        self._at_stake = self._repeated(inward) if plan.is_old_end else 0
         links = Place(plan.new, inward, outward, plan.is_old_end, plan.is_new_end)
         self.course = Course(self._around, plan, links, self._ended)
         self.course.pass_lock()
         return ""
-
-    def _repeated(self, old: LinkId) -> int:
-        """Bytes. What this end holds is relayed and spreads back; what it has told goes in SUBs and in a SNAPSHOT."""
-        held = sum(len(wanted.key) for wanted in self._around.table.filters_of(old).values())
-        return 2 * (held + self._routing.told_bytes(old))
-
-    def _fell_back(self) -> None:
-        self._wasted.charge(self._at_stake, self._env.now())
-        if self._wasted.wait(self._env.now()):
-            what = "bytes of filters repeated after exchanges that fell back, a second"
-            self._env.record("refused", what=what, limit=WASTED_A_SECOND)
-
-    def _rest(self, old: LinkId) -> None:
-        self._rests = {link: rest for link, rest in self._rests.items() if link in self._routing.links}
-        before, _ = self._rests.get(old, (0, 0.0))
-        seconds = _rest_after(before)
-        self._rests[old] = before + 1, self._env.now() + seconds
-        if seconds:
-            self._env.record("refused", what=f"exchanges of link {old} that fell back, so it rests", limit=FORGIVEN)
-
-    def _judge(self, new: LinkId, outcome: str) -> None:
-        if outcome == "done":
-            self._made = {link: at for link, at in self._made.items() if link in self._routing.links}
-            self._made[new] = self._env.now()
-        elif outcome in FALLBACKS:
-            self._failed(new.far_end(self._me), 0.0)
-
-    def _failed(self, far: NodeId, lasted: float) -> None:
-        before = self._failures[far][0] if far in self._failures and lasted < PROVEN else 0
-        seconds = _rest_after(before)
-        self._failures.remember(far, (before + 1, self._env.now() + seconds))
-        if seconds:
-            self._env.record("refused", what=f"exchanges for a link to neighbor {far} that failed", limit=FORGIVEN)
 
     def _link_to(self, node: NodeId) -> LinkId | None:
         link = self._tree.link_to(node)
@@ -226,15 +171,10 @@ class Exchange:
     def _ended(self, course: Course, outcome: str) -> None:
         plan, links = course.plan, course.place
         self.course = None
-        if links.is_new_end and self._around.keyed:
-            self._judge(links.new, outcome)
         if links.is_old_end and course.committed:
             self._run_out(links.inward)
         if links.is_new_end and not course.committed:
             self._run_out(links.new)
-        if links.is_old_end and not course.committed and outcome in FALLBACKS:
-            self._fell_back()
-            self._rest(links.inward)
         self._tree.release(plan)
         if course.committed:
             if outcome != "done" and links.new in self._routing.links:
@@ -256,11 +196,6 @@ class Exchange:
     def _close(self, link: LinkId) -> None:
         self._running_out.pop(link).cancel()
         self._channels.close(link)
-
-
-def _rest_after(earlier: int) -> float:
-    """The rest (s) after a failure that follows so many others."""
-    return 0.0 if earlier < FORGIVEN else min(REST * 2.0 ** min(earlier - FORGIVEN, 16), LONGEST_REST)
 
 
 def is_cycle(cycle: Route, old: int) -> bool:

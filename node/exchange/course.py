@@ -15,9 +15,6 @@ Unlike the print, nothing goes out of band: what is relayed follows the cycle's 
 FIFO over radio too. And Q_sub is no queue. The routing keeps track of what it would tell over the new link, and none of
 that is sent until the far end's END says what it holds (rule 5). The difference is then sent at once.
 
-An old end that is also the new end enters the filters itself, in slices. What comes over the old link meanwhile waits
-behind them, as if that link were slow. Every broker withdraws in slices, and commits only when that is done.
-
 The fallback is ours. A broker that loses a link of the cycle, or waits too long, sends ABORT both ways. Waiting events
 are released, the new link is closed, and the ends of the old link tell each other all filters again and ask for a
 replay. If an old end has committed already, neither link is left, and the tree repairs the break.
@@ -25,16 +22,14 @@ replay. If an old end has committed already, neither link is left, and the tree 
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Callable, Sequence
 from enum import auto
 
 from roamcast.node import wire
-from roamcast.node.allowance import work_of
 from roamcast.node.exchange import Surroundings
 from roamcast.node.exchange.colors import Colors, Place
 from roamcast.node.ids import LinkId
-from roamcast.node.routing.backlog import LARGE, PAUSE, Budget
+from roamcast.node.routing.backlog import PAUSE
 from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
 from roamcast.node.state import Changes, State, changed
 from roamcast.node.trees import Plan
@@ -46,7 +41,6 @@ REFUSALS = ("busy", "no_path", "refused")
 LONGEST_RELAYED = 16384  # bytes; brokers send filters in far smaller parts
 MOST_HELD = 2048  # hashes in one END (schema/messages.toml); those of a full link would not fit one message
 MOST_EARLY = 64  # messages of the tree that wait for the commit
-MOST_BEHIND = 1 << 19  # steps of work that may come over the old link while its filters are being moved
 
 
 class Phase(State):
@@ -93,9 +87,6 @@ class Course:
         self._listed: list[FilterHash] = []  # by its ENDs so far
         self._replay_withheld = False
         self._early: list[wire.Message] = []
-        self._moving: deque[wire.Message] = deque()  # at the old end: what must go ahead of the first SEPARATOR
-        self._behind = 0  # steps
-        self._crossed_early = False  # the other side's SEPARATOR waits for ours
         self._locked_at = self._env.now()
         self._timer = self._env.call_later(self._station.config.exchange_wait, self._timed_out)
         self._gate.diverted = self._send
@@ -160,15 +151,10 @@ class Course:
         return True
 
     def _pass_filters(self, message: wire.Message) -> None:
-        if not _fits_relayed(message):
-            self._station.dropped("oversize")
-        elif not self._moving:
+        if _fits_relayed(message):
             self._relay(message)  # rule 4
         else:
-            self._moving.append(message)
-            self._behind += work_of(message)
-            if self._behind > MOST_BEHIND:
-                self.abort("overflow", begun=True)
+            self._station.dropped("oversize")
 
     def _came_early(self, message: wire.Message) -> bool:
         """What comes over the new link before both of its ends have committed."""
@@ -213,22 +199,9 @@ class Course:
         if self.plan.left:
             self._inward(wire.Begin(self._nonce))
         if self.place.is_old_end:
-            self._moving.extend(self._routing.restated(self.place.inward))
-            self._move()
-
-    def _move(self) -> None:
-        if self.phase is Phase.OVER:
-            return
-        budget = Budget(self._env)
-        while self._moving:
-            message = self._moving.popleft()
-            self._relay(message)
-            if self._moving and self.place.is_new_end and not budget.allows(work_of(message)):  # sending is cheap
-                self._env.call_later(PAUSE, self._move)
-                return
-        self._relay(wire.Separator(self._nonce, self.plan.left))
-        if self._crossed_early:
-            self.separator(self.place.inward, wire.Separator(self._nonce, not self.plan.left))
+            for message in self._routing.restated(self.place.inward):
+                self._relay(message)
+            self._relay(wire.Separator(self._nonce, self.plan.left))
 
     def relayed(self, link: LinkId, message: wire.Relayed) -> bool:
         inner, plan = message.message, self.plan
@@ -264,9 +237,6 @@ class Course:
     def separator(self, link: LinkId, message: wire.Separator) -> bool:
         place, colors = self.place, self.colors
         own = message.left == self.plan.left
-        if self._moving and link == place.inward and not own and not self._crossed_early:
-            self._crossed_early = True
-            return True
         if self.phase is not Phase.RELAYED or link == place.new:
             return False
         if link == place.outward and own and not colors.gray:
@@ -340,7 +310,7 @@ class Course:
         ready = self.colors.cleared if place.is_old_end else place.inward in self.unlocked  # rules 2 and 3
         # UNLOCK must follow the withdrawals, or the new link would be told the filters of its own far side.
         withdraws = place.inward in self._table.leaving
-        if self.phase is Phase.RELAYED and ready and (withdraws or self.colors.is_releasing):
+        if self.phase is Phase.RELAYED and ready and withdraws:
             self._env.call_later(PAUSE, self._commit_later)
         elif ready and not self.committed and (self._held is not None or not place.is_new_end):
             self._commit()
@@ -400,20 +370,12 @@ class Course:
         self._leave()
         if begun and place.is_old_end and place.inward in routing.links:
             routing.retell(place.inward, (), missed=True)
-            self._send_snapshot(place.inward)
+            routing.send_snapshot(place.inward)
         self._finish(reason)
-
-    def _send_snapshot(self, old: LinkId) -> None:
-        """It follows the SUBs only to remove what is stale, so a large one can wait for an input of its own."""
-        if self._routing.told_bytes(old) > LARGE:
-            self._env.call_later(PAUSE, lambda: self._routing.send_snapshot(old))
-        else:
-            self._routing.send_snapshot(old)
 
     def _leave(self) -> None:
         self._enter(Phase.OVER)
         self._timer.cancel()
-        self.colors.over = True
         self._gate.diverted = self._routing.barred = None
 
     def _finish(self, outcome: str) -> None:

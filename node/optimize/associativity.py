@@ -18,18 +18,15 @@ Measuring zones can take seconds. Messages and periods are therefore jobs, which
 from __future__ import annotations
 
 import math
-from collections import Counter
 from collections.abc import Callable, Generator, Hashable, Iterable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, NamedTuple
 
 from roamcast.node import wire
-from roamcast.node.bucket import Bucket
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter
 from roamcast.node.filters.zones import NOWHERE, Size, Zone, ZoneError, measuring, overlapping
-from roamcast.node.footprint import footprint_of
 from roamcast.node.ids import EventId, LinkId, NodeId
 from roamcast.node.memory import Memory
 from roamcast.node.optimize import Surroundings
@@ -45,10 +42,7 @@ MAX_ZONE_STEPS = 2900  # to decode it; a DREQ has two zones and a route, within 
 MAX_ROUTE = 64  # brokers, likewise
 TRIES = 6  # requests over one link after a trigger; the pauses between them double
 PATIENCE = 10.0  # s that a request blocks a link if no reply comes
-BURST, A_SECOND = 16, 4.0  # requests that one link may bring; each costs measurements
-LOOKS = 4, 1.0  # at the clients between periods, at once and per second; each may send the zone over all links
-MOST_WAITING = 32  # messages of one link that wait for a slice
-FOOTPRINT = 16 << 20  # of the messages that wait and the zones, of all links together
+MAX_WAITING = 64  # messages that wait for a slice
 SIZES = 32  # that are remembered
 ROUNDING = 1e-9  # sizes that differ by less than this share are equal
 
@@ -105,8 +99,7 @@ class Associativity:
         self._drop_weakest = around.station.config.associativity_drop == "weakest"
         self._zone = NOWHERE
         self._stale = True  # the clients may have changed their subscriptions
-        self._looks = Bucket(*LOOKS, self._env.now())
-        self._links: dict[LinkId, Bucket] = {}  # those that know this broker's zone, and the requests each may bring
+        self._links: dict[LinkId, None] = {}  # those that know this broker's zone
         self._zones: dict[LinkId, Zone] = {}  # of the neighbors that have told theirs
         self._covered: dict[LinkId, tuple[bytes, float]] = {}  # digest and associativity of each link's zone
         self._searches: dict[LinkId, Search] = {}
@@ -114,8 +107,7 @@ class Associativity:
         self._number = 0  # of this broker's last request
         self._sizes: Memory[tuple[frozenset[bytes], ...], float] = Memory(SIZES)  # hashes keep no filters alive
         self._jobs, self._budget = Backlog(), Budget(self._env)
-        self._waiting: Counter[LinkId] = Counter()  # messages among the jobs
-        self._footprint = 0  # of these
+        self._waiting = 0  # messages among the jobs
         self._slicing: Timer | None = None
         self.link_messages: LinkMessages = {
             wire.Zone: partial(self._receive, self._on_zone),
@@ -134,21 +126,16 @@ class Associativity:
         self._stale = True
 
     def _receive(self, handler: Handler, link: LinkId, message: wire.Message) -> None:
-        zones = sum([one.footprint for zone in self._zones.values() for one in zone]) // 4
-        if self._waiting[link] >= MOST_WAITING or self._footprint + zones > FOOTPRINT:
+        if self._waiting >= MAX_WAITING:
             self._host.dropped("many_discoveries")
             return
-        self._waiting[link] += 1
-        self._footprint += footprint_of(message)
+        self._waiting += 1
         self._begin(object(), self._handling(handler, link, message))  # no later message replaces it
 
     def _handling(self, handler: Handler, link: LinkId, message: wire.Message) -> Job:
-        self._waiting[link] -= 1
-        if not self._waiting[link]:  # `-=` would look at all links, also the lost ones
-            del self._waiting[link]
-        self._footprint -= footprint_of(message)
+        self._waiting -= 1
         yield 64
-        yield from self._catch_up(self._stale and self._looks.take(1, self._env.now()))
+        yield from self._catch_up()
         if link in self._links and (link in self._zones or type(message) is wire.Zone):
             yield from handler(link, message) or ()
         else:
@@ -167,14 +154,14 @@ class Associativity:
         self._jobs.advance(self._budget)
         self._go_on_later()
 
-    def _catch_up(self, clients: bool) -> Job:
-        """Follow the tree, and perhaps the `clients`. On every link, ZONE thus goes before any request or reply."""
+    def _catch_up(self) -> Job:
+        """Follow the tree and the clients. On every link, ZONE thus goes before any request or reply."""
         for link in [link for link in self._links if link not in self._around.links]:
             for of_links in (self._links, self._zones, self._covered, self._searches, self._blocked):
                 of_links.pop(link, None)
-        changed = clients and (yield from self._look_at_clients())
+        changed = self._stale and (yield from self._look_at_clients())
         new = [link for link in self._around.links if link not in self._links]
-        self._links |= {link: Bucket(BURST, A_SECOND, self._env.now()) for link in new}
+        self._links |= dict.fromkeys(new)
         if untold := list(self._links) if changed else new:
             self._around.channels.send(untold, wire.Zone(listed(self._zone)))
 
@@ -186,7 +173,7 @@ class Associativity:
         self._begin("period", self._tick())
 
     def _tick(self) -> Job:
-        yield from self._catch_up(self._stale)
+        yield from self._catch_up()
         yield from self._look_behind_links()
         for link, search in list(self._searches.items()):
             if search.pause:
@@ -254,7 +241,7 @@ class Associativity:
             self._host.dropped("bad_discovery")
             return
         refuse = partial(self._refuse, link, route[0], message.number)
-        if not self._links[link].take(1, self._env.now()):
+        if not self._host.limiter.allow("discovery_requests", link.far_end(self._me)):
             self._host.dropped("many_discoveries")
             return refuse(again=True)
         if self._me in route:  # an exchange has bent its way back here

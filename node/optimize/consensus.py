@@ -12,20 +12,18 @@ A request leaves no state behind, so one that is lost or dropped needs no timer.
 
 from __future__ import annotations
 
-import math
 from collections.abc import Sequence
 
 from roamcast.node import wire
-from roamcast.node.bucket import Bucket
 from roamcast.node.ids import EventId, LinkId, NodeId
 from roamcast.node.optimize import Surroundings
 from roamcast.node.optimize.bloom import Cache, Sample
 from roamcast.node.optimize.cycle import Cycle, Heuristic
 from roamcast.node.optimize.environment import BROKERS, Environment
-from roamcast.node.quota import Quota
 from roamcast.node.rhythm import Periodic
 from roamcast.node.routes import Route, has_come, place
 from roamcast.node.seams import LinkMessages
+from roamcast.node.util.ratelimit import Limit, Rate
 
 DEAREST = 1e12  # of a link or a broker, so that no sum overflows
 DEAREST_ESTIMATE = 1e30
@@ -57,9 +55,8 @@ class Consensus:
         self._heuristic = heuristic
         self._cache = cache or Cache(config.optimize_cache, config.optimize_history, config.optimize_filter)
         self.environment = Environment(Sample((), config.optimize_filter), config.optimize_lifetime)
-        self._allowed = Bucket(2 * BROKERS, BROKERS / config.optimize_interval, self._env.now())  # broadcasts
-        a_second = math.ceil(BROKERS / config.optimize_interval)
-        self._requests = Quota(self._env, "requests for costs from neighbor {}", 2 * BROKERS, a_second)
+        rate = Rate(burst=2 * BROKERS, per_second=BROKERS / config.optimize_interval)
+        self._station.limiter.configure("cost_broadcasts", Limit(total=rate))
         self.link_messages: LinkMessages = {
             wire.CostBroadcast: self._broadcast_received,
             wire.CostRequest: self._request_received,
@@ -95,7 +92,7 @@ class Consensus:
             self._station.dropped("bad_cost")
         elif not self._cache.could_make(bloom):
             self._station.dropped("bad_bloom")
-        elif not self._allowed.take(1, self._env.now()):
+        elif not self._station.limiter.allow("cost_broadcasts"):
             self._station.dropped("many_broadcasts")
         elif (arrival := self._link_cost(sender)) is not None:
             links = (*links, arrival)
@@ -125,8 +122,6 @@ class Consensus:
             and _within(message.estimates, size, DEAREST_ESTIMATE)
         ):
             self._station.dropped("bad_cost")
-        elif not self._requests.allows(link.far_end(self._me)):
-            self._station.dropped("many_cost_requests")
         elif self._knows(message.cycle):
             self._add_estimates(Cycle(message.cycle, message.processing, message.links), at, message.estimates)
 

@@ -13,9 +13,6 @@ from roamcast.node.reconcile import Path, Routing, Surroundings, crossing
 from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
 
 OVERTAKEN = 64  # reconfigurations
-# A neighbor can name a replacement again and again in a short message, and P may fill a hundred datagrams each time.
-TIMES = 3  # that one lost link's ACTIVATE is sent; a repair that fails on its way names another new link
-COUNTED = 128  # lost links for which that is counted; more than the tree remembers
 ROOM = 1080  # bytes of a datagram for the route and the hashes of an ACTIVATE
 ID, HASH = 5, 17  # bytes of one of each at most
 
@@ -24,7 +21,6 @@ class OldEnd:
     def __init__(self, around: Surroundings[Routing]) -> None:
         self._station, self._courier, self._routing = around.station, around.courier, around.routing
         self._overtaken: Memory[LinkId, list[FilterHash]] = Memory(OVERTAKEN)  # P of what is processed already
-        self._sent: Memory[LinkId, int] = Memory(COUNTED)
 
     def only(self, rid: LinkId) -> list[FilterHash]:
         """P: what is wanted towards the lost neighbor only. A liar can leave more than any link is told, and more
@@ -47,11 +43,6 @@ class OldEnd:
         route = path[: turn + 1] if me == path[0] else path[:turn:-1]
         if len(route) == 1:
             return
-        sent = self._sent.get(rid, 0)
-        if sent == TIMES:  # the new end goes on when its wait is over
-            self._station.dropped("many_replacements")
-            return
-        self._sent.remember(rid, sent + 1)
         only = self._overtaken.pop(rid, None) or self.only(rid)
         size = min((ROOM - ID * len(route)) // HASH, 256)
         pieces = [tuple(only[i : i + size]) for i in range(0, len(only), size)] or [()]

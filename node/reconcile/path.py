@@ -37,8 +37,6 @@ from roamcast.node.reconcile.new_end import NewEnd
 from roamcast.node.reconcile.old_end import OldEnd
 from roamcast.node.reconcile.pending import Pending
 from roamcast.node.reconcile.reservation import Course, Reservation
-from roamcast.node.routing.backlog import LARGE, PAUSE
-from roamcast.node.routing.resync import ANSWER_PAUSE
 from roamcast.node.routing.table import FilterHash
 from roamcast.node.seams import LinkMessages, RoutedMessages
 
@@ -79,7 +77,6 @@ class ReconfigurationPath:
         self._substituted: Memory[LinkId, Substitute] = Memory(SUBSTITUTED)
         self._refusals: Memory[LinkId, Path] = Memory(SUBSTITUTED)
         self._unanswered: dict[tuple[LinkId, LinkId], Timer] = {}  # RECs, by link and rid
-        self._resting: dict[LinkId, bool] = {}  # links that have just had a snapshot, and whether another is due
         self.pending = Pending(around)
         self.flush = Flush(around, self._flushed)
         self.old_end = OldEnd(around)
@@ -182,29 +179,9 @@ class ReconfigurationPath:
         if course.begun:
             self.new_end.activate(course.new, (), "broken")
             for link in links:
-                self._compare(link)
+                self._routing.send_snapshot(link)
         elif course.prev is None:
             self._refused(course.rid, course.new, course.path, "timeout" if reason == "timeout" else "broken")
-
-    def _compare(self, link: LinkId) -> None:
-        """Two short messages break a path, so the breaks within a pause share one snapshot at its end."""
-        if link in self._resting:
-            self._resting[link] = True
-        elif link in self._routing.links:
-            self._resting[link] = False
-            self._env.call_later(ANSWER_PAUSE, lambda: self._rested(link))
-            self._send_snapshot(link)
-
-    def _rested(self, link: LinkId) -> None:
-        if self._resting.pop(link):
-            self._compare(link)
-
-    def _send_snapshot(self, link: LinkId, asked: bool = False) -> None:
-        """A large one gets an input of its own."""
-        if link in self._routing.links and self._routing.told_bytes(link) > LARGE:
-            self._env.call_later(PAUSE, lambda: self._routing.send_snapshot(link, asked))
-        else:
-            self._routing.send_snapshot(link, asked)
 
     # ---- REC ----------------------------------------------------------------------------------------
     def _reserved(self, course: Course) -> None:
@@ -295,7 +272,7 @@ class ReconfigurationPath:
         self._routing.erase(link, message.remove)
         self._routing.prune(link)
         self._routing.flush()
-        self._send_snapshot(link, asked=True)
+        self._routing.send_snapshot(link, asked=True)
         self._routing.mark(link)
 
     def _rec_ack_received(self, link: LinkId, message: wire.RecAck) -> None:

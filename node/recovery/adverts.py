@@ -9,14 +9,10 @@ because the event may have been lost. Counters spread hop by hop, and only along
 
 from __future__ import annotations
 
-import math
-from collections import deque
-
 from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.ids import Epoch, LinkId, NodeId
 from roamcast.node.recovery.counters import Counter, Numbers
-from roamcast.node.routing.backlog import STEPS, Budget
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.seams import Channels, Host
 
@@ -24,37 +20,25 @@ SOON = 0.25  # gossip intervals until what a link does not know is told
 FILTERS, SOURCES = 32, 64  # in one message (schema/messages.toml)
 ENTRIES = 100  # in one message, which then takes at most three datagrams
 MESSAGES = 8  # to one link at once
-LOOKED_AT = 2 * MESSAGES * ENTRIES  # counters, to fill these; a member can make 16,384 due
 MOST_DUE = 1 << 18  # counters, for all links together; an event that follows still shows the loss
-FEW = 8  # links that want a counter and cost nothing; each further one takes a step of the input's budget
-PAUSE = 60.0  # s between two records of either limit
-SENT, LEAST = 2 * LOOKED_AT, 32  # due counters that one input works on; so many a link counts as at least
 
 
 class Adverts:
     def __init__(self, station: Host, channels: Channels, table: SubscriptionTable, numbers: Numbers) -> None:
-        self._env = station.env
+        self._env, self._limiter = station.env, station.limiter
         self._interval = station.config.gossip_interval  # s
         self._channels = channels
         self._table = table
         self._numbers = numbers
         self._due: dict[LinkId, dict[Counter, None]] = {}
-        self._round: deque[LinkId] = deque()  # those whose turn is still to come
-        self._budget = Budget(self._env)
         self._timer: Timer | None = None
         self._timer_at = 0.0
-        self._recorded = -math.inf
 
     def _is_full(self) -> bool:
         if sum(map(len, self._due.values())) < MOST_DUE:
             return False
-        self._refuse("counters that wait to be told", MOST_DUE)
+        self._limiter.limit_reached("pending_counters", MOST_DUE)
         return True
-
-    def _refuse(self, what: str, limit: int) -> None:
-        if self._env.now() - self._recorded >= PAUSE:
-            self._recorded = self._env.now()
-            self._env.record("refused", what=what, limit=limit)
 
     def told(self, link: LinkId, key: bytes) -> None:
         """The link wants a filter that it did not want before."""
@@ -68,13 +52,9 @@ class Adverts:
     def grown(self, counter: Counter, arrival: LinkId | None, soon: bool) -> None:
         """A number is higher than it was: tell all who want it but the link that it came from."""
         hops = self._table.hops_of(counter[0])
-        if len(hops) > FEW and not self._budget.allows(0):
-            self._refuse("counters for a crowd of links, in one input", STEPS)
-            return
         if self._is_full():
             return
         links = [hop for hop in hops if type(hop) is LinkId and hop != arrival]
-        self._budget.allows(max(len(links) - FEW, 0))
         for link in links:
             self._due.setdefault(link, {})[counter] = None
         if links:
@@ -91,30 +71,19 @@ class Adverts:
 
     def _send(self) -> None:
         self._timer = None
-        if not self._round:  # else that one sets the timer when it ends
-            self._round.extend(self._due)
-            self._go_on()
-
-    def _go_on(self) -> None:
-        """A crowd of links takes several inputs, each behind the timers that are due."""
-        room = SENT
-        while self._round and room > 0:
-            link = self._round.popleft()
-            room -= max(len(self._due[link]), LEAST)
-            self._send_to(link, self._due.pop(link))
-        if self._round:
-            self._env.call_later(0.0, self._go_on)
-        elif self._due:
+        due, self._due = self._due, {}
+        for link, counters in due.items():
+            self._send_to(link, counters)
+        if self._due:
             self._wake(SOON)
 
     def _send_to(self, link: LinkId, counters: dict[Counter, None]) -> None:
         wanted = self._table.filters_of(link)  # nothing, once the link is lost
         left = [counter for counter in counters if counter[0] in wanted and self._numbers.get(counter) is not None]
-        left, later = left[:LOOKED_AT], left[LOOKED_AT:]
         for _ in range(MESSAGES):
             left = self._send_some(link, left)
-        if left or later:
-            self._due[link] = dict.fromkeys(left + later)
+        if left:
+            self._due[link] = dict.fromkeys(left)
 
     def _send_some(self, link: LinkId, counters: list[Counter]) -> list[Counter]:
         """One message with the first of these that it has room for; the others."""

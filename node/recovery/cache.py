@@ -19,7 +19,6 @@ from typing import NamedTuple
 from roamcast.node import wire
 from roamcast.node.event import AnyEvent, Key, id_of, key_of, size_of
 from roamcast.node.filters import Filter
-from roamcast.node.filters.meter import UNLIMITED, Meter, verdict
 from roamcast.node.ids import Epoch, EventId, NodeId
 from roamcast.node.memory import Memory
 
@@ -99,9 +98,8 @@ class Cache:
         name = self._numbered.get(key_of_number(number))
         return self._given(name) if name is not None else None
 
-    def matching(self, wanted: Filter, meter: Meter = UNLIMITED) -> list[EventId]:
-        """Of all events that match, the oldest first. Each event is held against each filter once only. If the meter
-        runs out, the newest events wait for the next call."""
+    def matching(self, wanted: Filter) -> list[EventId]:
+        """Of all events that match, the oldest first. Each event is held against each filter once only."""
         self._expire()
         before, found = self._scans.get(wanted.hash, (0, {}))
         # an event that went and came again since then is among the fresh ones
@@ -109,16 +107,10 @@ class Cache:
             name: one for name, one in found.items() if (kept := self._entries.get(name)) and kept.serial <= before
         }
         fresh = list(takewhile(lambda item: item[1].serial > before, reversed(self._entries.items())))
-        scanned = before
         for name, entry in reversed(fresh):
-            # a short filter is free, because the owner chose the size of the cache
-            matches = verdict(wanted, entry.event.attributes, meter, least=0)
-            if matches is None:
-                break
-            if matches:
+            if wanted.matches(entry.event.attributes):
                 found[name] = id_of(entry.event)
-            scanned = entry.serial
-        self._scans.remember(wanted.hash, (scanned, found))
+        self._scans.remember(wanted.hash, (self._serial, found))
         excess = sum([len(one) for _, one in self._scans.values()]) - max(FOUND, len(found))
         while excess > 0:
             excess -= len(self._scans.popitem(last=False)[1][1])

@@ -15,7 +15,6 @@ from collections import OrderedDict
 from collections.abc import Callable, Mapping
 
 from roamcast.node.filters import Attributes, Filter
-from roamcast.node.filters.meter import UNLIMITED, Meter, verdict
 from roamcast.node.ids import Epoch, NodeId
 from roamcast.node.memory import Memory
 from roamcast.node.routing.duplicates import STALE
@@ -23,7 +22,7 @@ from roamcast.node.routing.duplicates import STALE
 ATTACHED = 16  # numbers of one event (schema/messages.toml)
 COUNTED = 8192  # filters that a source counts
 WITHDRAWN = 1024  # of them withdrawn
-FOOTPRINT = 16 << 20  # of those
+MAX_WITHDRAWN_BYTES = 131072  # encoded size of the withdrawn filters
 HEARD = 16384  # counters of all sources that are remembered
 GAP = 256  # numbers missed at once; more are not looked for
 
@@ -38,7 +37,7 @@ class Published:
         self._lifetime, self._now = lifetime, now
         self._numbers: Memory[bytes, int] = Memory(COUNTED)
         self._withdrawn: OrderedDict[bytes, tuple[Filter, float]] = OrderedDict()  # the earliest first
-        self._footprint = 0
+        self._withdrawn_bytes = 0
         self._count = 0
 
     def current(self, key: bytes) -> int:
@@ -52,28 +51,24 @@ class Published:
     def withdrawn(self, wanted: Filter) -> None:
         """The filter has left the table, or a part of it."""
         self._forget(wanted.hash)
-        while len(self._withdrawn) == WITHDRAWN or self._footprint + wanted.footprint > FOOTPRINT:
+        while len(self._withdrawn) == WITHDRAWN or self._withdrawn_bytes + len(wanted.key) > MAX_WITHDRAWN_BYTES:
             self._forget(next(iter(self._withdrawn)))
         self._withdrawn[wanted.hash] = wanted, self._now() + self._lifetime
-        self._footprint += wanted.footprint
+        self._withdrawn_bytes += len(wanted.key)
 
     def _forget(self, key: bytes) -> None:
         if key in self._withdrawn:
-            self._footprint -= self._withdrawn.pop(key)[0].footprint
+            self._withdrawn_bytes -= len(self._withdrawn.pop(key)[0].key)
 
-    def attach(
-        self, sequence: int, attributes: Attributes, live: list[bytes], meter: Meter = UNLIMITED
-    ) -> tuple[tuple[bytes, int], ...]:
+    def attach(self, sequence: int, attributes: Attributes, live: list[bytes]) -> tuple[tuple[bytes, int], ...]:
         """Count an event; `live`: hashes of the filters that it matches and that are in the table. Of more than fit
-        some are counted, others with the next event. Withdrawn filters count as far as the meter goes."""
+        some are counted, others with the next event."""
         now = self._now()
         while self._withdrawn and (key := next(iter(self._withdrawn))) and self._withdrawn[key][1] < now:
             self._forget(key)
         keys, known = list(live), set(live)
         for key, (wanted, _) in self._withdrawn.items():
-            if meter.is_exhausted:
-                break
-            if key not in known and verdict(wanted, attributes, meter):
+            if key not in known and wanted.matches(attributes):
                 keys.append(key)
         if len(keys) > ATTACHED:
             start = sequence * ATTACHED % len(keys)
@@ -106,8 +101,6 @@ class Numbers:
     def heard(self, counter: Counter, number: int) -> range | None:
         """Numbers skipped on the way to this one; empty for the first, which is the baseline; None for a number that
         is not new. One that is far behind is new too: of the two the higher was forged, or the source forgot."""
-        if not counter[0]:  # no filter has it, and empty bytes alone have no salt in their hash (see `bits.key_of`)
-            return None
         highest = self._highest.pop(counter, None)
         if highest is not None and highest - GAP < number <= highest:
             self._highest[counter] = highest

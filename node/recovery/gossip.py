@@ -8,12 +8,10 @@ nothing goes in a circle; a round that has nothing to say sends nothing; an answ
 
 from __future__ import annotations
 
-import math
-
 from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.event import AnyEvent, id_of, named
-from roamcast.node.filters import Filter, cost, covers
+from roamcast.node.filters import Filter, covers
 from roamcast.node.ids import EventId, LinkId, NodeId
 from roamcast.node.recovery import Surroundings
 from roamcast.node.recovery.answers import Answers
@@ -22,13 +20,11 @@ from roamcast.node.recovery.digest import Digest, too_large
 from roamcast.node.recovery.interval import Interval
 from roamcast.node.routes import Route, has_come
 from roamcast.node.routing.duplicates import RecoveredEvents, SeenEvents
-from roamcast.node.routing.effort import Effort
 from roamcast.node.seams import LinkMessages, RoutedMessages
+from roamcast.node.util.ratelimit import Limit, Rate
 
 FARTHEST = 64  # ids in a route (schema/messages.toml)
 HANDLED = 256  # messages of one neighbor in a gossip interval; more are turned away
-STEPS = 8000  # of comparing filters in one input; a step takes about a microsecond
-PAUSE = 60.0  # s between two records that they did not suffice
 
 
 class Gossip:
@@ -47,10 +43,8 @@ class Gossip:
         self._interval = Interval(config.gossip_interval, config.gossip_adaptive, env.random)
         self._timer: Timer | None = None
         self._useful = False  # something was missing, here or elsewhere, since the last round
-        self._handled: dict[NodeId, int] = {}  # by direct sender, of whom there are as many as neighbors
-        self._handled_since = 0.0
-        self._steps, self._steps_at, self._steps_recorded = 0, -math.inf, -math.inf  # left at this instant
-        self._effort = Effort(env, "steps of matching for recovery, which leaves out some filters")
+        rate = Rate(burst=HANDLED, per_second=HANDLED / config.gossip_interval)
+        self._station.limiter.configure("gossip_messages", Limit(per_neighbor=rate))
         self.link_messages: LinkMessages = {}
         self.routed_messages: RoutedMessages = {wire.GossipAnswer: self._answered}
 
@@ -118,28 +112,10 @@ class Gossip:
         return [key]
 
     def _related(self, wanted: Filter) -> list[Filter]:
-        """The filters that cover this one or are covered by it, as far as the steps of this input go."""
-        if (now := self._env.now()) != self._steps_at:
-            self._steps, self._steps_at = STEPS, now
-        found: list[Filter] = []
-        for other in self._candidates(wanted) if self._steps > 0 else ():
-            self._steps -= 2 * cost(wanted, other)
-            if self._steps <= 0:
-                break
-            if other.hash != wanted.hash and (covers(wanted, other) or covers(other, wanted)):
-                found.append(other)
-        if self._steps <= 0 and now - self._steps_recorded >= PAUSE:
-            self._steps_recorded = now
-            self._env.record("refused", what="steps of comparing filters for gossip, in one input", limit=STEPS)
-        return found
-
-    def _candidates(self, wanted: Filter) -> list[Filter]:
+        """Return the other filters of the table that cover `wanted` or are covered by it."""
         index = self._table.cover
-        if index is None:
-            return self._table.distinct()
-        (wider, steps), (narrower, more) = index.wider(wanted), index.narrower(wanted)
-        self._steps -= steps + more
-        return list({one.hash: one for one in wider + narrower}.values())
+        candidates = self._table.distinct() if index is None else index.wider(wanted)[0] + index.narrower(wanted)[0]
+        return [one for one in candidates if one.hash != wanted.hash and (covers(wanted, one) or covers(one, wanted))]
 
     def came_well(self, link: LinkId, route: Route, digest: Digest) -> bool:
         """Whether gossip from this link may be listened to; what may not is counted."""
@@ -159,13 +135,10 @@ class Gossip:
 
     def may_ask(self, sender: NodeId) -> bool:
         """Whether this neighbor has sent no more than is handled."""
-        now = self._env.now()
-        if now - self._handled_since >= self._config.gossip_interval:
-            self._handled, self._handled_since = {}, now
-        count = self._handled[sender] = self._handled.get(sender, 0) + 1
-        if count > HANDLED:
+        allowed = self._station.limiter.allow("gossip_messages", sender)
+        if not allowed:
             self._station.dropped("flooded")
-        return count <= HANDLED
+        return allowed
 
     # ---- answers ---------------------------------------------------------------------------------------
     def has_received(self, name: EventId, born: float | None = None) -> bool:

@@ -30,7 +30,6 @@ class Pull(Gossip):
         config, now = self._config, self._env.now
         self.lost = Lost(config.lost_patience, now)
         self._published = Published(config.cache_lifetime, now)
-        self._table.by_filter()  # now, or the first event would pay for a table that others have filled
         self._latest = Numbers(now)  # of whatever passes here
         self._expected = Numbers(now)  # of what local clients want
         self._noticed, self._noticed_at = 0, 0.0
@@ -60,10 +59,9 @@ class Pull(Gossip):
     def _tagged(self, event: AnyEvent) -> wire.TaggedEvent:
         """An event of this node with the numbers that others will miss it by."""
         table = self._table
-        self._effort.refill()
-        matching = table.matching(event.attributes, self._effort)
+        matching = table.matching(event.attributes)
         live = [key for key in matching if any(type(hop) is LinkId for hop in table.hops_of(key))]
-        counters = self._published.attach(event.sequence, event.attributes, live, self._effort)
+        counters = self._published.attach(event.sequence, event.attributes, live)
         for key, number in counters:
             self._heard((key, event.source, event.epoch), number, None)
         return wire.TaggedEvent(*event[:7], counters, (self._me,) if self.routes else (), event.signature)

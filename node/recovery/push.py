@@ -45,10 +45,9 @@ class Push(Gossip):
         # startGossipRound: a pattern from the whole table, not only of local clients
         table = self._table
         patterns = list(table)
-        self._effort.refill()
         for key, wanted in self._chance.sample(patterns, min(DRAWS, len(patterns))):
             links = self.towards(key, (self._me,))
-            found = self.cache.matching(wanted, self._effort) if links else []
+            found = self.cache.matching(wanted) if links else []
             if found:
                 digest = grouped(chosen(found, self._chance))
                 self._channels.send(links, wire.PushGossip((self._me,), key, digest))

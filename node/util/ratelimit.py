@@ -52,6 +52,9 @@ LIMITS: Mapping[str, Limit] = {
     # Roaming. Each attachment may send a STOP through the whole tree.
     "attachments": Limit(total=Rate(256, 32)),
     "handoff_requests": Limit(per_neighbor=Rate(256, 32)),
+    # Planned exchanges
+    "scout_replies": Limit(total=Rate(20, 20)),
+    "discovery_requests": Limit(per_neighbor=Rate(16, 4)),
     # Recovery
     "gossip_reply_bytes": Limit(total=Rate(262144, 131072)),
 }

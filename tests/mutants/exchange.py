@@ -50,7 +50,7 @@ _FILES = {  # file -> (what is wrong, old text, new text)
         ),
         ("no timer", 'self.abort("timeout", begun=True)', "pass"),
         ("the fallback asks for no replay", "routing.retell(place.inward, (), missed=True)", "pass"),
-        ("the fallback leaves stale filters", "self._send_snapshot(place.inward)", "pass"),
+        ("the fallback leaves stale filters", "routing.send_snapshot(place.inward)", "pass"),
         ("the fallback keeps the new link", "routing.remove_link(place.new)", "pass"),
         ("a withheld request for replay is forgotten", "self._held, self._replay_withheld", "self._held, False"),
         (

@@ -17,7 +17,8 @@ from roamcast.node import wire
 from roamcast.node.filters import parse
 from roamcast.node.filters.zones import AXIS
 from roamcast.node.ids import LinkId
-from roamcast.node.optimize.associativity import BURST, MAX_ROUTE, MAX_ZONE, PATIENCE, TRIES
+from roamcast.node.optimize.associativity import MAX_ROUTE, MAX_ZONE, PATIENCE, TRIES
+from roamcast.node.util.ratelimit import LIMITS
 from tests.node.jobs import common
 from tests.node.optimize_world import Problem, World, edge, is_tree, paths_from
 
@@ -359,7 +360,7 @@ def test_a_flood_of_requests_is_refused_without_measuring():
     for number in range(100):
         network.forge(0, 1, dreq((0,), number=number))
     network.wait(0.1)
-    assert network.dropped == {"many_discoveries": 100 - BURST}
+    assert network.dropped == {"many_discoveries": 100 - LIMITS["discovery_requests"].per_neighbor.burst}
 
 
 def test_zones_too_intricate_to_measure_are_counted_and_attract_nobody():

@@ -10,7 +10,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.broker import RECOVERIES
 from roamcast.node.ids import Peer
-from roamcast.node.recovery.answers import GIVEN, REMEMBERED, WAITING
+from roamcast.node.recovery.answers import REMEMBERED, WAITING
 from roamcast.node.recovery.combined import Combined
 from roamcast.node.recovery.counters import HEARD
 from roamcast.node.recovery.digest import MOST
@@ -19,6 +19,7 @@ from roamcast.node.recovery.lost import MOST as MOST_LOST
 from roamcast.node.recovery.publisher_pull import SOURCES, PublisherPull
 from roamcast.node.recovery.push import Push
 from roamcast.node.recovery.subscriber_pull import SubscriberPull
+from roamcast.node.util.ratelimit import LIMITS
 from tests.node.recovery_core import ME, Core, event, hash_of, tagged
 from tests.node.recovery_world import SETTLED, RecoveryWorld
 
@@ -151,7 +152,7 @@ def test_short_requests_under_ever_new_names_get_large_events_only_at_a_rate():
     for k in range(200):
         core.routed((100 + k, 2, ME), wire.GossipRequest(digest_of(1)))
         core.run(0.01)
-    most, a_second = GIVEN
+    most, a_second = LIMITS["gossip_reply_bytes"].total
     assert most + a_second < 32000 * len(core.relayed) <= most + 2 * a_second
     assert set(core.drops) == {"flooded"}
 
