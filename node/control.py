@@ -1,10 +1,8 @@
 """The control socket: how programs on this host subscribe and publish through its node.
 
 A Unix stream socket with the lines of `node.lines`. Every connection is one client of the broker.
-Programs are not trusted: connections, line lengths and queues for slow readers are bounded, and a program that is
-refused gets the reason. A bad line is answered with an error. When a connection ends, its subscriptions end too, a few
-at a time so that the node keeps running meanwhile. Requests take turns with the node's other work, however many
-connections bring them. With a disk budget, the records that they cause have a rate (`node.shell.ration`).
+A program that can open the socket is trusted. A bad request gets an error, and a slow reader loses events instead of
+blocking the node. When a connection ends, its subscriptions end too.
 """
 
 from __future__ import annotations
@@ -15,12 +13,11 @@ import math
 import os
 import socket
 import stat
-import struct
-from collections import Counter, deque
+from collections import deque
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 import trio
 
@@ -30,74 +27,30 @@ from roamcast.node.clients import ClientError
 from roamcast.node.config import NodeConfig
 from roamcast.node.event import id_of
 from roamcast.node.filters import Filter, FilterError, parse
-from roamcast.node.filters.language import Attributes, attributes_as_record, check_attributes
+from roamcast.node.filters.language import Attributes, check_attributes
 from roamcast.node.ids import LinkId, Peer
 from roamcast.node.roaming.device import Device
 from roamcast.node.routing import flooding
-from roamcast.node.shell import descriptors
-from roamcast.node.shell.kinds import PUBLISHING, RECORDS_OF
+from roamcast.node.shell.kinds import CLIENT_QUEUE_BYTES, CONTROL_CONNECTIONS
 from roamcast.node.shell.locks import Held, Lock
 from roamcast.node.shell.logs import Records
-from roamcast.node.shell.radio import TURN
-from roamcast.node.shell.ration import FRAME, Ration
 from roamcast.node.signatures import SIGNATURE_BYTES
+from roamcast.node.util.ratelimit import RateLimiter
 
 PROGRAM = "local-"  # and a number: the name of a connected program as a client
 MAX_CONNECTIONS = 128
-MAX_OF_ONE = 64  # connections of one process, so that one that leaks them shuts nobody out
 MAX_WAITING = 1 << 20  # bytes that wait for one slow reader; events past that are dropped and counted
-MAX_WAITING_IN_ALL = 1 << 24  # for all of them
-OWN_WAITING = MAX_WAITING_IN_ALL // MAX_CONNECTIONS  # for each even then, or a few that never read would starve all
+BATCH_BYTES = 65536  # read or written at a time
 LONGEST_ERROR = 1000  # characters; an error quotes the request, which escapes can make five times as long
 BACKLOG = 1024  # programs that may knock at once; the kernel takes fewer where it is set so
 SLICE = 16  # subscriptions that leave at a time
 SETTLE_POLL = 0.02  # s between two looks at what tree neighbors have acknowledged
 MODE = 0o660  # of the socket: the node's user and group
-# The program has left. An error that reached a nursery would leave a cycle behind, and in it the whole connection
-# (shell/garbage.py).
-_GONE = (trio.BrokenResourceError, trio.ClosedResourceError)
-
-T = TypeVar("T")
+_GONE = (trio.BrokenResourceError, trio.ClosedResourceError)  # the program has left
 
 
 class ControlError(Exception):
     """The control socket cannot be created; the text says why and what to do."""
-
-
-class _Unpaid(Exception):
-    """A publication must wait until the ration has so many bytes for its record."""
-
-    def __init__(self, ration: Ration, size: int) -> None:
-        self.ration, self.size = ration, size
-
-
-class _Turn:
-    """All programs share one. Otherwise each connection would work in every round of trio's scheduler, and the radio
-    and the timers would wait for them all."""
-
-    def __init__(self) -> None:
-        self._line = trio.StrictFIFOLock()
-        self._worked = 0.0  # s since the last pause
-        self._ended = 0.0  # s
-
-    async def take(self, work: Callable[[], T]) -> T:
-        """Work now, or after a full turn behind those who wait. A turn that was far too long is followed by as long a
-        pause, because the radio and the timers need several rounds for one of theirs."""
-        if self._worked <= TURN and not self._line.locked():
-            return self._timed(work)
-        async with self._line:
-            if self._worked > TURN:
-                await trio.sleep_until(self._ended + (self._worked if self._worked > 2 * TURN else 0.0))
-                self._worked = 0.0
-            return self._timed(work)
-
-    def _timed(self, work: Callable[[], T]) -> T:
-        began = trio.current_time()
-        try:
-            return work()
-        finally:
-            self._ended = trio.current_time()
-            self._worked += self._ended - began
 
 
 class Control:
@@ -111,15 +64,13 @@ class Control:
     ) -> None:
         """`records`: of the node. A program gets an answer or event only once that is written there."""
         self.broker, self.tick, self.records = broker, tick, records
-        self.waiting = 0  # bytes, for all programs
-        self.leaving = trio.Lock()  # whose subscriptions leave now
-        self.turn = _Turn()
+        self.limiter = RateLimiter(broker.env)  # not the broker's, whose state must follow from the journal
         self.cut_off: list[str] = []  # clients that were connected when `serve` was cancelled
         self.connections: dict[str, _Connection] = {}  # by the client's name
         if isinstance(broker, Device):
             broker.on_denied = self._denied
         self._path = path
-        self._programs: Counter[int] = Counter()  # connections of each process, by its id
+        self._accepted = 0  # open connections
         self._names = 0
         self._lock = _own(path)
         try:
@@ -140,16 +91,14 @@ class Control:
                         raise
                     await trio.sleep(0.1)
                     continue
-                program = _program(connection)
-                if self._is_full(program, connection):
-                    await descriptors.close(connection)
+                if self._accepted >= MAX_CONNECTIONS:
+                    self._refuse(connection)
                     continue
-                self._programs[program] += 1
-                nursery.start_soon(self._serve_one, trio.SocketStream(connection), program)
+                self._accepted += 1
+                nursery.start_soon(self._serve_one, trio.SocketStream(connection))
 
     def close(self) -> None:
-        if (listening := self._socket.detach()) >= 0:
-            descriptors.close_soon(listening)
+        self._socket.close()
         try:
             if self._path.lstat().st_ino == self._inode:
                 self._path.unlink()
@@ -161,33 +110,21 @@ class Control:
         if client in self.connections:
             self.connections[client].denied(wanted)
 
-    def _is_full(self, program: int, connection: trio.socket.SocketType) -> bool:
-        """Whether there is no room for this program, which is then told so, in one line, and the records, too."""
-        if self._programs.total() >= MAX_CONNECTIONS:
-            what, limit = "control connections", MAX_CONNECTIONS
-            why = f"this node allows {limit} connections, and all are in use; close one, or try again later"
-        elif self._programs[program] >= MAX_OF_ONE:
-            what, limit = "control connections of one process", MAX_OF_ONE
-            why = f"this node allows {limit} connections per process; close those that you no longer need"
-        else:
-            return False
-        with contextlib.suppress(OSError):
-            os.write(connection.fileno(), lines.encode({"ok": False, "error": why}))  # fits any fresh socket
+    def _refuse(self, connection: trio.socket.SocketType) -> None:
+        """Send an error and close a connection that exceeds MAX_CONNECTIONS."""
+        error = f"this node allows {MAX_CONNECTIONS} connections, and all are in use; close one, or try again later"
+        with connection, contextlib.suppress(OSError):
+            os.write(connection.fileno(), lines.encode({"ok": False, "error": error}))  # fits any fresh socket
         self.tick()
-        self.broker.env.record("refused", what=what, limit=limit)
-        return True
+        self.limiter.limit_reached(CONTROL_CONNECTIONS, MAX_CONNECTIONS)
 
-    async def _serve_one(self, stream: trio.SocketStream, program: int) -> None:
+    async def _serve_one(self, stream: trio.SocketStream) -> None:
         self._names += 1
         try:
-            await _Connection(f"{PROGRAM}{self._names}", stream, self).serve()
-        except _GONE:
-            pass
+            with stream.socket, contextlib.suppress(*_GONE):
+                await _Connection(f"{PROGRAM}{self._names}", stream, self).serve()
         finally:
-            await descriptors.close(stream.socket)  # it keeps its place meanwhile, which bounds the threads
-            self._programs[program] -= 1
-            if not self._programs[program]:
-                del self._programs[program]
+            self._accepted -= 1
 
 
 class _Connection:
@@ -200,11 +137,9 @@ class _Connection:
         self._broker = control.broker
         self._tick = control.tick
         self._records = control.records
-        self._ration = None if control.records is None else control.records.ration
         self._out: deque[bytes | int] = deque()  # lines, and between them how many events were lost there
         self._waiting = 0  # bytes in _out
         self._lost = 0  # events, since the connection began
-        self._slow = False
         self._left = False  # it takes no more events
         self._filters: dict[Filter, None] = {}  # subscribed
         self._more = trio.Event()  # something to write
@@ -228,7 +163,6 @@ class _Connection:
                 await self._read()
                 nursery.cancel_scope.cancel()
         finally:
-            self._control.waiting -= self._waiting
             self._left = True
             del self._control.connections[self._name]
             if trio.current_effective_deadline() == -math.inf:  # the node stops
@@ -238,18 +172,14 @@ class _Connection:
                     await self._leave()
 
     async def _leave(self) -> None:
-        """Take the subscriptions back, a few at a time, one program after the other."""
-        async with self._control.leaving:
-            for number, wanted in enumerate(self._filters, 1):
-                await self._control.turn.take(partial(self._withdraw, wanted))
-                if number % SLICE == 0:
-                    await trio.sleep(0)
+        """Withdraw the subscriptions in batches, so that the node keeps running meanwhile."""
+        for number, wanted in enumerate(self._filters, 1):
+            self._tick()
+            self._broker.unsubscribe(self._name, wanted)
+            if number % SLICE == 0:
+                await trio.lowlevel.checkpoint()
         self._tick()
         self._broker.detach(self._name)
-
-    def _withdraw(self, wanted: Filter) -> None:
-        self._tick()
-        self._broker.unsubscribe(self._name, wanted)
 
     async def _read(self) -> None:
         """Carry out and answer every request that the program has sent, even if it has left since."""
@@ -259,13 +189,18 @@ class _Connection:
                 raw = bytes(buffer[:end])
                 del buffer[: end + 1]
                 self._put(lines.encode(await self._answer(raw)))
-                await self._drained()
+                await trio.lowlevel.checkpoint()
+                await self._written(MAX_WAITING)  # backpressure on a program that does not read its answers
             if len(buffer) > lines.LONGEST:
-                return await self._turn_out(f"found a line of more than {lines.LONGEST} bytes; send shorter lines")
+                error = f"found a line of more than {lines.LONGEST} bytes; send shorter lines (the connection ends)"
+                self._put(lines.encode({"ok": False, "error": error}))
+                with trio.move_on_after(1):
+                    await self._written()
+                return
             try:
-                more = await descriptors.receive(self._stream.socket, 65536)
-            except descriptors.Passed:
-                return await self._turn_out("found a file descriptor; send only lines")
+                more = await self._stream.receive_some(BATCH_BYTES)
+            except _GONE:
+                more = b""
             if more:
                 buffer += more
             elif buffer.strip():
@@ -275,11 +210,6 @@ class _Connection:
                 await self._written()
                 return
 
-    async def _turn_out(self, why: str) -> None:
-        self._put(lines.encode({"ok": False, "error": f"{why} (the connection ends)"}))
-        with trio.move_on_after(1):
-            await self._written()
-
     async def _send(self, line: bytes) -> None:
         try:
             await self._stream.send_all(line)
@@ -288,7 +218,8 @@ class _Connection:
 
     async def _answer(self, raw: bytes) -> dict[str, Any]:
         try:
-            request, done = await self._carry_out(raw)
+            request = _request(raw)
+            done = self._do(request)
             if request["do"] == "publish":
                 done |= await self._kept(done["event"], request.get("synced", False))
             elif request["do"] == "settle" and not self._left:
@@ -297,24 +228,10 @@ class _Connection:
             return {"ok": False, "error": _abridged(str(error))}
         return {"ok": True, **done}
 
-    async def _carry_out(self, raw: bytes) -> tuple[dict[str, Any], dict[str, Any]]:
-        """The request, and what `_do` says. A program that has left does not wait, or its backlog would hold the
-        connection for long."""
-        try:
-            return await self._control.turn.take(lambda: (read := _request(raw), self._do(read)))
-        except _Unpaid as unpaid:
-            ration, size = unpaid.ration, unpaid.size
-        refusal = self._over_ration(PUBLISHING, ration.publication_rate)
-        if self._left or not await ration.earn(size):
-            raise ClientError(refusal)
-        return await self._control.turn.take(lambda: (read := _request(raw), self._do(read, paid=True)))
-
-    def _do(self, request: dict[str, Any], paid: bool = False) -> dict[str, Any]:
+    def _do(self, request: dict[str, Any]) -> dict[str, Any]:
         """One request as one input of the broker; what the answer says besides ok."""
         what = request["do"]
         if what == "subscribe":
-            if request["filter"] not in self._filters:
-                self._check_ration(request["filter"], constraints=True)
             self._tick()
             wanted = self._broker.subscribe(self._name, request["filter"])
             self._filters[wanted] = None
@@ -324,8 +241,6 @@ class _Connection:
             self._broker.unsubscribe(self._name, request["filter"])
             return {"held": self._filters.pop(request["filter"], "") is None}
         if what == "advertise":
-            if request["filter"] not in self._broker.clients.advertising.of(self._name):
-                self._check_ration(request["filter"], constraints=False)
             self._tick()
             self._broker.advertise(self._name, request["filter"])
             return {"routed": self._broker.config.advertisements == "on"}
@@ -339,27 +254,8 @@ class _Connection:
         _refuse_oversized(self._broker.config, self._broker.me, attributes, payload)
         if request.get("synced") and (self._records is None or not self._records.kept):
             raise ClientError("this node keeps no records to sync; start it with --records, or publish without synced")
-        if self._ration is not None and not paid:
-            size = FRAME + len(lines.encode({"": attributes_as_record(cast(Attributes, attributes))}))
-            if not self._ration.take(size):
-                raise _Unpaid(self._ration, size)
         self._tick()
         return {"event": str(self._broker.publish(self._name, attributes, payload))}
-
-    def _check_ration(self, new: Filter, constraints: bool) -> None:
-        """Raises ClientError if the disk budget has no room for the filter's record, with or without constraints."""
-        if self._ration is None:
-            return
-        size = FRAME + len(lines.encode({str(new): new.as_record() if constraints else []}))
-        self._tick()
-        if lack := self._ration.lacks(size, self._broker.env.now()):
-            raise ClientError(self._over_ration(RECORDS_OF + lack[0], lack[1]))
-
-    def _over_ration(self, what: str, limit: int) -> str:
-        """Record it, and return the sentence for the program."""
-        self._tick()
-        self._broker.env.record("refused", what=what, limit=limit)
-        return f"{what}: the node's disk budget allows all programs together {limit}; use fewer, or raise its `disk`"
 
     async def _kept(self, event: str, synced: bool) -> dict[str, Any]:
         """The publication's record is written when this returns, and with `synced` on the disk; what the answer says
@@ -407,19 +303,15 @@ class _Connection:
                 "recovered": recovered,
             }
         )
-        if self._waiting + len(raw) > self._room(len(raw)):
+        if self._waiting + len(raw) > MAX_WAITING:
             self._lose()
             return False
         self._put(raw)
         return True
 
-    def _room(self, more: int = 0) -> int:
-        """The bytes that may wait for this program, if so many more are to wait."""
-        return OWN_WAITING if self._control.waiting + more > MAX_WAITING_IN_ALL else MAX_WAITING
-
     def denied(self, wanted: Filter) -> None:
         """The device's broker has no room for this subscription. A program that has stopped reading is not told."""
-        if self._waiting <= self._room():
+        if self._waiting <= MAX_WAITING:
             self._put(lines.encode({"denied": str(wanted)}))
 
     def _lose(self) -> None:
@@ -428,22 +320,14 @@ class _Connection:
         if self._out and isinstance(self._out[-1], int):
             self._out[-1] += 1
             return
-        if not self._slow:
-            self._slow = True
-            self._broker.env.record("refused", what=f"events waiting for client {self._name}", limit=MAX_WAITING)
+        self._control.limiter.limit_reached(CLIENT_QUEUE_BYTES, MAX_WAITING, f"client {self._name}")
         self._out.append(1)
         self._more.set()
 
     def _put(self, raw: bytes) -> None:
         self._out.append(raw)
         self._waiting += len(raw)
-        self._control.waiting += len(raw)
         self._more.set()
-
-    async def _drained(self) -> None:
-        """A program that asks without reading the answers is not read any further."""
-        await trio.lowlevel.checkpoint()
-        await self._written(self._room())
 
     async def _written(self, but: int = 0) -> None:
         """Wait until at most `but` bytes are left to write."""
@@ -453,35 +337,33 @@ class _Connection:
 
     async def _write(self) -> None:
         while True:
-            if self._out and self._records is not None:
-                self._records.flush()  # what a program has is on record
             while self._out:
-                line = self._out.popleft()
-                if isinstance(line, int):  # from now on a line like any other, which the connection's end waits for
-                    line = lines.encode({"lost": line, "lost_in_all": self._lost})
-                    self._waiting += len(line)
-                    self._control.waiting += len(line)
-                await self._send(line)
-                self._waiting -= len(line)
-                self._control.waiting -= len(line)
+                if self._records is not None:
+                    self._records.flush()  # what a program has is on record
+                batch = self._next_batch()
+                await self._send(batch)
+                self._waiting -= len(batch)
                 self._less.set()
-            self._slow = False
             self._more = trio.Event()
             await self._more.wait()
 
+    def _next_batch(self) -> bytes:
+        """Dequeue about BATCH_BYTES of lines. One write per line would not keep up with a busy radio."""
+        batch = bytearray()
+        while self._out and len(batch) < BATCH_BYTES:
+            line = self._out.popleft()
+            if isinstance(line, int):  # from now on a line like any other, which the connection's end waits for
+                line = lines.encode({"lost": line, "lost_in_all": self._lost})
+                self._waiting += len(line)
+            batch += line
+        return bytes(batch)
+
 
 def _request(raw: bytes) -> dict[str, Any]:
-    """What a line asks for, with its filter parsed. Reading changes nothing, so not even a fault of our own need end
-    the node. Raises BadLine and FilterError."""
-    try:
-        request = lines.decode(raw)
-        lines.check(request)
-        return request | {"filter": parse(request["filter"])} if "filter" in request else request
-    except (lines.BadLine, FilterError):
-        raise
-    except Exception as error:
-        fault = type(error).__name__
-        raise lines.BadLine(f"the node failed to read this request ({fault}); please report that") from None
+    """Decode a request and parse its filter. Raises BadLine and FilterError."""
+    request = lines.decode(raw)
+    lines.check(request)
+    return request | {"filter": parse(request["filter"])} if "filter" in request else request
 
 
 def _abridged(error: str) -> str:
@@ -503,16 +385,6 @@ def _refuse_oversized(config: NodeConfig, me: Peer, attributes: dict[str, object
     size += len(payload) + 2 * bool(payload)  # and its length
     if size > limit:
         raise ClientError(f"found an event of {size} bytes with its header; expected at most {limit} ({why})")
-
-
-def _program(connection: trio.socket.SocketType) -> int:
-    """The id of the process at the other end; 0 where that is in another namespace."""
-    credentials = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size)
-    pid: int = _CREDENTIALS.unpack(credentials)[0]
-    return pid
-
-
-_CREDENTIALS = struct.Struct("3i")  # pid, uid, gid: unix(7)
 
 
 def _own(path: Path) -> Lock:

@@ -15,7 +15,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import asdict
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import trio
 
@@ -28,19 +28,18 @@ from roamcast.node.roaming.device import Device
 from roamcast.node.routing.flooding import TOO_LARGE
 from roamcast.node.schema.config import shared
 from roamcast.node.settings import MEGABYTE, Settings
-from roamcast.node.shell import DaemonError, garbage, keyfile, roster, say
+from roamcast.node.shell import DaemonError, keyfile, roster, say
 from roamcast.node.shell.epoch import default_state, machine_clock, next_epoch, random_epoch
-from roamcast.node.shell.kinds import PUBLISHING
 from roamcast.node.shell.locks import Held, Lock
 from roamcast.node.shell.logs import FieldRecords, Journal, Records
-from roamcast.node.shell.radio import TURN, Radio
+from roamcast.node.shell.radio import Radio
 from roamcast.node.station import DATAGRAMS
+from roamcast.node.util.ratelimit import RateLimiter
 
 FLUSH = 0.5  # s between two writes of the records
 CLOCK = 60.0  # s between two records of the wall clock
 STEP = 0.05  # s by which it may go astray before that
-ROUNDS = 4  # of trio's scheduler, which take a program's request from its socket to the answer
-REJECTED = 64  # publishers whose dropped events the log names; the records have the rest
+MAX_WARNINGS = 256  # different ones on standard error; the records have the rest
 # Reasons for dropping a datagram that show a node with other settings, which can never become a neighbor.
 UNREADABLE = {
     "authenticated": "have a group key, but this node has none",
@@ -49,8 +48,6 @@ UNREADABLE = {
     "forged": "have a different group key, or are forged",
     "version": "use a different version of the protocol",
 }
-
-T = TypeVar("T")
 
 
 def run(settings: Settings) -> None:
@@ -84,7 +81,6 @@ async def _main(settings: Settings) -> None:
             broker,
             control,
             port.watch_clock,
-            garbage.collect,
             lambda: radio.follow(port.tick),
             *([partial(_follow_keys, settings, port, broker)] if settings.key_file or settings.roster else []),
             started=lambda: _announce(settings, port),
@@ -223,11 +219,10 @@ class Port:
         self._now = min(trio.current_time() + self._offset, 0.0)  # it must not go back if `began` lies ahead
         self._wall: float | None = None  # the wall clock less now() at its last record; None unless it is watched
         self._heap: list[tuple[float, int, _Timer]] = []
-        self._rejected: set[tuple[str, str]] = set()  # (publisher, reason) that the log has named
         self._said: set[str] = set()  # sentences that the log has once
         self._set = 0  # timers ever set: equal times fire in this order
         self._waiting: trio.CancelScope | None = None  # ends when the next timer is due
-        self._turn = trio.StrictFIFOLock()  # held by the radio or the timers, also while programs have their turn
+        self.limiter = RateLimiter(self)  # not the broker's, whose state must follow from the journal
         self.late: Callable[[float], object] = lambda seconds: None  # told how late each timer is, for a world
 
     def tick(self) -> float:
@@ -247,14 +242,12 @@ class Port:
         return self._now
 
     def record(self, kind: str, **fields: Any) -> None:
-        if not self.records.admits(self._now, kind, fields):
-            return
         self.records.append(self._now, kind, fields)
         if kind == "identity_conflict":  # nothing works as it should before somebody mends that
             other, epochs = fields["other"], " and ".join(map(str, fields["epochs"]))
-            say(f"two running nodes have the id {other} (boot epochs {epochs}); give one of them another id")
+            self._say_once(f"two running nodes have the id {other} (boot epochs {epochs}); give one of them another id")
         elif kind == "settings_differ":
-            say(
+            self._say_once(
                 f"node.{fields['setting']} is {fields['ours']} here but {fields['theirs']} at neighbor "
                 f"{fields['neighbor']}, so events may be lost; give all nodes the same "
                 + ("node.tree and node.root" if fields["setting"] == "root" else "value")
@@ -263,30 +256,24 @@ class Port:
             for what in filter(None, (UNREADABLE.get(row["reason"]) for row in fields["dropped"])):
                 self._say_once(f"dropped datagrams that {what}; if the sender is one of your nodes, set both up alike")
         elif kind == "event_rejected":
-            self._say_rejected(fields["event"].partition(".")[0], fields["reason"], fields["giver"])
+            publisher = fields["event"].partition(".")[0]
+            self._say_once(
+                f"dropped an event in the name of node {publisher}, from node {fields['giver']} ({fields['reason']}); "
+                "unless it is forged, give both nodes the same roster and group keys, and `signatures = true`"
+            )
         elif kind == "diameter_exceeded":
             say(f"the tree has a path of {fields['hops']} hops, so leases may expire too early; raise node.diameter")
         elif kind == "limit_reached" and fields["name"] == DATAGRAMS:
             say("the node has reached its datagram limit for this life and is now silent; start the node again")
         elif kind == "refused" and fields["what"].endswith(TOO_LARGE):
             self._say_once(f"an event is too large for a flood ({fields['limit']} bytes), so no other node gets it")
-        elif kind == "refused" and fields["what"] == PUBLISHING:
-            self._say_once("programs publish too fast for the disk budget, so they wait; publish less, or raise disk")
         elif kind == "event_dropped" and fields["reason"] == "overflow":
             self._say_once("a link's queue is full, so events are lost; publish less, or raise node.channel_queue")
 
     def _say_once(self, sentence: str) -> None:
-        if sentence not in self._said:
+        if sentence not in self._said and len(self._said) < MAX_WARNINGS:
             self._said.add(sentence)
             say(f"{sentence} (further cases appear only in the records)")
-
-    def _say_rejected(self, publisher: str, reason: str, giver: int) -> None:
-        if (publisher, reason) not in self._rejected and len(self._rejected) < REJECTED:
-            self._rejected.add((publisher, reason))
-            say(
-                f"dropped an event in the name of node {publisher}, from node {giver} ({reason}); unless it is forged, "
-                "give both nodes the same roster and group keys, and `signatures = true`"
-            )
 
     def call_later(self, delay: float, action: Callable[[], None]) -> _Timer:
         timer = _Timer(action)
@@ -300,21 +287,11 @@ class Port:
         return timer
 
     async def hear(self, broker: Broker | Device) -> None:
-        """Hand the broker, or the device, what the radio hears. If an input makes a turn long, the timers get as
-        long: they send all ACKs and beacons."""
+        """Pass received datagrams to the broker or device, until cancelled."""
         while True:
             await self.radio.wait()
-            read, took = await self._in_turn(lambda: self._read(broker))
-            until = trio.current_time() + took - TURN
-            while self._due() <= trio.current_time() < until:
-                await trio.lowlevel.checkpoint()
-            if not read:
+            if not self.radio.read(self, broker):
                 await trio.sleep(0.01)
-
-    def _read(self, broker: Broker | Device) -> tuple[bool, float]:
-        """One turn of the radio: whether it could read, and the seconds that it took."""
-        began = trio.current_time()
-        return self.radio.read(self, broker), trio.current_time() - began
 
     def _due(self) -> float:
         """When the next timer is due, by trio's clock."""
@@ -330,27 +307,10 @@ class Port:
                 self._waiting = None
             else:
                 await trio.lowlevel.checkpoint()
-            await self._in_turn(self._run_due)
-
-    async def _in_turn(self, work: Callable[[], T]) -> T:
-        """The radio and the timers take turns, and programs are served after each full one. Otherwise both would work
-        in every round that a request needs."""
-        try:
-            self._turn.acquire_nowait()  # `acquire` would cost every input a round
-        except trio.WouldBlock:
-            await self._turn.acquire()
-        try:
-            end = trio.current_time() + TURN
-            result = work()
-            if trio.current_time() > end:
-                for _ in range(ROUNDS):
-                    await trio.lowlevel.checkpoint()
-            return result
-        finally:
-            self._turn.release()
+            self._run_due()
 
     def _run_due(self) -> None:
-        """What was due when it begins, for one turn: timers that keep setting others let datagrams have theirs."""
+        """Run the timers that are due now. Timers set meanwhile wait until the other tasks have run."""
         limit = trio.current_time() + self._offset
         while self._heap and self._heap[0][0] <= limit:
             asked, _, timer = heapq.heappop(self._heap)
@@ -358,8 +318,6 @@ class Port:
             if action is not None:
                 self.late(self.tick() - asked)
                 action()
-                if trio.current_time() + self._offset > limit + TURN:
-                    break
 
     async def keep_records(self) -> None:
         await self.records.keep_often(FLUSH)

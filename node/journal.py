@@ -60,7 +60,7 @@ from roamcast.node.signing import Signing, as_json, from_json
 from roamcast.node.station import ONLY_COUNTED, Decode
 
 FORMAT = 1
-LONGEST_LINE = 1 << 20  # bytes; the longest is that of an event with all its bounds used up
+LONGEST_LINE = 1 << 24  # bytes
 
 
 class JournalError(Exception):
@@ -283,22 +283,21 @@ def replay(
 
     `keys`: all group keys that the node was given; the journal has only their numbers.
 
-    A last line cut short is left out, as the node may have died while writing it. `say` hears of what is in the file
-    and not heeded, and of defaults that were taken. Raises JournalError for a file that has no other, for any other
+    A last line cut short is left out, as the node may have died while writing it. `say` receives warnings
+    that the records may differ from the original ones. Raises JournalError for an empty file, for any other
     damage, and when this version of the node does not do what the journaled one did (it set no timer of a number that
     fired). An exception of the node's own code comes out as it is: finding it is what a replay is for.
     """
     life: tuple[Broker, Replayed] | None = None
     # the input before, and whose it was, until the lines that tell its outcome have been read
     before: tuple[Callable[[], object], Replayed] | None = None
-    doubts = Doubts(say, keys is not None)
+    doubts = Doubts(say)
     for where, line in read_lines(path, "a line of a journal", say):
         doubts.look(where, line)
         if before is not None and line.get("in") != "untaken":
             yield from _done(*before)
             before = None
         try:
-            _check_texts(line)
             if before is not None:
                 before[1].untaken.add((line["client"], line["event"]))
                 continue
@@ -326,13 +325,6 @@ def replay(
     doubts.end()
 
 
-def _check_texts(line: Mapping[str, object]) -> None:
-    """Anything else would pass for the request of an unknown client, which a node refuses without a word."""
-    for key in ("client", "filter", "event") if "in" in line else ():
-        if not isinstance(line.get(key, ""), str):
-            raise ValueError(f"the {key} is not a text")
-
-
 LATEST = 1e12  # s: of an input; a whole number of JSON may have more digits than a float has
 
 
@@ -352,9 +344,6 @@ def _done(action: Callable[[], object], env: Replayed) -> list[dict[str, object]
     records, env.records = env.records, []
     env.untaken.clear()
     return records
-
-
-LONGEST_LINE = 1 << 24  # bytes; a device file that never ends has no line ends either
 
 
 def read_lines(

@@ -33,9 +33,7 @@ from __future__ import annotations
 import base64
 import binascii
 import json
-from collections.abc import Iterator, Mapping
-from functools import partial
-from itertools import count
+from collections.abc import Mapping
 from typing import Any
 
 from roamcast.node.schema.numbers import beyond_doubles
@@ -44,7 +42,6 @@ from roamcast.node.schema.once import Twice, once
 PROTOCOL = 1
 LONGEST_WAIT = 60.0  # s
 LONGEST = 1 << 18  # bytes of one line: an event with all its bounds used up, in base64 and escapes, fits
-DECIMALS = 256  # in one line, far more than an event has; some take long to check
 
 
 class BadLine(ValueError):
@@ -55,9 +52,7 @@ def encode(line: Mapping[str, object]) -> bytes:
     return json.dumps(line, separators=(",", ":"), ensure_ascii=False).encode("utf-8", "surrogatepass") + b"\n"
 
 
-def _exact(counted: Iterator[int], number: str) -> float:
-    if next(counted) == DECIMALS:
-        raise BadLine(f"found more than {DECIMALS} decimal numbers in one line; send fewer attributes")
+def _exact(number: str) -> float:
     if beyond_doubles(number):
         raise BadLine(f"{number[:40]} has more digits than a number can hold; write {float(number)!r}, or text")
     return float(number)
@@ -66,7 +61,7 @@ def _exact(counted: Iterator[int], number: str) -> float:
 def decode(raw: bytes) -> dict[str, Any]:
     """One line as an object. Raises BadLine."""
     try:
-        line = json.loads(raw, object_pairs_hook=once, parse_float=partial(_exact, count()))
+        line = json.loads(raw, object_pairs_hook=once, parse_float=_exact)
     except BadLine:
         raise
     except Twice as error:

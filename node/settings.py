@@ -26,7 +26,6 @@ from roamcast.node.schema.config import keys as known_keys
 from roamcast.node.signing import Signing
 
 MEGABYTE = 10**6
-MOST_BYTES = 12 << 20  # of the file, which may be a scenario
 MOST = 2**63  # of a whole number; larger ones are no float
 DISK = (1, 10**7)  # MB
 FAMILIES = ("ipv4", "ipv6")
@@ -99,18 +98,10 @@ class File:
 def read(path: Path) -> File:
     """The file's settings, each checked by itself. Raises SettingsError."""
     try:
-        if path.exists() and not path.is_file() and not path.is_dir():  # a pipe would wait, a device never end
-            raise SettingsError(f"{path}: not a file; give the node's configuration file")
-        with path.open("rb") as file:
-            data = file.read(MOST_BYTES + 1)
-        if len(data) > MOST_BYTES:
-            raise SettingsError(f"{path}: more than {MOST_BYTES >> 20} MiB; give the node's configuration file")
-        document = tomllib.loads(data.decode("utf-8-sig").replace("\r\n", "\n"))
-    except RecursionError:
-        raise SettingsError(f"{path}: lists or tables nested too deeply; no key takes that") from None
+        document = tomllib.loads(path.read_text(encoding="utf-8-sig"))
     except OSError as error:
         raise SettingsError(f"{path}: {error.strerror}; give the node's configuration file") from None
-    except ValueError as error:  # no UTF-8, no TOML
+    except (ValueError, RecursionError) as error:  # no UTF-8, no TOML
         raise SettingsError(f"{path}: not a TOML file: {error}") from None
     config = _config(path, _table(path, document, "node"))
     if isinstance(document.get("run"), dict) or isinstance(document.get("hosts"), dict):
@@ -132,9 +123,6 @@ def _of_scenario(path: Path, document: Mapping[str, Any], config: NodeConfig) ->
             f"{path}: {own[0]}: found together with [run] or [hosts], which mark a scenario, and a node reads only "
             "[node] from a scenario; leave those tables out"
         )
-    for name in document.keys() - {"node"}:
-        if get_close_matches(name.lower(), ["node"], cutoff=0.75):
-            raise SettingsError(f"{path}: {name}: no such table; did you mean [node]?")
     if "base" in document:
         raise SettingsError(
             f"{path}: base: found {document['base']!r}; give a self-contained scenario, such as the scenario.toml in "
@@ -151,9 +139,6 @@ def _of_scenario(path: Path, document: Mapping[str, Any], config: NodeConfig) ->
 def _with_rates(path: Path, document: Mapping[str, Any], config: NodeConfig) -> NodeConfig:
     """The settings of a scenario, in which the rates are those of its radio where [node] does not say them."""
     radio, node = _table(path, document, "radio"), _table(path, document, "node")
-    for key in radio:
-        if key not in RATES and (near := get_close_matches(key.lower(), RATES, 1, 0.8)):
-            raise SettingsError(f"{path}: radio.{key}: no such key; did you mean {near[0]}?")
     rates = {rate: radio[rate] for rate in RATES if rate in radio and rate not in node}
     _config(path, rates, "radio")
     return _config(path, {**node, **rates}) if rates else config

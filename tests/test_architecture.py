@@ -24,11 +24,8 @@ NODE_EDGES = {
     "node/client.py",
     "node/roaming/client.py",
     *(f"node/shell/{name}.py" for name in ("epoch", "interface", "keyfile", "logs", "thinning", "radio", "signals")),
-    "node/shell/descriptors.py",
     "node/shell/files.py",
-    "node/shell/garbage.py",
     "node/shell/outcomes.py",
-    "node/shell/ration.py",
     "node/shell/room.py",
     "node/shell/roster.py",
 }

@@ -25,7 +25,7 @@ from roamcast.node.schema import checksum
 from roamcast.node.schema.bounds import EPOCH, FORMS, ID, LIFE, LINK, OF_THE_WORLD, TOLD, bounds
 from roamcast.node.schema.copies import OF_THE_SHELL, Copies
 from roamcast.node.schema.once import once
-from roamcast.node.shell.logs import STANDING, distinct_pieces
+from roamcast.node.shell.logs import STANDING, pieces
 from roamcast.node.shell.thinning import PRECIOUS
 
 MAX_LINE_BYTES = 1 << 20
@@ -166,7 +166,7 @@ def read(path: Path, on_checksum_failure: Callable[[float], None] = lambda t: No
     checker = checksum.Checker()
     seen: set[bytes] = set()
     previous = 0  # number of the preceding segment
-    for segment in [*distinct_pieces(path), path]:
+    for segment in [*pieces(path), path]:
         header_lines, header_time, consecutive = 0, 0.0, False
         for line in _parse_file(segment):
             record = line.record or {"kind": ""}
@@ -183,7 +183,7 @@ def read(path: Path, on_checksum_failure: Callable[[float], None] = lambda t: No
                 header_lines -= 1
                 if line.text not in seen and (kind in PRECIOUS or not consecutive):  # else thinning removed it
                     yield line._replace(carried=True)
-            elif kind != "joined":
+            else:
                 header_lines = 0 if line.record else max(header_lines - 1, 0)
                 yield line
             if kind in STANDING:
@@ -204,7 +204,8 @@ def is_interleaved(stray_lines: int, total: int) -> bool:
 
 
 def _missing_segments(path: Path) -> list[range]:
-    present = [range(1), *distinct_pieces(path).values()]
+    numbers = [int(segment.suffix[1:]) for segment in pieces(path)]
+    present = [range(1), *(range(number, number + 1) for number in numbers)]
     first = next((line.record for line in _parse_file(path) if line.record), None)
     if first and first["kind"] == "continued":
         present.append(range(first["piece"], first["piece"] + 1))

@@ -192,10 +192,6 @@ class Device:
         """Whether it is the broker that this device is at, or asks. Asking changes nothing."""
         return self._at is not None and self._at.broker.node == node
 
-    def linked(self) -> list[NodeId]:
-        """A device has no tree links."""
-        return []
-
     def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:
         """Bring a program of this host in; see `Clients` for these five and what they raise."""
         self.clients.attach(client, deliver, recovered)

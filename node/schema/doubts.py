@@ -6,12 +6,9 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from roamcast.node.schema import config, secret
-from roamcast.node.schema.air import FRAME
 
 Doubt = tuple[str, str]  # the key, and what follows from its value
-MANY_NEIGHBORS = 10
 FEWEST_TRIES = 3  # of a message before its link is given up, as in node/channel.py
-SMALL_CACHE = 2000  # bytes: less holds fewer than ten events, as node/event.py counts them
 
 
 def doubts(values: Mapping[str, Any], roaming: bool) -> Iterator[Doubt]:
@@ -37,9 +34,6 @@ def keeps_order(values: Mapping[str, Any]) -> bool:
 
 
 def _links(values: Mapping[str, Any]) -> Iterator[Doubt]:
-    if (hello := values["hello_interval"]) < MANY_NEIGHBORS * FRAME:
-        told = f"so the beacons of {MANY_NEIGHBORS} hosts in range of each other fill the air"
-        yield "hello_interval", f"{hello:g} s, {told}"
     if values["ack_delay"] >= values["rto_max"]:
         yield (
             "ack_delay",
@@ -72,11 +66,6 @@ def _recovery(values: Mapping[str, Any]) -> Iterator[Doubt]:
                 f"{values[key]:g} s is less than a round (gossip_interval = {interval:g} s), so most {then} before "
                 "anybody asks for them",
             )
-    if (size := values["cache_bytes"]) < SMALL_CACHE:
-        yield "cache_bytes", f"{size} bytes hold fewer than ten events, so few can be recovered"
-    if values["gossip_forward"] == 0:
-        told = "gossip ends at the first broker" if is_pushed else "a pull from subscribers ends at the first of them"
-        yield "gossip_forward", f"0, so {told}"
 
 
 def _exchanges(values: Mapping[str, Any]) -> Iterator[Doubt]:
@@ -87,10 +76,4 @@ def _exchanges(values: Mapping[str, Any]) -> Iterator[Doubt]:
             "exchange_wait",
             f"{values['exchange_wait']:g} s is less than rto_initial = {values['rto_initial']:g} s, so an exchange "
             "falls back after one lost frame, or before its LOCK has gone round",
-        )
-    if values["optimize_interval"] < values["hello_interval"]:
-        yield (
-            "optimize_interval",
-            f"{values['optimize_interval']:g} s is less than hello_interval = {values['hello_interval']:g} s, so the "
-            "optimizer's messages may fill the air",
         )

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import os
 import sys
-from functools import cache
 from pathlib import Path
 
 
@@ -25,9 +24,4 @@ def users_folder(variable: str, default: str) -> Path:
     given = os.environ.get(variable, "")
     if os.path.isabs(given):
         return Path(given)
-    if given:
-        _say_once(f"{variable}: found {given!r}, which is not an absolute path, so ~/{default} is used")
     return Path.home() / default
-
-
-_say_once = cache(say)

@@ -89,7 +89,6 @@ def _last_epoch(path: Path, node: NodeId) -> Epoch:
     try:
         state = json.loads(path.read_bytes(), object_pairs_hook=once)
         owner, epoch = state["node"], state["epoch"]
-        more = sorted(set(state) - {"node", "epoch"})
         if not (type(epoch) is int and 0 < epoch < 2**32):
             raise ValueError
     except (ValueError, TypeError, KeyError):
@@ -98,6 +97,4 @@ def _last_epoch(path: Path, node: NodeId) -> Epoch:
         ) from None
     if owner != node:
         raise DaemonError(f"{path}: found the state of node {owner}, not of {node}; give another path for --state")
-    if more:
-        say(f"{path}: found {', '.join(more)[:60]} besides node and epoch; it is ignored, and removed by this start")
     return epoch

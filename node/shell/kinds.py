@@ -13,22 +13,21 @@ OF_THE_SHELL = {
     "datagram_sent",
     "datagram_heard",
     "continued",
-    "joined",
     "checksum",
     "records_lost",
     "records_limited",
     "records_thinned",
     "slow_sync",
 }
-# ... and so do `refused` of what begins with these
-CROWDED = "datagrams waiting for their turn"
-RECORDS_OF = "bytes of records of "
-PUBLISHING = RECORDS_OF + "publications, a second"
-OF_THE_SOCKET = ("control connections", "events waiting for client", CROWDED, RECORDS_OF)
+# Names in the `limit_reached` records that the host writes.
+RECEIVE_QUEUE = "receive_queue"
+CONTROL_CONNECTIONS = "control_connections"
+CLIENT_QUEUE_BYTES = "client_queue_bytes"
 
 
 def of_the_shell(record: Mapping[str, object]) -> bool:
     """Whether a record is one that no replay makes."""
     return record.get("kind") in OF_THE_SHELL or (
-        record.get("kind") == "refused" and str(record.get("what")).startswith(OF_THE_SOCKET)
+        record.get("kind") == "limit_reached"
+        and record.get("name") in (RECEIVE_QUEUE, CONTROL_CONNECTIONS, CLIENT_QUEUE_BYTES)
     )

@@ -9,20 +9,19 @@ A field node also writes checksums (`node/schema/checksum.py`).
 
 A full file of records becomes a piece `NAME.1`, `NAME.2`, ... and a new file begins, with a record `continued` and the
 current state (this life, its subscriptions, links, neighbors), so that the oldest pieces can be deleted. Before that,
-all pieces lose their cheap records (`thinning`), small ones are joined, and a flood of what others can cause gives way
-to publications. A journal cannot be cut within a life, or it would not replay: pieces of earlier lives are deleted
-first, and then it ends.
+all pieces lose their cheap records (`thinning`). A journal cannot be cut within a life, or it would not replay: pieces
+of earlier lives are deleted first, and then it ends.
 """
 
 from __future__ import annotations
 
 import contextlib
+import glob
 import json
 import os
 import time
 from collections.abc import Generator
 from io import FileIO
-from itertools import pairwise
 from pathlib import Path
 from typing import BinaryIO, TextIO
 
@@ -33,12 +32,9 @@ from roamcast.node.journal import open_journal
 from roamcast.node.schema import checksum
 from roamcast.node.shell import DaemonError, say, thinning
 from roamcast.node.shell.files import check_appending, no_link
-from roamcast.node.shell.rates import PROVOKED, Rates
-from roamcast.node.shell.ration import Ration
-from roamcast.node.shell.thinning import Kept, first_number, give_way, join, thin
+from roamcast.node.shell.thinning import thin
 
 PIECES = 8  # in a budget, the one being written included
-FLOODED = 0.75  # the share of a piece from which the records that others can cause give way to publications
 SLOW = 0.5  # s; a disk that takes longer to sync is told of
 # what a record begins, and which fields it is known by; the record that ends it; a later one takes its place
 STANDING = {
@@ -59,32 +55,12 @@ ENDS = {
     "link_lost": "link_gained",
     "neighbor_down": "neighbor_up",
 }
-RATIONED = ("subscribed", "advertised")
 
 
 def pieces(path: Path) -> list[Path]:
     """The full pieces of a rotated file, oldest first."""
-    found = [p for p in path.parent.glob(f"{_escaped(path.name)}.*") if p.name[len(path.name) + 1 :].isdecimal()]
+    found = [p for p in path.parent.glob(f"{glob.escape(path.name)}.*") if p.name[len(path.name) + 1 :].isdecimal()]
     return sorted(found, key=lambda p: int(p.suffix[1:]))
-
-
-def distinct_pieces(path: Path) -> dict[Path, range]:
-    """The pieces with the numbers that each holds, oldest first. A power cut or a second copy of the card can leave a
-    piece that has been joined to a later one; that is left out."""
-    found: dict[Path, range] = {}
-    held = range(0)
-    for piece in reversed(pieces(path)):
-        if (number := int(piece.suffix[1:])) not in held[:-1]:
-            held = found[piece] = range(first_number(piece), number + 1)
-    return dict(reversed(found.items()))
-
-
-def _escaped(name: str) -> str:
-    return "".join(f"[{c}]" if c in "*?[" else c for c in name)
-
-
-def _bytes(line: str) -> int:
-    return len(line.encode("utf-8", "replace"))
 
 
 def rotate(path: Path) -> Path:
@@ -131,7 +107,6 @@ class Records:
         self.lost = 0
         self._written = 0  # bytes, ever
         self.kept = path is not None  # whether there is a file at all
-        self.ration: Ration | None = None  # of local programs, if there is a budget
         self._node = node
         self._waiting: list[str] = []
         self._file: FileIO | None = None
@@ -150,10 +125,6 @@ class Records:
     def _disk(self) -> FileIO:
         assert self._file is not None  # lines are kept
         return self._file
-
-    def admits(self, t: float, kind: str, fields: dict[str, object]) -> bool:
-        """Whether the record is worth keeping, and telling people of."""
-        return True
 
     def append(self, t: float, kind: str, fields: dict[str, object]) -> None:
         if self._file is not None:
@@ -265,24 +236,12 @@ class FieldRecords(Records):
         self._carried = 0  # bytes at the head of this piece that its predecessor holds too
         self._sync = self._file is not None and self._path.is_file()  # until it fails
         self._slow = False
-        self._rates = Rates()
-        self.ration = Ration(budget) if budget is not None and self.kept else None
-        self._thinned: dict[Path, Kept] = {}
+        self._thinned: set[Path] = set()
         self._room: Generator[None, None, None] | None = None  # being made
         self._paced = 0  # `_written` at the last step of that
         if self._sync:
             with contextlib.suppress(OSError):
                 sync_folder(self._path.parent)
-
-    def admits(self, t: float, kind: str, fields: dict[str, object]) -> bool:
-        for cheap, count in self._rates.left_out(t, final=kind == "node_stopped").items():
-            self.append(t, "records_limited", {"what": cheap, "records": count})
-        if kind not in PROVOKED:
-            return True
-        about = fields.get(PROVOKED[kind])
-        if kind in ENDS:  # whatever the rate, a recorded neighbor or link must end and no other can
-            return (ENDS[kind], about) in self._standing
-        return self._rates.admits(t, kind, fields, ("neighbor_up", about) in self._standing)
 
     def append(self, t: float, kind: str, fields: dict[str, object]) -> None:
         super().append(t, kind, fields)
@@ -291,15 +250,11 @@ class FieldRecords(Records):
             return
         if kind in ENDS:
             began = ENDS[kind]
-            line = self._standing.pop((began, *(fields[name] for name in STANDING[began])), "")
-            if self.ration is not None and began in RATIONED:
-                self.ration.end(_bytes(line))
+            self._standing.pop((began, *(fields[name] for name in STANDING[began])), "")
         elif kind in STANDING:
             key = kind, *(fields[name] for name in STANDING[kind])
             self._standing.pop(key, None)
             self._standing[key] = self._waiting[-1]
-            if self.ration is not None and kind in RATIONED:
-                self.ration.begin(_bytes(self._waiting[-1]), t)
 
     def flush(self) -> bool:
         lines, self._waiting = self._waiting, []
@@ -381,9 +336,9 @@ class FieldRecords(Records):
         return worked
 
     def _keep_pace(self) -> None:
-        """Make room faster than it is taken, or a flood would fill the disk. A piece is read up to four times."""
+        """Make room faster than it is taken, or a flood would fill the disk. A piece is read once."""
         before, self._paced = self._paced, self._written
-        for _ in range(1 + 4 * (self._paced - before) // thinning.STEP):
+        for _ in range(1 + 2 * (self._paced - before) // thinning.STEP):
             if self._room is not None and next(self._room, True):
                 self._room = None
 
@@ -425,69 +380,27 @@ class FieldRecords(Records):
         return full
 
     def _make_room(self) -> Generator[None, None, None]:
-        """Thin and join the pieces, oldest first, until there is room; if that is not enough, remove the oldest."""
+        """Thin the pieces, oldest first, until there is room; if that is not enough, remove the oldest."""
         if (budget := self._budget) is None:
             return
         most = budget - 2 * budget // PIECES  # room for the next piece, and for the copy of one
         scratch = self._path.with_name(f".{self._path.name}.thinned")
         try:
-            for piece in set(pieces(self._path)).difference(distinct_pieces(self._path)):
-                piece.unlink()
             while self._taken(budget) > most and (old := pieces(self._path)):
-                if pair := self._small(old, budget // PIECES):
-                    if (yield from self._rewrite(pair[1], join(*pair, scratch))):
-                        sync_folder(self._path.parent)  # first, or a power cut could take both
-                        self._remove(pair[0])
-                elif fresh := [piece for piece in old if piece not in self._thinned]:
-                    yield from self._rewrite(fresh[0], thin(fresh[0], scratch))
-                elif flooded := self._flooded(old, most):
-                    yield from self._rewrite(flooded, give_way(flooded, scratch, self._thinned[flooded]))
+                if fresh := [piece for piece in old if piece not in self._thinned]:
+                    self._thinned.add(fresh[0])
+                    with contextlib.suppress(OSError):  # without room for its copy, the piece stays as it is
+                        yield from thin(fresh[0], scratch)
                 else:
-                    self._remove(old[0])
+                    old[0].unlink()
+                    self._thinned.remove(old[0])
             sync_folder(self._path.parent)
         except OSError as error:
             self._no_more_pieces(error)
 
-    def _rewrite(self, piece: Path, steps: Generator[None, None, Kept]) -> Generator[None, None, bool]:
-        """Returns whether it worked. A piece for whose copy the disk has no room stays as it is from now on."""
-        self._thinned[piece] = Kept()
-        with contextlib.suppress(OSError):
-            self._thinned[piece] = yield from steps
-            return True
-        return False
-
-    def _remove(self, piece: Path) -> None:
-        piece.unlink()
-        del self._thinned[piece]
-
-    def _small(self, old: list[Path], most: int) -> tuple[Path, Path] | None:
-        """Two thinned pieces in a row that take at most so many bytes besides the state. Whoever floods the node
-        decides how often that is written, and with its links how long it is."""
-        own = {
-            piece: piece.stat().st_size - self._thinned[piece].state_bytes for piece in old if piece in self._thinned
-        }
-        for earlier, piece in pairwise(old):
-            if earlier in own and piece in own and own[earlier] + own[piece] <= most:
-                if self._thinned[piece].head_bytes and first_number(piece) == int(earlier.suffix[1:]) + 1:
-                    return earlier, piece
-        return None
-
     def _taken(self, budget: int) -> int:
         """Bytes. A flood may have made the file far longer than a piece; it will be thinned, so nothing goes for it."""
         return min(self._size(), budget // PIECES) + sum(piece.stat().st_size for piece in pieces(self._path))
-
-    def _flooded(self, old: list[Path], most: int) -> Path | None:
-        """The oldest piece that is mostly what others can cause, if removing that saves publications. It must
-        not push out what lies before it, up to half the room."""
-        before = publications = 0
-        for piece in old:
-            size, kept = piece.stat().st_size, self._thinned[piece]
-            publications += kept.publications
-            own = max(size - kept.state_bytes, 0)
-            if kept.delivery_bytes + kept.passing_bytes > FLOODED * own or kept.passing_bytes > own / 2:
-                return piece if publications and before <= most // 2 else None
-            before += size
-        return None
 
     def _no_more_pieces(self, error: OSError) -> None:
         say(f"{self._path}: cannot be rotated ({error.strerror}); it will exceed its part of the disk budget")

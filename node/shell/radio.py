@@ -6,17 +6,15 @@ returns, the radio follows it by name.
 The radio learns a node's address only from a datagram that the core has accepted. While the core handles a datagram,
 an answer to its sender goes to where it came from, so that a challenge needs no address to be learned.
 
-Senders take turns (`turns`), and so do timers and programs. One sender's costly datagrams would otherwise hold up
-beacons and acknowledgements, and so end the links to everybody else. The kernel's buffer knows no turns, so the radio
-keeps emptying it, and chooses itself what to drop.
+Received datagrams wait in one FIFO queue, which holds a longer burst than the kernel's default socket buffer.
 """
 
 from __future__ import annotations
 
 import errno
-import math
 import socket
 import struct
+from collections import deque
 from collections.abc import Callable
 from typing import Protocol
 
@@ -28,16 +26,16 @@ from roamcast.node.memory import Memory
 from roamcast.node.settings import Settings
 from roamcast.node.shell import DaemonError, say
 from roamcast.node.shell.interface import Bell, Look, look, managed, misses_neighbors, named
-from roamcast.node.shell.kinds import CROWDED
+from roamcast.node.shell.kinds import RECEIVE_QUEUE
 from roamcast.node.shell.room import Room, look_up
 from roamcast.node.shell.signals import Signals, stations
-from roamcast.node.shell.turns import OF_ONE, Turns
+from roamcast.node.util.ratelimit import RateLimiter
 
 MAX_ADDRESSES = 1024  # nodes whose address is remembered; more than a node has partners
 RECEIVE = 2048  # bytes; longer than any datagram of ours, so that an oversized one is seen to be one
 FETCHED = 256  # datagrams that are taken from the kernel before each turn
-PAUSE = 60.0  # s between two records that some found no room
-TURN = 0.003  # s of handling datagrams, or timers, before the others and programs have their turn
+MAX_QUEUED = 1024  # received datagrams; further ones are dropped
+TURN = 0.01  # s of handling datagrams before timers and local programs run
 ECHOES = 2048  # broadcasts of ours of which the kernel may still bring us the echo; one turn can send hundreds
 SAMPLE = 32  # one datagram in so many is recorded by who sends and who hears it: it aligns their clocks
 IP_PKTINFO = 8  # linux/in.h; Python names it only from 3.12
@@ -76,6 +74,8 @@ def _named(datagram: bytes) -> tuple[int, ...]:
 
 
 class Ticking(Protocol):
+    limiter: RateLimiter
+
     def tick(self) -> float:
         """Advance time, as before each input."""
 
@@ -86,10 +86,7 @@ class Receiver(Protocol):
         accepted."""
 
     def relies_on(self, node: NodeId, /) -> bool:
-        """Whether that node is a partner, which keeps its address and has its own share of the turns."""
-
-    def linked(self) -> list[NodeId]:
-        """The far ends of the tree links, from the oldest link on."""
+        """Whether that node is a partner, which keeps its address."""
 
 
 class Radio:
@@ -107,9 +104,7 @@ class Radio:
         self._from = ""  # the address of the datagram being handled
         self._asker: NodeId | None = None  # the sender that it names
         self._known: Memory[NodeId, str] = Memory(MAX_ADDRESSES)
-        self._waiting = Turns()
-        self._ranks: dict[NodeId, int] = {}  # of the partners, from 1 for the oldest
-        self._crowded_at = -math.inf  # when that was last recorded
+        self._waiting: deque[tuple[str, int, bytes]] = deque()  # source address, source port, datagram
         self._echoes: dict[int, None] = {}  # by their hashes
         self._signals = Signals(self._resolve) if settings.config.make_before_break == "on" else None
         self._room = Room()
@@ -180,19 +175,15 @@ class Radio:
     def read(self, port: Ticking, broker: Receiver) -> bool:
         """Pass received datagrams to the broker, for one turn. Returns False after an error of an earlier datagram, or
         if the interface went down."""
-        worked = self._fetch(port, broker)
-        now = port.tick()
-        end = now + TURN
-        while self._waiting and now <= end:
-            (self._from, source_port), datagram = self._waiting.take()
+        worked = self._fetch(port)
+        end = port.tick() + TURN
+        while self._waiting and port.tick() <= end:
+            self._from, source_port, datagram = self._waiting.popleft()
             self._hand(broker, datagram, source(self._from, source_port, self._port))
-            began, now = now, port.tick()
-            self._waiting.charge(now - began)
         return worked
 
-    def _fetch(self, port: Ticking, broker: Receiver) -> bool:
+    def _fetch(self, port: Ticking) -> bool:
         """Take what the kernel holds, except echoes of our own broadcasts. Returns False after an error."""
-        linked = {node: rank for rank, node in enumerate(broker.linked(), 1)}
         for _ in range(FETCHED):
             try:
                 datagram, ancillary, _, (address, source_port, *_) = self._socket.recvmsg(RECEIVE, _PKTINFO_SPACE)
@@ -206,24 +197,12 @@ class Radio:
             self.heard += 1
             if not _to_this_host(ancillary):
                 datagram = _Broadcast(datagram)
-            node = _named(datagram)[0]
-            partner = self._known.get(node) == address and broker.relies_on(node)
-            rank = self._rank(node, broker) if partner else 0
-            # By the age of its link if that is better, so that a crowd without links is behind every tree neighbor.
-            if not self._waiting.put((address, source_port), datagram, min(rank, linked.get(node, rank))):
-                self._crowded(port.tick())
+            if len(self._waiting) < MAX_QUEUED:
+                self._waiting.append((address, source_port, datagram))
+            else:
+                port.tick()
+                port.limiter.limit_reached(RECEIVE_QUEUE, MAX_QUEUED)
         return True
-
-    def _rank(self, partner: NodeId, broker: Receiver) -> int:
-        """A new partner comes last, and the others move up for those that have left."""
-        if partner not in self._ranks:
-            self._ranks = {node: rank for rank, node in enumerate([*filter(broker.relies_on, self._ranks), partner], 1)}
-        return self._ranks[partner]
-
-    def _crowded(self, now: float) -> None:
-        if self.record is not None and now - self._crowded_at >= PAUSE:
-            self._crowded_at = now
-            self.record("refused", what=f"{CROWDED}, so the busiest senders lose some", limit=OF_ONE)
 
     def _hand(self, broker: Receiver, datagram: bytes, came_from: bytes) -> None:
         node, epoch, counter = _named(datagram)

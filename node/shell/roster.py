@@ -27,8 +27,6 @@ _ROSTER_HEAD = "# The public keys of a Roamcast network, by node id. Give every 
 _HEX = rf"[0-9a-f]{{{2 * KEY_BYTES}}}"
 _KEY = re.compile(rf"private ({_HEX})")
 _ENTRY = re.compile(rf"([0-9]{{1,10}})\s+({_HEX})")
-# another node's line in a comment, as after `cat` of a file without a last line end
-_JOINED = re.compile(rf"\s*+([0-9]++)[^#]*+#(?!.*\b\1\s++{_HEX}).*[0-9]\s++{_HEX}")
 _LINE_END = re.compile("\r\n?|\n")
 _CURE = "give a file that `roamcast key sign` wrote"
 
@@ -129,13 +127,6 @@ def _private(path: Path) -> bytes:
 def _entries(path: Path, text: str) -> Roster:
     roster: dict[NodeId, tuple[bytes, ...]] = {}
     owners: dict[bytes, NodeId] = {}
-    for number, line in enumerate(_LINE_END.split(text), 1):
-        if "\0" in line:  # they may stand for whole lines, even in a comment
-            raise KeyFileError(f"{path}:{number}: found zero bytes, as a power cut leaves them; copy the roster again")
-        if _JOINED.match(line):
-            raise KeyFileError(
-                f"{path}:{number}: found another id and key in this key's comment; begin a new line there"
-            )
     for number, line in _lines(text):
         if not (found := _ENTRY.fullmatch(line)) or int(found[1]) >= 2**32:
             raise KeyFileError(f"{path}:{number}: not a node's id and {2 * KEY_BYTES} hex digits; {_CURE} as a roster")

@@ -267,7 +267,7 @@ def test_a_program_that_does_not_read_loses_events_and_is_told(three):
         assert slow.receive(0.1) is None
         assert slow.lost > 0 and got + slow.lost == count
     a.end()
-    assert any("waiting" in record["what"] for record in a.kinds("refused"))
+    assert any(record["name"] == "client_queue_bytes" for record in a.kinds("limit_reached"))
 
 
 @pytest.mark.needs("ip")
@@ -323,9 +323,6 @@ def test_the_epoch_grows_at_every_start_with_and_without_a_clock(tmp_path, monke
     assert next_epoch(tmp_path / "fresh", 3) == 1
     with pytest.raises(DaemonError, match="the state of node 3"):
         next_epoch(state, 4)
-    state.write_text('{"node": 3, "epoch": 7, "secret": "x", "Epoch": 9}')
-    assert next_epoch(state, 3) == 8 and "found Epoch, secret besides node and epoch" in capsys.readouterr().err
-    assert next_epoch(state, 3) == 9 and not capsys.readouterr().err
     for damaged in ('{"node": 3, "epoch": "x"}', '{"node": 3, "epoch": 900, "epoch": 3}'):
         state.write_text(damaged)
         with pytest.raises(DaemonError, match="not a node's state"):

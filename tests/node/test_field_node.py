@@ -253,12 +253,6 @@ def test_a_file_of_another_system_is_read_as_well(tmp_path):
     assert read(tmp_path / "node.toml").keys == {"node": 1, "interface": "lo"}
 
 
-def test_what_is_no_file_is_not_waited_for(tmp_path):
-    os.mkfifo(tmp_path / "node.toml")
-    with pytest.raises(SettingsError, match="not a file"):
-        read(tmp_path / "node.toml")
-
-
 @pytest.mark.parametrize("key", [item.name for item in fields(NodeConfig) if type(item.default) is str])
 def test_a_text_that_the_node_does_not_know_is_refused(tmp_path, key):
     (tmp_path / "node.toml").write_text(f'[node]\n{key} = "nonsense"\n')

@@ -10,7 +10,6 @@ import pytest
 
 from roamcast.cli.commands import replay as command
 from roamcast.cli.errors import UserError
-from roamcast.node import __version__
 from roamcast.node.broker import Broker
 from roamcast.node.clients import ClientError
 from roamcast.node.filters import FilterError
@@ -107,9 +106,6 @@ def test_a_torn_last_line_is_left_out_and_cut_off_when_the_node_returns(run, tmp
         (lambda lines: b'{"t":1.0,"in":"datagram","data":"%%%"}\n', "11: damaged line"),
         (lambda lines: b'{"t":1.0,"in":"datagram","data":"YR=="}\n', "11: damaged line"),  # bits behind the last byte
         (lambda lines: b'{"t":1.0,"in":"datagram"}\n', "11: damaged line"),
-        (lambda lines: b'{"t":1.0,"in":"subscribe","client":null,"filter":"*"}\n', "the client is not a text"),
-        (lambda lines: b'{"t":1.0,"in":"subscribe","client":"app","filter":5}\n', "the filter is not a text"),
-        (lambda lines: b'{"t":1.0,"in":"untaken","client":"app","event":1.1}\n', "the event is not a text"),
         (lambda lines: b'{"t":1.0,"in":"meteor"}\n', "11: unknown input 'meteor'"),
         (lambda lines: b'{"t":1.0,"in":"timer","number":99999}\n', "11: timer 99999 fired"),
         (lambda lines: b"[" * 100_000 + b"\n", "11: not a line"),
@@ -138,33 +134,6 @@ def test_damage_elsewhere_names_file_and_line(run, tmp_path, damage, found):
     with pytest.raises(JournalError, match=found) as error:
         list(replay(path))
     assert str(path) in str(error.value) and "\n" not in str(error.value)
-
-
-def test_what_a_replay_does_not_heed_is_said_once(run, tmp_path):
-    world, folder = run
-    lines = (folder / "1.journal").read_text().splitlines(keepends=True)
-    header = json.loads(lines[0])
-    header |= {"version": "9.9", "site": "roof"}
-    del header["config"]["hello_up"], header["config"]["join_wait"]
-    lines[0] = json.dumps(header) + "\n"
-    for k in (1, 5, 6):
-        lines[k] = json.dumps(json.loads(lines[k]) | {"rssi": -70}) + "\n"
-    path, told = tmp_path / "odd", []
-    path.write_text("".join([*lines, '{"t":1']))
-    assert json.loads(json.dumps(list(replay(path, told.append)))) == originals(world, 1)
-    kinds = list(dict.fromkeys(json.loads(lines[k])["in"] for k in (1, 5, 6)))
-    assert [note.removeprefix(f"{path}:") for note in told if "input" not in note] == [
-        "1: the header has 'site', which this version does not know and ignores",
-        "1: the header's config has no hello_up, join_wait: using this version's default",
-        f"1: written by version 9.9; this is {__version__}, which may behave differently",
-        f"{len(lines) + 1}: cut short, and left out",
-    ]
-    assert [note.partition("input ")[2] for note in told if "input" in note] == [
-        f"{kind} has 'rssi', which this version does not know and ignores" for kind in kinds
-    ]
-    told.clear()
-    list(replay(folder / "1.journal", told.append))
-    assert told == []
 
 
 @pytest.mark.parametrize("code", [{"code": "0" * 16}, {}])
@@ -353,21 +322,6 @@ def test_a_line_that_is_missing_from_the_middle_is_said(run, tmp_path):
     path.write_text("".join(lines[:gone] + lines[gone + 1 : gone + 2]))
     list(replay(path, told.append))
     assert told[0].startswith(f"{path}:{gone + 1}: found input ") and "lines are missing" in told[0]
-
-
-def test_lives_that_are_cut_repeated_or_of_another_node_are_said(run, tmp_path):
-    one, other = ((run[1] / f"{node}.journal").read_text().splitlines(keepends=True) for node in (1, 2))
-
-    def said(lines, keys=None) -> str:
-        (tmp_path / "j").write_text("".join(lines))
-        sentences: list[str] = []
-        list(replay(tmp_path / "j", sentences.append, keys))
-        return "\n".join(sentences)
-
-    assert "j:50: ends while the node runs" in said(one[:50] + one[:60])
-    assert "j:51: found node 1 in epoch 1 again" in said(one[:50] + one[:60])
-    assert "j:51: found a life of node 2 after one of node 1" in said(one[:50] + other[:50])
-    assert "no group key" in said(one[:50], Keyring.of_text("unused")) and "no group key" not in said(one[:50])
 
 
 def test_a_config_that_no_node_takes_is_refused(run, tmp_path):

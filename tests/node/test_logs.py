@@ -101,35 +101,6 @@ def test_cheap_records_go_before_any_publication_does(tmp_path, monkeypatch):
     assert sorted(tmp_path.iterdir()) == sorted([*pieces(path), path])
 
 
-@pytest.mark.parametrize(
-    ("kind", "fields"),
-    [
-        ("datagram_heard", lambda k: {"other": 9 + k, "epoch": 1, "counter": 32}),
-        ("identity_conflict", lambda k: {"other": 9 + k, "epochs": [1, 2]}),
-        ("neighbor_up", lambda k: {"neighbor": 9 + k, "epoch": 1}),
-        ("refused", lambda k: {"what": "control connections", "limit": 128}),
-    ],
-)
-def test_provoked_records_have_a_rate_are_counted_and_hide_no_others(tmp_path, kind, fields):
-    path = tmp_path / "3.jsonl"
-    records = FieldRecords(path, 3, None, None)
-
-    def offer(t: float, kind: str, **fields: object) -> bool:
-        if admitted := records.admits(t, kind, fields):
-            records.append(t, kind, fields)
-        return admitted
-
-    offer(0.0, "neighbor_up", neighbor=4, epoch=1)
-    flood = sum(offer(k / 1000, kind, **fields(k)) for k in range(25_000))
-    assert offer(25.0, "datagram_heard", other=4, epoch=1, counter=64)
-    assert offer(25.0, "refused", what="neighbors", limit=256)
-    assert offer(25.0, "neighbor_down", neighbor=4, epoch=1, reason="silent")
-    offer(25.0, "node_stopped", epoch=7)
-    records.close()
-    limited = [record for record in map(json.loads, lines(path)) if record["kind"] == "records_limited"]
-    assert flood <= 256 + 25 and len(limited) == 3 and flood + sum(one["records"] for one in limited) == 25_000
-
-
 def test_each_piece_is_whole_by_itself(tmp_path):
     path = tmp_path / "3.jsonl"
     a_long_life(path)

@@ -371,7 +371,7 @@ def test_a_node_that_is_busy_is_waited_for(node, many_files):
         pass
     else:
         pytest.skip("this kernel's queue has no end")
-    for one in knocking:  # they keep their places in the queue, but do not count as connections of this process
+    for one in knocking:  # they keep their places in the queue
         one.close()
     threading.Timer(0.5, node.process.send_signal, [signal.SIGCONT]).start()
     with Client(node.socket, timeout=PATIENCE) as client:
@@ -381,35 +381,15 @@ def test_a_node_that_is_busy_is_waited_for(node, many_files):
 def test_who_finds_no_room_is_told_so(node):
     node.start()
     node.ready()
-    idle = [Client(node.socket) for _ in range(control.MAX_OF_ONE)]
-    with pytest.raises(ClientError, match=f"allows {control.MAX_OF_ONE} connections per process; close those"):
-        Client(node.socket)
+    idle = [Client(node.socket) for _ in range(control.MAX_CONNECTIONS)]
     done = roamcast("pub", "--control", node.socket, "kind=a")
-    assert done.returncode == 0, done.stderr  # another process has room
-    hold = (
-        "import sys\nfrom roamcast.node.client import Client\nheld = [Client(sys.argv[1]) for "
-        "_ in range(64)]\nprint(1, flush=True)\ninput()\n"
-    )
-    with subprocess.Popen(
-        [sys.executable, "-P", "-c", hold, node.socket],
-        env=environment(),
-        stdin=subprocess.PIPE,
-        stdout=subprocess.PIPE,
-        text=True,
-    ) as other:
-        assert other.stdout.readline() == "1\n"
-        done = roamcast("pub", "--control", node.socket, "kind=a")
-        assert done.returncode == 2 and f"allows {control.MAX_CONNECTIONS} connections, and all" in done.stderr
-        assert done.stderr.count("\n") == 1
-        other.stdin.write("\n")
+    assert done.returncode == 2 and f"allows {control.MAX_CONNECTIONS} connections, and all" in done.stderr
+    assert done.stderr.count("\n") == 1
     for client in idle:
         client.close()
     until(lambda: serves(node.socket), "there is no room again")
     node.end()
-    assert {record["what"] for record in node.kinds("refused")} == {
-        "control connections",
-        "control connections of one process",
-    }
+    assert [record["name"] for record in node.kinds("limit_reached")] == ["control_connections"]
 
 
 def test_filters_are_bounded_in_all_and_the_node_goes_on_while_they_leave(node):

@@ -86,8 +86,6 @@ def test_keys_are_random_and_private_and_the_roster_keeps_its_comments(tmp_path)
             for key in ("00" * 32, "01" + "00" * 31, "02" + "00" * 31, "ff" * 32, OF_ORDER_8)
         ),
         (FILES + ON, "roster", f"1 {A}\n1 {B}\n1 {C}", "roster:3: a third key"),
-        (FILES + ON, "roster", f"2 {A}  # Ada\0\0\0\n", "roster:1: found zero bytes"),
-        (FILES + ON, "roster", f"2 {A}  # Ada's Pi3 {B}\n", "roster:1: found another id and key"),
         (FILES + ON, "roster", f"2 {A} # Ada\r3 {A}\r", "roster:2: node 3 has the key of node 2"),
         (FILES + ON, "roster", f"# 2 {A} # 3 {B}\n4 {C} # was 4 {A}", "no line for node 1"),
     ],

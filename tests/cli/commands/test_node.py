@@ -44,8 +44,6 @@ def field(tmp_path, monkeypatch, capsys):
 @pytest.mark.parametrize(
     ("node", "message"),
     [
-        ({"recovery": "push", "cache_bytes": 256}, "fewer than ten events"),
-        ({"recovery": "combined", "cache_bytes": 1500}, "fewer than ten events"),
         ({"gossip_interval": 1.0}, "has no effect"),  # its default
         ({"secret": "$ROAMCAST_SECRET_2"}, "this very text"),
     ],
@@ -66,7 +64,6 @@ def test_folders_of_xdg_do_not_follow_the_current_folder(monkeypatch, tmp_path, 
         monkeypatch.setenv(variable, f"~/{tmp_path.name}")
     assert epoch.default_state(1) == Path.home() / ".local/state/roamcast/node-1.json"
     assert cache.root() == cache.root() == Path.home() / ".cache/roamcast/guest"
-    assert capsys.readouterr().err.count("not an absolute path") == 2
 
 
 def test_client_age_is_unused_with_advertisements():

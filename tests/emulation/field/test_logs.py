@@ -136,13 +136,6 @@ def test_the_known_outcomes_of_an_exchange_are_those_of_the_node():
     assert set(words()["exchange_ended"]["outcome"]) == {"done", *FALLBACKS, *REFUSALS}
 
 
-JOINED = {"2": [record(5, 0, "joined", first=1, last=2), *EARLY, *MIDDLE], "": SEGMENTS[""]}
-
-
-def test_a_segment_that_a_joined_one_holds_is_left_out_without_a_note(tmp_path):
-    assert collected(tmp_path, JOINED | {"1": EARLY}) == ("", UNROTATED)
-
-
 AGAIN = record(4.5, 0, "duplicate", event="1.100.4", link=None)  # a sound node may write it twice
 LIFE = with_records(
     node_records(0, None, until=8), *reporting(0, range(1, 9))[2:], delivery(4.2, "1.100.4", 4), AGAIN, AGAIN
