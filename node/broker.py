@@ -97,7 +97,9 @@ class Broker:
         self.recovery: Recovery | None = None
         if config.recovery != "none":
             self.recovery = RECOVERIES[config.recovery](
-                recovery.Surroundings(self.station, self.links, self.courier, table, seen, self)
+                recovery.Surroundings(
+                    self.station, self.links, self.courier, table, seen, self, lambda: self.routing.links
+                )
             )
         advertised = config.advertisements == "on"
         strategy = (

@@ -76,6 +76,8 @@ __all__ = [
     "SubscriberPull",
     "PublisherPull",
     "Counters",
+    "Patterns",
+    "PatternDigest",
     "Part",
     "Once",
     "Attach",
@@ -647,6 +649,19 @@ class _Counters(NamedTuple):
 class Counters(_Counters, Message):
     """Pull: the latest event numbers for the receiver's subscriptions, so that it can also detect the loss of the last event."""
 
+class _Patterns(NamedTuple):
+    filters: tuple[Filter, ...]  # the covered filters
+    lifetimes: tuple[int, ...]  # s: the remaining lease of each filter
+
+class Patterns(_Patterns, Message):
+    """Pull with covering: subscriptions that wider ones hide from publishers, who must number their events for them."""
+
+class _PatternDigest(NamedTuple):
+    digest: bytes  # digest of the hashes of the sender's covered patterns
+
+class PatternDigest(_PatternDigest, Message):
+    """Pull with covering: sent once over a new link. A receiver with another digest replies with all its PATTERNS."""
+
 class _Part(NamedTuple):
     number: int  # message number, assigned by the first node on the route
     part: int  # counts from 0
@@ -864,7 +879,7 @@ class Abort(_Abort, Message):
 
 class _Gray(NamedTuple):
     nonce: int  # as in LOCK
-    message: Message  # EVENT
+    message: Message  # EVENT or TAGGED_EVENT
 
 class Gray(_Gray, Message):
     """An event that may cross the new link but not the old one, on a link of the cycle that still carries black events."""

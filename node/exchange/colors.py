@@ -16,7 +16,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from roamcast.node import wire
-from roamcast.node.event import size_of
+from roamcast.node.event import AnyEvent, size_of
 from roamcast.node.exchange import Surroundings
 from roamcast.node.ids import LinkId
 
@@ -41,7 +41,7 @@ class Colors:
         self.crossed = False  # the other side's SEPARATOR has come, behind that side's last black event
         self._event_is_gray = False  # of the event that is being routed
         self._given_up = False
-        self._queue: list[tuple[float, wire.Event]] = []  # Q_not, with the times of arrival
+        self._queue: list[tuple[float, AnyEvent]] = []  # Q_not, with the times of arrival
         self._bytes = 0
         self.queued, self.queued_seconds = 0, 0.0
         self._paint(False)
@@ -64,7 +64,7 @@ class Colors:
         else:
             self._routing.barred = place.new if place.is_new_end else None
 
-    def received(self, link: LinkId, event: wire.Event, marked: bool) -> None:
+    def received(self, link: LinkId, event: AnyEvent, marked: bool) -> None:
         """An event came over a link of the cycle; `marked`: in a GRAY."""
         place = self._place
         if link != place.new:
@@ -77,15 +77,15 @@ class Colors:
             if self._bytes > self._config.channel_queue:
                 self.give_up("queue_full")
 
-    def _route(self, link: LinkId, event: wire.Event, gray: bool) -> None:
+    def _route(self, link: LinkId, event: AnyEvent, gray: bool) -> None:
         self._paint(gray)
         if link in self._routing.links:
-            self._routing.link_messages[wire.Event](link, event)
+            self._routing.link_messages[type(event)](link, event)
         else:  # the new link was lost while the event waited
             self._routing.publish(event)
         self._paint(self.gray)
 
-    def send(self, links: Sequence[LinkId], event: wire.Event) -> None:
+    def send(self, links: Sequence[LinkId], event: AnyEvent) -> None:
         """Send the event that is being routed, marked where its color is not evident."""
         outward = self._place.outward
         if self._event_is_gray and not self.cleared and outward != self._place.new and outward in links:

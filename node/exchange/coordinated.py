@@ -121,16 +121,16 @@ class Exchange:
 
     def _gray(self, link: LinkId, message: wire.Gray) -> None:
         event, course = message.message, self.course
-        if not isinstance(event, wire.Event):
+        if not isinstance(event, wire.AnyEvent):
             self._station.dropped("misplaced")
         elif course and message.nonce == course.plan.new.nonce and link in (course.place.inward, course.place.outward):
             course.colors.received(link, event, marked=True)
         elif not self.received(link, event):  # its exchange has fallen back
-            self._routing.link_messages[wire.Event](link, event)
+            self._routing.link_messages[type(event)](link, event)
 
     def _straggler(self, link: LinkId, message: wire.Message) -> None:
         """The channel has acknowledged it, so an event must still reach its subscribers."""
-        if type(message) is wire.Event:
+        if isinstance(message, wire.AnyEvent):
             self._routing.publish(message)
         elif type(message) is not wire.Unlock:
             self._station.dropped("exchanged")  # such as a beacon of the tree that was under way
@@ -149,12 +149,14 @@ class Exchange:
 
     def _lock(self, plan: Plan) -> str:
         """Lock this broker and pass LOCK on; or return why not."""
-        if self.course is not None:
+        if self._routing.reconfiguring:
             return "busy"
         inward = self._link_to(plan.inward)
         outward = plan.new if plan.is_new_end else self._link_to(plan.outward)
         if inward is None or outward is None or plan.is_new_end and self._tree.link_to(plan.outward) is not None:
             return "no_path"
+        if self._routing.is_reconciling(inward) or self._routing.is_reconciling(outward):
+            return "busy"
         if plan.is_new_end and (plan.new in self._running_out or not self._tree.may_link(plan.outward)):
             return "refused"
         if not self._tree.hold(plan):

@@ -15,6 +15,9 @@ Unlike the print, nothing goes out of band: what is relayed follows the cycle's 
 FIFO over radio too. And Q_sub is no queue. The routing keeps track of what it would tell over the new link, and none of
 that is sent until the far end's END says what it holds (rule 5). The difference is then sent at once.
 
+A paced replay towards the old link would lose its remaining portions in step 3. Its broker therefore relays
+RESUME_REPLAY ahead of the first SEPARATOR, and the new end replays its side's recent events over the new link.
+
 The fallback is ours. A broker that loses a link of the cycle, or waits too long, sends ABORT both ways. Waiting events
 are released, the new link is closed, and the ends of the old link tell each other all filters again and ask for a
 replay. If an old end has committed already, neither link is left, and the tree repairs the break.
@@ -22,6 +25,7 @@ replay. If an old end has committed already, neither link is left, and the tree 
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Sequence
 from enum import auto
 
@@ -30,12 +34,16 @@ from roamcast.node.exchange import Surroundings
 from roamcast.node.exchange.colors import Colors, Place
 from roamcast.node.ids import LinkId
 from roamcast.node.routing.backlog import PAUSE
+from roamcast.node.routing.replaying import LONGEST_AGO
 from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
 from roamcast.node.state import Changes, State, changed
 from roamcast.node.trees import Plan
 
 FILTERS = frozenset({wire.Sub, wire.Unsub, wire.Snapshot, wire.Owned})  # what changes the table of a link
 REPLAY = wire.Sub((), 0)  # relayed to a new end: ask for a replay over the new link
+RESUME_REPLAY = wire.Sub((), LONGEST_AGO)  # relayed to a new end: send a replay over the new link
+# Recovery's announcements of events. Over the old link, they would overtake gray events and have them recovered early.
+EVENT_DIGESTS = frozenset({wire.PushGossip, wire.Counters})
 FALLBACKS = ("link_lost", "timeout", "overflow")
 REFUSALS = ("busy", "no_path", "refused")
 LONGEST_RELAYED = 16384  # bytes; brokers send filters in far smaller parts
@@ -87,9 +95,11 @@ class Course:
         self._listed: list[FilterHash] = []  # by its ENDs so far
         self._replay_withheld = False
         self._early: list[wire.Message] = []
+        self._deferred_digests: deque[wire.Message] = deque(maxlen=MOST_EARLY)  # needed only after a fallback
         self._locked_at = self._env.now()
         self._timer = self._env.call_later(self._station.config.exchange_wait, self._timed_out)
         self._gate.diverted = self._send
+        self._routing.reconfiguring = True
 
     def _enter(self, phase: Phase) -> None:
         self.phase = changed(CHANGES, self.phase, phase)
@@ -116,12 +126,12 @@ class Course:
         return link == self.place.inward and self.place.is_old_end and self.phase is not Phase.LOCKED  # rule 4
 
     def _send(self, links: Sequence[LinkId], message: wire.Message) -> None:
-        if type(message) is wire.Event:
+        if isinstance(message, wire.AnyEvent):
             self.colors.send(links, message)
             return
         passable = [link for link in links if type(message) is wire.Late or not self._is_shut(link)]
         told = message.message if isinstance(message, wire.Owned) else message
-        if len(passable) < len(links) and isinstance(told, wire.Sub) and told.since is not None:
+        if len(passable) < len(links) and isinstance(told, (wire.Sub, wire.SubFlush)) and told.since is not None:
             self._withhold_replay()
         if passable:
             self._channels.send(passable, message)
@@ -138,11 +148,17 @@ class Course:
         place = self.place
         if link != place.inward and link != place.outward or type(message) is wire.Late:
             return False
-        if type(message) is wire.Event:
+        if isinstance(message, wire.AnyEvent):
             self.colors.received(link, message, marked=False)
         elif link == place.new:
             return self._came_early(message)
-        elif not self._is_shut(link) or type(message) not in FILTERS | {wire.Stop}:
+        elif not self._is_shut(link):
+            return False
+        elif type(message) in EVENT_DIGESTS:
+            self._deferred_digests.append(message)
+        elif type(message) is wire.SubFlush:  # the reconciler's timer stands in for the FLUSH
+            return self.intercepts(link, wire.Sub(message.filters, message.since))
+        elif type(message) not in FILTERS | {wire.Stop}:
             return False
         elif type(message) in FILTERS and not self._relaying_ended:
             self._pass_filters(message)
@@ -222,12 +238,17 @@ class Course:
         """One step towards the new end, which takes it as if it had come over the new link."""
         separates = type(message) is wire.Separator
         if separates:
+            if self._routing.is_replaying(self.place.inward):
+                self._relay(RESUME_REPLAY)
             self._enter(Phase.RELAYED)
             self._progress()
         if not self.place.is_new_end:
             self._outward(wire.Relayed(self._nonce, message))
         elif separates:
             self._turn_gray()
+        elif message == RESUME_REPLAY:
+            filters = list(self._table.filters_of(self.place.new).values())
+            self._routing.subscribed(self.place.new, filters, LONGEST_AGO)
         elif (handler := self._routing.link_messages.get(type(message))) is not None:
             handler(self.place.new, message)
         else:
@@ -372,11 +393,15 @@ class Course:
             routing.retell(place.inward, (), missed=True)
             routing.send_snapshot(place.inward)
         self._finish(reason)
+        if place.inward in routing.links:
+            for message in self._deferred_digests:
+                self._notices.link_message(place.inward, message)
 
     def _leave(self) -> None:
         self._enter(Phase.OVER)
         self._timer.cancel()
         self._gate.diverted = self._routing.barred = None
+        self._routing.reconfiguring = False
 
     def _finish(self, outcome: str) -> None:
         self._env.record(

@@ -75,6 +75,8 @@ class Links(Protocol):
 class Routing(Links, Protocol):
     """Further operations that subscription forwarding offers reconcilers; see node/routing/forwarding.py."""
 
+    reconfiguring: bool
+
     @property
     def links(self) -> Mapping[LinkId, object]: ...
     def is_wanted(self, link: LinkId, key: FilterHash) -> bool: ...

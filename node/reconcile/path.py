@@ -143,7 +143,7 @@ class ReconfigurationPath:
             self._refused(rid, new, path, "unknown")
         elif _is_large(filters, self._config.forwarding):
             self._refused(rid, new, path, "large")
-        elif self.reservation.course is not None:
+        elif self._routing.reconfiguring:
             self._refused(rid, new, path, "busy")
         else:
             self.reservation.begin(Course(rid, new, path, 0, turn, None))

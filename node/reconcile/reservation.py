@@ -104,6 +104,7 @@ class Reservation:
 
     def take_part(self, course: Course) -> None:
         self.course = course
+        self._routing.reconfiguring = True
         self._new_end.pause(course.new)  # the course's own timer runs
         self.wait_on(course)
 
@@ -119,6 +120,7 @@ class Reservation:
             course.timer.cancel()
         if self.course is course:
             self.course = None
+            self._routing.reconfiguring = False
         self._new_end.resume(course.new)
 
     # ---- RESERVE ----------------------------------------------------------------------------------------
@@ -145,7 +147,7 @@ class Reservation:
         turn = crossing(path, new)
         if turn is None or not at or (at == turn + 1) != (link == new) or {path[0], path[-1]} != {rid.low, rid.high}:
             self._channels.send([link], wire.Reserved(rid, "unknown"))
-        elif self.course is not None:
+        elif self._routing.reconfiguring:
             self._channels.send([link], wire.Reserved(rid, "busy"))
         else:
             course = Course(rid, new, path, at, turn, link)

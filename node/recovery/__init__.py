@@ -2,7 +2,7 @@
 
 costa-epidemic-reliability, sections 4 and 5. There are four algorithms, each in one file with its pseudo-code from
 figures 2 and 3: push, subscriber_pull, publisher_pull, and combined (one of the two pulls in each round). They share
-these helpers: cache, lost, counters, answers, interval, digest.
+these helpers: cache, lost, counters, covered, answers, interval, digest.
 
 **Interfaces.** Other parts call the Protocol `Recovery`. An algorithm calls only its `Surroundings`, so it works with
 any core that provides them. It never sees a datagram, a link's channel or the radio. The radio, the simulator and the
@@ -16,6 +16,7 @@ Local clients always get plain EVENTs.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Collection
 from typing import NamedTuple, Protocol
 
 from roamcast.node.event import AnyEvent
@@ -35,6 +36,7 @@ class Surroundings(NamedTuple):
     table: SubscriptionTable
     seen: SeenEvents  # what came here over the tree, or began here
     delivery: LateDelivery
+    tree_links: Callable[[], Collection[LinkId]] = tuple  # returns the open links; needed only with covering
 
 
 class Recovery(Protocol):
@@ -59,6 +61,9 @@ class Recovery(Protocol):
 
     def withdrawn(self, wanted: Filter) -> None:
         """This filter was removed from the table for a tree link; other entries for it may remain."""
+
+    def client_subscribed(self, key: bytes) -> None:
+        """The filter with this hash was added to the table for a local client."""
 
     def unsubscribed(self, key: bytes) -> None:
         """No local client subscribes to the filter with this hash any more."""

@@ -9,11 +9,12 @@ because the event may have been lost. Counters spread hop by hop, and only along
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.ids import Epoch, LinkId, NodeId
 from roamcast.node.recovery.counters import Counter, Numbers
-from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.seams import Channels, Host
 
 SOON = 0.25  # gossip intervals until what a link does not know is told
@@ -24,11 +25,14 @@ MOST_DUE = 1 << 18  # counters, for all links together; an event that follows st
 
 
 class Adverts:
-    def __init__(self, station: Host, channels: Channels, table: SubscriptionTable, numbers: Numbers) -> None:
+    def __init__(
+        self, station: Host, channels: Channels, links_for: Callable[[bytes], list[LinkId]], numbers: Numbers
+    ) -> None:
+        """`links_for(key)` returns the links that subscribe to the events of a pattern."""
         self._env, self._limiter = station.env, station.limiter
         self._interval = station.config.gossip_interval  # s
         self._channels = channels
-        self._table = table
+        self._links_for = links_for
         self._numbers = numbers
         self._due: dict[LinkId, dict[Counter, None]] = {}
         self._timer: Timer | None = None
@@ -51,10 +55,9 @@ class Adverts:
 
     def grown(self, counter: Counter, arrival: LinkId | None, soon: bool) -> None:
         """A number is higher than it was: tell all who want it but the link that it came from."""
-        hops = self._table.hops_of(counter[0])
         if self._is_full():
             return
-        links = [hop for hop in hops if type(hop) is LinkId and hop != arrival]
+        links = [link for link in self._links_for(counter[0]) if link != arrival]
         for link in links:
             self._due.setdefault(link, {})[counter] = None
         if links:
@@ -78,7 +81,7 @@ class Adverts:
             self._wake(SOON)
 
     def _send_to(self, link: LinkId, counters: dict[Counter, None]) -> None:
-        wanted = self._table.filters_of(link)  # nothing, once the link is lost
+        wanted = {key for key in {counter[0] for counter in counters} if link in self._links_for(key)}
         left = [counter for counter in counters if counter[0] in wanted and self._numbers.get(counter) is not None]
         for _ in range(MESSAGES):
             left = self._send_some(link, left)

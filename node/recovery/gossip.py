@@ -32,7 +32,7 @@ class Gossip:
     `start_round() -> bool`, whether it sent anything, and `asked_for(event)`."""
 
     def __init__(self, around: Surroundings) -> None:
-        self._station, self._channels, self._courier, self._table, self._seen, self._delivery = around
+        self._station, self._channels, self._courier, self._table, self._seen, self._delivery, _ = around
         self._me = self._station.me.node
         self._env, self._config = env, config = self._station.env, self._station.config
         self._chance = env.random
@@ -50,6 +50,9 @@ class Gossip:
 
     # ---- rounds ---------------------------------------------------------------------------------
     def start(self) -> None:
+        self._schedule_round()
+
+    def _schedule_round(self) -> None:
         self._timer = self._env.call_later(self._interval.draw(), self._round)
 
     def _round(self) -> None:
@@ -57,14 +60,14 @@ class Gossip:
             self._interval.idle()
         self._useful = False
         self.start_round()
-        self.start()
+        self._schedule_round()
 
     def busy(self) -> None:
         """There is something to recover: the next round is not farther than the shortest interval."""
         self._useful = True
         if self._interval.busy() and self._timer is not None:
             self._timer.cancel()
-            self.start()
+            self._schedule_round()
 
     def start_round(self) -> bool:
         raise NotImplementedError
@@ -78,6 +81,7 @@ class Gossip:
 
     def told(self, link: LinkId, key: bytes) -> None: ...
     def withdrawn(self, wanted: Filter) -> None: ...
+    def client_subscribed(self, key: bytes) -> None: ...
     def unsubscribed(self, key: bytes) -> None: ...
 
     def _not_recovered(
@@ -104,11 +108,13 @@ class Gossip:
         first = links[int(self._chance.random() * len(links))]
         return [link for link in links if link is first or self._chance.random() < 0.5]
 
+    def _filter_of(self, key: bytes) -> Filter | None:
+        return self._table.filter(key) if self._table.hops_of(key) else None
+
     def _patterns(self, key: bytes) -> list[bytes]:
-        table = self._table
-        if self._config.forwarding == "covering" and table.hops_of(key):
+        if self._config.forwarding == "covering" and (pattern := self._filter_of(key)) is not None:
             # what a filter covers was not told where that filter was, so its events are to be had under its name
-            return [key, *(other.hash for other in self._related(table.filter(key)))]
+            return [key, *(other.hash for other in self._related(pattern))]
         return [key]
 
     def _related(self, wanted: Filter) -> list[Filter]:

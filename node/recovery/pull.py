@@ -15,6 +15,7 @@ from roamcast.node.recovery import Surroundings
 from roamcast.node.recovery.adverts import Adverts
 from roamcast.node.recovery.cache import Number
 from roamcast.node.recovery.counters import Counter, Numbers, Published
+from roamcast.node.recovery.covered import CoveredPatterns
 from roamcast.node.recovery.gossip import FARTHEST, Gossip
 from roamcast.node.recovery.lost import Lost
 from roamcast.node.routes import has_come
@@ -33,18 +34,27 @@ class Pull(Gossip):
         self._latest = Numbers(now)  # of whatever passes here
         self._expected = Numbers(now)  # of what local clients want
         self._noticed, self._noticed_at = 0, 0.0
-        self._adverts = Adverts(self._station, self._channels, self._table, self._latest)
-        self.link_messages |= {wire.Counters: self._counters_received}
+        self._covered = CoveredPatterns(around, self._covered_pattern_added, self.withdrawn)
+        self._adverts = Adverts(self._station, self._channels, self._covered.links_for, self._latest)
+        self.link_messages |= {wire.Counters: self._counters_received, **self._covered.link_messages}
+
+    def start(self) -> None:
+        super().start()
+        self._covered.start()
+
+    def _filter_of(self, key: bytes) -> Filter | None:
+        pattern = self._covered.get(key)
+        return super()._filter_of(key) if pattern is None else pattern
 
     # ---- events on their way -----------------------------------------------------------------------
     def passing(
         self, event: AnyEvent, arrival: LinkId | None, clients: list[str], born: float | None = None
     ) -> tuple[AnyEvent, list[str]]:
-        if arrival is None:
-            if event.source == self._me:  # a device's are counted by no broker: the next one would count anew
-                event = self._tagged(event)
+        if arrival is None and event.source == self._me:  # a device's are not counted: its next broker would start anew
+            event = self._tagged(event)
         elif type(event) is wire.TaggedEvent:
-            event = self._met(event, arrival)
+            # An event can outlive the link that brought it, during a planned exchange.
+            event = event._replace(route=()) if arrival is None else self._met(event, arrival)
             for numbers in (self._latest, self._expected):
                 for key, number in event.counters:
                     numbers.refute((key, event.source, event.epoch), number, self._env.now() if born is None else born)
@@ -61,6 +71,7 @@ class Pull(Gossip):
         table = self._table
         matching = table.matching(event.attributes)
         live = [key for key in matching if any(type(hop) is LinkId for hop in table.hops_of(key))]
+        live = sorted(self._covered.matching(event.attributes).union(live))
         counters = self._published.attach(event.sequence, event.attributes, live)
         for key, number in counters:
             self._heard((key, event.source, event.epoch), number, None)
@@ -110,7 +121,7 @@ class Pull(Gossip):
         """A number of a counter is known: what a local client wants of it and did not get, below `end`, is lost."""
         if (now := self._env.now()) != self._noticed_at:
             self._noticed, self._noticed_at = 0, now
-        if self._noticed >= NOTICED or not self.subscribed(counter[0]):  # what comes next shows the rest
+        if self._noticed >= NOTICED or not self._table.is_local(counter[0]):  # what comes next shows the rest
             return
         known = self._expected.get(counter) is not None
         skipped = self._expected.heard(counter, number)
@@ -125,6 +136,22 @@ class Pull(Gossip):
 
     # ---- what the routing tells -----------------------------------------------------------------------
     def told(self, link: LinkId, key: bytes) -> None:
+        self._covered.entry_added(key)
+        for pattern in (key, *self._covered.covered_by(key)):
+            self._send_counters(link, pattern)
+
+    def client_subscribed(self, key: bytes) -> None:
+        """Take the numbers known here as the baseline, because no neighbor will repeat them."""
+        self._covered.entry_added(key)
+        for counter in self._latest.of(key):
+            if self._expected.get(counter) is None:
+                self._expected.heard(counter, self._latest.get(counter) or 0)
+
+    def _covered_pattern_added(self, key: bytes) -> None:
+        for link in self._covered.links_for(key):
+            self._send_counters(link, key)
+
+    def _send_counters(self, link: LinkId, key: bytes) -> None:
         """Where this node's own counter stands is told with the others': the baseline of a new subscriber."""
         self._latest.heard((key, *self._station.me), self._published.current(key))
         self._adverts.told(link, key)

@@ -74,6 +74,7 @@ class SubscriptionForwarding(Replaying):
             self._channels = self._owners = Owners(around.station, around.channels, self.link_messages)
             self.link_messages[wire.Owned] = self._owners.received
         self.holding = Holding()
+        self.reconfiguring = False  # a lock, held by one planned exchange or one reconfiguration path
         self.unsent: dict[LinkId, Told] = {}  # what `flush` sends
         self._rider: LinkId | None = None
         self._ridden: set[LinkId] = set()
@@ -289,8 +290,9 @@ class SubscriptionForwarding(Replaying):
         subs = [wire.Sub(part, None) for part in parts(self.table.filters_of(link).values())]
         return [owned(sub) if self._owners else sub for sub in subs]
 
-    def told_bytes(self, link: LinkId) -> int:
-        return self.links[link].bytes
+    def is_reconciling(self, link: LinkId) -> bool:
+        """Return whether a reconciler still withholds or assumes filters on this link."""
+        return self.holds_back(link) or self.is_fenced(link)
 
     def clear(self, link: LinkId) -> None:
         """Withdraw all entries of the link. Until that is done, it is in `table.leaving`."""
@@ -404,6 +406,8 @@ class SubscriptionForwarding(Replaying):
         self.table.add(hop, wanted)
         if self._recovery is not None and type(hop) is LinkId:
             self._recovery.told(hop, key)
+        elif self._recovery is not None:
+            self._recovery.client_subscribed(key)
         if before == 0:  # figure 2: the first subscriber
             for link, state in self._crowd.to_tell(self, hop, since):
                 if link != hop:

@@ -105,6 +105,10 @@ class Replay:
             link = next(iter(self._searches))
             self._advance(link, self._searches.pop(link))
 
+    def is_pending(self, link: LinkId) -> bool:
+        """Return whether a replay over the link is still searching or has portions left to send."""
+        return link in self._searches or link in self._links and bool(self._links[link].waiting)
+
     def forget(self, link: LinkId) -> None:
         """The link is closed: what waited has not gone over it, and whatever takes its place asks for it."""
         self._searches.pop(link, None)

@@ -59,6 +59,10 @@ class Replaying(Strategy):
         if self._replay is not None and since is not None and entered:
             self._replay.begin(link, entered, since)
 
+    def is_replaying(self, link: LinkId) -> bool:
+        """Return whether a replay over the link is unfinished."""
+        return self._replay is not None and self._replay.is_pending(link)
+
     def _missed_since(self, link: LinkId) -> float | None:
         """From when on (s) the far end of a link that opens now may lack events of this side; None without replay."""
         if not self._window:

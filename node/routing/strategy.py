@@ -141,12 +141,12 @@ class Strategy:
     def unadvertise(self, key: FilterHash) -> None:
         """Withdraw an advertisement of the local clients."""
 
-    def publish(self, event: wire.Event) -> None:
+    def publish(self, event: AnyEvent) -> None:
         """Publish a local client's event. A device may resend an unconfirmed event; it is published only once."""
         if self._is_unpublished(event):
             self._route(event, None)
 
-    def _is_unpublished(self, event: wire.Event) -> bool:
+    def _is_unpublished(self, event: AnyEvent) -> bool:
         """Forged numbers can make a new event look old. It is then lost, which must leave a record."""
         new = self._seen.first_time(*event[:4])
         if not new and (event.source == self._me or self._seen.is_guess(*event[:3])):

@@ -63,7 +63,7 @@ _FILES = {  # file -> (what is wrong, old text, new text)
     "coordinated": [
         (
             "locks overlap",
-            'if self.course is not None:\n            return "busy"',
+            'if self._routing.reconfiguring:\n            return "busy"',
             'if False:\n            return "busy"',
         ),
         ("any LOCK is believed", "not at or not is_cycle(cycle, message.old) or ", ""),

@@ -24,7 +24,8 @@ EVENTS = 40  # in a round, without the answers
 
 
 class History:
-    """`faults`: "" for none; "links" break; "brokers" die too. Every broken promise is an AssertionError."""
+    """`faults`: "" for none; "links" break; "brokers" die too; with "repairs", any link breaks and is replaced
+    at once, so that reconcilers and exchanges overlap. Every broken promise is an AssertionError."""
 
     def __init__(self, seed, faults="", **config):
         self.chance = chance = random.Random(f"history {seed}")
@@ -50,6 +51,7 @@ class History:
             self._round()
         self.counts.update(outcome for (outcome,) in self.outcomes)
         self.counts["queued"] = sum(record["queued"] for record in self.world.of_kind("exchange_ended"))
+        self.counts.update(record["kind"] for record in self.world.records)
         return self.counts
 
     # ---- what happens -------------------------------------------------------------------------------
@@ -135,6 +137,12 @@ class History:
     def _fault(self):
         """Where an exchange is under way, if there is one."""
         world, chance = self.world, self.chance
+        if self.faults == "repairs":
+            if world.script.links:
+                world.script.cut(lost := chance.choice(list(world.script.links)))
+                world.at(world.time + chance.uniform(0, SPAN / 4), lambda: world.repair(lost))
+                world.at(world.time + chance.uniform(0, SPAN), self._exchange)
+            return
         locked = [node for node in world.living() if world.cores[node].exchange.course]
         node = chance.choice(locked or world.living())
         course = world.cores[node].exchange.course
@@ -168,6 +176,8 @@ class History:
     def _check_order(self):
         order = self.world.config.order
         for who, got in self.got.items() if order != "none" else ():
+            if self.world.config.recovery != "none" and who[1] != "steady":
+                continue  # recovery later supplies the events that a subscription missed while it spread
             known = [0] * self.nodes  # of each publisher, the latest event that came, or that one which came follows
             for number in got:
                 source, _, clock = self.published[number]
@@ -203,10 +213,17 @@ class History:
         """Without clients that (un)subscribe, every message but an event is the exchange's doing."""
         world = self.world
         for sender, receiver, message in world.sent:
+            if message.family == "recovery":
+                continue
             if message.family == "exchange" or type(message) is wire.Gray or not churn and message.family != "events":
                 assert any({sender, receiver} <= cycle for cycle in self.cycles), f"{message.name} left the cycle"
                 self.counts["on the cycle"] += 1
-        assert not world.of_kind("duplicate"), "an event reached a broker twice"
+        recovered = {(record["node"], record["event"]) for record in world.of_kind("event_recovered")}
+        duplicates = {(record["node"], record["event"]) for record in world.of_kind("duplicate")}
+        assert duplicates <= recovered, "an event reached a broker twice over the tree"
+        if world.config.recovery != "none":  # surplus answers, and gossip whose route the exchange has changed
+            for reason in ("late", "exchanged", "bad_route"):
+                del world.drops[reason]
         assert not world.of_kind("order_given_up") and not world.drops, f"no fault, but {dict(world.drops)}"
         assert all(outcome[0] in ("done", "busy", "no_path") for outcome in self.outcomes)
 

@@ -14,8 +14,8 @@ from functools import cached_property
 from itertools import count
 
 from roamcast.emulation.reproduction.overlay.scripted_tree import Script, Scripted
-from roamcast.node import exchange, reconcile
-from roamcast.node.broker import RECONCILERS
+from roamcast.node import exchange, reconcile, recovery
+from roamcast.node.broker import RECONCILERS, RECOVERIES
 from roamcast.node.clients import Clients
 from roamcast.node.config import NodeConfig
 from roamcast.node.exchange.coordinated import Exchange
@@ -28,6 +28,7 @@ from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
 from tests.node.radio_world import Env
+from tests.node.tree_world import Courier
 
 PACES = (0.001, 0.001, 0.003, 0.01, 0.03)  # s, the mean delay of one direction of a link
 NOTICE = 0.05  # s until an end notices that a link is gone, at most
@@ -44,13 +45,25 @@ class Core:
         self.notices = deque()  # of the tree, not heard yet
         self.tree = Scripted(node, world.script, self)
         self.table, gate = SubscriptionTable(), Gate(self)
-        self.routing = SubscriptionForwarding(Surroundings(self, gate, self.tree, self, self.table, SeenEvents(), None))
+        courier, seen, self.recovery = Courier(world.relay), SeenEvents(), None
+        if self.config.recovery != "none":
+            self.recovery = RECOVERIES[self.config.recovery](
+                recovery.Surroundings(self, self, courier, self.table, seen, self, lambda: self.routing.links)
+            )
+        self.routing = SubscriptionForwarding(
+            Surroundings(self, gate, self.tree, self, self.table, seen, self.recovery)
+        )
         self.reconciler = RECONCILERS[self.config.reconcile](
-            reconcile.Surroundings(self, self, None, self.routing, self.table)
+            reconcile.Surroundings(self, self, courier, self.routing, self.table)
         )
         self.exchange = Exchange(exchange.Surroundings(self, self, gate, self.tree, self.routing, self.table, self))
         self.clients = Clients(self, self.routing, None)
-        self.handlers = dict(self.routing.link_messages)
+        self.handlers = self.routing.link_messages | self.reconciler.link_messages
+        self.routed_handlers = dict(self.reconciler.routed_messages)
+        if self.recovery is not None:
+            self.handlers |= self.recovery.link_messages
+            self.routed_handlers |= self.recovery.routed_messages
+            self.recovery.start()
 
     # services
     def open(self, link):
@@ -89,7 +102,14 @@ class Core:
         if born is None or self.clients.wanted_at(client, event.attributes, born):
             self.clients.deliver(client, event, recovered=born is not None)
 
+    def deliver_recovered(self, event, born):
+        for client in self.table.match(event.attributes)[1]:
+            self.deliver(client, event, born)
+
     # notices
+    def replaced(self, *arguments):
+        self.reconciler.replaced(*arguments)
+
     def link_message(self, link, message):
         if not self.exchange.received(link, message):
             self.handlers[type(message)](link, message)
@@ -155,6 +175,12 @@ class ExchangeWorld:
         way[1] = max(way[1], self.time + way[0] * (0.1 + self.chance.expovariate(1)))
         self.at(way[1], lambda: self._arrive(sender, self.cores[receiver], link, message))
 
+    def relay(self, route, message):
+        """Deliver a source-routed message, which can overtake any channel."""
+        core = self.cores[route[-1]]
+        if all(self.cores[node].env.alive for node in route):
+            core.env.call_later(0.001 * len(route), lambda: core.routed_handlers[type(message)](tuple(route), message))
+
     def _arrive(self, sender, core, link, message):
         if link in self.severed or not core.env.alive or link not in core.channels:
             self.at(self.time + NOTICE, lambda: self.cores[sender].link_failed(link))
@@ -173,7 +199,10 @@ class ExchangeWorld:
         raise AssertionError("the messages never stop")
 
     def settle(self):
-        """Run until nothing is left to do; not for parts with a periodic timer."""
+        """Run until nothing is left to do, or for a fixed time if recovery gossips for ever."""
+        if self.config.recovery != "none":
+            self.run(3 * self.config.exchange_wait)
+            return
         self.run(0)
         while self.heap:
             self.run(100)
@@ -193,6 +222,12 @@ class ExchangeWorld:
         self.cores[node].env.alive = False
         for other in list(self.script.neighbors[node]) if noticed else ():
             self.cut(node, other)
+
+    def repair(self, lost):
+        """Replace a lost link by a random one, and tell the reconcilers the reconfiguration path."""
+        sides = [self.script.component(end) for end in lost[:2]]
+        if lost.high not in sides[0] and set(sides[0] + sides[1]) <= set(self.living()):
+            self.script.replace(lost, *[(side[0], self.chance.choice(side)) for side in sides])
 
     def mend(self):
         """Join the living brokers into one tree again, by random links."""

@@ -284,6 +284,25 @@ def test_a_request_for_replay_that_was_withheld_is_made_over_the_new_link():
     assert parse("y = 1") in asked.filters and asked.since >= 100
 
 
+@pytest.mark.parametrize("forwarding", ["simple", "identity", "covering"])
+@pytest.mark.parametrize("publisher", [0, 1, 2, 6], ids=["new end", "middle", "old end", "off the cycle"])
+def test_a_long_replay_towards_the_old_link_continues_over_the_new_link(publisher, forwarding):
+    world = Line(replay_window=10, forwarding=forwarding)
+    world.cut(4, 7)
+    world.run(1)
+    clients = world.cores[publisher].clients
+    clients.attach("source", print)
+    for x in range(60):  # twenty portions
+        clients.publish("source", {"x": x, "to": 7}, bytes(4000))
+    world.script.join(4, 7)
+    world.until(lambda: world.got[7])
+    outcome = world.exchange(CYCLE, OLD)
+    world.until(lambda: outcome)
+    assert outcome == ["done"] and len(world.got[7]) < 60
+    world.settle()
+    assert sorted(world.got[7]) == list(range(60))
+
+
 def test_the_deepest_relayed_message_fits_the_wire():
     sub = owned(wire.Sub((parse("x in [1, 2]"),), None))
     data = wire.Data(((1, 1, 1),), wire.Relayed(1, sub))

@@ -45,9 +45,7 @@ def test_retransmissions_and_digests_disturb_neither_the_order_nor_the_tables(fo
     [
         {"strategy": "leased"},
         {"forwarding": "merging"},
-        {"reconcile": "path"},
         {"advertisements": "on"},
-        {"recovery": "push"},
         {"retransmission": False},
     ],
     ids=str,

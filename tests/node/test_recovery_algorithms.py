@@ -454,10 +454,10 @@ def test_rounds_run_at_the_gossip_interval_and_adapt_to_the_work():
     ("config", "finding"),
     [
         (
-            {"recovery": "combined", "forwarding": "covering"},
-            'recovery: found "combined" with node.forwarding = "covering"',
+            {"recovery": "combined", "forwarding": "merging"},
+            'recovery: found "combined" with node.forwarding = "merging"',
         ),
-        ({"recovery": "publisher_pull", "forwarding": "covering"}, 'recovery: found "publisher_pull"'),
+        ({"recovery": "publisher_pull", "forwarding": "simple"}, 'recovery: found "publisher_pull"'),
         ({"recovery": "push", "strategy": "event"}, 'recovery: found "push" with node.strategy = "event"'),
     ],
 )
