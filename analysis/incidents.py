@@ -111,8 +111,8 @@ def _flood_rate(limits: pd.DataFrame, hosts: dict[int, str]) -> str | None:
         return None
     return (
         f"{_names(found['node'], hosts)} reached the rate at which a node repeats flooded events, "
-        f"{found['limit'].max()} a second: events waited or went no further, so delivery, latency and traffic are not "
-        "those of unlimited flooding, and such losses count as `radio`; publish fewer events"
+        f"{found['limit'].max()} a second: events went no further, so delivery, latency and traffic are not "
+        "those of unlimited flooding, and such losses count as `radio`; raise node.flood_rate"
     )
 
 

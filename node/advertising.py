@@ -10,10 +10,9 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection
 
+from roamcast.node import capacity
 from roamcast.node.filters import Filter
 from roamcast.node.seams import PUBLISHERS, Advertiser, Host, Watcher
-
-MAX_ADVERTISEMENTS = 256  # distinct filters of one node, including those that linger
 
 
 class Advertising:
@@ -24,6 +23,7 @@ class Advertising:
         self._routing = routing
         self._of: dict[str, dict[Filter, None]] = {}  # by client, in order
         self._holders: Counter[Filter] = Counter()  # 0 while the filter lingers
+        self._quota = capacity.FilterQuota(capacity.CLIENT_ADVERTISEMENTS)  # of `_holders`
         self._timed: dict[Filter, bool] = {}  # filters with a running timer: whether withdrawn again since it was set
         self._watcher: Watcher = lambda *_: None
 
@@ -37,8 +37,9 @@ class Advertising:
         """A live view of the client's advertisements."""
         return self._of.get(client, ())
 
-    def has_room(self, offered: Filter) -> bool:
-        return offered in self._holders or len(self._holders) < MAX_ADVERTISEMENTS
+    def exceeded_by(self, offered: Filter) -> tuple[str, int] | None:
+        """Return the unit and value of a limit that the advertisement would exceed, or None."""
+        return None if offered in self._holders else self._quota.exceeded_by(offered)
 
     def add(self, client: str, offered: Filter) -> None:
         """Add a filter that the client does not advertise yet."""
@@ -46,6 +47,8 @@ class Advertising:
         if self._routing is not None and offered not in self._holders:
             self._routing.advertise(offered)
             self._watcher(PUBLISHERS, offered, True)
+        if offered not in self._holders:
+            self._quota.add(offered)
         self._holders[offered] += 1
 
     def refresh(self) -> None:
@@ -64,6 +67,7 @@ class Advertising:
             return
         if self._routing is None:
             del self._holders[offered]
+            self._quota.remove(offered)
         elif offered in self._timed:
             self._timed[offered] = True  # a new timer each time would let a client fill the world's timer queue
         else:
@@ -78,5 +82,6 @@ class Advertising:
             self._set_timer(routing, offered)
         elif not self._holders[offered]:
             del self._holders[offered]
+            self._quota.remove(offered)
             routing.unadvertise(offered.hash)
             self._watcher(PUBLISHERS, offered, False)

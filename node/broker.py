@@ -41,7 +41,6 @@ from roamcast.node.roaming.sessions import Sessions
 from roamcast.node.routes import Route
 from roamcast.node.routing.advertised import AdvertisedForwarding
 from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.retelling import Retelling
 from roamcast.node.routing.strategy import Strategy, Surroundings
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.schema.config import keys as config_keys
@@ -74,8 +73,12 @@ class Broker:
         decode: Decode = wire.decode,
         keys: Keyring | None = None,
         signing: Signing | None = None,
+        work_budget: int | None = None,
     ) -> None:
-        """With `config.signatures`, only a simulation may leave out `signing`."""
+        """With `config.signatures`, only a simulation may leave out `signing`.
+
+        `work_budget` is the number of steps per input (util/workqueue.py); None means unlimited.
+        """
         for wrong in config.mismatches():
             raise ValueError("{}: found {}; {}".format(*wrong))
         self.config = config
@@ -83,6 +86,7 @@ class Broker:
         self._renews = "renewals" in config_keys()["strategy"].choices[config.strategy].supplies
         self._longest_path = config.diameter if self._renews else 0  # hops; 0: not watched
         self.station = Station(node, epoch, config, env, decode, keys, self.relies_on)
+        self.station.work.budget = work_budget
         self.me = self.station.me
         self.neighbors = Neighbors(self.station, self, self._is_attached)
         self.signatures = Signatures(self.station, signing) if config.signatures else None
@@ -93,7 +97,7 @@ class Broker:
             trees.Surroundings(self.station, self.neighbors, self.relay, self.links, self)
         )
         self.relay.begin({**self.tree.relayed_messages, **self.courier.relayed_messages}, self._misplaced)
-        table, seen, intake = SubscriptionTable(), SeenEvents(env.now, config.signatures), self.links.intake
+        table, seen = SubscriptionTable(), SeenEvents(env.now, config.signatures, self.station.limiter)
         self.recovery: Recovery | None = None
         if config.recovery != "none":
             self.recovery = RECOVERIES[config.recovery](
@@ -107,7 +111,13 @@ class Broker:
         )
         gate = Gate(self.links) if "exchanges" in supplied(asdict(config)) else None
         around = Surroundings(self.station, gate or self.links, self.tree, self, table, seen, self.recovery)
-        self.routing = strategy(around._replace(neighbors=self.neighbors, intake=intake, retelling=Retelling(env)))
+        # Exchanges, reconfiguration paths and the bounds of self-stabilization need subscriptions to leave at once.
+        may_wait = config.strategy == "subscription" and config.reconcile != "path" and gate is None
+        self.routing = strategy(
+            around._replace(
+                neighbors=self.neighbors, has_room=self.links.accepts_control, announcements_may_wait=may_wait
+            )
+        )
         self.exchange = None if gate is None else self._exchange(gate)
         self.reconciler = self._reconciler()
         self.qualities = Qualities(self.station, self.neighbors, self.links)
@@ -212,13 +222,11 @@ class Broker:
         for link in list(self.routing.links):
             self.station.unicast(link.far_end(self.me.node), wire.Reset(link.nonce))
         self.sessions.stop()
-        self.links.drops.flush()
         self.neighbors.stop()
         self.station.stop()
 
     def flush_records(self) -> None:
         """The world ends here, in the midst of this life: record what was counted since the last record."""
-        self.links.drops.flush()
         self.station.flush_records()
 
     def inject(self, order: Injection) -> None:
@@ -431,7 +439,6 @@ class Broker:
             self.optimizer.consumed(id_of(event))
         session = self.sessions.hops.get(client)
         if session is not None:
-            self.links.intake.delivered()
             return session.deliver(plain(event), born)
         if client not in self.clients:  # a corrupt entry can outlive its client
             return False

@@ -33,16 +33,18 @@ LINK_FILTERS = FilterLimit(4096, 12288, 192 << 10)  # announced on one link
 PENDING_CHANGES = 256  # jobs per link; one pass over the whole table replaces any further ones
 EARLY_CONTROL_BYTES = 256 << 10  # encoded messages that wait for the colored tree's next RECOLOR
 
-# Local programs
+# Local programs and roaming devices
 CLIENTS = 256
 FILTERS_PER_CLIENT = 1024
 CLIENT_FILTERS = FilterLimit(4096, 12288, 1 << 20)  # subscriptions of all programs
-CLIENT_ADVERTISEMENTS = 256  # distinct filters, including those withdrawn recently
+DEVICE_FILTERS = FilterLimit(4096, 12288, 128 << 10)  # subscriptions of all devices
+CLIENT_ADVERTISEMENTS = FilterLimit(256, 4096, 192 << 10)  # distinct filters, including those withdrawn recently
 
 # Channels. The setting `channel_queue` limits the events of each.
 CONTROL_HIGH_WATER = 128 << 10  # bytes of control messages in one queue, above which subscription changes wait
 CONTROL_BYTES = 2 << 20  # likewise, above which the link fails
-QUEUED_SEGMENTS = 32768  # of up to 1 kB, in all queues together; grows with `channel_queue`
+QUEUED_BYTES = 32 << 20  # in all queues, above which the longest fails; at least 128 times `channel_queue`
+SEGMENT_OVERHEAD = 200  # bytes that each queued segment adds to that total
 
 # Events
 BACKFILL_BYTES = 256 << 10  # recent events, kept for new links

@@ -10,15 +10,13 @@ from __future__ import annotations
 
 import math
 from collections import deque
-from collections.abc import Iterator
+from contextlib import suppress
 from enum import auto
-from typing import Any, TypeAlias
+from typing import TypeAlias
 
-from roamcast.node import wire
-from roamcast.node.allowance import CLOGGED, CLOGGED_FOR
+from roamcast.node import capacity, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Timer
-from roamcast.node.footprint import footprint_of
 from roamcast.node.ids import LinkId, NodeId
 from roamcast.node.seams import Feeder
 from roamcast.node.state import Changes, State, changed
@@ -29,29 +27,10 @@ SEQUENCES = 2**32  # a channel that has used them up fails; at a thousand a seco
 GRANULARITY = 0.001  # s, G of RFC 6298
 BAD_LUCK = 2e-4  # a link that is alive may be given up this often when a message needs several tries
 FEWEST_TRIES, MOST_TRIES = 3, 10
-JOINED, JOINED_BYTES = 64, 900  # of filters in a message that was joined from several
-HELD, ALL_HELD = 32 << 10, 16 << 20  # bytes of memory for what waits: of any channel, and beyond that of all
-ALL_EVENTS = 16384  # in all queues together, or one for every 16 bytes of a larger `channel_queue`
-AT_ONCE = 256  # transmissions of all channels in one input, about; each takes 20 microseconds
 ACK_AT = 8  # arrivals that are acknowledged without waiting for company
 
 
 Carrier: TypeAlias = "wire.Data | wire.Fragment"  # of a message, or of a piece of one
-
-
-def _joined(first: wire.Message | None, second: wire.Message | None) -> wire.Message | None:
-    """One message that changes filters as these two do, if there is one."""
-    if isinstance(first, wire.ForTable) and isinstance(second, wire.ForTable) and first.tag == second.tag:
-        inner = _joined(first.message, second.message)
-        return None if inner is None else wire.ForTable(first.tag, inner)
-    if isinstance(first, wire.Owned) and isinstance(second, wire.Owned):
-        inner = _joined(first.message, second.message)
-        return None if inner is None else wire.Owned((*first.owners, *second.owners), inner)
-    if isinstance(first, (wire.Sub, wire.Unsub, wire.Want, wire.Unwant)) and type(second) is type(first):
-        filters: tuple[Any, ...] = first.filters + second.filters  # both hold filters, or both hashes
-        if first[1:] == second[1:] and len(filters) <= JOINED:
-            return first._replace(filters=filters)
-    return None
 
 
 class Phase(State):
@@ -91,53 +70,28 @@ class RoundTrip:
 
 
 class Parcel:
-    """What one DATA or FRAGMENT carries; one object however many links it is queued in."""
+    """The content of one DATA or FRAGMENT. All channels that queue it share one object."""
 
-    __slots__ = ("event", "footprint", "last", "message", "piece", "queues", "seconds", "size")
+    __slots__ = ("droppable", "event", "last", "message", "piece", "size", "whole")
 
-    def __init__(self, message: wire.Message | None, piece: bytes, last: bool, size: int, event: str | None) -> None:
-        self.message = message  # None for a piece of a larger one
+    def __init__(
+        self, message: wire.Message | None, piece: bytes, last: bool, droppable: bool, event: str | None
+    ) -> None:
+        """`message` is the decoded `piece`, or None for a fragment of a larger message."""
+        self.message = message  # cleared while the parcel waits: decoded, it can take 100 times the memory
+        self.whole = message is not None
         self.piece = piece
         self.last = last
-        self.size = size  # bytes, encoded
-        self.event = event  # the event it belongs to, for the records
-        self.seconds = 0.0  # of the far end's allowance, if a message ends here
-        self.footprint = 200 + footprint_of(message or piece)
-        self.queues = 0  # that it is in
+        self.size = len(piece)
+        self.droppable = droppable
+        self.event = event  # the id of the event that it belongs to, for the records
 
     def addressed(self, addressees: tuple[tuple[NodeId, int, int], ...]) -> wire.Message:
-        if self.message is not None:
-            return wire.Data(tuple(addressees), self.message)
-        return wire.Fragment(tuple(addressees), self.last, self.piece)
-
-    def joined(self, following: Parcel) -> Parcel | None:
-        """One parcel in place of the two, if they can share a message. Its size is an upper bound."""
-        size = self.size + following.size
-        if size > JOINED_BYTES or (message := _joined(self.message, following.message)) is None:
-            return None
-        both = Parcel(message, b"", True, size, None)
-        both.seconds = self.seconds
-        return both
-
-
-class Footprints:
-    """The memory of all channels of a node. A parcel counts once, and a little for each queue that it is in."""
-
-    __slots__ = ("events", "held", "queued")
-
-    def __init__(self) -> None:
-        self.held = self.queued = 0  # bytes
-        self.events = 0  # their parcels, once for each queue
-
-    def add(self, parcel: Parcel) -> None:
-        self.events += parcel.event is not None
-        self.queued += 8 if parcel.queues else 8 + parcel.footprint
-        parcel.queues += 1
-
-    def remove(self, parcel: Parcel) -> None:
-        self.events -= parcel.event is not None
-        parcel.queues -= 1
-        self.queued -= 8 if parcel.queues else 8 + parcel.footprint
+        """Return the DATA or FRAGMENT for these (node, link nonce, sequence number) triples."""
+        if self.whole:
+            with suppress(wire.Malformed):  # then the peer rejects the fragment, and only the link fails
+                return wire.Data(addressees, self.message or wire.decode_message(self.piece))
+        return wire.Fragment(addressees, self.last, self.piece)
 
 
 class Flight:
@@ -166,16 +120,14 @@ class Flight:
 class Channel:
     """The state of one link incarnation at one of its ends."""
 
-    def __init__(self, link: LinkId, far: NodeId, config: NodeConfig, of_all: Footprints) -> None:
+    def __init__(self, link: LinkId, far: NodeId, config: NodeConfig) -> None:
         self.link = link
         self.far = far
-        self._of_all = of_all
         self._phase = Phase.OPEN
         self.closed = False  # it is open no more: nothing is sent or delivered
         self.feeder: Feeder | None = None
         self._window = min(config.channel_window, SPAN)
         self._give_up = config.channel_give_up
-        self._all_events = max(ALL_EVENTS, config.channel_queue // 16)
         # sending
         self.round_trip = RoundTrip(config)
         self.queue: deque[Parcel] = deque()
@@ -184,10 +136,7 @@ class Channel:
         self._waiting: dict[int, str] = {}  # events that came there out of order, and are not delivered yet
         self.next_sequence = 0
         self.queued_bytes = 0  # waiting and in flight
-        self.queued_footprint = 0  # bytes of memory, likewise
-        self.queued_seconds = 0.0  # of the far end's allowance, likewise
-        self._clear_at = 0.0  # when the queue was last seen short enough
-        self._drained = 0.0  # s of allowance acknowledged since then
+        self.control_bytes = 0  # of those, the ones that may not be dropped
         self.missing = 0.0  # share of broadcasts that did not reach the far end
         self._answered = 0.6  # share of unicasts answered at the first try; a new link gets some credit
         self._orders = 0  # transmissions
@@ -198,16 +147,12 @@ class Channel:
         self.timer_at = 0.0
         # receiving
         self.expected = 0
-        self.held: dict[int, Carrier] = {}  # came before its turn; at most SPAN, a datagram each
-        self._held_footprint = 0
+        self.held: dict[int, wire.Fragment] = {}  # out of order, at most SPAN; encoded, to save memory
         self.gap_timer: Timer | None = None
-        self.paused = False  # what comes is held, in its turn or not
-        self.pause_timer: Timer | None = None
         self.unacknowledged = 0  # arrivals that no ACK has told
         self.ack_now = False
         self.ack_timer: Timer | None = None
         self._pieces = bytearray()
-        self.decoded: wire.Message | None = None  # counted in `expected`, but delivered only after the pause
 
     # ---- sending ----------------------------------------------------------------------------
     @property
@@ -215,58 +160,17 @@ class Channel:
         """The sequence number that the next message queued will have."""
         return self.next_sequence + len(self.queue)
 
-    def has_its_share(self, channels: int) -> bool:
-        """Whether too many events wait in all queues, and this one of so many is not among the short ones. Each event
-        costs a record when its channel ends, and a neighbor with many ids can end all of its channels at once."""
-        return self._of_all.events >= self._all_events and len(self.queue) * channels >= self._all_events
+    @property
+    def memory(self) -> int:
+        """The approximate bytes of memory that the send queue takes."""
+        return self.queued_bytes + capacity.SEGMENT_OVERHEAD * (len(self.queue) + len(self.flights))
 
-    def add(self, parcels: list[Parcel], size: int, now: float) -> None:
+    def add(self, parcels: list[Parcel], size: int) -> None:
         """Queue the parcels of one message, `size` bytes in all."""
-        if self.queued_seconds <= CLOGGED:
-            self._clear_at, self._drained = now, 0.0
         self.queue.extend(parcels)
-        for parcel in parcels:
-            self._of_all.add(parcel)
-            self.queued_footprint += parcel.footprint
         self.queued_bytes += size
-        self.queued_seconds += parcels[-1].seconds
-
-    def join(self, parcel: Parcel, joined: dict[Parcel, Parcel | None]) -> bool:
-        """Add the parcel to the last message, if that waits beyond the window and can take it; returns whether it did.
-        Channels that are given the same `joined` go on sharing their parcels, and so their broadcasts."""
-        if not self.queue or self.position - self.acknowledged_position() <= self._window:
-            return False
-        last = self.queue[-1]
-        if last not in joined:
-            joined[last] = last.joined(parcel)
-        if (both := joined[last]) is None:
-            return False
-        self.queue[-1] = both
-        self._of_all.remove(last)
-        self._of_all.add(both)
-        self.queued_footprint += both.footprint - last.footprint
-        self.queued_bytes += parcel.size
-        return True
-
-    def parcels(self) -> list[Parcel]:
-        """All that are in flight or wait."""
-        return [*(flight.parcel for flight in self.flights.values()), *self.queue]
-
-    def is_clogged(self, now: float) -> bool:
-        """Whether the queue has for too long held more than the far end lets through soon. A far end that still has
-        allowance left takes messages faster than its rate, so its recent pace counts."""
-        watched = now - self._clear_at
-        if self.queued_seconds <= CLOGGED or watched <= CLOGGED_FOR:
-            return False
-        if self.queued_seconds * watched > CLOGGED * self._drained:
-            return True
-        self._clear_at, self._drained = now, 0.0
-        return False
-
-    def due(self) -> int:
-        """How many parcels `take_lost` and `take` would give."""
-        room = self._window - (self.next_sequence - self.acknowledged_position())
-        return len(self.lost) + min(len(self.queue), room)
+        if not parcels[0].droppable:
+            self.control_bytes += size
 
     def take(self) -> list[Flight]:
         """Parcels that the window lets go now; `transmitted` is to be called for each."""
@@ -317,10 +221,8 @@ class Channel:
         for sequence in told:
             flight = flights.pop(sequence)
             self.queued_bytes -= flight.parcel.size
-            self.queued_footprint -= flight.parcel.footprint
-            self._of_all.remove(flight.parcel)
-            self.queued_seconds -= flight.parcel.seconds
-            self._drained += flight.parcel.seconds
+            if not flight.parcel.droppable:
+                self.control_bytes -= flight.parcel.size
             if sequence > expected and flight.parcel.event is not None:
                 self._waiting[sequence] = flight.parcel.event
             if flight.broadcast:
@@ -380,71 +282,51 @@ class Channel:
         return list(dict.fromkeys(event for event in events if event is not None))
 
     # ---- receiving --------------------------------------------------------------------------
-    def arrived(self, sequence: int, content: Carrier) -> Iterator[Carrier]:
-        """Take a DATA or FRAGMENT in; yields what is now in order, `expected` moving on before each."""
+    def arrived(self, sequence: int, content: Carrier) -> bool:
+        """Accept a DATA or FRAGMENT. Return True if it is next in order; otherwise it is buffered or ignored."""
         ahead = sequence - self.expected
         self.unacknowledged += 1
-        if self.paused:
-            if 0 <= ahead < SPAN:
-                self._hold(sequence, content)
-            return  # an ACK at once would have the far end send it again, for what is behind it has come
-        if ahead:
-            self.ack_now = True  # a repetition: our ACK was lost; or a gap: the far end may fill it at once
-            if 0 < ahead < SPAN:
-                self._hold(sequence, content)
-            return
-        self.expected += 1
-        yield content
-        yield from self._in_turn()
-        if self.held or self.unacknowledged >= ACK_AT:
+        in_order = not ahead and sequence not in self.held
+        if in_order:
+            self.expected += 1
+        elif 0 < ahead < SPAN:
+            self.held[sequence] = (
+                wire.Fragment((), True, wire.encode_message(content.message))
+                if isinstance(content, wire.Data)
+                else content
+            )
+        # After a repetition our ACK was lost, and after a gap the peer can retransmit at once.
+        if not in_order or self.unacknowledged >= ACK_AT:
             self.ack_now = True
+        return in_order
 
-    def _hold(self, sequence: int, content: Carrier) -> None:
-        """What finds no memory is not acknowledged, so it comes again. The next in turn always does."""
-        more = footprint_of(content) - (footprint_of(self.held[sequence]) if sequence in self.held else 0)
-        if sequence == self.expected or self._held_footprint + more <= HELD or self._of_all.held + more <= ALL_HELD:
-            self.held[sequence] = content
-            self._count_held(more)
-
-    def _count_held(self, more: int) -> None:
-        self._held_footprint += more
-        self._of_all.held += more
+    def take_buffered(self) -> wire.Fragment | None:
+        """Remove and return the buffered segment that is next in order, if any."""
+        fragment = self.held.pop(self.expected, None)
+        if fragment is not None:
+            self.expected += 1
+            self.unacknowledged = max(self.unacknowledged, 1)
+        return fragment
 
     @property
     def has_gap(self) -> bool:
         """Whether messages wait for an earlier one."""
         return bool(self.held) and self.expected not in self.held
 
-    def resumed(self) -> Iterator[Carrier]:
-        """The pause is over: yields what is in order, as `arrived` does."""
-        self.paused = False
-        if self.decoded is not None:
-            message, self.decoded = self.decoded, None
-            yield wire.Data((), message)
-        for content in self._in_turn():
-            self.unacknowledged += 1
-            yield content
-
-    def _in_turn(self) -> Iterator[Carrier]:
-        while not self.closed and not self.paused and (held := self.held.pop(self.expected, None)) is not None:
-            self._count_held(-footprint_of(held))
-            self.expected += 1
-            yield held
-
-    def assemble(self, fragment: wire.Fragment) -> bytes | None:
-        """Add a piece; the whole message when it is the last. ValueError past wire.MAX_MESSAGE."""
-        if len(self._pieces) + len(fragment.piece) > wire.MAX_MESSAGE:
-            raise ValueError(f"a message of more than {wire.MAX_MESSAGE} bytes")
-        self._pieces += fragment.piece
-        if not fragment.last:
+    def assemble(self, content: Carrier) -> wire.Message | None:
+        """Return the message that this segment completes, if any. Raises wire.Malformed."""
+        if isinstance(content, wire.Data):
+            if self._pieces:
+                raise wire.Malformed("message", "between the fragments of another")
+            return content.message
+        if len(self._pieces) + len(content.piece) > wire.MAX_MESSAGE:
+            raise wire.Malformed("oversize", f"more than {wire.MAX_MESSAGE} bytes")
+        self._pieces += content.piece
+        if not content.last:
             return None
         whole = bytes(self._pieces)
         self._pieces.clear()
-        return whole
-
-    @property
-    def assembling(self) -> bool:
-        return bool(self._pieces)
+        return wire.decode_message(whole)
 
     def acknowledgement(self) -> wire.Ack:
         """The ACK that tells all that has come so far."""
@@ -463,31 +345,13 @@ class Channel:
     def end(self) -> None:
         """Likewise, and the memory is given back."""
         self._phase, self.closed = changed(CHANGES, self._phase, Phase.ENDED), True
-        for timer in (self.timer, self.ack_timer, self.pause_timer, self.gap_timer):
+        for timer in (self.timer, self.ack_timer, self.gap_timer):
             if timer is not None:
                 timer.cancel()
-        self.timer = self.ack_timer = self.pause_timer = self.gap_timer = None
-        for parcel in self.parcels():
-            self._of_all.remove(parcel)
-        self._count_held(-self._held_footprint)
+        self.timer = self.ack_timer = self.gap_timer = None
         self.queue.clear()
         self.flights.clear()
         self._waiting.clear()
         self.held.clear()
         self.lost = []
         self._pieces.clear()
-        self.decoded = None
-
-
-def take_ready(ready: dict[Channel, None]) -> list[Channel]:
-    """Take out the first channels, as many as one input has time to send for. A crowd of ids can open all its windows
-    at one moment."""
-    taken, left = [], AT_ONCE
-    for channel in ready:
-        if left <= 0:
-            break
-        taken.append(channel)
-        left -= max(channel.due(), 1)
-    for channel in taken:
-        del ready[channel]
-    return taken

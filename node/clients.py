@@ -11,24 +11,14 @@ from collections.abc import Callable, Mapping
 from textwrap import shorten
 from typing import cast
 
-from roamcast.node import wire
-from roamcast.node.advertising import MAX_ADVERTISEMENTS, Advertising
+from roamcast.node import capacity, wire
+from roamcast.node.advertising import Advertising
 from roamcast.node.event import id_of, named
 from roamcast.node.filters import Attributes, Filter, Index, attributes_as_record, check_attributes, never, parse
-from roamcast.node.filters.meter import Meter
 from roamcast.node.ids import PREFIX, EventId
 from roamcast.node.seams import Advertiser, Host, Router, Signer
 
-MAX_CLIENTS = 256
 LAST_EVENT = 2**32 - 1  # the highest number that fits an event's id
-MAX_FILTERS_PER_CLIENT = 1024
-MAX_FILTERS = 4096  # of all clients: a tree neighbor takes no more for one link (routing/table.py)
-MAX_FILTER_BYTES_PER_CLIENT = 1 << 18  # of filters as they go over the wire
-MAX_FILTER_BYTES = 1 << 20
-# Of all subscriptions and advertisements, once for each client that holds one. Bytes on the wire say little of either.
-MAX_FOOTPRINT = 48 << 20  # bytes of memory, as for one link (routing/room.py)
-MAX_SCAN = 1 << 17  # steps of searching the longest values of an event; programs are matched without a meter
-LOOKUP = 64  # steps in a client's index for one late event
 MAX_NAME = 64  # characters
 LONGEST_SHOWN = 120  # characters of advertisements in an error
 MAX_PAYLOAD = 32768  # bytes, schema/messages.toml
@@ -47,16 +37,16 @@ class Clients:
         """With an `advertiser`, advertisements are routed, and clients must advertise before they publish."""
         self._me = station.me
         self._env = station.env
+        self._limiter = station.limiter
         self._routing = routing
         self._signer = signer
         self._must_advertise = advertiser is not None
         self.advertising = Advertising(station, advertiser)
         self._deliver: dict[str, tuple[Deliver, Deliver]] = {}  # in the usual way, and late
         self._filters: dict[str, dict[bytes, Filter]] = {}
-        self._bytes: dict[str, int] = {}  # of each client's filters
         self._since: dict[tuple[str, bytes], float] = {}  # (client, filter's hash) -> when it subscribed
         self._times: dict[str, Index] = {}  # the same times, by what an event matches
-        self._footprint = self._scan = 0
+        self._quota = capacity.FilterQuota(capacity.CLIENT_FILTERS)
         self._sequence = 0
 
     def __contains__(self, client: str) -> bool:
@@ -73,11 +63,10 @@ class Clients:
             raise ClientError(f"client: found {client!r}; use a name without {PREFIX}, which is for devices")
         if client in self._deliver:
             raise ClientError(f"client {client!r} is already attached; use another name, or detach it first")
-        if len(self._deliver) >= MAX_CLIENTS:
-            self._refuse("clients", MAX_CLIENTS)
+        if len(self._deliver) >= capacity.CLIENTS:
+            self._refuse("clients", "clients", capacity.CLIENTS)
         self._deliver[client] = deliver, recovered or deliver
         self._filters[client] = {}
-        self._bytes[client] = 0
         self._times[client] = Index()
 
     def detach(self, client: str) -> None:
@@ -88,7 +77,7 @@ class Clients:
             self._routing.unsubscribe_all(client, keys)
         for offered in list(self.advertising.of(client)):
             self.unadvertise(client, offered)
-        del self._filters[client], self._deliver[client], self._bytes[client], self._times[client]
+        del self._filters[client], self._deliver[client], self._times[client]
 
     def subscribe(self, client: str, wanted: Filter | str) -> Filter:
         """Subscribe; doing so again for the same filter changes nothing. Raises FilterError for a bad filter, and
@@ -98,12 +87,13 @@ class Clients:
         own = self._own(client)
         if wanted.hash in own:
             return own[wanted.hash]
-        if len(own) >= MAX_FILTERS_PER_CLIENT:
-            self._refuse(f"filters of client {client}", MAX_FILTERS_PER_CLIENT)
-        self._check_room(client, len(wanted.key))
-        self._hold(wanted)
+        if len(own) >= capacity.FILTERS_PER_CLIENT:
+            self._refuse("filters_per_client", f"filters of client {client}", capacity.FILTERS_PER_CLIENT)
+        if exceeded := self._quota.exceeded_by(wanted):
+            unit, limit = exceeded
+            self._refuse("client_filters", f"{unit} of all clients", limit)
+        self._quota.add(wanted)
         own[wanted.hash] = wanted
-        self._bytes[client] += len(wanted.key)
         self._since[client, wanted.hash] = now = self._env.now()
         self._times[client].add(wanted, now)
         self._env.record(
@@ -123,8 +113,7 @@ class Clients:
 
     def _forget(self, client: str, key: bytes) -> None:
         wanted = self._filters[client].pop(key)
-        self._bytes[client] -= len(wanted.key)
-        self._release(wanted)
+        self._quota.remove(wanted)
         del self._since[client, key]
         self._env.record("unsubscribed", client=client, hash=key.hex())
 
@@ -142,9 +131,9 @@ class Clients:
             return offered
         if why := never(offered):
             raise ClientError(f"advertisement: found {why}; advertise a filter that your events match")
-        if not self.advertising.has_room(offered):
-            self._refuse("current and recently withdrawn advertisements", MAX_ADVERTISEMENTS)
-        self._hold(offered)
+        if exceeded := self.advertising.exceeded_by(offered):
+            unit, limit = exceeded
+            self._refuse("client_advertisements", f"{unit} in current and recently withdrawn advertisements", limit)
         self._env.record("advertised", client=client, filter=str(offered), hash=offered.hash.hex())
         self.advertising.add(client, offered)
         return offered
@@ -158,7 +147,6 @@ class Clients:
             return False
         self._env.record("unadvertised", client=client, hash=offered.hash.hex())
         self.advertising.remove(client, offered)
-        self._release(offered)
         return True
 
     def publish(self, client: str, attributes: Mapping[str, object], payload: bytes = b"") -> EventId:
@@ -191,11 +179,7 @@ class Clients:
     def wanted_at(self, client: str, attributes: Attributes, born: float) -> bool:
         """Whether the client subscribed to such an event before it was published, at `born` (s by this node's
         clock)."""
-        own, meter = self._own(client), Meter(LOOKUP)
-        times = self._times[client].match(attributes, meter)
-        if meter.is_exhausted:  # mostly because many match, so the first is soon found
-            return any(self._since[client, key] <= born and one.matches(attributes) for key, one in own.items())
-        return any(cast(float, since) <= born for since in times)
+        return any(cast(float, since) <= born for since in self._times[client].match(attributes))
 
     def deliver(self, client: str, event: wire.Event, recovered: bool = False) -> None:
         """Deliver an event that the client wants and has not had, from the routing or late from a recovery."""
@@ -216,38 +200,11 @@ class Clients:
                 "advertise first, with `roamcast pub --advertise FILTER` or `client.advertise(FILTER)`"
             )
         if own and not any(offered.matches(attributes) for offered in own):
-            text = ""
-            for offered in own:  # spelling out all of them can take a second
-                text += f" or {offered}" if text else str(offered)
-                if len(text) > LONGEST_SHOWN:
-                    break
-            shown = shorten(text, LONGEST_SHOWN, placeholder=" ...")
+            shown = shorten(" or ".join(map(str, own)), LONGEST_SHOWN, placeholder=" ...")
             raise ClientError(
                 f"event: found attributes outside what this client advertised ({shown}); "
                 "correct the event, or advertise a filter that matches it"
             )
-
-    def _check_room(self, client: str, size: int) -> None:
-        """Raises ClientError when another filter of so many bytes finds no room."""
-        if self._bytes[client] + size > MAX_FILTER_BYTES_PER_CLIENT:
-            self._refuse(f"bytes of filters of client {client}", MAX_FILTER_BYTES_PER_CLIENT)
-        if sum(map(len, self._filters.values())) >= MAX_FILTERS:
-            self._refuse("filters of all clients", MAX_FILTERS)
-        if sum(self._bytes.values()) + size > MAX_FILTER_BYTES:
-            self._refuse("bytes of filters of all clients", MAX_FILTER_BYTES)
-
-    def _hold(self, one: Filter) -> None:
-        """Count one more subscription or advertisement. Raises ClientError if it costs too much."""
-        if self._footprint + one.footprint > MAX_FOOTPRINT:
-            self._refuse("bytes of memory for the filters of all clients", MAX_FOOTPRINT)
-        if self._scan + one.scan > MAX_SCAN:
-            self._refuse("steps of searching an event for the `contains` patterns of all clients", MAX_SCAN)
-        self._footprint += one.footprint
-        self._scan += one.scan
-
-    def _release(self, one: Filter) -> None:
-        self._footprint -= one.footprint
-        self._scan -= one.scan
 
     def _own(self, client: str) -> dict[bytes, Filter]:
         try:
@@ -255,6 +212,6 @@ class Clients:
         except KeyError:
             raise ClientError(f"client {client!r} is not attached; attach it first") from None
 
-    def _refuse(self, what: str, limit: int) -> None:
-        self._env.record("refused", what=what, limit=limit)
+    def _refuse(self, name: str, what: str, limit: int) -> None:
+        self._limiter.limit_reached(name, limit, what)
         raise ClientError(f"{what}: the node allows at most {limit}; use fewer")

@@ -35,6 +35,7 @@ from roamcast.node.shell.logs import FieldRecords, Journal, Records
 from roamcast.node.shell.radio import Radio
 from roamcast.node.station import DATAGRAMS
 from roamcast.node.util.ratelimit import RateLimiter
+from roamcast.node.util.workqueue import HOST_BUDGET
 
 FLUSH = 0.5  # s between two writes of the records
 CLOCK = 60.0  # s between two records of the wall clock
@@ -189,8 +190,12 @@ def make_broker(settings: Settings, port: Port, journal: Journal | None = None) 
     """The node's broker on its port, with a journal where there is one."""
     keys, signing = settings.keys, settings.signing
     if journal is None:
-        return Broker(settings.node, port.epoch, settings.config, port, keys=keys, signing=signing)
-    return JournaledBroker(journal, settings.node, port.epoch, settings.config, port, keys=keys, signing=signing)
+        return Broker(
+            settings.node, port.epoch, settings.config, port, keys=keys, signing=signing, work_budget=HOST_BUDGET
+        )
+    return JournaledBroker(
+        journal, settings.node, port.epoch, settings.config, port, keys=keys, signing=signing, work_budget=HOST_BUDGET
+    )
 
 
 class _Timer:
@@ -265,7 +270,7 @@ class Port:
             say(f"the tree has a path of {fields['hops']} hops, so leases may expire too early; raise node.diameter")
         elif kind == "limit_reached" and fields["name"] == DATAGRAMS:
             say("the node has reached its datagram limit for this life and is now silent; start the node again")
-        elif kind == "refused" and fields["what"].endswith(TOO_LARGE):
+        elif kind == "limit_reached" and fields["name"] == TOO_LARGE:
             self._say_once(f"an event is too large for a flood ({fields['limit']} bytes), so no other node gets it")
         elif kind == "event_dropped" and fields["reason"] == "overflow":
             self._say_once("a link's queue is full, so events are lost; publish less, or raise node.channel_queue")

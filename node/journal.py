@@ -6,7 +6,8 @@ the same code again from that file alone, no radio and no neighbors, and yields 
 They equal the original ones exactly, so a fault met in a field is debugged on a desk.
 
 The file is JSON Lines. A life begins with a header line `{"journal": 1, "version", "code", "node", "epoch",
-"config", "random", "t"}`, and "parts" for those from outside the checkout (by key the name and the SHA-256 of its text,
+"config", "work_budget", "random", "t"}`,
+and "parts" for those from outside the checkout (by key the name and the SHA-256 of its text,
 or a replay refuses). "code" is a digest of the node's sources, and in a part that of its modules and package; a replay
 with other sources says so.
 
@@ -132,6 +133,7 @@ class JournaledBroker(Broker):
         decode: Decode = wire.decode,
         keys: Keyring | None = None,
         signing: Signing | None = None,
+        work_budget: int | None = None,
     ) -> None:
         self._journal = journal
         self._inputs = count()
@@ -150,11 +152,14 @@ class JournaledBroker(Broker):
                 **({} if keys is None else _numbers(keys)),
                 **as_json(signing),
                 "config": asdict(config) | {"secret": secret.stored(config.secret)},
+                "work_budget": work_budget,
                 "random": env.random.getstate(),
                 "t": env.now(),  # parts look at the clock when they are made
             }
         )
-        super().__init__(node, epoch, config, _NumberedTimers(env, self._timer_fired), decode, keys, signing)
+        super().__init__(
+            node, epoch, config, _NumberedTimers(env, self._timer_fired), decode, keys, signing, work_budget
+        )
 
     def _write(self, line: Mapping[str, object]) -> None:
         self._journal.write(json.dumps(line, separators=(",", ":")) + "\n")
@@ -400,7 +405,10 @@ def _begin(header: dict[str, Any], keys: Keyring | None) -> tuple[Broker, Replay
     env.time = _time(header.get("t", 0.0), -LATEST)  # older journals have none; in real time it may precede the run
     ring = _ring(header, keys) if "keys" in header else None
     signing = from_json(node, header["roster"]) if "roster" in header else None
-    return Broker(node, epoch, config, env, keys=ring, signing=signing), env
+    budget = header.get("work_budget")
+    if budget is not None and (type(budget) is not int or budget < 1):
+        raise JournalError(f"work_budget: found {budget!r}; expected a positive integer or null")
+    return Broker(node, epoch, config, env, keys=ring, signing=signing, work_budget=budget), env
 
 
 def _ring(line: Mapping[str, Any], keys: Keyring | None) -> Keyring:

@@ -6,11 +6,10 @@ its successor; a message of a nonce that nobody knows is answered by RESET and c
 
 Everything queued in one instant leaves together at its end: what goes to the same neighbor shares
 datagrams, with the acknowledgements due to it; a message for several neighbors is broadcast where `airtime`
-finds that cheaper. Retransmissions are unicast. Changes of filters that wait for a full window share messages. The
-state of one channel is in `channel`.
+finds that cheaper. Retransmissions are unicast. The state of one channel is in `channel`.
 
-A neighbor that has had this node tell others more than it may (`allowance`) waits: what follows in its channel is
-neither delivered nor acknowledged for a while, so its own window and queue hold it back.
+Flow control: events are dropped when `channel_queue` is full. Control messages always wait, and the routing stops
+computing subscription changes while too many do (`accepts_control`).
 
 A forged DATA or ACK can leave the two ends with different sequence numbers. The link then fails as `out_of_sync`, and
 the tree replaces it: when a number is acknowledged that was never sent, or when the sender never fills a gap.
@@ -18,21 +17,19 @@ the tree replaces it: when a number is acknowledged that was never sent, or when
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import TypeVar
 
-from roamcast.node import wire
+from roamcast.node import capacity, wire
 from roamcast.node.airtime import broadcast_is_cheaper
-from roamcast.node.allowance import CHARGED, CLOGGED, LONG, STEPS, Allowance, seconds_of
-from roamcast.node.channel import PIECE, SEQUENCES, SPAN, Carrier, Channel, Flight, Footprints, Parcel, take_ready
+from roamcast.node.channel import PIECE, SEQUENCES, SPAN, Carrier, Channel, Flight, Parcel
 from roamcast.node.event import event_in
 from roamcast.node.ids import LinkId, NodeId, Peer
-from roamcast.node.intake import Intake
 from roamcast.node.memory import Memory
 from roamcast.node.seams import Feeder, HopMessages, LinkNotices, Neighborhood, Radio
-from roamcast.node.spool import Spool
-from roamcast.node.turnstile import Turnstile
+from roamcast.node.util.workqueue import Job, Lane
 
 # bytes of messages in one datagram; more than 23 of them take two bytes to count
 BODY = wire.MAX_DATAGRAM - wire.overhead(tagged=True) - 2
@@ -42,16 +39,10 @@ ACK = 27  # bytes at most of an ACK
 ADDRESSEES = 16  # of one DATA
 # What nobody may count on: it is dropped where the queue is full, and without retransmission sent once only.
 LOOSE = wire.EVENTS | {wire.Late, wire.Gray, wire.InColor, wire.PushGossip, wire.SubscriberPull}
-# These cost the intake what they cause. Any other message may visit all links, so it costs as if it did.
-PACED_BY_EFFECT = LOOSE | {wire.Publish}
-CONTROL_RESERVE = 98304  # bytes of queue beyond `channel_queue` that events may not use; a full link's hashes fit
-SHORT = 128  # messages or pieces in a queue; a far end with a crowd of links takes only 100 to 300 a second
-ALL_QUEUED = 48 << 20  # bytes of memory for the queues of all channels, or 192 times a larger `channel_queue`
-STUCK = 16  # links on which one message may be dropped; further ones end, because each drop costs records
-RESETS = 64  # RESETs remembered, and the most in RESET_PAUSE
+SHORT = 128  # segments in a queue that still `has_room`
+STEPS_PER_BYTE = 4  # in the work queue, for decoding and handling a message
+RESETS = 64  # RESETs remembered
 RESET_PAUSE = 0.2  # s between two RESETs for the same link
-PRESSING = 16  # messages behind one another that wait for the allowance of their neighbor: a record
-NEIGHBORS = 256  # whose allowances are remembered, over all links that they ever had
 GAP_TIMEOUT = 20.0  # s beyond `channel_give_up` for which a missing message may block later ones
 
 Send = tuple[Channel, Flight]  # one transmission to one neighbor
@@ -73,16 +64,12 @@ class Links:
         self._links: dict[LinkId, Channel] = {}
         self._ready: dict[Channel, None] = {}  # with something to send at the end of this instant
         self._failing: dict[Channel, str] = {}
-        self._footprints = Footprints()
-        self.intake = Intake(self._env)
-        self.drops: Spool[str] = Spool(self._env)  # the ids of events that were lost with their link
-        self._resuming = Turnstile(self._env)
+        self._reordering = Lane(station.work)  # delivers buffered segments once their gap is filled
+        self._decoded: list[Parcel] = []  # queued in this instant
         self._flush_set = False
         self._once: dict[Parcel, list[Channel]] = {}  # to be sent at the end of this instant, and that is all
         self._once_bytes = 0
-        self._resets: dict[tuple[NodeId, int], float] = {}
-        self._last_reset: tuple[NodeId, float] | None = None  # to whom, and when
-        self._allowances: Memory[NodeId, Allowance] = Memory(NEIGHBORS)
+        self._resets: Memory[tuple[NodeId, int], float] = Memory(RESETS)
         self.hop_messages: HopMessages = {
             wire.Data: self._data,
             wire.Fragment: self._data,
@@ -99,11 +86,9 @@ class Links:
         if link in self._links:
             return
         far = link.far_end(self._me)
-        channel = Channel(link, far, self._config, self._footprints)
+        channel = Channel(link, far, self._config)
         channel.feeder = feeder
         self._links[link] = self._channels[far, link.nonce] = channel
-        if far in self._allowances:
-            self._pause(channel, self._allowances[far])
 
     def close(self, link: LinkId) -> None:
         """End a channel; events not acknowledged are recorded as dropped. Harmless when it is closed."""
@@ -113,8 +98,9 @@ class Links:
         del self._channels[channel.far, link.nonce]
         self._ready.pop(channel, None)
         self._failing.pop(channel, None)
-        undelivered = channel.undelivered_events()
-        self.drops.write(undelivered, partial(self._record_lost, link))
+        self._reordering.cancel(channel)
+        for event in channel.undelivered_events():
+            self._record_lost(link, event)
         channel.end()
 
     def _record_lost(self, link: LinkId, event: str) -> None:
@@ -134,34 +120,37 @@ class Links:
                 if link in self._links:
                     self._overflow(self._links[link], message, event_in(message))
             return
-        size, parcels[-1].seconds = sum(p.size for p in parcels), seconds_of(message)
-        event, loose = parcels[0].event, type(message) in LOOSE
-        limit = self._config.channel_queue + (0 if loose else CONTROL_RESERVE)
-        once = loose and not self._config.retransmission and parcels[0].message is not None
-        joined: dict[Parcel, Parcel | None] = {}
-        stuck = 0
-        if loose:
-            self.intake.queued(len(links))
+        size, event, droppable = sum(p.size for p in parcels), parcels[0].event, parcels[0].droppable
+        once = droppable and not self._config.retransmission and parcels[0].whole
         for link in links:
             channel = self._links.get(link)
             if channel is None or channel.closed:
                 if event is not None:
                     self._record_lost(link, event)
                 continue
-            queued = self._once_bytes if once else channel.queued_bytes
-            full = queued + size > limit or event is not None and channel.has_its_share(len(self._links))
+            if droppable:
+                queued = self._once_bytes if once else channel.queued_bytes - channel.control_bytes
+                full = queued + size > self._config.channel_queue
+            else:
+                full = channel.control_bytes + size > max(capacity.CONTROL_BYTES, self._config.channel_queue)
             if full or channel.position + len(parcels) > SEQUENCES - SPAN:
-                stuck += not once
-                self._overflow(channel, message, event, ends=stuck > STUCK)
+                self._overflow(channel, message, event)
                 continue
             if once:
                 self._once.setdefault(parcels[0], []).append(channel)
                 self._once_bytes += size
-                self._wake(channel)
-                continue
-            if loose or not channel.join(parcels[0], joined):
-                channel.add(parcels, size, self._env.now())
+            else:
+                channel.add(parcels, size)
+                self._decoded.append(parcels[0])
             self._wake(channel)
+
+    def accepts_control(self, link: LinkId) -> bool:
+        """Return whether the channel has room for subscription changes. If not, record that they must wait."""
+        channel = self._links.get(link)
+        if channel is None or channel.control_bytes < capacity.CONTROL_HIGH_WATER:
+            return True
+        self._station.limiter.limit_reached("channel_flow_control", capacity.CONTROL_HIGH_WATER, f"link {link}")
+        return False
 
     def is_open(self, link: LinkId) -> bool:
         return link in self._links
@@ -177,7 +166,7 @@ class Links:
     def received_position(self, link: LinkId) -> int:
         """How many sequence numbers were delivered, the message being delivered included."""
         channel = self._links.get(link)
-        return channel.expected - (channel.decoded is not None) if channel is not None else 0
+        return channel.expected if channel is not None else 0
 
     def acknowledged_position(self, link: LinkId) -> int:
         """How many sequence numbers, from the first on, have come to the far end; 0 if the link is not open."""
@@ -201,33 +190,29 @@ class Links:
     @staticmethod
     def _parcels(message: wire.Message) -> list[Parcel]:
         event, encoded = event_in(message), wire.encode_message(message)
-        size = len(encoded)
+        size, droppable = len(encoded), type(message) in LOOSE
         if size <= PIECE:
-            return [Parcel(message, b"", True, size, event)]
+            return [Parcel(message, encoded, True, droppable, event)]
         return [
-            Parcel(None, encoded[i : i + PIECE], i + PIECE >= size, min(PIECE, size - i), event)
-            for i in range(0, size, PIECE)
+            Parcel(None, encoded[i : i + PIECE], i + PIECE >= size, droppable, event) for i in range(0, size, PIECE)
         ]
 
-    def _overflow(self, channel: Channel, message: wire.Message, event: str | None, ends: bool = False) -> None:
+    def _overflow(self, channel: Channel, message: wire.Message, event: str | None) -> None:
         link = str(channel.link)
         self._env.record("queue_overflow", link=link, message=message.name)
         if event is not None:
             self._env.record("event_dropped", event=event, link=link, reason="overflow")
-        if ends or type(message) not in LOOSE or channel.position > SEQUENCES - 2 * SPAN:
+        if type(message) not in LOOSE or channel.position > SEQUENCES - 2 * SPAN:
             self._failing[channel] = "overflow"
             self._wake(channel)
 
-    def _make_room(self) -> None:
-        """If all queues together take too much memory, the link that takes the most fails; one at a time. Going by
-        bytes on the air would let a member's short, heavy messages end an honest link."""
-        most = max(ALL_QUEUED, 192 * self._config.channel_queue)
-        if self._footprints.queued <= most:
-            return
-        largest = max(self._links.values(), key=lambda one: one.queued_footprint)
-        if not largest.closed:
-            self._env.record("refused", what=f"bytes of memory for all queues, so link {largest.link} ends", limit=most)
-            self._failing[largest] = "overflow"
+    def _limit_total_memory(self) -> None:
+        """Fail the link with the longest queue if all queues together exceed their capacity."""
+        limit = max(capacity.QUEUED_BYTES, 128 * self._config.channel_queue)
+        if sum([channel.memory for channel in self._links.values()]) > limit:
+            longest = max(self._links.values(), key=lambda channel: channel.memory)
+            self._station.limiter.limit_reached("queued_bytes", limit, f"link {longest.link}")
+            self._fail(longest, "overflow")
 
     def _wake(self, channel: Channel) -> None:
         self._ready[channel] = None
@@ -238,13 +223,10 @@ class Links:
     # ---- sending ----------------------------------------------------------------------------
     def _flush(self) -> None:
         self._flush_set = False
-        self._make_room()
         failing, self._failing = self._failing, {}
         for channel, reason in failing.items():
             self._fail(channel, reason)
-        ready = take_ready(self._ready)
-        if self._ready:  # the others follow behind the timers that are due
-            self._wake(next(iter(self._ready)))
+        ready, self._ready = self._ready, {}
         now = self._env.now()
         fresh: dict[Parcel, list[Send]] = {}
         outgoing: dict[tuple[NodeId, ...], list[Item]] = {}  # by addressees; several: a broadcast
@@ -269,6 +251,10 @@ class Links:
             self._transmit(addressees, items, now)
         for channel in ready:
             self._set_timer(channel)
+        while self._decoded:
+            self._decoded.pop().message = None
+        if any(channel.queue for channel in ready):
+            self._limit_total_memory()
 
     def _groups(self, parcel: Parcel, sends: list[S]) -> list[list[S]]:
         """Who of its addressees share a transmission: all (by broadcast), or nobody."""
@@ -378,7 +364,7 @@ class Links:
             if node == self._me:
                 channel = self._channels.get((sender.node, nonce)) or self._unknown(sender, nonce)
                 if channel is not None and not channel.closed:
-                    self._take_in(channel, channel.arrived(sequence, message))
+                    self._receive(channel, sequence, message)
                 elif channel is not None:
                     self._station.dropped("dead_link")  # it has failed just now
                 return
@@ -389,15 +375,11 @@ class Links:
                 channel = self._channels.get((sender.node, nonce)) or self._unknown(sender, nonce)
                 if type(message.message) not in LOOSE:
                     self._station.dropped("misplaced")  # beside the channel nothing else keeps its order
-                elif channel and not self.intake.take(partial(self._hand_on, channel, message.message)):
-                    self._overflow(channel, message.message, event_in(message.message))
+                elif channel is not None and channel.closed:
+                    self._station.dropped("dead_link")
+                elif channel is not None:
+                    self._notices.link_message(channel.link, message.message)
                 return
-
-    def _hand_on(self, channel: Channel, message: wire.Message) -> None:
-        if channel.closed:
-            self._station.dropped("dead_link")
-        else:
-            self._notices.link_message(channel.link, message)
 
     def _unknown(self, sender: Peer, nonce: int) -> Channel | None:
         """A message of a link that is not open: it may be just about to open, else it is dead."""
@@ -408,42 +390,40 @@ class Links:
         self._station.dropped("dead_link")
         now = self._env.now()
         key = (sender.node, nonce)
-        if now - self._resets.get(key, -RESET_PAUSE) < RESET_PAUSE or self._last_reset == (sender.node, now):
-            return None  # one for each datagram, however many links it names
-        if len(self._resets) >= RESETS:
-            self._resets = {k: t for k, t in self._resets.items() if now - t < RESET_PAUSE}
-            if len(self._resets) >= RESETS:
-                return None
-        self._resets[key], self._last_reset = now, (sender.node, now)
-        self._station.answer(sender.node, wire.Reset(nonce))
+        if now - self._resets.get(key, -math.inf) >= RESET_PAUSE:
+            self._resets.remember(key, now)
+            self._station.answer(sender.node, wire.Reset(nonce))
         return None
 
-    def _take_in(self, channel: Channel, contents: Iterable[Carrier]) -> None:
-        """Deliver what has come and is in order, and acknowledge it soon."""
-        for content in contents:
-            inner: wire.Message | None
-            if isinstance(content, wire.Data) and not channel.assembling:
-                inner = content.message
-            else:
-                try:
-                    inner = self._assemble(channel, content)
-                except ValueError:
-                    self._station.dropped("malformed")
-                    self._fail(channel, "malformed")
-                    return
-                if inner is None:
-                    continue
-            if type(inner) in CHARGED:
-                self._charge(channel, inner)
-            if type(inner) not in PACED_BY_EFFECT:
-                self.intake.changed(len(self._links))
-            self._notices.link_message(channel.link, inner)
-            if channel.closed:
-                return
-            if self.intake.is_spent:
-                self._allowance(channel).spend(STEPS + 1, self._env.now())
-                self._pause(channel, self._allowance(channel))
-        if channel.held:
+    def _receive(self, channel: Channel, sequence: int, content: Carrier) -> None:
+        if channel.arrived(sequence, content):
+            self._deliver(channel, content)
+            if channel.expected in channel.held:
+                self._reordering.submit(self._deliver_buffered(channel), channel)
+        self._acknowledge(channel)
+
+    def _deliver_buffered(self, channel: Channel) -> Job:
+        """Deliver the segments behind a filled gap, which can hold a whole table of filters."""
+        while not channel.closed and (fragment := channel.take_buffered()) is not None:
+            self._deliver(channel, fragment)
+            yield STEPS_PER_BYTE * len(fragment.piece)
+        self._acknowledge(channel)
+
+    def _deliver(self, channel: Channel, content: Carrier) -> None:
+        try:
+            message = channel.assemble(content)
+        except wire.Malformed:
+            self._station.dropped("malformed")
+            self._fail(channel, "malformed")
+            return
+        if message is not None:
+            self._notices.link_message(channel.link, message)
+
+    def _acknowledge(self, channel: Channel) -> None:
+        if channel.closed:
+            return
+        if channel.has_gap:
+            channel.ack_now = True
             self._watch_gap(channel)
         if channel.ack_now:
             self._wake(channel)
@@ -451,7 +431,6 @@ class Links:
             self._acknowledge_later(channel)
 
     def _acknowledge_later(self, channel: Channel) -> None:
-        channel.ack_now = False
         if channel.ack_timer is None:
             # jittered: neighbors that heard one broadcast are often hidden from each other, and would collide
             delay = self._config.ack_delay * self._env.random.uniform(0.5, 1.0)
@@ -469,56 +448,6 @@ class Links:
         else:
             self._watch_gap(channel)
 
-    # ---- neighbors that spread too much -----------------------------------------------------------
-    def _charge(self, channel: Channel, message: wire.Message) -> None:
-        """Others are told because of this message; what follows it may have to wait."""
-        allowance = self._allowance(channel)
-        allowance.charge(message, self._env.now())
-        self._pause(channel, allowance)
-
-    def _allowance(self, channel: Channel) -> Allowance:
-        allowance = self._allowances.get(channel.far) or Allowance(self._env.now(), self._config.forwarding)
-        self._allowances.remember(channel.far, allowance)
-        return allowance
-
-    def _pause(self, channel: Channel, allowance: Allowance) -> None:
-        """Let the channel wait, if it has to."""
-        now = self._env.now()
-        wait, breath = allowance.wait(now), allowance.breath(now)
-        if (wait or breath) and not channel.paused:
-            channel.paused = True
-            resume = partial(self._resume, channel, allowance, wait)
-            older = list(self._links).index(channel.link) if channel.link in self._links else len(self._links)
-            channel.pause_timer = self._resuming.call_later(max(wait, breath), resume, older)
-
-    def _resume(self, channel: Channel, allowance: Allowance, waited: float) -> None:
-        channel.pause_timer = None
-        if channel.closed:
-            return
-        if waited and len(channel.held) >= PRESSING and allowance.is_news(self._env.now()):
-            what, limit = allowance.exceeded
-            self._env.record("refused", what=f"{what} from neighbor {channel.far}, a second", limit=int(limit))
-        self._take_in(channel, channel.resumed())
-
-    def _assemble(self, channel: Channel, content: wire.Data | wire.Fragment) -> wire.Message | None:
-        """The message that this piece completes, if it may be delivered now."""
-        if isinstance(content, wire.Data):
-            raise ValueError("a message between the pieces of another")
-        whole = channel.assemble(content)
-        if whole is None:
-            return None
-        allowance, steps = self._allowance(channel), wire.message_steps(whole)
-        allowance.spend(steps if steps <= LONG else STEPS + steps, self._env.now())
-        self._pause(channel, allowance)
-        try:
-            message = wire.decode_message(whole)
-        except wire.Malformed as error:
-            raise ValueError(error.reason) from error
-        if steps <= LONG:
-            return message
-        channel.decoded = message
-        return None
-
     def _ack(self, sender: Peer, message: wire.Ack) -> None:
         if message.to != self._me:
             return  # rides in a broadcast, for another
@@ -527,9 +456,6 @@ class Links:
             return
         if channel.names_unsent(message.expected, message.beyond):
             self._fail(channel, "out_of_sync")
-        elif channel.is_clogged(self._env.now()):
-            self._env.record("refused", what=f"seconds of waiting changes on link {channel.link}", limit=int(CLOGGED))
-            self._fail(channel, "overflow")
         elif channel.acknowledged(message.expected, message.beyond, self._env.now()):
             if channel.lost or channel.queue:
                 self._wake(channel)

@@ -274,7 +274,10 @@ class FencedRouter(Router, Protocol):
         """Like `subscribe` for each, but they share messages."""
 
     def told_links(self) -> list[LinkId]:
-        """The tree links that have been sent all needed filters, so that any later message acts as a fence for them."""
+        """Return the tree links on which no filter is held back."""
+
+    def after_announcements(self, action: Callable[[], object]) -> None:
+        """Run `action` once all subscriptions so far are in the channels, so that its messages follow them."""
 
 
 class Delivery(Protocol):

@@ -201,11 +201,6 @@ def encode_message(message: Message) -> bytes:
     return encoded
 
 
-def message_steps(encoded: bytes) -> int:
-    """What it takes to decode these bytes, or to refuse them."""
-    return canonical.steps(encoded, MAX_STEPS)
-
-
 def filter_steps(one: Filter) -> int:
     """What `canonical.steps` finds in a filter's bytes."""
     return canonical.NESTED + sum([canonical.NESTED + 2 + len(constraint.values) for constraint in one.constraints])

@@ -10,12 +10,11 @@ from typing import NamedTuple
 from roamcast.diagnostics import Diagnostic
 from roamcast.emulation.workload import plan, schedule
 from roamcast.node import wire
-from roamcast.node.bucket import Bucket
 from roamcast.node.event import size_of
 from roamcast.node.filters import never, parse
-from roamcast.node.routing.flooding import MAX_EVENT
-from roamcast.node.routing.repeats import REPEATS
+from roamcast.node.routing.flooding import MAX_EVENT, rebroadcast_rate
 from roamcast.node.signatures import SIGNATURE_BYTES
+from roamcast.node.util.ratelimit import TokenBucket
 from roamcast.topologies.churn import Spans, is_down
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.distributions import Scalar
@@ -36,8 +35,11 @@ class _Publication(NamedTuple):
 def check(scenario: Scenario) -> Iterator[Diagnostic]:
     """Yield the warnings about a valid workload. Raises mobility.TraceError."""
     if scenario.expected_events + len(scenario.logged_publications()) > MAX_EVENTS:
-        if scenario.node.strategy == "flood" and scenario.expected_events > REPEATS[1] * scenario.run.duration:
-            yield _flooding_overload("on average")
+        if (
+            scenario.node.strategy == "flood"
+            and 0 < scenario.node.flood_rate < scenario.expected_events / scenario.run.duration
+        ):
+            yield _flooding_overload(scenario.node.flood_rate, "on average")
         return
     events = [
         _Publication(source, host, event.time, event.attributes, len(event.payload))
@@ -152,17 +154,17 @@ def _check_sizes(scenario: Scenario, events: Sequence[_Publication]) -> Iterator
 
 def _check_flooding_rate(scenario: Scenario, events: Sequence[_Publication]) -> Iterator[Diagnostic]:
     """Replay the rate limit of the host that publishes least, because a host's own events are exempt."""
-    if scenario.node.strategy != "flood":
+    if scenario.node.strategy != "flood" or not scenario.node.flood_rate:
         return
     published = Counter(event.host for event in events)
     receiver = min(range(len(scenario.names)), key=published.__getitem__)
-    bucket = Bucket(*REPEATS, 0.0)
+    bucket = TokenBucket(rebroadcast_rate(scenario.node.flood_rate), 0.0)
     for time in sorted(event.time for event in events if event.host != receiver):
-        if not bucket.take(1, time):
-            yield _flooding_overload(f"at {time:.1f} s")
+        if not bucket.try_consume(1, time):
+            yield _flooding_overload(scenario.node.flood_rate, f"at {time:.1f} s")
             return
 
 
-def _flooding_overload(when: str) -> Diagnostic:
-    message = f"the workload exceeds flooding's limit of {REPEATS[1]} events per second {when}, so some may be dropped"
-    return Diagnostic("overload", "node.strategy", message, "publish fewer events")
+def _flooding_overload(rate: int, when: str) -> Diagnostic:
+    message = f"the workload exceeds flooding's limit of {rate} events per second {when}, so some may be dropped"
+    return Diagnostic("overload", "node.flood_rate", message, "raise it, or publish fewer events")

@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterable, Iterator, Mapping
 
 from roamcast.emulation.workload import advertisements
-from roamcast.node.advertising import MAX_ADVERTISEMENTS
+from roamcast.node.capacity import CLIENT_ADVERTISEMENTS
 from roamcast.node.filters import FilterError, parse
 from roamcast.node.filters.language import check_attributes
 from roamcast.topologies import Scenario
@@ -84,7 +84,8 @@ def _check_log(scenario: Scenario) -> None:
 
 def _check_advertisements(scenario: Scenario) -> None:
     """Raise WorkloadError if a host may need more advertisements than a node allows."""
-    tables, limit = scenario.workload.publish, MAX_ADVERTISEMENTS - 2  # the generator and the log need one each
+    tables = scenario.workload.publish
+    limit = CLIENT_ADVERTISEMENTS.entries - 2  # the generator and the log need one each
     if scenario.node.advertisements == "off" or len(tables) <= limit:
         return
     offers = [(row.hosts, advertisements.for_table(row.event)) for row in tables]

@@ -33,7 +33,6 @@ from roamcast.node import wire
 from roamcast.node.exchange import Surroundings
 from roamcast.node.exchange.colors import Colors, Place
 from roamcast.node.ids import LinkId
-from roamcast.node.routing.backlog import PAUSE
 from roamcast.node.routing.replaying import LONGEST_AGO
 from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
 from roamcast.node.state import Changes, State, changed
@@ -329,19 +328,11 @@ class Course:
     def _commit_when_ready(self) -> None:
         place = self.place
         ready = self.colors.cleared if place.is_old_end else place.inward in self.unlocked  # rules 2 and 3
-        # UNLOCK must follow the withdrawals, or the new link would be told the filters of its own far side.
-        withdraws = place.inward in self._table.leaving
-        if self.phase is Phase.RELAYED and ready and withdraws:
-            self._env.call_later(PAUSE, self._commit_later)
-        elif ready and not self.committed and (self._held is not None or not place.is_new_end):
+        if ready and not self.committed and (self._held is not None or not place.is_new_end):
             self._commit()
         if self.phase is Phase.COMMITTED and (place.new in self.unlocked or not place.is_new_end):
             self._leave()
             self._finish("done")
-
-    def _commit_later(self) -> None:
-        if self.phase is Phase.RELAYED:
-            self._commit_when_ready()
 
     def _commit(self) -> None:
         place = self.place

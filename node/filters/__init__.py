@@ -1,6 +1,6 @@
 """The filter language, matching, covering and merging of filters."""
 
-from roamcast.node.filters.covering import cost, covers, merge, never, overlap_cost, overlaps, weight
+from roamcast.node.filters.covering import cost, covers, dominates, merge, never, overlaps, weight
 from roamcast.node.filters.index import Index
 from roamcast.node.filters.language import (
     Attributes,
@@ -25,10 +25,10 @@ __all__ = [
     "check_attributes",
     "cost",
     "covers",
+    "dominates",
     "merge",
     "mergers",
     "never",
-    "overlap_cost",
     "overlaps",
     "parse",
     "weight",

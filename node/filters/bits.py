@@ -8,21 +8,17 @@ hardly with the filters: the interpreter works on thousands of bits at a step.
 
 from __future__ import annotations
 
-import weakref
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Hashable, Iterable, Iterator
 from typing import Any
 
 from roamcast.node.filters.language import ORDERINGS, Attributes, Constraint, Filter, Value, type_of
-from roamcast.node.filters.meter import Meter, satisfied, searching
-from roamcast.node.filters.shrinking import take
 
 MOST = 16384  # filters in a block: memory for the bits of a filter grows with it
 PIECE = 64  # bounds that stand together; what an event costs and the memory for a bound balance there
 SPARSE = 8  # filters of one value up to which their numbers take less memory than bits
 FEW_FOUND = 8  # filters found that are taken out of the bits one by one
 MANY_HOPS = 64  # hops beyond which it is not known in bits which filters a hop wants
-HOLLOW = 32, 256  # so few filters in so many slots are moved to another block
 
 Hops = dict[Hashable, None]
 _Key = tuple[str, str | None, str]  # of a kind of constraints: attribute, type, operator
@@ -31,25 +27,15 @@ _Key = tuple[str, str | None, str]  # of a kind of constraints: attribute, type,
 class Entry:
     """A filter in the index."""
 
-    __slots__ = ("_block", "access", "filter", "hops", "rest", "slot")
+    __slots__ = ("access", "block", "filter", "hops", "rest", "slot")
 
     def __init__(self, filter: Filter, access: Constraint | None) -> None:
         self.filter = filter
         self.hops: Hops = {}
         self.access = access  # the equality by which it is found, if it has one
         self.rest = [one for one in filter.constraints if one is not access]  # to be satisfied besides
-        # Weak, so that an index that is dropped leaves no cycle behind (node/shell/garbage.py).
-        self._block: weakref.ref[Block] | None = None
+        self.block: Block | None = None  # None while the filter is matched by itself
         self.slot = 0  # which bit of its block it is
-
-    @property
-    def block(self) -> Block | None:
-        """Where it stands when it is a bit."""
-        return None if self._block is None else self._block()
-
-    @block.setter
-    def block(self, block: Block | None) -> None:
-        self._block = None if block is None else weakref.ref(block)
 
 
 _NOBODY = Entry(Filter(), None)  # in a slot that is free
@@ -58,7 +44,7 @@ _NOBODY = Entry(Filter(), None)  # in a slot that is free
 class Block:
     """Entries whose `rest` is about the same attributes."""
 
-    __slots__ = ("__weakref__", "_all", "_checks", "_entries", "_free", "_hops", "_kinds", "_tests")
+    __slots__ = ("_all", "_checks", "_entries", "_free", "_hops", "_kinds", "_tests")
 
     def __init__(self) -> None:
         self._all = 0
@@ -71,11 +57,6 @@ class Block:
 
     def __len__(self) -> int:
         return len(self._entries) - len(self._free)
-
-    @property
-    def is_hollow(self) -> bool:
-        """Whether a few entries keep the memory of many."""
-        return len(self) <= HOLLOW[0] and len(self._entries) > HOLLOW[1]
 
     def entries(self) -> list[Entry]:
         return [entry for entry in self._entries if entry is not _NOBODY]
@@ -114,8 +95,7 @@ class Block:
                 if not kind.all:
                     del self._kinds[key]
                     self._tests = [(*key[:2], kind) for key, kind in self._kinds.items()]
-        if slot in self._checks:
-            take(self._checks, slot)
+        self._checks.pop(slot, None)
         self._all ^= 1 << slot
         self._entries[slot] = _NOBODY
         entry.block = None
@@ -134,20 +114,19 @@ class Block:
             if not self._hops[hop]:
                 del self._hops[hop]
 
-    def match(self, attributes: Attributes, hops: set[Hashable], meter: Meter) -> None:
+    def match(self, attributes: Attributes, hops: set[Hashable]) -> None:
         """Add the hops of the entries that match; all attributes that they are about are there."""
-        meter.spend(len(self._tests) * (2 + len(self._entries) // 1024))
         left = self._all
         for name, wanted, kind in self._tests:
             value = attributes[name]
             if wanted is None or wanted == type_of(value):
-                left ^= left & kind.violated(value, meter)
+                left ^= left & kind.violated(value)
             else:
                 left ^= left & kind.all
             if not left:
                 return
         if self._checks:
-            left = self._checked(left, attributes, meter)
+            left = self._checked(left, attributes)
         count = left.bit_count()
         if self._hops is not None and len(self._hops) <= count:
             for hop, slots in self._hops.items():
@@ -157,18 +136,14 @@ class Block:
             for slot in _low_bits(left):
                 hops.update(self._entries[slot].hops)
         else:
-            meter.spend(count // 3)
             for slot in _bits(left):
                 hops.update(self._entries[slot].hops)
 
-    def _checked(self, left: int, attributes: Attributes, meter: Meter) -> int:
+    def _checked(self, left: int, attributes: Attributes) -> int:
         """Of the slots left those that satisfy their other constraints too."""
-        meter.spend(len(self._checks) // 6)
         for slot, constraints in self._checks.items():
-            if left >> slot & 1:
-                meter.spend(1 + len(constraints) // 2)
-                if not satisfied(constraints, attributes, meter):
-                    left ^= 1 << slot
+            if left >> slot & 1 and not all(constraint.matches(attributes) for constraint in constraints):
+                left ^= 1 << slot
         return left
 
     def _split(self, entry: Entry) -> Iterator[tuple[_Key | None, Constraint]]:
@@ -224,9 +199,8 @@ class _Kind:
     def remove(self, constraint: Constraint, slot: int) -> None:
         raise NotImplementedError
 
-    def violated(self, value: Value, meter: Meter) -> int:
-        """The slots whose constraint this value, of the kind's type, does not satisfy. A kind charges the
-        meter for work that can exceed a few steps."""
+    def violated(self, value: Value) -> int:
+        """The slots whose constraint this value, of the kind's type, does not satisfy."""
         raise NotImplementedError
 
 
@@ -305,7 +279,7 @@ class _Bounds(_Kind):
         del self._ends[piece], self._bits[piece], self._below[piece + 1 :]
         return self._bounds.pop(piece), self._slots.pop(piece)
 
-    def violated(self, value: Value, meter: Meter) -> int:
+    def violated(self, value: Value) -> int:
         if value != value:  # not a number: nothing is above or below it
             return self.all
         piece = self._find(self._ends, value)
@@ -334,12 +308,7 @@ _BOOLEANS = {True: (True,), False: (False,)}
 
 
 def key_of(value: Value) -> Hashable:
-    """A value among others in a dictionary. A number stands there as text, whose hash is salted: a member could
-    otherwise fill the very places that a lookup tries one after the other."""
-    if type(value) is int:
-        return (hex(value),)
-    if type(value) is float:
-        return (hex(int(value)) if value.is_integer() else value.hex(),)
+    """Return a dictionary key for a value that keeps booleans apart from numbers."""
     return _BOOLEANS[value] if type(value) is bool else value
 
 
@@ -368,7 +337,7 @@ class _Values(_Kind):
             key = key_of(value)
             left = self.having(key) ^ 1 << slot
             if not left:
-                take(self._slots, key)
+                del self._slots[key]
             else:
                 self._slots[key] = left if left.bit_count() > SPARSE // 2 else tuple(_low_bits(left))
 
@@ -386,62 +355,53 @@ class _Values(_Kind):
 class _Equal(_Values):
     __slots__ = ()
 
-    def violated(self, value: Value, meter: Meter) -> int:
+    def violated(self, value: Value) -> int:
         return self.all ^ self.having(key_of(value))
 
 
 class _Unequal(_Values):
     __slots__ = ()
 
-    def violated(self, value: Value, meter: Meter) -> int:
+    def violated(self, value: Value) -> int:
         return self.having(key_of(value))
 
 
 class _Patterns(_Values):
     """Prefixes, suffixes, infixes: the pieces of a value of each length that a pattern has are looked up."""
 
-    __slots__ = ("_lengths", "_op", "_scan")
+    __slots__ = ("_lengths", "_op")
 
     def __init__(self, op: str) -> None:
         super().__init__(op)
         self._op = op
         self._lengths: dict[int, int] = {}  # and how many slots have each
-        self._scan = 0  # of the distinct patterns together
 
     def add(self, constraint: Constraint, slot: int) -> None:
-        if constraint.values[0] not in self._slots:
-            self._scan += constraint.scan
         super().add(constraint, slot)
         length = _length(constraint)
         self._lengths[length] = self._lengths.get(length, 0) + 1
 
     def remove(self, constraint: Constraint, slot: int) -> None:
         super().remove(constraint, slot)
-        if constraint.values[0] not in self._slots:
-            self._scan -= constraint.scan
         length = _length(constraint)
         self._lengths[length] -= 1
         if not self._lengths[length]:
-            take(self._lengths, length)
+            del self._lengths[length]
 
-    def violated(self, value: Any, meter: Meter) -> int:  # text or bytes, as the patterns
-        meter.spend(len(self._lengths) // 2)
+    def violated(self, value: Any) -> int:  # text or bytes, as the patterns
         size = len(value)
         lengths = [length for length in self._lengths if length <= size]
         if self._op == "prefix":
             pieces: Iterable[Hashable] = [value[:length] for length in lengths]
         elif self._op == "suffix":
             pieces = [value[size - length :] for length in lengths]
-        elif (places := sum(size - length + 1 for length in lengths)) < len(self._slots):
-            meter.spend(places * (256 + max(lengths, default=0)) >> 10)
+        elif sum(size - length + 1 for length in lengths) < len(self._slots):
             pieces = {value[at : at + length] for length in lengths for at in range(size - length + 1)}
         else:
-            meter.spend(len(self._slots) // 16 + searching(self._scan, size))
             pieces = [pattern for pattern in self._slots if pattern in value]
         found = 0
         for piece in pieces:
             if piece in self._slots:
-                meter.spend(1)
                 found |= self.having(piece)
         return self.all ^ found
 

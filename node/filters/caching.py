@@ -11,26 +11,26 @@ R = TypeVar("R")
 
 
 class Cached(Generic[R]):
-    """Remembers results until their arguments have a footprint of `most` bytes, and then starts again."""
+    """Remembers results until their arguments take `most` encoded bytes, and then starts again."""
 
     def __init__(self, function: Callable[..., R], most: int) -> None:
         self._function, self._most = function, most
         self._results: dict[tuple[Filter, ...], R] = {}
-        self._footprint = 0
+        self._size = 0
 
     def __call__(self, *filters: Filter) -> R:
         try:
             return self._results[filters]
         except KeyError:
-            footprint = sum(one.footprint for one in filters)
-        if self._footprint + footprint > self._most:
+            size = sum(len(one.key) for one in filters)
+        if self._size + size > self._most:
             self.clear()
-        self._footprint += footprint
+        self._size += size
         result = self._results[filters] = self._function(*filters)
         return result
 
     def clear(self) -> None:
-        self._results, self._footprint = {}, 0
+        self._results, self._size = {}, 0
 
 
 def cached(most: int) -> Callable[[Callable[..., R]], Cached[R]]:

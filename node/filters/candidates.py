@@ -11,14 +11,13 @@ and if it does not find that one when it is withdrawn, nobody tells it again.
 from __future__ import annotations
 
 import math
-from collections.abc import Hashable, Iterable
+from collections.abc import Generator, Hashable, Iterable
 from itertools import count
 from typing import NamedTuple, cast
 
 from roamcast.node.filters.caching import cached
-from roamcast.node.filters.covering import is_unusual
+from roamcast.node.filters.covering import cost, dominates, is_unusual
 from roamcast.node.filters.language import Filter, type_of
-from roamcast.node.filters.shrinking import take
 
 Bounds = tuple[float, float]
 Shelves = dict[Hashable, dict[int, Bounds]]  # by attribute, or by attribute and value: the filters' serial numbers
@@ -63,9 +62,33 @@ class Candidates:
         self._unsorted.discard(serial)
         for shelves, own in (self._wide, choice), (self._narrow, _sketch(self._filters.pop(serial)).shelves):
             for shelf in own:
-                take(shelves[shelf], serial)
+                del shelves[shelf][serial]
                 if not shelves[shelf]:
-                    take(shelves, shelf)
+                    del shelves[shelf]
+
+    def dominating(self, one: Filter, first_only: bool = False) -> Generator[int, None, list[Filter]]:
+        """A job that returns the filters that make this one redundant."""
+        candidates, steps = self.wider(one)
+        yield steps
+        found = []
+        for other in candidates:
+            yield cost(other, one)
+            if dominates(other, one):
+                found.append(other)
+                if first_only:
+                    break
+        return found
+
+    def dominated_by(self, one: Filter) -> Generator[int, None, list[Filter]]:
+        """A job that returns the filters that this one makes redundant."""
+        candidates, steps = self.narrower(one)
+        yield steps
+        found = []
+        for other in candidates:
+            yield cost(one, other)
+            if dominates(one, other):
+                found.append(other)
+        return found
 
     def wider(self, one: Filter) -> tuple[list[Filter], int]:
         """At least all filters that cover this one."""
@@ -100,7 +123,7 @@ def _emptiest(sketch: _Sketch, shelves: Shelves) -> tuple[Hashable, ...]:
     return min(sketch.choices, key=lambda choice: sum(len(shelves.get(shelf, ())) for shelf in choice), default=())
 
 
-@cached(2 << 20)  # every link asks about the same filter
+@cached(16 << 10)  # every link asks about the same filter
 def _sketch(one: Filter) -> _Sketch:
     if any(map(is_unusual, one.constraints)):
         return _Sketch((), {})

@@ -22,7 +22,6 @@ from typing import Any, AnyStr, NamedTuple
 
 from roamcast.node.filters.caching import cached
 from roamcast.node.filters.language import MAX_CHOICES, Constraint, Filter, FilterError, Value, type_of
-from roamcast.node.filters.meter import searching
 
 _TYPES = ("text", "number", "bool", "bytes")
 _LARGEST = sys.float_info.max
@@ -38,22 +37,14 @@ def covers(f: Filter, g: Filter) -> bool:
     )
 
 
+def dominates(f: Filter, g: Filter) -> bool:
+    """Whether announcing f makes announcing g redundant. Of two filters that cover each other, the lower hash wins."""
+    return f.hash != g.hash and covers(f, g) and (f.hash < g.hash or not covers(g, f))
+
+
 def cost(f: Filter, g: Filter) -> int:
-    """What it takes to compare two filters, in steps of about a microsecond. Each pattern may be searched for in all
-    their values."""
-    size = len(f.key) + len(g.key)
-    return 4 + 2 * len(f.constraints) * len(g.constraints) + size // 16 + searching(f.scan + g.scan, size)
-
-
-def overlap_cost(f: Filter, g: Filter) -> int:
-    """Likewise for `overlaps`, which also holds the constraints of each filter against each other, however short the
-    other filter is. A cache may spare it that, but steps must not depend on what a process has seen before."""
-    return cost(f, g) + _own_cost(f) + _own_cost(g)
-
-
-def _own_cost(f: Filter) -> int:
-    more = len(f.constraints) - 1
-    return 0 if more < 2 else more * more + len(f.key) // 4 + searching(f.scan, len(f.key))
+    """Return the work queue's steps for comparing two filters."""
+    return 4 + 2 * len(f.constraints) * len(g.constraints) + (len(f.key) + len(g.key)) // 16
 
 
 def weight(f: Filter) -> int:
@@ -119,7 +110,7 @@ def overlaps(f: Filter, g: Filter) -> bool:
     return all(_compatible(together + second[name]) for name, together in first.items() if name in second)
 
 
-@cached(24 << 20)  # routing compares every subscription with every advertisement
+@cached(256 << 10)  # routing compares every subscription with every advertisement
 def _by_name(f: Filter) -> dict[str, tuple[Constraint, ...]] | None:
     """The constraints of f by attribute; None if f can never match."""
     found = {name: tuple(together) for name, together in groupby(f.constraints, lambda one: one.name)}

@@ -14,8 +14,6 @@ from collections.abc import Hashable, Iterable
 
 from roamcast.node.filters.bits import MOST, Block, Entry, key_of
 from roamcast.node.filters.language import Attributes, Constraint, Filter
-from roamcast.node.filters.meter import UNLIMITED, Exhausted, Meter, satisfied
-from roamcast.node.filters.shrinking import take
 
 _FEW = 8  # filters up to which each is tested by itself, for speed and memory
 
@@ -24,7 +22,7 @@ class Index:
     """Filters and the hops that want their events. A hop is any hashable; each pair counts once."""
 
     def __init__(self) -> None:
-        self._entries: dict[bytes, Entry] = {}  # by the filter's key; its own hash has no salt (see `key_of`)
+        self._entries: dict[bytes, Entry] = {}  # by the filter's key
         self._clusters: dict[Constraint, _Cluster] = {}  # by access predicate
         # the same by attribute and value: each `in` stands under all of its values
         self._equal: dict[str, dict[Hashable, dict[Constraint, _Cluster]]] = {}
@@ -62,29 +60,22 @@ class Index:
                 self._discard(entry.access)
         elif entry.block is not None:
             entry.block.unwanted(entry, hop)
-        take(entry.hops, hop)
+        del entry.hops[hop]
         return True
 
-    def match(self, attributes: Attributes, meter: Meter = UNLIMITED) -> set[Hashable]:
-        """The hops that have a filter which an event with these attributes matches. If the meter is exhausted
-        afterwards, they are only those found until then."""
+    def match(self, attributes: Attributes) -> set[Hashable]:
+        """Return the hops that have a filter matching these attributes."""
         hops: set[Hashable] = set()
-        try:
-            self._match(attributes, hops, meter)
-        except Exhausted:
-            pass
-        return hops
-
-    def _match(self, attributes: Attributes, hops: set[Hashable], meter: Meter) -> None:
         equal = self._equal
         for name in equal if len(equal) < len(attributes) else attributes:
             if name in equal and name in attributes:
                 clusters = equal[name].get(key_of(attributes[name]))
                 if clusters is not None:
                     for cluster in clusters.values():
-                        cluster.match(attributes, hops, meter)
+                        cluster.match(attributes, hops)
         if self._others.size:
-            self._others.match(attributes, hops, meter)
+            self._others.match(attributes, hops)
+        return hops
 
     def _access_of(self, filter: Filter) -> Constraint | None:
         """The equality that finds the filter: the one in the smallest cluster."""
@@ -112,9 +103,9 @@ class Index:
         values = self._equal[access.name]
         for value in access.values:
             key = key_of(value)
-            take(values[key], access)
+            del values[key][access]
             if not values[key]:
-                take(values, key)
+                del values[key]
         if not values:
             del self._equal[access.name]
 
@@ -159,21 +150,19 @@ class _Cluster:
                 self.few = {one.filter: one for one in entries}
                 self.groups = {}
 
-    def match(self, attributes: Attributes, hops: set[Hashable], meter: Meter) -> None:
+    def match(self, attributes: Attributes, hops: set[Hashable]) -> None:
         """Add the hops of the filters that match, given that the access predicate is satisfied."""
         if self.bare is not None:
-            meter.spend(1)
             hops.update(self.bare.hops)
         if self.few is not None:
             if self.few:
-                _match_each(self.few.values(), attributes, hops, meter)
+                _match_each(self.few.values(), attributes, hops)
             return
-        meter.spend(2)
         groups = self.groups
         for name in groups if len(groups) < len(attributes) else attributes:
             if name in groups and name in attributes:
                 for group in groups[name].values():
-                    group.match(attributes, hops, meter)
+                    group.match(attributes, hops)
 
     def _group(self, entry: Entry) -> None:
         names = _names(entry)
@@ -192,9 +181,9 @@ class _Cluster:
         group = self.groups[name][names]
         group.remove(entry)
         if not group.size:
-            take(self.groups[name], names)
+            del self.groups[name][names]
             if not self.groups[name]:
-                take(self.groups, name)
+                del self.groups[name]
 
 
 class _Group:
@@ -227,10 +216,8 @@ class _Group:
         block = entry.block
         assert block is not None  # as they are many
         block.remove(entry)
-        if not len(block) or block.is_hollow:
+        if not len(block):
             self.blocks.remove(block)
-            for one in block.entries():
-                self._block(one)
         if self.size <= _FEW // 2:
             self.few = {one.filter: one for one in self.dissolve()}
 
@@ -244,16 +231,15 @@ class _Group:
         self.blocks = []
         return entries
 
-    def match(self, attributes: Attributes, hops: set[Hashable], meter: Meter) -> None:
+    def match(self, attributes: Attributes, hops: set[Hashable]) -> None:
         if self.few is not None:
-            _match_each(self.few.values(), attributes, hops, meter)
+            _match_each(self.few.values(), attributes, hops)
             return
-        meter.spend(1)
         for name in self.names:
             if name not in attributes:
                 return
         for block in self.blocks:
-            block.match(attributes, hops, meter)
+            block.match(attributes, hops)
 
     def _block(self, entry: Entry) -> None:
         block = next((one for one in self.blocks if len(one) < MOST), None)
@@ -268,8 +254,7 @@ def _names(entry: Entry) -> tuple[str, ...]:
     return tuple(dict.fromkeys(constraint.name for constraint in entry.rest))
 
 
-def _match_each(entries: Iterable[Entry], attributes: Attributes, hops: set[Hashable], meter: Meter) -> None:
+def _match_each(entries: Iterable[Entry], attributes: Attributes, hops: set[Hashable]) -> None:
     for entry in entries:
-        meter.spend(1 + len(entry.rest) // 2)
-        if not hops.issuperset(entry.hops) and satisfied(entry.rest, attributes, meter):
+        if not hops.issuperset(entry.hops) and entry.filter.matches(attributes):
             hops.update(entry.hops)

@@ -122,14 +122,13 @@ def type_of(value: Value) -> str:
 class Constraint:
     """One condition on one attribute; immutable. `values`: none for `exists`, several for `in`, else one."""
 
-    __slots__ = ("key", "name", "op", "scan", "test", "values")
+    __slots__ = ("key", "name", "op", "test", "values")
 
     name: str
     op: str
     values: tuple[Value, ...]
     key: bytes  # the CBOR of the wire form; two constraints are equal when their keys are
     test: Test  # whether an attribute's value satisfies it, of whatever type the value is
-    scan: int  # the worst cost of `contains` per character of a value, in about a nanosecond; 0 for other operators
 
     def __init__(self, name: str, op: str, values: Iterable[Value] = ()) -> None:
         check_name(name)
@@ -140,7 +139,6 @@ class Constraint:
         put(self, "values", values)
         put(self, "key", cbor2.dumps((name, op, *values)))
         put(self, "test", _test(op, values))
-        put(self, "scan", _scan(values[0]) if op == "contains" else 0)
 
     def matches(self, attributes: Attributes) -> bool:
         return self.name in attributes and self.test(attributes[self.name])
@@ -193,14 +191,12 @@ class Filter:
     `constraints`: tuple in canonical order. `hash`: 16 bytes that stand for the filter, in tables and on the wire.
     """
 
-    __slots__ = ("_number", "constraints", "footprint", "hash", "key", "scan", "value_count")
+    __slots__ = ("_number", "constraints", "hash", "key", "value_count")
 
     constraints: tuple[Constraint, ...]
     hash: bytes
     _number: int  # the hash of Python
     key: bytes  # the CBOR of the wire form; two filters are equal when their keys are
-    footprint: int  # bytes of memory that it takes, about, with its places in the indexes of one table
-    scan: int  # of its constraints together
     value_count: int  # values in all constraints; `exists` counts as one
 
     def __init__(self, constraints: Iterable[Constraint] = ()) -> None:
@@ -215,10 +211,8 @@ class Filter:
             )
         put = object.__setattr__
         put(self, "constraints", ordered)
-        put(self, "footprint", _footprint(ordered, len(key)))
         put(self, "key", key)
         put(self, "value_count", sum([len(constraint.values) or 1 for constraint in ordered]))
-        put(self, "scan", sum([constraint.scan for constraint in ordered]))
         put(self, "hash", _hash(key))
         # Not hash(bytes), which changes from run to run: sets of filters must iterate alike in every run.
         put(self, "_number", int.from_bytes(self.hash[:8], "big") >> 3)
@@ -330,13 +324,6 @@ def value_text(value: Value) -> str:
     return f"0x{value.hex()}" if isinstance(value, bytes) else repr(value)
 
 
-def _footprint(constraints: tuple[Constraint, ...], size: int) -> int:
-    """Counted and not measured, so that runs stay deterministic; tests/node/test_room.py holds it against the truth.
-    An index finds a filter by the values of one constraint, which therefore cost more."""
-    values = [len(one.values) for one in constraints]
-    return 1200 + 900 * len(values) + 700 * sum(values) + 650 * max(values, default=0) + 6 * size
-
-
 _EVERYTHING = Filter()
 
 
@@ -376,11 +363,6 @@ def _canonical(op: str, values: tuple[Value, ...]) -> tuple[str, tuple[Value, ..
     elif op in PATTERNS and type(values[0]) not in (str, bytes):
         raise FilterError(f"found {value_text(values[0])} for `{op}`; expected text or bytes")
     return op, values
-
-
-def _scan(pattern: Any) -> int:
-    """A search can compare a character of the value once for each time that the pattern has its own first one."""
-    return 4 + int(pattern.count(pattern[:1]))
 
 
 def _test(op: str, values: tuple[Value, ...]) -> Test:

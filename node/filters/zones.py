@@ -8,7 +8,7 @@ single value of any type counts as a range of length 2**-20.
 Sizes are exact for all constraints on numbers and for `=`, `!=` and `in` on any type. A pattern or an ordering of texts
 or bytes is only tried on the values that the compared filters name, and on one other value.
 
-A measurement can take seconds, so it is a generator that yields the cost of each step (node/routing/backlog.py).
+A measurement can take seconds, so it is a generator that yields the cost of each step (node/util/workqueue.py).
 """
 
 from __future__ import annotations
@@ -19,9 +19,8 @@ from collections.abc import Generator, Iterable, Iterator, Sequence
 from itertools import pairwise
 
 from roamcast.node.filters.caching import Cached
-from roamcast.node.filters.covering import overlap_cost, overlaps
+from roamcast.node.filters.covering import cost, overlaps
 from roamcast.node.filters.language import Constraint, Filter, Value
-from roamcast.node.filters.meter import searching
 
 Zone = frozenset[Filter]
 # Of the event space, by a set of filters as bits. The bits are kept as bytes, whose hash is salted. That of an integer
@@ -36,7 +35,7 @@ AXIS = 6 * HORIZON  # the length of all values of an attribute
 MAX_STEPS = 200_000  # of one measurement; the size of a union of boxes is hard to compute in general
 WIDE = 512  # filters; with each so many, a cell counts a step more, for its time and its memory
 
-_overlaps = Cached(overlaps, 32 << 20)
+_overlaps = Cached(overlaps, 256 << 10)
 
 
 class ZoneError(ValueError):
@@ -74,7 +73,7 @@ def overlapping(filters: Iterable[Filter], others: Sequence[Filter]) -> Generato
     found = []
     for f in filters:
         for g in others:
-            yield overlap_cost(f, g)
+            yield cost(f, g)
             if _overlaps(f, g):
                 found.append(f)
                 break
@@ -136,15 +135,12 @@ def _slices(constraints: dict[Constraint, int], steps: int) -> Generator[int, No
         named.update(constraint.values)
         _spend(steps, len(named) * len(constraints))
     pieces = list(_pieces(constraints))
-    sizes = [len(value) if isinstance(value, (str, bytes)) else 0 for value, _ in pieces]
-    steps = _spend(steps, len(pieces) * len(constraints) + searching(sum(one.scan for one in constraints), sum(sizes)))
+    steps = _spend(steps, len(pieces) * len(constraints))
     slices: Shares = defaultdict(float)
-    for (value, length), size in zip(pieces, sizes):
+    for value, length in pieces:
         yield 1 + len(constraints) // 2
         failed = 0
         for constraint, filters in constraints.items():
-            if constraint.scan and (search := searching(constraint.scan, size)):
-                yield search
             if not constraint.test(value):
                 failed |= filters
         slices[_packed(failed)] += length / AXIS

@@ -12,19 +12,18 @@ four ways (docs/concepts/exchange.md):
   and exchanges end when subscriptions stop changing.
 
 Measuring zones can take seconds. Messages and periods are therefore jobs, which run in order and in slices
-(node/routing/backlog.py). Only jobs change this part's state, but the tree and the table may change between two slices.
+(util/workqueue.py). Only jobs change this part's state, but the tree and the table may change between two slices.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Generator, Hashable, Iterable, Sequence
+from collections.abc import Callable, Generator, Iterable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, NamedTuple
 
 from roamcast.node import wire
-from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter
 from roamcast.node.filters.zones import NOWHERE, Size, Zone, ZoneError, measuring, overlapping
 from roamcast.node.ids import EventId, LinkId, NodeId
@@ -32,9 +31,9 @@ from roamcast.node.memory import Memory
 from roamcast.node.optimize import Surroundings
 from roamcast.node.rhythm import Periodic
 from roamcast.node.routes import Route
-from roamcast.node.routing.backlog import PAUSE, Backlog, Budget, Job
 from roamcast.node.routing.table import digest_of
 from roamcast.node.seams import LinkMessages
+from roamcast.node.util.workqueue import Job, Lane
 
 MAX_ZONE = 64  # filters of a zone in a message (schema/messages.toml)
 MAX_ZONE_BYTES = 8192
@@ -106,9 +105,8 @@ class Associativity:
         self._blocked: dict[LinkId, Request] = {}
         self._number = 0  # of this broker's last request
         self._sizes: Memory[tuple[frozenset[bytes], ...], float] = Memory(SIZES)  # hashes keep no filters alive
-        self._jobs, self._budget = Backlog(), Budget(self._env)
+        self._jobs = Lane(around.station.work)
         self._waiting = 0  # messages among the jobs
-        self._slicing: Timer | None = None
         self.link_messages: LinkMessages = {
             wire.Zone: partial(self._receive, self._on_zone),
             wire.Dreq: partial(self._receive, self._on_dreq),
@@ -130,7 +128,7 @@ class Associativity:
             self._host.dropped("many_discoveries")
             return
         self._waiting += 1
-        self._begin(object(), self._handling(handler, link, message))  # no later message replaces it
+        self._jobs.submit(self._handling(handler, link, message))
 
     def _handling(self, handler: Handler, link: LinkId, message: wire.Message) -> Job:
         self._waiting -= 1
@@ -140,19 +138,6 @@ class Associativity:
             yield from handler(link, message) or ()
         else:
             self._host.dropped("misplaced")
-
-    def _begin(self, subject: Hashable, job: Job) -> None:
-        self._jobs.add(subject, job, self._budget)
-        self._go_on_later()
-
-    def _go_on_later(self) -> None:
-        if self._jobs and self._slicing is None:
-            self._slicing = self._env.call_later(PAUSE, self._slice)
-
-    def _slice(self) -> None:
-        self._slicing = None
-        self._jobs.advance(self._budget)
-        self._go_on_later()
 
     def _catch_up(self) -> Job:
         """Follow the tree and the clients. On every link, ZONE thus goes before any request or reply."""
@@ -170,7 +155,7 @@ class Associativity:
         self._searches = {link: Search() for link in self._zones}
 
     def _period(self) -> None:
-        self._begin("period", self._tick())
+        self._jobs.submit(self._tick(), "period")
 
     def _tick(self) -> Job:
         yield from self._catch_up()

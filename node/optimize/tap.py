@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from roamcast.node import wire
 from roamcast.node.event import id_of
@@ -40,3 +40,6 @@ class Tap:
 
     def told_links(self) -> list[LinkId]:
         return self._routing.told_links()
+
+    def after_announcements(self, action: Callable[[], object]) -> None:
+        self._routing.after_announcements(action)

@@ -23,7 +23,7 @@ A protocol calls only its `Surroundings`.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Generic, NamedTuple, Protocol, TypeVar
 
 from roamcast.node.filters import Filter
@@ -85,6 +85,7 @@ class Routing(Links, Protocol):
     def let_go(self, lost: LinkId, flush: bool = True) -> None: ...
     def subscribed(self, link: LinkId, filters: Iterable[Filter], ago: int | None) -> None: ...
     def flush(self) -> None: ...
+    def after_announcements(self, action: Callable[[], object]) -> None: ...
 
     # a FLUSH that rides on subscriptions
     def begin_ride(self, rid: LinkId) -> None: ...

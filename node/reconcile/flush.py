@@ -53,7 +53,7 @@ class Flush:
         if path is None or self._how != "path" or crossing(path, link) is None:
             path = ()
         if link not in self._routing.end_ride():
-            self._channels.send([link], wire.Flush(rid, path))
+            self._send_behind_subscriptions([link], wire.Flush(rid, path))
 
     def received(self, link: LinkId, message: wire.Flush) -> None:
         rid = LinkId(*message.rid)
@@ -83,7 +83,10 @@ class Flush:
                     return  # an old end: this was the way
                 confined = [link for link in links if link.far_end(self._me) == path[onward]]
                 if confined:
-                    self._channels.send(confined, wire.Flush(rid, path))
+                    self._send_behind_subscriptions(confined, wire.Flush(rid, path))
                     return
         if links:
-            self._channels.send(links, wire.Flush(rid, ()))
+            self._send_behind_subscriptions(links, wire.Flush(rid, ()))
+
+    def _send_behind_subscriptions(self, links: list[LinkId], message: wire.Flush) -> None:
+        self._routing.after_announcements(lambda: self._channels.send(links, message))

@@ -120,7 +120,7 @@ class Handoffs:
         message = handoff.stop._replace(request=self._request, route=(self._me,))
         if not ways:
             handoff.asked_all = True
-            self._channels.send(self._routing.told_links(), message)
+            self._routing.after_announcements(lambda: self._channels.send(self._routing.told_links(), message))
         for way in ways:
             self._send_on(message._replace(way=way), 0)
 
@@ -410,5 +410,7 @@ class Handoffs:
         onward = [link for link in links if link is not None and self._channels.has_room(link)]
         if len(onward) < len(links):
             self._station.dropped("not_relayed")
-        if onward:
+        if onward and type(message) is wire.Stop:
+            self._routing.after_announcements(lambda: self._channels.send(onward, message))
+        elif onward:
             self._channels.send(onward, message)

@@ -7,8 +7,7 @@ other about a device that moved is in handoff.py.
 
 from __future__ import annotations
 
-from roamcast.node import wire
-from roamcast.node.clients import MAX_FILTERS_PER_CLIENT
+from roamcast.node import capacity, wire
 from roamcast.node.filters import Filter
 from roamcast.node.ids import LinkId, NodeId, Peer
 from roamcast.node.neighbor import ROLE_LAPSES
@@ -32,7 +31,6 @@ from roamcast.node.seams import (
 
 PATH = 16  # brokers of a path that a device is told (schema/messages.toml)
 SILENT_ALIVES = 3.25  # ALIVEs missed, and jitter, until a device is away
-MAX_FILTERS, MAX_FILTER_BYTES = 4096, 131072  # of all sessions together; the bytes are those of the wire form
 
 
 class Sessions:
@@ -54,6 +52,7 @@ class Sessions:
         self._channels = channels
         self._routing = routing
         self._tree = tree
+        self._quota = capacity.FilterQuota(capacity.DEVICE_FILTERS)
         self.of: dict[NodeId, Session] = {}
         self.links: dict[LinkId, Session] = {}
         self.hops: dict[str, Session] = {}
@@ -230,6 +229,7 @@ class Sessions:
                 continue
             session.filters[wanted.hash] = wanted
             session.filter_bytes += len(wanted.key)
+            self._quota.add(wanted)
             admitted.append(wanted)
         if admitted:
             self._routing.subscribe_all(session.hop, admitted)
@@ -244,25 +244,20 @@ class Sessions:
 
     def _admits(self, session: Session, wanted: Filter) -> bool:
         """Return whether one more filter fits. At the broker's limits, larger sessions of absent devices give way."""
-        if len(session.filters) >= MAX_FILTERS_PER_CLIENT:
-            self._station.limiter.limit_reached("device_filters", MAX_FILTERS_PER_CLIENT, f"device {session.device}")
+        if len(session.filters) >= capacity.FILTERS_PER_CLIENT:
+            self._station.limiter.limit_reached(
+                "device_filters", capacity.FILTERS_PER_CLIENT, f"device {session.device}"
+            )
             return False
-        while exceeded := self._exceeded_limit(wanted):
-            self._station.limiter.limit_reached(*exceeded, f"device {session.device}")
+        while exceeded := self._quota.exceeded_by(wanted):
+            unit, limit = exceeded
+            self._station.limiter.limit_reached("session_filters", limit, f"{unit}, device {session.device}")
             away = (one for one in self.of.values() if one.link is None)
             largest = max([session, *away], key=lambda one: one.filter_bytes)
             if largest is session:
                 return False
             self.end(largest, "room")
         return True
-
-    def _exceeded_limit(self, wanted: Filter) -> tuple[str, int] | None:
-        """Return the name and value of the broker's limit that one more filter would exceed, if any."""
-        if sum(len(one.filters) for one in self.of.values()) >= MAX_FILTERS:
-            return "session_filters", MAX_FILTERS
-        if sum(one.filter_bytes for one in self.of.values()) + len(wanted.key) > MAX_FILTER_BYTES:
-            return "session_filter_bytes", MAX_FILTER_BYTES
-        return None
 
     def _unwant(self, link: LinkId, message: wire.Unwant) -> None:
         self._take_back(self.links[link], list(message.filters))
@@ -274,6 +269,7 @@ class Sessions:
         for key, wanted in gone.items():
             session.told.discard(key)
             session.filter_bytes -= len(wanted.key)
+            self._quota.remove(wanted)
             self._watcher(session.hop, wanted, False)
 
     def _publish(self, link: LinkId, message: wire.Publish) -> None:

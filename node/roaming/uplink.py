@@ -12,12 +12,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Protocol
 
-from roamcast.node import wire
-from roamcast.node.clients import MAX_FILTERS_PER_CLIENT
+from roamcast.node import capacity, wire
 from roamcast.node.event import Held, id_of
 from roamcast.node.filters import Attributes, Filter
 from roamcast.node.ids import LinkId
-from roamcast.node.links import CONTROL_RESERVE
 from roamcast.node.roaming import audit
 from roamcast.node.roaming.buffer import Buffer, Entry
 from roamcast.node.routing.duplicates import SeenEvents
@@ -49,7 +47,6 @@ class Uplink:
         self._denied: dict[bytes, None] = {}  # once by the current broker; in the order of their next tries
         self._retry_pause, self._retry_at = RETRY * config.hello_interval, 0.0  # s
         self._asked: dict[bytes, int] = {}  # of it, and neither denied nor withdrawn -> bytes in the channel
-        self._room = config.channel_queue + CONTROL_RESERVE - FRAMING  # for these; MOVE_IN follows them
         self._unasked: list[bytes] = []  # to be denied at the end of this instant
         self._told = 0  # the channel's position behind the last message about filters
 
@@ -174,10 +171,10 @@ class Uplink:
 
     def _fitting(self, filters: Iterable[Filter]) -> list[Filter]:
         """Those that the broker may be asked for, and count as asked from now on."""
-        fitting, room = [], self._room - sum(self._asked.values())
+        fitting, room = [], capacity.CLIENT_FILTERS.encoded_bytes - sum(self._asked.values())
         for wanted in filters:
             size = len(wanted.key) + FRAMING
-            if len(self._asked) < MAX_FILTERS_PER_CLIENT and size <= room:
+            if len(self._asked) < capacity.FILTERS_PER_CLIENT and size <= room:
                 self._asked[wanted.hash] = size
                 room -= size
                 fitting.append(wanted)

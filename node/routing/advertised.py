@@ -10,21 +10,18 @@ replay (recent.py), which also covers the events missed while the tree was broke
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 from roamcast.node import wire
-from roamcast.node.filters import Filter, overlap_cost, overlaps
+from roamcast.node.filters import Filter
 from roamcast.node.ids import LinkId, NodeId
 from roamcast.node.reconcile import Everything
 from roamcast.node.routing.advertisements import AdvertisementForwarding
-from roamcast.node.routing.backlog import Job
-from roamcast.node.routing.comparing import Comparing, Question
 from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.forwarding import SubscriptionForwarding
 from roamcast.node.routing.resync import MAX_DIGESTS
 from roamcast.node.routing.strategy import Surroundings
 from roamcast.node.routing.table import FilterHash
-from roamcast.node.routing.told import Told
 from roamcast.node.seams import PUBLISHERS, Digest
 
 
@@ -34,8 +31,6 @@ class AdvertisedForwarding(SubscriptionForwarding):
     def __init__(self, around: Surroundings) -> None:
         super().__init__(around)
         self.advertisements = AdvertisementForwarding(around, self._pull, self._withdrawn)
-        self.advertisements.budget = self.budget
-        self._compares = True
         self.link_messages |= dict.fromkeys(self.advertisements.link_messages, self._advertisements_received)
         self._beacons = 0
         self._gone = False  # whether the current message has withdrawn an advertisement
@@ -50,64 +45,31 @@ class AdvertisedForwarding(SubscriptionForwarding):
     def _advertisements_received(self, link: LinkId, message: wire.Message) -> None:
         self.advertisements.link_messages[type(message)](link, message)
         if self._gone:
-            self._gone, state = False, self.links[link]
-            self._begin(link, state, "retract", self._retracting(link, state))
+            self._gone = False
+            self._announcers[link].remove_unneeded()  # compares all with all, so only once per message
+            self._note_changes(link)
+            self._retry_full_links_later()
         self.flush()
 
     def _pull(self, link: LinkId, offered: Filter) -> None:
         """Send the subscriptions that overlap a new advertisement, and ask for the events they may have missed."""
-        state = self.links[link]
         # No broker knows how long the advertisement took to get here, so ask for the whole window.
         since = self._env.now() - self._window if self._window else None
-        job = self._pulling(link, state, offered, since)
-        self._begin(link, state, ("pull", offered.hash), job, urgent=True, since=since)
-
-    def _pulling(self, link: LinkId, state: Told, offered: Filter, since: float | None) -> Job:
-        jobs = Comparing(self, link, state)
-        for wanted in self.table.distinct():
-            yield overlap_cost(wanted, offered)
-            if overlaps(wanted, offered):
-                yield from jobs.offer_again(wanted, since, offered=True)
-        if since is not None:
-            for told in list(state.filters.values()):
-                yield overlap_cost(told, offered)
-                if overlaps(told, offered):
-                    state.ask(told.hash, since)
-            if state.sheltered:
-                state.shelter(self._env.now(), since)
+        self._announcers[link].pull(offered.hash, since)
+        self._note_changes(link)
 
     def _withdrawn(self, link: LinkId, offered: Filter) -> None:
         if link in self.links:
-            self.links[link].backlog.drop(("pull", offered.hash))
             self._gone = True
 
-    def _retracting(self, link: LinkId, state: Told) -> Job:
-        """Withdraw the subscriptions that have lost their last advertisement. This may compare every subscription with
-        every advertisement, so it runs once per message."""
-        jobs = Comparing(self, link, state)
-        for wanted in self.table.distinct():
-            yield 1
-            yield from jobs.review(wanted.hash)
-
     # ---- subscriptions ----------------------------------------------------------------------------
-    def is_offered(self, link: LinkId, wanted: Filter) -> Question:
-        table = self.advertisements.table  # it may still hold what was advertised before the link was lost
-        advertisements = [] if link in table.lost else list(table.filters_of(link).values())
-        yield len(advertisements) // 64
-        for offered in advertisements:
-            yield overlap_cost(wanted, offered)
-            if overlaps(wanted, offered):
-                return True
-        return False
+    def advertised_on(self, link: LinkId) -> Mapping[FilterHash, Filter]:
+        return self.advertisements.table.filters_of(link)
 
     # ---- both layers ------------------------------------------------------------------------------
     def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
         super().add_link(link, held)
         self.advertisements.add_link(link)
-
-    def begin_with(self, links: Iterable[LinkId]) -> None:
-        super().begin_with(links)
-        self.advertisements.begin_with(self.links)
 
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
         super().remove_link(link, keep)
@@ -119,10 +81,6 @@ class AdvertisedForwarding(SubscriptionForwarding):
     def let_go(self, lost: LinkId, flush: bool = True) -> None:
         super().let_go(lost, flush)
         self.advertisements.let_go(lost)
-
-    def _review(self, link: LinkId, state: Told, key: FilterHash) -> None:
-        """Even if others want the filter, its advertisements may have gone meanwhile."""
-        self._begin(link, state, ("kept", key), Comparing(self, link, state).review(key))
 
     def discard(self) -> None:
         self.advertisements.discard()

@@ -39,8 +39,8 @@ class AdvertisementForwarding(SubscriptionForwarding):
             wire.AdvSnapshot: handlers[wire.Snapshot],
         }
 
-    def enter(self, hop: Hop, wanted: Filter, since: float | None = None, spare: int = 0) -> bool:
-        entered = super().enter(hop, wanted, None, spare)
+    def enter(self, hop: Hop, wanted: Filter, since: float | None = None) -> bool:
+        entered = super().enter(hop, wanted)
         if entered and type(hop) is LinkId:
             self._added(hop, wanted)
         return entered
@@ -51,12 +51,6 @@ class AdvertisementForwarding(SubscriptionForwarding):
         if known is not None and type(hop) is LinkId:
             self._removed(hop, known)
         return left
-
-    def retire(self, hop: Hop, key: FilterHash) -> None:
-        known = self.table.filters_of(hop)[key]
-        super().retire(hop, key)
-        if type(hop) is LinkId:
-            self._removed(hop, known)
 
     def digests(self) -> list[Digest]:
         return _inverted(super().digests())

@@ -7,46 +7,37 @@ changes trees. As section 4.5.5 suggests, a new subscription also enters the cur
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import cast
 
-from roamcast.node import wire
-from roamcast.node.allowance import work_of
+from roamcast.node import capacity, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.event import AnyEvent, named, size_of
 from roamcast.node.filters import Filter
-from roamcast.node.footprint import footprint_of
 from roamcast.node.ids import LinkId
-from roamcast.node.routing.backlog import PAUSE, Budget
 from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.forwarding import SubscriptionForwarding
 from roamcast.node.routing.rewriting import Rewriting
 from roamcast.node.routing.strategy import Strategy, Surroundings
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
-from roamcast.node.routing.waiting import Outlet, Waiting
+from roamcast.node.routing.waiting import Waiting
 from roamcast.node.seams import COLORS, Colored
 
 CONTROL = (wire.Sub, wire.Unsub, wire.Owned)
-EARLY = 1024  # control messages that may wait for the next RECOLOR
-EARLY_FOOTPRINT = 16 << 20  # of all of them
 
 
 class Table(Rewriting):
     """The forwarding of one color. It also serves as that forwarding's channels, and colors what it sends."""
 
-    def __init__(self, around: Surroundings, config: NodeConfig, at_once: Budget) -> None:
+    def __init__(self, around: Surroundings, config: NodeConfig) -> None:
         super().__init__(around.channels)
         self.color = 0
         self.retired = False  # the old table starts nothing, because its color may be the new one on arrival
         self.inner = SubscriptionForwarding(around._replace(channels=self, table=SubscriptionTable()), config)
-        self.inner.at_once = at_once  # one for all tables, because a client leaves them all in one input
 
     def follow(self, links: Sequence[LinkId]) -> None:
-        if not self.inner.links and not len(self.inner.table):
-            self.inner.begin_with(links)
         staying = set(links)
         for link in [link for link in self.inner.links if link not in staying]:
             self.inner.remove_link(link)
@@ -81,19 +72,16 @@ class ColoredRouting(Strategy):
         super().__init__(around._replace(channels=self._brush))
         self._config = config = around.station.config
         self._tree = cast(Colored, around.tree)  # config.toml refuses any other tree
-        self._empty = partial(Table, around, replace(config, replay_window=0.0), Budget(self._env))
+        self._empty = partial(Table, around, replace(config, replay_window=0.0))
         self.old, self.current, self.new = self._empty(), self._empty(), self._empty()
         self._turn = 0
         self._renewed: dict[tuple[str, FilterHash], Filter] = {}  # for the empty tables after a join
         self._early: list[tuple[LinkId, wire.ForTable]] = []
-        self._due: deque[tuple[LinkId, wire.ForTable]] = deque()  # those whose RECOLOR has come, and what follows them
-        self._due_links: set[LinkId] = set()
-        self._early_footprint = 0  # of both
+        self._early_bytes = 0
         # s after RECOLOR until no event of the previous color is left: RECOLOR crosses the tree, then the last event
         self.drain = 2 * config.diameter * config.hop_delay_max
         self._waiting: dict[LinkId | None, Waiting] = {}  # None: at the publisher
         self._home = self.current  # routes the events that have waited at the publisher
-        self._outlet = Outlet(self._env)
         self.link_messages = {wire.InColor: self._colored_received, wire.ForTable: self._control_received}
 
     @property
@@ -115,30 +103,13 @@ class ColoredRouting(Strategy):
         for age, table, links in zip((2, 1, 0), self.tables, coloring.links):
             table.color = (coloring.color - age) % COLORS
             table.follow(links)
-            table.inner.share_pace(self)
             if turns == COLORS:
                 table.inner.refresh((client, wanted) for (client, _), wanted in self._renewed.items())
-        if turns and self._intake is not None:
-            self._intake.rebuilt(len(self.links))
         if turns:
             self._begin_waiting(coloring.exchanged)
-            early, self._early, idle = self._early, [], not self._due
-            self._due += early
-            self._due_links.update(link for link, _ in early)
-            if idle:
-                self._apply_due()
-
-    def _apply_due(self) -> None:
-        budget, in_time = Budget(self._env), True
-        while self._due and in_time:
-            link, message = self._due.popleft()
-            self._early_footprint -= footprint_of(message)
-            self._apply(link, message)
-            in_time = budget.allows(work_of(message))
-        if self._due:
-            self._env.call_later(PAUSE, self._apply_due)
-        else:
-            self._due_links.clear()
+            early, self._early, self._early_bytes = self._early, [], 0
+            for link, message in early:
+                self._apply(link, message)
 
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
         super().remove_link(link)
@@ -149,19 +120,15 @@ class ColoredRouting(Strategy):
         """The thesis waits for a whole period. Then an event that crosses two new links outlives its color."""
         if self._home not in self.tables:  # a join has discarded it
             self._home = self.current
-        # The waits are over by now, unless RECOLOR came early or many devices want the events. Those that have not left
-        # their publisher have no color yet, so they can take the new one and keep their pace.
-        rest = self._waiting.pop(None).hand_over() if None in self._waiting else ()
+        for waiting in self._waiting.values():  # they are over by now, unless RECOLOR came early
+            waiting.release()
         self._home = self.current
-        for waiting in self._waiting.values():
-            waiting.hurry()
         places: Iterable[LinkId | None] = ()
-        if self._config.order == "causal" and (exchanged or rest):
+        if self._config.order == "causal" and exchanged:
             places = [None]
         elif self._config.order == "fifo":
             places = [link for link in self.current.inner.links if link not in self.old.inner.links]
-        seconds, most = PAUSE if rest and not exchanged else self.drain, self._config.channel_queue
-        self._waiting = {place: Waiting(self._env, seconds, most, self._intake, self._outlet, rest) for place in places}
+        self._waiting = {place: Waiting(self._station, self.drain) for place in places}
 
     # ---- subscriptions --------------------------------------------------------------------------
     def subscribe(self, client: str, wanted: Filter) -> None:
@@ -189,17 +156,13 @@ class ColoredRouting(Strategy):
     def _control_received(self, link: LinkId, message: wire.ForTable) -> None:
         """RECOLOR does not travel over a link that it announces, so the far end may have moved on first."""
         in_a_tree = any(link in table.inner.links for table in self.tables)
-        has_room = self._early_footprint < EARLY_FOOTPRINT
-        if not in_a_tree and link in self.links and len(self._early) < EARLY and has_room:
-            self._early.append((link, message))
-            self._early_footprint += footprint_of(message)
-        elif link not in self._due_links:
+        if in_a_tree or link not in self.links:
             self._apply(link, message)
-        elif has_room and len(self._due) < 2 * EARLY:
-            self._due.append((link, message))
-            self._early_footprint += footprint_of(message)
+        elif self._early_bytes < capacity.EARLY_CONTROL_BYTES:
+            self._early.append((link, message))
+            self._early_bytes += len(wire.encode_message(message))
         else:
-            self._station.dropped("unknown_table")
+            self._station.limiter.limit_reached("early_control_bytes", capacity.EARLY_CONTROL_BYTES, f"link {link}")
 
     def _apply(self, link: LinkId, message: wire.ForTable) -> None:
         table, kind = self._table(message.tag, link), type(message.message)
@@ -211,7 +174,7 @@ class ColoredRouting(Strategy):
             table.receive(link, message.message)
 
     # ---- events ---------------------------------------------------------------------------------
-    def publish(self, event: wire.Event) -> None:
+    def publish(self, event: AnyEvent) -> None:
         if not self._is_unpublished(event):
             return
         if None in self._waiting:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 
 from roamcast.node import wire
-from roamcast.node.environment import Runtime
 from roamcast.node.filters import Filter
 from roamcast.node.ids import LinkId
 from roamcast.node.routing.table import FilterHash, parts
@@ -18,23 +17,19 @@ Keys = tuple[FilterHash, ...]
 
 
 def send_differences(
-    env: Runtime,
     channels: Channels,
     unsent: Mapping[LinkId, Told],
     since_of: Callable[[float | None], int | None],
     rider: LinkId | None,
 ) -> list[LinkId]:
-    """Send the `differences`, and count them in each link's pace. Returns the links that the `rider` went over."""
-    before, ridden = {link: channels.sent_position(link) for link in unsent}, []
+    """Send the `differences`. Returns the links that the `rider` went over."""
+    ridden = []
     for links, message in differences(unsent, since_of, rider):
         channels.send(links, message)
         if type(message) is wire.SubFlush:
             ridden += links
     for link, state in unsent.items():
         state.position = channels.sent_position(link)
-        state.pace.sent(range(before[link], state.position), env.now())
-        if state.is_behind():
-            state.pace.report(link, env)
     return ridden
 
 
@@ -47,7 +42,6 @@ def differences(
     unsubs: dict[Keys, list[LinkId]] = {}
     for link, state in unsent.items():
         told, since = state.take_subscriptions()
-        state.pace.bytes = sum([len(one.key) for one in told.values()])
         if told:
             subs.setdefault((since_of(since), tuple(told)), ([], told))[0].append(link)
         if state.to_unsub:

@@ -20,16 +20,17 @@ from __future__ import annotations
 import math
 import struct
 from array import array
+from collections import OrderedDict
 from collections.abc import Callable
 
+from roamcast.node import capacity
 from roamcast.node.ids import Epoch, NodeId
 from roamcast.node.memory import Once
+from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.window import slid
 
 WINDOW = 4096  # sequence numbers remembered per (source, epoch)
 MASK = (1 << WINDOW) - 1
-MAX_SOURCES = 4096
-MAX_MARKS = 1 << 23  # of two bytes each, for all sources together
 MAX_RIVALS = 4096
 STALE = 20.0  # s
 PRIME = 65521  # the largest of 16 bits
@@ -93,49 +94,16 @@ class _Source:
         return len(self.window.marks) + (0 if self.before is None else len(self.before.marks))
 
 
-class _Lives:
-    """Which life makes room: one of a source with the most lives, so that many epochs evict only each other. Among
-    sources and among their lives, the longest unused goes first."""
-
-    def __init__(self) -> None:
-        self._of: dict[NodeId, list[int]] = {}
-        self._having: dict[int, dict[NodeId, None]] = {}  # the sources with so many lives
-
-    def use(self, source: NodeId, life: int) -> None:
-        lives = self._take(source)
-        if life in lives:
-            lives.remove(life)
-        self._put(source, lives + [life])
-
-    def evict(self) -> int:
-        source = next(iter(self._having[max(self._having)]))
-        lives = self._take(source)
-        life = lives.pop(0)
-        if lives:
-            self._put(source, lives)
-        return life
-
-    def _take(self, source: NodeId) -> list[int]:
-        lives = self._of.pop(source, [])
-        if lives:
-            del self._having[len(lives)][source]
-            if not self._having[len(lives)]:
-                del self._having[len(lives)]
-        return lives
-
-    def _put(self, source: NodeId, lives: list[int]) -> None:
-        self._of[source] = lives
-        self._having.setdefault(len(lives), {})[source] = None
-
-
 class SeenEvents:
-    def __init__(self, now: Callable[[], float] = float, signed: bool = False) -> None:
+    def __init__(
+        self, now: Callable[[], float] = float, signed: bool = False, limiter: RateLimiter | None = None
+    ) -> None:
         """`now`: the clock (s). A world without forgers needs none. `signed`: events cannot be forged, so the last rule
         is off; it would only let old ones be played again."""
         self._stale = math.inf if signed else STALE
         self._now = now
-        self._sources: dict[int, _Source] = {}
-        self._lives = _Lives()
+        self._sources: OrderedDict[int, _Source] = OrderedDict()  # least recently used first
+        self._limiter = limiter
         self._rivals: Once[bytes] = Once(MAX_RIVALS)
         self._marks = 0
 
@@ -147,7 +115,7 @@ class SeenEvents:
         `born`: about when it was published (s by our clock), if it comes from a cache or a replay."""
         key = _life(source, epoch)
         known = self._sources[key] = self._sources.get(key) or _Source(sequence)
-        self._lives.use(source, key)
+        self._sources.move_to_end(key)
         window = known.window_of(sequence)
         if window is None:
             if self._too_old(known, sequence, born):
@@ -161,8 +129,10 @@ class SeenEvents:
         if window is known.window:  # or true events would keep a forged window fresh, until they run into it
             known.heard = self._now()
         self._marks += more
-        while len(self._sources) > MAX_SOURCES or self._marks > MAX_MARKS:
-            self._marks -= self._sources.pop(self._lives.evict()).size()
+        while len(self._sources) > capacity.SEEN_SOURCES or self._marks > capacity.SEEN_EVENTS:
+            self._marks -= self._sources.popitem(last=False)[1].size()
+            if self._limiter is not None:
+                self._limiter.limit_reached("duplicate_filter_sources", len(self._sources))
         return True
 
     def has(self, source: NodeId, epoch: Epoch, sequence: int, published: float, born: float | None = None) -> bool:

@@ -14,4 +14,4 @@ from roamcast.node.routing.strategy import Strategy
 
 class EventForwarding(Strategy):
     def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
-        return list(self.links), self.table.match(event.attributes, arrival)[1]
+        return list(self.links), self.table.match(event.attributes)[1]

@@ -28,7 +28,6 @@ class HierarchicalForwarding(SubscriptionForwarding):
     def __init__(self, around: Surroundings) -> None:
         super().__init__(around)
         self._tree = around.tree
-        self.audience = {}
         self._parent: int | None = None
 
     def tree_changed(self) -> None:
@@ -36,37 +35,17 @@ class HierarchicalForwarding(SubscriptionForwarding):
         if parent == self._parent:
             return
         self._parent = parent
-        self._find_audience()
         for link, state in self.links.items():
             if link.far_end(self._me) == parent:
                 self._tell_wanted(link, state, [key for key, _ in self.table])
             else:
-                if state.shut:
-                    state.shut, self.unsent[link] = False, state
-                self._withdraw_unwanted(("former parent", link), [link], list(state.filters))
+                self._withdraw_unwanted(link, state.filters)
         self.flush()
         self._replay_up()
 
     def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
         super().add_link(link, held)
-        self._find_audience()
         self._replay_up()
-
-    def begin_with(self, links: Iterable[LinkId]) -> None:
-        super().begin_with(links)
-        self._find_audience()
-        self._replay_up()
-
-    def add_planned_link(self, link: LinkId) -> None:
-        super().add_planned_link(link)
-        self._find_audience()
-
-    def remove_link(self, link: LinkId, keep: bool = False) -> None:
-        self.audience.pop(link, None)
-        super().remove_link(link, keep)
-
-    def _find_audience(self) -> None:
-        self.audience = {link: state for link, state in self.links.items() if link.far_end(self._me) == self._parent}
 
     def _replay_up(self) -> None:
         """All events go to the parent, whatever it asks for: it lacks what went nowhere while there was no link to
@@ -77,7 +56,7 @@ class HierarchicalForwarding(SubscriptionForwarding):
 
     def _up(self) -> LinkId | None:
         """The link to the parent."""
-        return next(iter(self.audience), None)
+        return next((link for link in self.links if link.far_end(self._me) == self._parent), None)
 
     def is_wanted(self, link: LinkId, key: FilterHash) -> bool:
         return link.far_end(self._me) == self._parent and super().is_wanted(link, key)
@@ -89,7 +68,7 @@ class HierarchicalForwarding(SubscriptionForwarding):
             super().more_wanted(link, state, key, wanted, since)
 
     def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
-        links, clients = self.table.match(event.attributes, arrival)
+        links, clients = self.table.match(event.attributes)
         up = self._up()
         if up is not None and up not in links:
             links.append(up)

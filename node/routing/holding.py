@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
+from roamcast.node.capacity import FilterQuota
 from roamcast.node.filters import Filter
 from roamcast.node.ids import LinkId
 from roamcast.node.reconcile import Everything
@@ -18,19 +19,18 @@ from roamcast.node.routing.table import FilterHash
 class Holding:
     """All exceptions of a node. `back` is read where each filter passes."""
 
-    def __init__(self) -> None:
+    def __init__(self, quota: FilterQuota) -> None:
+        """Kept filters count against `quota`."""
+        self._quota = quota
         self.back: dict[LinkId, set[FilterHash] | Everything] = {}  # not told to this link for now
         self.kept: dict[LinkId, Mapping[FilterHash, Filter]] = {}  # of this lost link: not withdrawn yet
-        self.footprint = 0  # of all that is kept
         # link -> reconfiguration -> filters assumed of it
         self.assumed: dict[LinkId, dict[LinkId, frozenset[FilterHash]]] = {}
-        self._united: dict[LinkId, frozenset[FilterHash]] = {}  # of each link, until it changes; every UNSUB asks
 
     def forget(self, link: LinkId) -> None:
         """The link is closed."""
         self.back.pop(link, None)
         self.assumed.pop(link, None)
-        self._united.pop(link, None)
 
     # ---- held back on a link --------------------------------------------------------------------
     def hold(self, link: LinkId, keys: Iterable[FilterHash] | Everything) -> None:
@@ -59,7 +59,8 @@ class Holding:
             filters = {**self.kept.get(lost, {}), **filters}
             self.let_go(lost)
             self.kept[lost] = filters
-            self.footprint += sum([one.footprint for one in filters.values()])
+            for subscription in filters.values():
+                self._quota.add(subscription)
 
     def keeps(self, key: FilterHash) -> bool:
         return any(key in filters for filters in self.kept.values())
@@ -67,24 +68,20 @@ class Holding:
     def let_go(self, lost: LinkId) -> Iterable[FilterHash]:
         """What was kept of the link; from now on nothing is."""
         filters = self.kept.pop(lost, {})
-        self.footprint -= sum([one.footprint for one in filters.values()])
+        for subscription in filters.values():
+            self._quota.remove(subscription)
         return filters
 
     # ---- assumed of a link --------------------------------------------------------------------------
     def assume(self, link: LinkId, keys: Iterable[FilterHash], rid: LinkId) -> None:
         self.assumed.setdefault(link, {})[rid] = frozenset(keys)
-        self._united.pop(link, None)
 
     def assured(self, link: LinkId, rid: LinkId) -> None:
         """The far end of the link knows what this reconfiguration assumed of it."""
         of = self.assumed.get(link, {})
-        if of.pop(rid, None) is not None:
-            self._united.pop(link, None)
+        of.pop(rid, None)
         if not of:
             self.assumed.pop(link, None)
 
     def assumed_of(self, link: LinkId) -> frozenset[FilterHash]:
-        of = self.assumed.get(link)
-        if of and link not in self._united:
-            self._united[link] = frozenset().union(*of.values())
-        return self._united[link] if of else frozenset()
+        return frozenset().union(*self.assumed.get(link, {}).values())

@@ -11,18 +11,15 @@ So nothing that a closed channel left unacknowledged is lost: it has not gone ov
 
 from __future__ import annotations
 
+import math
 from collections import deque
-from collections.abc import Collection, Generator
+from collections.abc import Collection
 
+from roamcast.node import capacity
 from roamcast.node.event import AnyEvent, size_of
-from roamcast.node.filters import Filter, Index, weight
-from roamcast.node.filters.meter import may_match
+from roamcast.node.filters import Filter, Index
 from roamcast.node.ids import LinkId
-from roamcast.node.routing.effort import STEPS, Effort
-
-MOST_BYTES = 262144  # of events remembered, about
-FEW = 8  # filters that are matched one by one; more go into an index
-SKIPPED = 256  # events that a search may pass over in one go
+from roamcast.node.util.ratelimit import RateLimiter
 
 
 class Passed:
@@ -41,9 +38,11 @@ class Passed:
 class Recent:
     """What came through this node within a window of time."""
 
-    def __init__(self, window: float) -> None:
+    def __init__(self, window: float, limiter: RateLimiter) -> None:
         """`window`: s that an event is remembered."""
         self._window = window
+        self._limiter = limiter
+        self._evicted_until = -math.inf  # s; arrival of the newest event that was evicted for lack of memory
         self._events: deque[Passed] = deque()  # in the order in which they came
         self._bytes = 0
 
@@ -58,59 +57,32 @@ class Recent:
 
     def forget_old(self, now: float) -> None:
         """Keep no more than the window and the memory allow."""
-        while self._events and (self._bytes > MOST_BYTES or self._events[0].arrived < now - self._window):
+        while self._events and (self._bytes > capacity.BACKFILL_BYTES or self._events[0].arrived < now - self._window):
             forgotten = self._events.popleft()
             forgotten.kept = False
+            if forgotten.arrived >= now - self._window:
+                self._evicted_until = forgotten.arrived
             self._bytes -= forgotten.size
 
     def forget_link(self, link: LinkId) -> None:
-        """The link is closed. A member can open hundreds a second, and have each search all events."""
+        """The link is closed."""
         for one in self._events:
             one.links.discard(link)
 
-    def missed(
-        self, link: LinkId, filters: Collection[Filter], since: float, effort: Effort
-    ) -> Generator[int, None, list[Passed]]:
-        """A job (backlog.py) that finds what came since then (s), matches any of the filters and has not been at the
-        link's far end as far as is known here, in the order in which it came. What it finds counts as gone over the
-        link. An event that takes too many steps to match counts as matching. So does the rest once all are forgotten,
-        because slow searches would each keep other events in memory."""
-        found: list[Passed] = []
-        index: Index | None = None
-        constraints = sum(len(wanted.constraints) for wanted in filters)
-        steps = 4 + constraints // 16 if len(filters) > FEW else 1 + constraints // 4
-        events = list(self._events)
-        for number, one in enumerate(reversed(events), 1):
-            if one.arrived < since:
-                break
-            if number > 1 and not events[-1].kept:
-                found += [old for old in events[-number::-1] if old.arrived >= since and link not in old.links]
-                break
-            if not number % SKIPPED:
-                yield SKIPPED // 8
-            if link in one.links:
-                continue
-            if index is None and len(filters) > FEW:
-                index = yield from _indexing(filters)
-            yield steps
-            effort.refill()
-            if _may_match(one.event, index or filters, effort):
-                one.links.add(link)
-                found.append(one)
-            yield max(int(STEPS - effort.left) - steps, 0)
-        found.reverse()
+    def missed(self, link: LinkId, filters: Collection[Filter], since: float) -> list[Passed]:
+        """Return the matching events that arrived since `since` (s) and have not crossed the link, oldest first.
+
+        From now on they count as having crossed it.
+        """
+        if since <= self._evicted_until:
+            self._limiter.limit_reached("backfill_bytes", capacity.BACKFILL_BYTES, f"link {link}")
+        candidates = [one for one in self._events if one.arrived >= since and link not in one.links]
+        if not candidates:
+            return []
+        index = Index()
+        for subscription in filters:
+            index.add(subscription, link)
+        found = [one for one in candidates if index.match(one.event.attributes)]
+        for one in found:
+            one.links.add(link)
         return found
-
-
-def _may_match(event: AnyEvent, filters: Index | Collection[Filter], effort: Effort) -> bool:
-    if isinstance(filters, Index):
-        return bool(filters.match(event.attributes, effort)) or effort.is_exhausted
-    return may_match(filters, event.attributes, effort)
-
-
-def _indexing(filters: Collection[Filter]) -> Generator[int, None, Index]:
-    index = Index()
-    for wanted in filters:
-        yield weight(wanted) // 2
-        index.add(wanted, None)
-    return index

@@ -5,15 +5,16 @@ from __future__ import annotations
 import math
 from collections.abc import Collection
 
+from roamcast.node import capacity
 from roamcast.node.filters import Filter
 from roamcast.node.ids import LinkId
 from roamcast.node.memory import Once
 from roamcast.node.routing.recent import Recent
 from roamcast.node.routing.replay import Replay
-from roamcast.node.routing.retelling import Retelling
-from roamcast.node.routing.room import Room
 from roamcast.node.routing.strategy import Strategy, Surroundings
+from roamcast.node.routing.told import UMBRELLA
 
+TABLES = {"wrapped": 2, "colored": 3}  # strategies with more than one subscription table
 MAX_REPAIRS = 64  # links known to replace others
 REPAIR = 3.0  # s from the radio loss of a link until another one has taken its place, at most
 AGO = 0.01  # s, the unit of `since` in messages
@@ -27,20 +28,23 @@ class Replaying(Strategy):
         """`window`: how far back to replay (s); 0 for no replay."""
         super().__init__(around)
         self._window = window
-        self.room = Room(self._env, around.station.config, self.table, around.slices_links)
-        retelling = around.retelling or Retelling(self._env, around.slices_links)
-        self.retold = retelling.filters
+        config = around.station.config
+        tables = TABLES.get(config.strategy, 1) * (2 if config.advertisements == "on" else 1)
+        self.table.share_capacity(tables)
+        self._announced_quota = capacity.FilterQuota(capacity.ANNOUNCED_FILTERS.divided(tables))
+        self._has_room = around.has_room
+        # Links with a wildcard entry because the table was full. Their peers do not know, so no UNSUB removes it.
+        self._fallback_links: set[LinkId] = set()
         self._begun = -math.inf  # s; nothing was missed before
         self._repairs: Once[LinkId] = Once(MAX_REPAIRS)  # links that take the place of a lost one
         self._replay: Replay | None = None
         if self._window:
-            self._recent = Recent(self._window)
+            self._recent = Recent(self._window, around.station.limiter)
             self._replay = Replay(
                 self._env,
                 around.channels,
                 self._recent,
                 lambda link, one: self._forward(one.event, None, [link], one.born),
-                retelling.events,
             )
 
     def start(self) -> None:
@@ -62,6 +66,16 @@ class Replaying(Strategy):
     def is_replaying(self, link: LinkId) -> bool:
         """Return whether a replay over the link is unfinished."""
         return self._replay is not None and self._replay.is_pending(link)
+
+    def _admits(self, link: LinkId, subscription: Filter) -> bool:
+        """Return whether the table has room for a new entry of a link. If not, the caller enters the wildcard."""
+        exceeded = self.table.exceeded_by(subscription)
+        if exceeded is None or subscription.hash == UMBRELLA.hash:
+            return True
+        unit, limit = exceeded
+        self._station.limiter.limit_reached("wildcard_table_full", limit, f"{unit}, link {link}")
+        self._fallback_links.add(link)
+        return False
 
     def _missed_since(self, link: LinkId) -> float | None:
         """From when on (s) the far end of a link that opens now may lack events of this side; None without replay."""

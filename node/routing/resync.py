@@ -4,13 +4,12 @@ A beacon states, per link, the digest of what its sender told over the link and 
 the channel at which that holds. Whoever has received exactly that much of the channel compares,
 asks with RESYNC on a difference, and is answered by a SNAPSHOT of all filters in parts, in the
 same FIFO channel as SUB and UNSUB. Both sides are limited in rate, because a difference that a
-limit of the receiver makes (see forwarding.MAX_FILTERS_PER_LINK) does not go away.
+limit of the receiver makes (see node/capacity.py) does not go away.
 
 A neighbor that keeps changing filters can prevent every comparison. So a link whose digest has not agreed for long
 asks in any case, and only the first request of a series is void after a further change.
 
-A small snapshot takes effect at its last part. A large one is too much for one input, so its filters enter the table as
-they come, as those of a SUB would. Only the last part removes anything.
+A snapshot's filters enter the table as they come, as those of a SUB would. Only the last part removes anything.
 """
 
 from __future__ import annotations
@@ -19,11 +18,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Protocol
 
 from roamcast.node import wire
-from roamcast.node.filters import Filter, weight
+from roamcast.node.filters import Filter
 from roamcast.node.ids import LinkId, NodeId
-from roamcast.node.routing.pace import LONG
-from roamcast.node.routing.retelling import Rate
-from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, FilterHash, SubscriptionTable, parts
+from roamcast.node.routing.table import FilterHash, SubscriptionTable, parts
 from roamcast.node.routing.told import UMBRELLA, Told
 from roamcast.node.seams import AcknowledgedChannels, Digest, Host
 
@@ -34,8 +31,6 @@ UNCONFIRMED = 40  # beacon intervals without an equal digest until a link asks a
 ANY_POSITION = 0xFFFFFFFF  # in a RESYNC that no change makes void
 ANSWER_PAUSE = 2.0  # s between two snapshots sent over a link
 OVERTAKEN = 5.0  # s for which beacons may lag behind a change, or be ahead of a silent channel; then one is forged
-GATHERED = 2000  # steps; once the filters that wait for the last part weigh more, they enter the table
-ALL_GATHERED = 4 << 20  # likewise, the footprint of those of all links
 
 
 class _Snapshot:
@@ -43,9 +38,7 @@ class _Snapshot:
 
     def __init__(self) -> None:
         self.parts = 0  # that have come
-        self.filters: list[Filter] = []  # not in the table yet
-        self.admitted: set[FilterHash] = set()  # the others; the umbrella stands for those without room
-        self.footprint = 0  # of `filters`
+        self.admitted: set[FilterHash] = set()  # in the table; the umbrella stands for those without room
         self.added = 0  # of these, the new ones
 
 
@@ -67,13 +60,11 @@ class _Link:
 class Telling(Protocol):
     """The table's owner."""
 
-    retold: Rate
-
     @property
     def links(self) -> Mapping[LinkId, Told]: ...
     def is_fenced(self, link: LinkId) -> bool: ...
-    def begin_anew(self, link: LinkId) -> None: ...
-    def admit(self, link: LinkId, filters: Iterable[Filter], spare: int) -> int: ...
+    def mark(self, link: LinkId) -> None: ...
+    def admit(self, link: LinkId, filters: Iterable[Filter]) -> int: ...
     def replace(self, link: LinkId, filters: Sequence[Filter], admitted: Iterable[FilterHash]) -> tuple[int, int]: ...
 
 
@@ -151,8 +142,7 @@ class Resync:
         self._channels.send([link], wire.Resync(position))
 
     def _is_awaited(self, link: LinkId, state: _Link, position: int) -> bool:
-        """Whether a beacon's change is still on its way. After a forged acknowledgement it never comes. The snapshot
-        then leaves a gap in the channel, which exposes the forgery."""
+        """Whether a beacon's change is still on its way. After a forged acknowledgement it never comes."""
         received = self._channels.received_position(link)
         if position <= received:
             return False
@@ -188,18 +178,14 @@ class Resync:
         self.send(link)
 
     def send(self, link: LinkId) -> None:
-        """Tell a link all that it was told, in parts. Beyond the rate, that is only the umbrella."""
-        told = self._routing.links[link]
-        if told.bytes > LONG and self._routing.retold.refuses():
-            self._routing.begin_anew(link)
-        self._routing.retold.charge(told.bytes)
-        sent = told.as_sent()
-        # Only what REC assumes can exceed the limit. Then the oldest stay, whatever their hashes.
-        filters = [sent[key] for key in sorted(list(sent)[:MAX_FILTERS_PER_LINK])]
+        """Send a snapshot of the link's announced filters, in parts."""
+        sent = self._routing.links[link].as_sent()
+        filters = [sent[key] for key in sorted(sent)]
         pieces = list(parts(filters)) or [()]
         for number, piece in enumerate(pieces, 1):
             self._channels.send([link], wire.Snapshot(number - 1, number == len(pieces), piece))
-        told.position = self._state(link).sent = self._channels.sent_position(link)
+        self._state(link).sent = self._channels.sent_position(link)
+        self._routing.mark(link)
 
     def snapshot_received(self, link: LinkId, message: wire.Snapshot) -> None:
         if link not in self._routing.links:
@@ -210,30 +196,13 @@ class Resync:
         if snapshot is None or message.part != snapshot.parts:  # a part is missing: wait for the next snapshot
             return
         snapshot.parts += 1
-        room = MAX_FILTERS_PER_LINK - len(snapshot.admitted) - len(snapshot.filters)
-        snapshot.filters += message.filters[: room + 1]  # one too many, for the table to refuse
+        state.position = self._channels.received_position(link)
         if message.last:
-            self._finish(link, snapshot)
-            return
-        state.snapshot = snapshot
-        snapshot.footprint = sum(one.footprint for one in snapshot.filters)
-        heavy = sum(one.snapshot.footprint for one in self._links.values() if one.snapshot) > ALL_GATHERED
-        if heavy or len(message.filters) <= room and sum(map(weight, snapshot.filters)) > GATHERED:
-            self._admit(link, snapshot)
-
-    def _admit(self, link: LinkId, snapshot: _Snapshot) -> None:
-        """The entries that the snapshot will remove still take up room, so the link may hold twice its limit."""
-        filters, snapshot.filters, snapshot.footprint = snapshot.filters, [], 0
-        self._state(link).position = self._channels.received_position(link)
-        snapshot.added += self._routing.admit(link, filters, MAX_FILTERS_PER_LINK)
-        held = self._table.filters_of(link)
-        if UMBRELLA.hash in held:
-            filters = [wanted if wanted.hash in held else UMBRELLA for wanted in filters]
-        snapshot.admitted.update(wanted.hash for wanted in filters)
-
-    def _finish(self, link: LinkId, snapshot: _Snapshot) -> None:
-        self._state(link).position = self._channels.received_position(link)
-        added, removed = self._routing.replace(link, snapshot.filters, snapshot.admitted)
-        added += snapshot.added
-        if added or removed:
-            self._env.record("table_healed", link=str(link), added=added, removed=removed)
+            added, removed = self._routing.replace(link, message.filters, snapshot.admitted)
+            if added or snapshot.added or removed:
+                self._env.record("table_healed", link=str(link), added=snapshot.added + added, removed=removed)
+        else:
+            state.snapshot = snapshot
+            snapshot.added += self._routing.admit(link, message.filters)
+            held = self._table.filters_of(link)
+            snapshot.admitted.update(one.hash if one.hash in held else UMBRELLA.hash for one in message.filters)

@@ -7,21 +7,18 @@ use (node/reconcile/); one that forwards no subscriptions has nothing to hold ba
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from roamcast.node import wire
 from roamcast.node.event import AnyEvent, age_of, id_of, named
 from roamcast.node.filters import Filter
 from roamcast.node.ids import LinkId, NodeId
-from roamcast.node.intake import Intake
 from roamcast.node.reconcile import Everything
 from roamcast.node.recovery import Recovery
 from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.effort import Effort
 from roamcast.node.routing.recent import Recent
-from roamcast.node.routing.retelling import Retelling
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.routing.told import Told
 from roamcast.node.seams import (
@@ -51,10 +48,10 @@ class Surroundings(NamedTuple):
     # a world that counts messages itself asks for no records of events, which take most of the time
     quiet: bool = False
     neighbors: Neighborhood | None = None  # in a world with a radio
-    # the papers' dispatchers handle a new or lost link in one step, however many filters it has
-    slices_links: bool = True
-    intake: Intake | None = None  # in a world with devices
-    retelling: Retelling | None = None  # for all tables of a broker; None: each has its own
+    has_room: Callable[[LinkId], bool] = lambda link: True  # the channels' flow control for subscription changes
+    # True if all messages that must follow subscriptions use `after_announcements`. Otherwise deferred work
+    # triggers the wildcard at once.
+    announcements_may_wait: bool = False
 
 
 class Strategy:
@@ -69,13 +66,11 @@ class Strategy:
         self._recovery = around.recovery
         self._seen = around.seen
         self._quiet = around.quiet
-        self._intake = around.intake
         # No signature covers the count, so a member could end a true event's way with a copy that arrives first.
         self._hop_limit = MAX_HOPS + 1 if around.station.config.signatures else MAX_HOPS
         self._recent: Recent | None = None  # where links may ask for what they missed
         self.barred: LinkId | None = None  # the link that events may not cross right now (node/exchange/colors.py)
         self.table = around.table
-        self.table.effort = Effort(self._env, "steps of matching an event, which all links or devices get instead")
         self.links: dict[LinkId, Told] = {}  # what was told over each: nothing, by most strategies
         self.link_messages: LinkMessages = {
             **dict.fromkeys(wire.EVENTS, self._event_received),
@@ -101,17 +96,15 @@ class Strategy:
         return False
 
     def told_links(self) -> list[LinkId]:
-        """The links that have been sent all needed filters, so that any later message acts as a fence for them."""
+        """The links on which no filter is held back; see also `after_announcements`."""
         return [link for link in self.links if not self.holds_back(link)]
 
     def tree_changed(self) -> None:
         """This node's parent, depth or leader has changed."""
 
-    def share_pace(self, outer: Strategy) -> None:
-        """This is one of several tables, and the far end has one allowance for all."""
-        for link, told in self.links.items():
-            if link in outer.links:
-                told.pace = outer.links[link].pace
+    def after_announcements(self, action: Callable[[], object]) -> None:
+        """Run `action` once all subscriptions so far are in the channels, so that its messages follow them."""
+        action()
 
     # ---- local clients --------------------------------------------------------------------------
     def subscribe(self, client: str, wanted: Filter) -> None:
@@ -238,8 +231,6 @@ class Strategy:
         if event.hops >= self._hop_limit:
             for link in links:
                 record("event_dropped", **named(event), link=str(link), reason="hops")
-            if self._intake is not None:
-                self._intake.queued(len(links))
             return
         if not self._quiet:
             record(

@@ -8,18 +8,15 @@ I is not needed. docs/concepts/stabilization.md explains where and why this diff
 
 from __future__ import annotations
 
-import math
 from collections.abc import Iterable, Mapping, Sequence
 
 from roamcast.node import wire
-from roamcast.node.bucket import Bucket
 from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter
 from roamcast.node.ids import LinkId
 from roamcast.node.reconcile import Everything
 from roamcast.node.rhythm import Periodic
 from roamcast.node.routing.advertised import AdvertisedForwarding
-from roamcast.node.routing.backlog import Budget
 from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.forwarding import SubscriptionForwarding
 from roamcast.node.routing.hierarchical import HierarchicalForwarding
@@ -30,8 +27,6 @@ from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 
 OLDER, NEWER = 0, 1  # on a new link, the tags of the two tables that already exist
 TAGS = range(2, 2**32)  # for SWITCH
-CATCH_UPS = 4  # per lease; limits the work that forged SWITCH messages can cause
-WARY = 2  # with fewer of them left, a neighbor may have none, and so have left its filters out of a table
 
 
 class Table(Rewriting):
@@ -45,7 +40,6 @@ class Table(Rewriting):
         self.advertisements: dict[FilterHash, Filter] = {}  # likewise
         self.inner = _inner(around._replace(channels=self, table=SubscriptionTable()))
         self.inner.share_replay(wrapper)
-        self.inner.at_once = wrapper.at_once
         self.inner.tree_changed()
 
     def add_link(self, link: LinkId, tag: int) -> None:
@@ -84,11 +78,8 @@ class Wrapped(Replaying):
         self._around = around
         self._config = config = around.station.config
         self._tree = around.tree
-        self.at_once = Budget(self._env)  # one for both tables, because a client leaves both in one input
         self.older, self.newer = Table(around, self), Table(around, self)
         self.clock = Periodic(self._env, config.lease, self._overrun)
-        self._catch_ups = Bucket(CATCH_UPS, CATCH_UPS / config.lease, self._env.now())
-        self._wary_until = -math.inf  # s; until then events take all links
         self.link_messages |= {wire.Switch: self._switch_received, wire.ForTable: self._control_received}
 
     @property
@@ -118,35 +109,16 @@ class Wrapped(Replaying):
 
     def _switch(self, tag: int, arrival: LinkId | None) -> None:
         if self._env.now() - self.newer.begun < self._config.refresh:
-            self._came_early()
+            self._catch_up()
         self.older.inner.discard()
         self.older, self.newer = self.newer, Table(self._around, self)
         if onward := [link for link in self.links if link != arrival]:
             self._channels.send(onward, wire.Switch(tag))
-        self.newer.tags = dict.fromkeys(self.links, tag)
-        self.newer.inner.begin_with(self.links)
-        self.newer.inner.share_pace(self)
-        if self._around.intake is not None:
-            self._around.intake.rebuilt(len(self.links))
-
-    def _came_early(self) -> None:
-        """A SWITCH came before the renewals were due, as happens when two trees merge. Many in a row are forged."""
-        now = self._env.now()
-        if self._catch_ups.take(1, now):
-            self._catch_up()
-        else:  # the one that knows the local clients stays
-            self.older, self.newer = self.newer, self.older
-        if not self._catch_ups.holds(WARY, now):
-            if not self._is_wary():
-                what = "early SWITCH messages at once, so that events take all links for a lease"
-                self._env.record("refused", what=what, limit=CATCH_UPS - WARY)
-            self._wary_until = now + self._config.lease
-
-    def _is_wary(self) -> bool:
-        return self._env.now() < self._wary_until
+        for link in self.links:
+            self.newer.add_link(link, tag)
 
     def _catch_up(self) -> None:
-        """Renew on the clients' behalf."""
+        """Renew on the clients' behalf, because SWITCH came before their renewals, as happens when two trees merge."""
         for offered in self.older.advertisements.values():
             self.newer.advertise(offered)
         self.newer.subscribe([(client, wanted) for (client, _), wanted in self.older.subscriptions.items()])
@@ -166,8 +138,6 @@ class Wrapped(Replaying):
         super().add_link(link)
         self.older.add_link(link, OLDER)
         self.newer.add_link(link, NEWER)
-        for table in self.tables:
-            table.inner.share_pace(self)
 
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
         super().remove_link(link)
@@ -185,7 +155,7 @@ class Wrapped(Replaying):
 
     def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
         # The advertisements that a subscription must follow may not be renewed yet.
-        for table in self.tables if self._config.advertisements == "on" or self._is_wary() else (self.newer,):
+        for table in self.tables if self._config.advertisements == "on" else (self.newer,):
             table.subscriptions |= {(client, wanted.hash): wanted for wanted in filters}
             table.inner.subscribe_all(client, filters)
 
@@ -214,7 +184,7 @@ class Wrapped(Replaying):
     def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
         links, clients = self.older.inner.next_hops(event, arrival)
         more_links, more_clients = self.newer.inner.next_hops(event, arrival)
-        return sorted(self.links if self._is_wary() else {*links, *more_links}), sorted({*clients, *more_clients})
+        return sorted({*links, *more_links}), sorted({*clients, *more_clients})
 
     # ---- injected faults ------------------------------------------------------------------------
     def snapshot(self) -> Entries:

@@ -10,8 +10,6 @@ from __future__ import annotations
 import sys
 
 LIFE = 1e8  # s, three years: longer than the datagrams of one life last, so no record of a life is of a later time
-FILTERS_A_SECOND, PASSED_ON_A_SECOND = 64.0, 16.0  # messages that a neighbor may keep sending; node/allowance.py
-PACE_SHARE = 0.75  # of the first, which is all that a broker itself sends; node/routing/pace.py
 TABLE_POLL = 0.1  # s between two looks at a watched table, so a `table_changed` may be this late
 ID, EPOCH = (0, 2**32 - 1), (1, 2**32 - 1)  # of a node, and of one of its lives; node/ids.py
 # of whole numbers that no range is for, as beyond 2**53 JSON's may be another's; of others

@@ -28,7 +28,7 @@ class Keys:
     rto_min: float = 0.2  # s: minimum retransmission timeout
     rto_max: float = 0.5  # s: maximum retransmission timeout
     channel_window: int = 32  # maximum number of messages in flight on a link
-    channel_queue: int = 262144  # bytes: limit per link on messages queued and in flight
+    channel_queue: int = 262144  # bytes: limit per link on events queued and in flight
     channel_give_up: float = (
         1.0  # s: a link closes after this long without an acknowledgement, if 3 to 10 tries have failed
     )
@@ -78,6 +78,7 @@ class Keys:
     cache_bytes: int = 262144  # bytes: size of the event cache that serves other hosts
     cache_lifetime: float = 120.0  # s: how long after its publication an event can be had from a cache
     cache_eviction: str = "fifo"  # which event a full cache evicts: the oldest or a random one
+    flood_rate: int = 0  # events per second that a flooding node rebroadcasts, in bursts of twice as many; 0: no limit
     digest: bool = True  # use digests in beacons to compare and repair subscription tables
     lease: float = 30.0  # s: leasing period; an entry that is not renewed expires after one to two of these
     refresh: float = 10.0  # s: interval at which every subscription is renewed

@@ -11,7 +11,6 @@ from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
 from roamcast.node.schema import config
-from roamcast.node.schema.bounds import FILTERS_A_SECOND, PACE_SHARE, PASSED_ON_A_SECOND
 
 
 class Timing(NamedTuple):
@@ -127,17 +126,6 @@ def doubts(values: Mapping[str, Any], brokers: int) -> Iterator[tuple[str, str]]
     """(key, consequence) for values that satisfy the equations, but that real links may not keep up with."""
     if bound(values, brokers) is None or values["forwarding"] == "flooding":
         return
-    # a leaf hears each other broker's renewals separately
-    key, least = "refresh", (brokers - 1) / (PACE_SHARE * FILTERS_A_SECOND)
-    if values["strategy"] in ("wrapped", "colored"):
-        layers = 2 if values["advertisements"] == "on" else 1
-        key, least = "lease", max(layers * least, 1 / PASSED_ON_A_SECOND)
-    if values[key] < least:
-        yield (
-            key,
-            f"at {values[key]:g} s, {brokers} brokers with different filters exceed the rate limit of a link, which "
-            f"then delays renewals, and perhaps events; use more than {least:g}",
-        )
     if values["hop_delay_min"] and any(too_short({**values, "hop_delay_min": 0.0}, brokers)):
         yield (
             "hop_delay_min",

@@ -93,7 +93,7 @@ class Lane:
     def append(self, job: Job, key: Hashable = None) -> None:
         """Append a job for a later `start`. A waiting job with the same key is cancelled, unless the key is None."""
         self.cancel(key)
-        self._waiting[job if key is None else key] = job
+        self._waiting[object() if key is None else key] = job
 
     def cancel(self, key: Hashable) -> None:
         """Discard the job with this key, unless it has started."""

@@ -118,7 +118,7 @@ class Dispatcher:
         if config.recovery != "none":
             self.recovery = RECOVERIES[config.recovery](recovery.Surroundings(self, self, courier, table, seen, self))
         self.routing = (variant.routing or STRATEGIES[config.strategy])(
-            Surroundings(self, self, self, self, table, seen, self.recovery, quiet=True, slices_links=False)
+            Surroundings(self, self, self, self, table, seen, self.recovery, quiet=True)
         )
         if isinstance(self.routing, SubscriptionForwarding):
             self.reconciler: Reconciler = (variant.reconciler or RECONCILERS[config.reconcile])(

@@ -11,7 +11,6 @@ import random
 from functools import cache
 
 from roamcast.node.filters import Attributes, Constraint, Filter, Index
-from roamcast.node.filters.meter import UNLIMITED, Meter
 from roamcast.node.ids import LinkId
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 
@@ -80,7 +79,7 @@ class PatternTable(SubscriptionTable):
 
     def __init__(self) -> None:
         super().__init__()
-        self.programs = self.devices = self.links = _NullIndex()
+        self.index = _NullIndex()
         self._masks: dict[FilterHash, int] = {}
         self._bits: dict[Hop, int] = {}  # of hops that have a pattern
         self._decoded: dict[int, tuple[list[LinkId], list[str]]] = {}
@@ -107,7 +106,7 @@ class PatternTable(SubscriptionTable):
                 self._decoded.clear()
         return removed
 
-    def match(self, attributes: Attributes, arrival: LinkId | None = None) -> tuple[list[LinkId], list[str]]:
+    def match(self, attributes: Attributes) -> tuple[list[LinkId], list[str]]:
         assert isinstance(attributes, Text)
         masks, found = self._masks, 0
         for key in attributes.patterns:
@@ -133,7 +132,7 @@ class PatternTable(SubscriptionTable):
         """`matching` needs none here."""
         return _NullIndex()
 
-    def matching(self, attributes: Attributes, meter: Meter = UNLIMITED) -> list[FilterHash]:
+    def matching(self, attributes: Attributes) -> list[FilterHash]:
         """Hashes of the filters that the event matches."""
         assert isinstance(attributes, Text)
         return [key for key in attributes.patterns if key in self._masks]

@@ -77,7 +77,7 @@ class Broker:
         self._clock, self._counts = clock, counts
         self._status = TreeStatus(0, 0, None, False)
         around = Surroundings(self, self, self, self, PatternTable(), SeenEvents(), None, quiet=True)
-        self.routing = Leased(around._replace(slices_links=False))
+        self.routing = Leased(around)
         self.routing.start()
         Periodic(self, given.refresh, self._refresh).set(self.random.random())  # as in node/broker.py
 
