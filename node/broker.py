@@ -46,7 +46,7 @@ from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.schema.config import keys as config_keys
 from roamcast.node.schema.config import supplied
 from roamcast.node.seams import Digest, FencedRouter, HopMessages, TreeStatus
-from roamcast.node.signatures import STRANGER, Signatures
+from roamcast.node.signatures import Signatures
 from roamcast.node.signing import Signing
 from roamcast.node.station import Decode, Station
 from roamcast.node.trees import Tree
@@ -161,7 +161,7 @@ class Broker:
             return handlers
 
         def checked(handler: Callable[[Peer, wire.Message], object], sender: Peer, message: wire.Message) -> None:
-            if signatures.admits(message, sender.node, "air" if sender.node in self.neighbors.two_way else STRANGER):
+            if signatures.admits(message, sender.node):
                 handler(sender, message)
 
         return {kind: partial(checked, handler) for kind, handler in handlers.items()}
@@ -245,13 +245,11 @@ class Broker:
             raise ValueError("this node started without signatures; start it again to turn them on")
         self.signatures.use(signing)
 
-    def datagram_received(
-        self, datagram: bytes, signal: int | None = None, source: bytes = b"", broadcast: bool = False
-    ) -> bool:
-        """What the radio heard, with its signal (dBm) if the radio reports that, where it came from (see
-        `Environment.source`), and whether it was sent to more hosts than this one. Returns whether it was accepted; if
+    def datagram_received(self, datagram: bytes, signal: int | None = None, source: bytes = b"") -> bool:
+        """What the radio heard, with its signal (dBm) if the radio reports that, and where it came from (see
+        `Environment.source`). Returns whether it was accepted; if
         not, it is counted and changes nothing else."""
-        opened = self.station.received(datagram, source, self.neighbors.heard, broadcast)
+        opened = self.station.received(datagram, source, self.neighbors.heard)
         if opened is None:
             return False
         sender, _, messages = opened
@@ -327,7 +325,7 @@ class Broker:
     # ---- notices of the channels, and of the courier ------------------------------------------------
     def link_message(self, link: LinkId, message: wire.Message) -> None:
         """A message came out of a channel, in order and once."""
-        if self.signatures is not None and not self.signatures.admits(message, link.far_end(self.me.node), "link"):
+        if self.signatures is not None and not self.signatures.admits(message, link.far_end(self.me.node)):
             return
         handlers = self.sessions.device_messages if link in self.sessions.links else self._link
         if self.exchange is not None and handlers is self._link and self.exchange.received(link, message):
@@ -363,7 +361,7 @@ class Broker:
 
     def routed_message(self, route: Route, message: wire.Message) -> None:
         """A message that was relayed along `route` is for this node, its last."""
-        if self.signatures is not None and not self.signatures.admits(message, route[-2], "relay"):
+        if self.signatures is not None and not self.signatures.admits(message, route[-2]):
             return
         handler = self.reconciler.routed_messages.get(type(message))
         if handler is None and self.recovery is not None:

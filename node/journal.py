@@ -13,7 +13,7 @@ with other sources says so.
 
 Then comes one line an input: `{"t", "n", "in", ...}` with `n` counting these lines from 0 in each life, so that a
 missing one shows, and `in` one of start, stop, flush (the world ended), inject, datagram (data: base64; signal: dBm, if
-the radio reported it; source: base64, if the world has sources; broadcast: true, if it came as one),
+the radio reported it; source: base64, if the world has sources),
 rekey,
 timer (number: timers count from 0 in the order they were set), attach, detach, subscribe, unsubscribe,
 advertise, unadvertise, publish. Behind an input stands an `untaken` (client, event) for each event that it brought to a
@@ -197,9 +197,7 @@ class JournaledBroker(Broker):
         super().change_signing(signing)
         self._input("signing", **as_json(signing))
 
-    def datagram_received(
-        self, datagram: bytes, signal: int | None = None, source: bytes = b"", broadcast: bool = False
-    ) -> bool:
+    def datagram_received(self, datagram: bytes, signal: int | None = None, source: bytes = b"") -> bool:
         if reason := self.station.only_counts(datagram, source):
             self.station.dropped(reason)
             self._junk[reason] += 1
@@ -209,9 +207,8 @@ class JournaledBroker(Broker):
             data=binary_out(datagram),
             **({} if signal is None else {"signal": signal}),
             **({"source": binary_out(source)} if source else {}),
-            **({"broadcast": True} if broadcast else {}),
         )
-        return super().datagram_received(datagram, signal, source, broadcast)
+        return super().datagram_received(datagram, signal, source)
 
     def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:
         self._input("attach", client=client)
@@ -459,12 +456,10 @@ def _action(broker: Broker, env: Replayed, line: dict[str, Any], keys: Keyring |
         source = binary_in("source", line.get("source", ""))
         if len(source) > 255:
             raise ValueError("the source is longer than 255 bytes")
-        if type(broadcast := line.get("broadcast", False)) is not bool:
-            raise ValueError("broadcast is neither true nor false")
         data = binary_in("data", line["data"])
         if broker.station.only_counts(data, source) in ("forged", "key"):
             raise ValueError("the datagram's tag is wrong, and no node journals such a one")
-        return partial(broker.datagram_received, data, signal, source, broadcast)
+        return partial(broker.datagram_received, data, signal, source)
     if kind == "junk":
         return partial(_count_junk, broker, _junk(line))
     if kind == "rekey" and broker.station.keyed:

@@ -230,9 +230,8 @@ class Signer(Protocol):
 
 
 class Verifier(Protocol):
-    def admits(self, message: wire.Message, giver: NodeId, way: str) -> bool:
-        """False, and a record, if the message is or carries an event without a valid signature. Each `giver` has a rate
-        of bad signatures for each `way` by which events come."""
+    def admits(self, message: wire.Message, giver: NodeId) -> bool:
+        """False, and a record, if the message is or carries an event without a valid signature."""
 
 
 class Exchanger(Protocol):

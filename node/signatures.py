@@ -20,7 +20,6 @@ from roamcast.node.station import Station
 
 HEAD, SIGNATURE_BYTES = 2, 66
 VALID = 4096  # events that need no second check, as when each neighbor floods a copy
-STRANGER = "stranger"  # the way of hosts that are no neighbors; ids cost them nothing, so they share one rate
 
 # Where a message carries another. HANDED has a list, which roaming/handoff.py checks event by event.
 _CARRIED: dict[type[wire.Message], int] = {
@@ -56,7 +55,7 @@ class Signatures:
         head = bytes((group.number, signing.public(self._signing.private)[0]))
         return event._replace(signature=head + self._sign(_text(event, group, head)))
 
-    def admits(self, message: wire.Message, giver: NodeId, way: str) -> bool:
+    def admits(self, message: wire.Message, giver: NodeId) -> bool:
         while (place := _CARRIED.get(type(message))) is not None:
             message = message[place]
         if not isinstance(message, (wire.Event, wire.TaggedEvent)):

@@ -83,10 +83,9 @@ class Station:
         self._challenges.rekey(keys.sender)
 
     # ---- what comes ---------------------------------------------------------------------------
-    def received(self, datagram: bytes, source: bytes, heard: Heard, broadcast: bool = False) -> wire.Datagram | None:
+    def received(self, datagram: bytes, source: bytes, heard: Heard) -> wire.Datagram | None:
         """What the radio heard; None for what is nothing to this node, which is counted and changes nothing else.
-        `heard(sender, counter, source)` says whether the datagram is new, and its sender's. `broadcast`: it was not
-        sent to this host alone."""
+        `heard(sender, counter, source)` says whether the datagram is new, and its sender's."""
         if not self.running:
             return None
         try:

@@ -174,11 +174,9 @@ class Device:
     def rekey(self, keys: Keyring) -> None:
         self.station.rekey(keys)
 
-    def datagram_received(
-        self, datagram: bytes, signal: int | None = None, source: bytes = b"", broadcast: bool = False
-    ) -> bool:
+    def datagram_received(self, datagram: bytes, signal: int | None = None, source: bytes = b"") -> bool:
         """What the radio heard. Most of it is between brokers, and nothing to a device; nor does it use the signal."""
-        opened = self.station.received(datagram, source, self._beacons.heard, broadcast)
+        opened = self.station.received(datagram, source, self._beacons.heard)
         if opened is None:
             return False
         sender, _, messages = opened
@@ -374,7 +372,7 @@ class Device:
             self.station.dropped("misplaced")
             return
         at.holding.had = message.serial
-        if self.signatures is not None and not self.signatures.admits(one.event, at.broker.node, "link"):
+        if self.signatures is not None and not self.signatures.admits(one.event, at.broker.node):
             return
         if not self.uplink.receive(one, message.late):
             self.env.record("duplicate", **named(one.event), link=str(at.link))

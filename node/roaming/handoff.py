@@ -190,7 +190,7 @@ class Handoffs:
             valid = [
                 event
                 for event in message.events
-                if self._verifier is None or self._verifier.admits(event, holder.broker, "handoff")
+                if self._verifier is None or self._verifier.admits(event, holder.broker)
             ]
             entries = [Entry(one) for event in valid if (one := held(event, now)) is not None]
             size = sum(entry.size for entry in entries)

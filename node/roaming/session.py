@@ -112,10 +112,6 @@ class Session:
             )
             self.buffer.sent(self._serial, self._channels.sent_position(self.link))
 
-    @property
-    def is_full(self) -> bool:
-        return self.buffer.is_full
-
     def acknowledged(self) -> None:
         """The device has acknowledged something of the channel."""
         if self.link is not None:

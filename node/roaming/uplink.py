@@ -89,10 +89,6 @@ class Uplink:
         self._link, self._serving = None, False
         self._outbox.rewind()
 
-    @property
-    def is_full(self) -> bool:
-        return self._outbox.is_full
-
     def acknowledged(self) -> None:
         """The broker has acknowledged something of the channel."""
         if self._link is not None:

@@ -42,21 +42,6 @@ IP_PKTINFO = 8  # linux/in.h; Python names it only from 3.12
 IP_MTU_DISCOVER, IP_PMTUDISC_OMIT = 10, 5  # likewise
 
 _HEADER = schema.header().layout
-_PKTINFO_SPACE = socket.CMSG_SPACE(20)  # struct in6_pktinfo, the larger one
-
-
-class _Broadcast(bytes):
-    """A datagram that was not sent to this host alone, while it waits for its turn."""
-
-
-def _to_this_host(ancillary: list[tuple[int, int, bytes]]) -> bool:
-    """Whether a datagram's destination is an address of this host, and no broadcast or multicast address."""
-    for level, kind, info in ancillary:
-        if (level, kind) == (socket.IPPROTO_IP, IP_PKTINFO):
-            return info[4:8] == info[8:12]  # the local address that the kernel would answer from, and the destination
-        if (level, kind) == (socket.IPPROTO_IPV6, socket.IPV6_PKTINFO):
-            return info[0] != 0xFF
-    return True
 
 
 def source(address: str, from_port: int, to_port: int) -> bytes:
@@ -81,7 +66,7 @@ class Ticking(Protocol):
 
 
 class Receiver(Protocol):
-    def datagram_received(self, datagram: bytes, signal: int | None, source: bytes, broadcast: bool, /) -> bool:
+    def datagram_received(self, datagram: bytes, signal: int | None, source: bytes, /) -> bool:
         """Handle a datagram that the radio received, with its signal (dBm) if that is known. Returns whether it was
         accepted."""
 
@@ -186,7 +171,7 @@ class Radio:
         """Take what the kernel holds, except echoes of our own broadcasts. Returns False after an error."""
         for _ in range(FETCHED):
             try:
-                datagram, ancillary, _, (address, source_port, *_) = self._socket.recvmsg(RECEIVE, _PKTINFO_SPACE)
+                datagram, (address, source_port, *_) = self._socket.recvfrom(RECEIVE)
             except BlockingIOError:
                 return True
             except OSError:
@@ -195,8 +180,6 @@ class Radio:
             if address == self.address and source_port == self._port and hash(datagram) in self._echoes:
                 continue
             self.heard += 1
-            if not _to_this_host(ancillary):
-                datagram = _Broadcast(datagram)
             if len(self._waiting) < MAX_QUEUED:
                 self._waiting.append((address, source_port, datagram))
             else:
@@ -208,9 +191,7 @@ class Radio:
         node, epoch, counter = _named(datagram)
         self._asker = node
         try:
-            accepted = broker.datagram_received(
-                bytes(datagram), self._signal(), came_from, type(datagram) is _Broadcast
-            )
+            accepted = broker.datagram_received(datagram, self._signal(), came_from)
         finally:
             self._asker = None
         if accepted:
@@ -338,10 +319,8 @@ class Radio:
             if self._family == "ipv6":
                 opened.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
                 opened.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_LOOP, 0)
-                opened.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_RECVPKTINFO, 1)
             else:
                 opened.setsockopt(socket.SOL_SOCKET, socket.SO_BROADCAST, 1)
-                opened.setsockopt(socket.IPPROTO_IP, IP_PKTINFO, 1)
                 # Ignore the path's MTU. One forged ICMP error lowers it, and a stranger can keep fragments from being
                 # put together. In IPv6 it never falls below a datagram.
                 opened.setsockopt(socket.IPPROTO_IP, IP_MTU_DISCOVER, IP_PMTUDISC_OMIT)

@@ -108,7 +108,7 @@ TESTS = {  # of each group, quick ones first: they run until one fails
     "optimize": ("optimize_rules", "optimize_bloom"),
     "exchange": ("exchange", "exchange_histories"),
     "colored": ("colored", "colored_histories"),
-    "trees": ("tree_rules", "maodv", "aimed_merges", "maodv_histories"),
+    "trees": ("tree_rules", "maodv", "maodv_histories"),
     "roaming": (
         "roaming_sealing",
         "roaming_rules",

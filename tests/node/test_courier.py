@@ -83,11 +83,3 @@ def test_only_so_many_parts_wait():
         world.brokers[0].courier.send((0, 2), LONG)
     world.run(10.0)
     assert len(arrived) == WAITING // -(-32_000 // PIECE)
-
-
-def test_a_neighbor_that_has_all_places_makes_room_for_another():
-    world, arrived = star()
-    for to in [1] * 20 + [2]:
-        world.brokers[0].courier.send((0, to), LONG)
-    world.run(1.0)
-    assert arrived == [LONG]

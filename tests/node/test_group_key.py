@@ -236,7 +236,7 @@ def test_the_radio_learns_an_address_only_from_what_the_core_accepts():
             far.sendto(wire.encode(Peer(7, 1), 1, [wire.Reset(1)]), ("127.0.0.1", port))
             expected = source(address, far.getsockname()[1], port)
 
-        def received(datagram, signal, came_from, broadcast):
+        def received(datagram, signal, came_from):
             assert came_from == expected
             radio.unicast(7, b"")
             return accepted

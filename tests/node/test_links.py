@@ -10,7 +10,7 @@ from roamcast.node import wire
 from roamcast.node.airtime import RECEPTION, broadcast_cost, broadcast_is_cheaper, unicast_cost
 from roamcast.node.channel import SPAN
 from roamcast.node.ids import LinkId, Peer
-from roamcast.node.links import RESETS
+from roamcast.node.links import GAP_TIMEOUT, RESETS
 from tests.node.lossy_air import Air, Host, event, linked
 
 SLOW = {"deadline": None}
@@ -58,6 +58,22 @@ def test_everything_once_in_order_or_the_link_fails(seed, loss, duplication, slo
             missing = {f"{sender.me.node}.1.{n}" for n in range(len(got), COUNT)}
             assert missing <= dropped or link in open_links(sender)
     assert loss > 0 or not (a.failed or b.failed)
+
+
+def test_an_acknowledgement_of_an_unsent_message_fails_the_link():
+    a, b, link = pair(Air())
+    a.links.hop_messages[wire.Ack](b.me, wire.Ack(a.me.node, link.nonce, 5, 0))
+    assert [failure[-1] for failure in a.failed] == ["out_of_sync"]
+
+
+def test_a_gap_that_the_sender_never_fills_fails_the_link():
+    air = Air(loss=1.0)
+    a, b, link = pair(air)
+    b.links.hop_messages[wire.Data](a.me, wire.Data(((b.me.node, link.nonce, 1),), event(1)))
+    air.run(GAP_TIMEOUT)
+    assert not b.failed
+    air.run(2 * GAP_TIMEOUT)
+    assert [failure[-1] for failure in b.failed] == ["out_of_sync"]
 
 
 def test_links_seldom_fail_at_ten_percent_loss():

@@ -351,7 +351,7 @@ def test_strangers_without_end_do_not_displace_neighbors_nor_grow_memory(seed):
         if a.neighbors.heard(sender, air.random.randrange(2**32)):
             a.neighbors._hello(sender, hello(air.random.randrange(2**32), interval=0xFFFF))
     assert len(table(a)) == PEERS and a.two_way() == {2: b.me}
-    assert [r["what"] for r in a.recorded("refused")] == ["neighbors"]
+    assert [r["name"] for r in a.recorded("limit_reached")] == ["neighbors"]
     air.run(20.0)
     assert [c for c in changes(a) if c[0] == "down"] == []
     assert a.neighbors.heard(Peer(1000, 1), 1) or air.run(60.0) or a.neighbors.heard(Peer(1000, 1), 1)

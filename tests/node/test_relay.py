@@ -26,6 +26,7 @@ class Core:
         self.timers = []
         self.sent = []
         self.drops = []
+        self.limits = []
         self.neighbors = {1: Peer(1, 1), 2: Peer(2, 1)}
 
     def now(self):
@@ -35,6 +36,9 @@ class Core:
         timer = Timer(action)
         self.timers.append((delay, timer))
         return timer
+
+    def record(self, kind, name, **fields):
+        self.limits.append(name)
 
     def ring(self):
         """Run the timers that are set now; the sum of their delays."""
@@ -128,7 +132,7 @@ def test_what_is_in_flight_is_bounded_and_the_rest_is_dropped_without_blaming_th
     for delay, timer in core.timers:
         if delay == 0.0:
             timer.action()
-    assert not failures and core.drops == ["not_relayed"] * 5
+    assert not failures and core.drops == ["not_relayed"] * 5 and core.limits == ["relay_in_flight"]
 
 
 def test_forget_fails_whatever_is_on_its_way_to_the_neighbor(core):

@@ -11,13 +11,14 @@ from collections import Counter, defaultdict
 import cbor2
 import pytest
 
-from roamcast.node import schema, signatures, signing, wire
+from roamcast.node import schema, signing, wire
 from roamcast.node.broker import Broker
 from roamcast.node.ids import Peer
 from roamcast.node.keyring import Key, Keyring
 from roamcast.node.routing import duplicates
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.signing import Signing
+from roamcast.node.util.ratelimit import LIMITS
 from tests.node import roaming_world
 from tests.node.radio_world import RadioWorld
 
@@ -192,28 +193,19 @@ def test_what_no_signature_covers_does_not_stop_a_true_event(config, send, on):
     assert bool(group.got[BEHIND]) == on
 
 
-def test_junk_is_checked_at_a_rate_and_costs_only_its_giver(monkeypatch):
+def test_every_bad_signature_is_counted_and_their_records_have_a_rate(monkeypatch):
     group, checks, holds = Group(), [], signing.holds
     monkeypatch.setattr(signing, "holds", lambda *given: checks.append(given) or holds(*given))
     junk, began = group.forged(group.next_event(payload=b"false")), group.time
     for number in range(400):
         group.send(junk._replace(sequence=number))
     group.run(1)
-    assert group.drops()["bad_signature"] == len(checks) <= signatures.BAD[0] + 1 + signatures.BAD[1]
-    assert group.drops()["unchecked"] == 400 - len(checks)
-    assert len(group.of_kind("event_rejected")) <= signatures.RECORDS[0] + group.time - began
+    assert group.drops()["bad_signature"] == len(checks) == 400
+    assert len(group.of_kind("event_rejected")) <= LIMITS["event_rejected_records"].total.burst + group.time - began
     group.send(junk)
     group.publish()
     group.publish(MEMBER)
     assert [event.source for event in group.got[BEHIND]] == [PUBLISHER, MEMBER]
-
-
-def test_strangers_share_one_rate():
-    group = Group(**FLOODING)
-    junk = wire.Flood(group.forged(group.next_event(payload=b"false")))
-    for node in range(100, 200):
-        group.brokers[VICTIM]._hop[wire.Flood](Peer(node, 1), junk)
-    assert group.drops()["bad_signature"] == signatures.BAD[0] + 1
 
 
 def test_a_new_roster_shuts_a_publisher_out_and_a_neighbor_is_not_blamed_for_an_older_one():

@@ -6,8 +6,8 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.ids import Peer
-from roamcast.node.trees.join import WALK
-from roamcast.node.trees.merge import DEEP, FORWARDS, OFFERS, REPEAT, Heard, Offer
+from roamcast.node.trees.join import PROMPT_HOPS, WALK
+from roamcast.node.trees.merge import DEEP, FORWARDS, OFFERS, REPEAT, TRIES, Heard, Offer
 from roamcast.node.trees.search import Candidate
 from tests.node.test_maodv import LINE, quiet
 
@@ -280,3 +280,23 @@ def test_a_leader_keeps_so_many_offers_takes_the_nearest_and_asks_again_who_was_
     asked[0][1]("busy")
     world.run(world.now + 3.0)
     assert [route for route, _ in asked] == [(0, 100 + OFFERS - 1)] * 2
+
+
+def test_a_merge_ends_after_so_many_failed_joins():
+    world = quiet(LINE)
+    core, tried = world.nodes[0], []
+    core.tree.join.start = lambda route, rid, path, hops, answered: (tried.append(route), answered("timeout"))
+    for number in range(TRIES + 2):
+        core.tree.merge._gather(Offer(7, number, (0, 100 + number)))
+    world.run(world.now + 3.0)
+    assert tried == [(0, 100 + number) for number in range(TRIES)]
+
+
+@pytest.mark.parametrize(("hops", "factor"), [(3, 1), (4 * PROMPT_HOPS, 4)])
+def test_the_timeout_of_a_join_grows_with_a_long_route(hops, factor):
+    world = quiet([(0, 1), (1, 2)])
+    core, started, ended = world.nodes[0], world.now, []
+    relayed(core)
+    core.tree.join.start((0, 1, 9), None, None, hops, lambda outcome: ended.append((outcome, world.now - started)))
+    world.run(started + 5 * core.config.join_wait)
+    assert ended == [("timeout", pytest.approx(factor * core.config.join_wait))]

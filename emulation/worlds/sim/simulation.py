@@ -154,4 +154,4 @@ class Simulation:
         if broker is None:
             return
         signal = self.medium.signal(frame.sender, receiver) if self._signals else None
-        broker.datagram_received(frame.payload, signal, self.sources[frame.sender], frame.destination is None)
+        broker.datagram_received(frame.payload, signal, self.sources[frame.sender])

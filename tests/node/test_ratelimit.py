@@ -1,0 +1,57 @@
+"""Token buckets, message classes and the `limit_reached` record."""
+
+from __future__ import annotations
+
+from roamcast.node.util.ratelimit import LOG_INTERVAL, MAX_TRACKED, Limit, Rate, RateLimiter, TokenBucket
+
+
+class Runtime:
+    def __init__(self):
+        self.time, self.records = 0.0, []
+
+    def now(self):
+        return self.time
+
+    def record(self, kind, **fields):
+        self.records.append({"kind": kind, **fields})
+
+
+def test_a_bucket_refills_up_to_its_burst():
+    bucket = TokenBucket(Rate(burst=4, per_second=2), now=0.0)
+    assert bucket.try_consume(4, 0.0) and not bucket.try_consume(1, 0.25) and bucket.try_consume(1, 0.5)
+    assert bucket.available(100.0) == 4
+
+
+def test_an_overdraft_adds_to_the_delay():
+    bucket = TokenBucket(Rate(burst=4, per_second=2), now=0.0)
+    assert bucket.delay(1, 0.0) == 0
+    bucket.consume(7, 0.0)
+    assert bucket.delay(1, 0.0) == 2.0
+
+
+def test_both_rates_apply_and_a_refusal_charges_neither():
+    env = Runtime()
+    limiter = RateLimiter(env, {"pings": Limit(per_neighbor=Rate(2, 0.5), total=Rate(3, 8))})
+    assert [limiter.allow("pings", node) for node in (1, 1, 1, 2, 2)] == [True, True, False, True, False]
+    env.time = 0.125
+    assert limiter.allow("pings", 2)
+    assert env.records == [
+        {"kind": "limit_reached", "name": "pings", "limit": 1, "detail": "neighbor 1", "event": None}
+    ]
+
+
+def test_records_are_throttled_per_name_unless_they_name_an_event():
+    env = Runtime()
+    limiter = RateLimiter(env)
+    for env.time in (0.0, LOG_INTERVAL - 1, LOG_INTERVAL):
+        limiter.limit_reached("a", 1)
+        limiter.limit_reached("b", 1)
+        limiter.limit_reached("c", 1, event="1.1.1")
+    assert "".join(record["name"] for record in env.records) == "abccabc"
+
+
+def test_invented_ids_take_bounded_memory():
+    limiter = RateLimiter(Runtime())
+    for node in range(2 * MAX_TRACKED):
+        assert limiter.allow("route_requests", node) and limiter.should_log(node)
+    assert len(limiter._per_neighbor) == len(limiter._logged_at) == MAX_TRACKED
