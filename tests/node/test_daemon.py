@@ -394,8 +394,8 @@ def test_what_the_people_at_the_node_must_mend_is_said_to_them(capsys):
         try:
             port = Port(Settings(node=1), radio, 1)
             port.record("identity_conflict", other=7, epochs=[3, 9])
-            port.record("refused", what="datagrams of one life", limit=2**32 - 1)
-            port.record("refused", what="neighbors", limit=256)
+            port.record("limit_reached", name="datagram_counter", limit=2**32 - 1)
+            port.record("limit_reached", name="neighbors", limit=256)
             port.record("diameter_exceeded", hops=5)
         finally:
             radio.close()

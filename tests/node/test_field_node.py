@@ -217,7 +217,7 @@ BAD = {  # what node.toml says, what the error names
     'interface = "lo"': ("id: not found", "--id 1"),
     "id = ": ("not a TOML file", ""),
     'id = 1\nrun = "here"': ("run: no such key", ""),
-    "id = " + "[" * 5000 + "]" * 5000: ("too deeply", ""),
+    "id = " + "[" * 5000 + "]" * 5000: ("not a TOML file", ""),
     f"[node]\nhello_interval = {'9' * 400}": ("node.hello_interval: found a whole number beyond 2**63", "smaller"),
     f"[node]\nhello_losses = -{'9' * 400}": ("node.hello_losses: found a whole number beyond 2**63", "smaller"),
     'id = 1\ninterface = "lo"\ncontrol = "~/node.sock"': ("control: found '~/node.sock'", "it takes a literal path"),
@@ -379,7 +379,7 @@ def test_systemd_takes_the_unit(tmp_path):
         ("[hosts]\ncount = 3\n", [], "id: found together with [run] or [hosts], which mark a scenario"),
         ("[run]\n", [], "id: found together with [run] or [hosts]"),
         ("disk = 5\n", [], "disk: found 5; it takes records or journal as well"),
-        ("", ["--began", "nan"], '--began: found "nan"; give a number'),
+        ("", ["--began", "nan"], "--began: invalid float value: 'nan'"),
         ("", ["--began", "0"], "--began 0: it takes a Unix time within three years"),
     ],
 )

@@ -461,9 +461,8 @@ def test_a_device_that_has_sent_all_datagrams_of_its_life_falls_silent_and_says_
     world.sim.brokers[DEVICE].station.counter = MOST_DATAGRAMS - 2
     world.run(10.0)
     assert world.sim.brokers[DEVICE].station.counter == MOST_DATAGRAMS
-    assert [record for *_, record in world.kinds("refused")] == [
-        {"what": "datagrams of one life", "limit": MOST_DATAGRAMS}
-    ]
+    limits = [(record["name"], record["limit"]) for *_, record in world.kinds("limit_reached")]
+    assert limits == [("datagram_counter", MOST_DATAGRAMS)]
 
 
 def test_an_event_that_is_merged_again_stands_among_the_latest():

@@ -513,7 +513,7 @@ def test_sub_tells_at_once_of_a_filter_that_can_never_match(node):
     )
     assert [program.stderr.readline() for _ in range(3)] == [
         "subscribed: a = 1 and a = 2\n",
-        "roamcast: no event can ever match it: a = 1 and a = 2, which exclude each other\n",
+        "warning: no event can ever match a = 1 and a = 2: a = 1 and a = 2, which exclude each other\n",
         'subscribed: a = "b,c"\n',
     ]
     assert "is one text" in program.stderr.readline()

@@ -86,7 +86,7 @@ def test_a_device_is_known_again_by_its_state(tmp_path):
     assert (tmp_path / "device.json.key").stat().st_mode & 0o777 == 0o600
     assert _identity(70, None)[1] != _identity(70, None)[1]
     (tmp_path / "device.json.key").write_bytes(b"short")
-    with pytest.raises(DaemonError, match="not the key of a device"):
+    with pytest.raises(DaemonError, match="not the token of a device"):
         _identity(70, state)
     with pytest.raises(DaemonError, match="the state of node 70, not of 71"):
         _identity(71, state)
