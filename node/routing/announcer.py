@@ -65,7 +65,9 @@ class Announcer:
         """Announce a filter that the link now needs."""
         if subscription.hash in self._announced.filters and not self._lane:  # else a job may be about to withdraw it
             return
-        if self._needs_job():
+        if self._announced.overflowed:  # the wildcard covers it until the next `synchronize`
+            self._announced.overflow(self._env.now(), self._backfill_from(since))
+        elif self._needs_job():
             self._submit_addition(self._offer(subscription.hash, since), since)
         else:
             self._announce(subscription, since, [])

@@ -419,6 +419,8 @@ class SubscriptionForwarding(Replaying):
             return
         self._announcers[link].add(wanted, since)
         self._note_changes(link)
+        if state.overflowed and self._covering:  # the new filter may replace many
+            self._retry_full_links_later()
 
     def advertised_on(self, link: LinkId) -> Mapping[FilterHash, Filter] | None:
         """Return the advertisements from a link, or None if routing ignores advertisements."""

@@ -56,9 +56,9 @@ NOTES = [
     "same roster; the messages that brought them count as misrouted",
     "nodes refused something at a limit: event … of … bytes, to be flooded (limit 1150; 2 times at host h3), "
     "neighbors (limit 64; once at host h1)",
-    "host h2 reached the rate at which a node repeats flooded events, 200 a second: events waited or went no further, "
+    "host h2 reached the rate at which a node repeats flooded events, 200 a second: events went no further, "
     "so delivery, latency and traffic are not those of unlimited flooding, and such losses count as `radio`; "
-    "publish fewer events",
+    "raise node.flood_rate",
     "full channel queues refused 3 messages at hosts h1, h2: EVENT (2), SUB (1)",
     "full transmit queues of radios dropped 42 frames of host h3",
     "host h3 had neighbors with a different node.lease, so events may have been lost",

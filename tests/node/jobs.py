@@ -1,4 +1,4 @@
-"""Jobs that a node runs in slices (node/routing/backlog.py), run at once."""
+"""Jobs that a node runs in slices (node/util/workqueue.py), run at once."""
 
 from __future__ import annotations
 

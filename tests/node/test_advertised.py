@@ -9,8 +9,7 @@ from functools import partial
 import pytest
 
 from roamcast.emulation.devices import node_factory
-from roamcast.node import allowance, wire
-from roamcast.node.advertising import MAX_ADVERTISEMENTS
+from roamcast.node import capacity, wire
 from roamcast.node.broker import Broker
 from roamcast.node.client import ClientError as ProgramError
 from roamcast.node.clients import ClientError
@@ -21,7 +20,7 @@ from roamcast.node.roaming.client import RoamingClient
 from roamcast.node.routing.advertised import AdvertisedForwarding
 from roamcast.node.routing.damage import Damage
 from roamcast.node.routing.resync import MAX_DIGESTS
-from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, parts
+from roamcast.node.routing.table import parts
 from tests.node.radio_world import RadioWorld
 from tests.node.tree_world import TreeWorld
 
@@ -223,23 +222,25 @@ def test_advertising_everything_a_million_times_counts_once():
 
 def test_lingering_advertisements_count_towards_the_limit():
     world, (clients, _) = tree((0, 1))
-    for x in range(MAX_ADVERTISEMENTS):
+    for x in range(capacity.CLIENT_ADVERTISEMENTS.entries):
         clients.unadvertise("c", clients.advertise("c", f"x = {x}"))
-    with pytest.raises(ClientError, match=f"advertisements: the node allows at most {MAX_ADVERTISEMENTS}"):
+    with pytest.raises(
+        ClientError, match=f"advertisements: the node allows at most {capacity.CLIENT_ADVERTISEMENTS.entries}"
+    ):
         clients.advertise("c", "*")
     clients.advertise("c", "x = 0")
     world.settle()
     clients.advertise("c", "*")
 
 
-def test_a_neighbor_that_advertises_without_end_is_limited():
+def test_a_neighbor_that_advertises_without_end_is_limited(monkeypatch):
+    monkeypatch.setattr(capacity, "TABLE_ENTRIES", 2 * 50)  # for two tables
     world, _ = tree((0, 1))
     core, (link,) = world.cores[0], world.links.values()
-    for part in parts(parse(f"x = {x}") for x in range(MAX_FILTERS_PER_LINK + 100)):
+    for part in parts(parse(f"x = {x}") for x in range(50 + 100)):
         core.receive(link, wire.Adv(part))
-    assert len(core.routing.advertisements.table) == MAX_FILTERS_PER_LINK + 1  # and the umbrella
-    assert len(core.env.of_kind("refused")) == 1
-    assert {wire.Adv, wire.Unadv, wire.AdvSnapshot} <= allowance.SPREADING
+    assert len(core.routing.advertisements.table) == 50 + 1  # and the umbrella
+    assert len(core.env.of_kind("limit_reached")) == 1
     core.receive(link._replace(nonce=link.nonce + 1), wire.Adv((parse("*"),)))
     assert core.drops == ["dead_link"]
 

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcast.node import wire
-from roamcast.node.channel import ACK_AT, FEWEST_TRIES, MOST_TRIES, PIECE, SPAN, Channel, Footprints, Parcel, RoundTrip
+from roamcast.node.channel import ACK_AT, FEWEST_TRIES, MOST_TRIES, PIECE, SPAN, Channel, Parcel, RoundTrip
 from roamcast.node.config import NodeConfig
 from roamcast.node.ids import LinkId
 from tests.node.lossy_air import event
@@ -16,9 +16,9 @@ CONFIG = NodeConfig()
 
 
 def channel(queued: int = 0, **config) -> Channel:
-    made = Channel(LinkId(1, 2, 7), 2, NodeConfig(**config), Footprints())
+    made = Channel(LinkId(1, 2, 7), 2, NodeConfig(**config))
     for n in range(queued):
-        made.queue.append(Parcel(event(n), b"", True, 50, f"1.1.{n}"))
+        made.queue.append(Parcel(event(n), bytes(50), True, True, f"1.1.{n}"))
         made.queued_bytes += 50
     return made
 
@@ -152,7 +152,9 @@ def test_receiver_gives_each_once_in_order_and_holds_no_more_than_a_window(seque
     for sequence in sequences:
         if sequence < expected + SPAN:
             seen.add(sequence)
-        came += [content.addressees[0][2] for content in one.arrived(sequence, data(sequence))]
+        content = wire.Data((), event(sequence))
+        if one.arrived(sequence, content):
+            came += [one.assemble(each).sequence for each in (content, *iter(one.take_buffered, None))]
         while expected in seen:
             expected += 1
         assert came == list(range(expected)) and one.expected == expected
@@ -167,14 +169,14 @@ def test_receiver_gives_each_once_in_order_and_holds_no_more_than_a_window(seque
 def test_pieces_are_bounded():
     one = channel()
     piece = wire.Fragment(((1, 7, 0),), False, b"x" * PIECE)
-    with pytest.raises(ValueError, match="65536"):
+    with pytest.raises(wire.Malformed, match="65536"):
         for _ in range(1000):
             assert one.assemble(piece) is None
 
 
 def test_undelivered_events_each_once():
     one = channel(3)
-    big = [Parcel(None, b"x" * PIECE, last, PIECE, "1.1.99") for last in (False, False, True)]
+    big = [Parcel(None, b"x" * PIECE, last, True, "1.1.99") for last in (False, False, True)]
     one.queue.extend(big)
     one._window = 4
     send(one, 0.0)
@@ -196,5 +198,5 @@ def test_many_arrivals_in_order_are_acknowledged_without_waiting_for_company():
     one = channel()
     for sequence in range(ACK_AT):
         assert not one.ack_now
-        list(one.arrived(sequence, data(sequence)))
+        one.arrived(sequence, data(sequence))
     assert one.ack_now

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.node.clients import MAX_CLIENTS, MAX_FILTERS_PER_CLIENT, MAX_PAYLOAD, ClientError
+from roamcast.node import capacity
+from roamcast.node.clients import MAX_PAYLOAD, ClientError
 from roamcast.node.filters import FilterError, parse
 from roamcast.node.ids import EventId
 from tests.node.tree_world import TreeWorld
@@ -139,15 +140,12 @@ def test_bad_filters_and_attributes_are_refused_before_anything_happens(ask):
 
 def test_clients_and_their_filters_are_bounded():
     core = alone()
-    for i in range(MAX_FILTERS_PER_CLIENT):
+    for i in range(capacity.FILTERS_PER_CLIENT):
         core.clients.subscribe("c", parse(f"x = {i}"))
     with pytest.raises(ClientError, match="at most 1024"):
         core.clients.subscribe("c", "x > 1")
-    for i in range(MAX_CLIENTS - 1):
+    for i in range(capacity.CLIENTS - 1):
         core.attach(f"client {i}")
     with pytest.raises(ClientError, match="at most 256"):
         core.attach("one more")
-    assert core.env.of_kind("refused") == [
-        {"what": "filters of client c", "limit": 1024},
-        {"what": "clients", "limit": 256},
-    ]
+    assert [one["name"] for one in core.env.of_kind("limit_reached")] == ["filters_per_client", "clients"]

@@ -11,12 +11,11 @@ from roamcast import topologies
 from roamcast.emulation.reproduction.thesis import layered
 from roamcast.emulation.reproduction.thesis.colored_overlay import CLIENT, CURRENT, NEW, Overlay
 from roamcast.emulation.reproduction.thesis.layered import FILTERS, LONGEST, SHORTEST, bound, config, settled
-from roamcast.node import wire
+from roamcast.node import capacity, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.ids import LinkId, Peer
 from roamcast.node.injection import Injection
 from roamcast.node.routes import between
-from roamcast.node.routing.colored import EARLY
 from roamcast.node.trees.proposals import MOST
 from tests.node.radio_world import RadioWorld
 
@@ -186,7 +185,7 @@ def test_events_wait_only_after_an_exchange_and_not_beyond_the_limit(order):
     publish([1])
     assert got == [0]
     publish(range(2, 30))
-    assert got == list(range(30)) and world.records["refused"] == 1
+    assert got == list(range(30)) and world.records["limit_reached"] == 1
 
 
 def test_the_wait_at_a_new_link_allows_for_publishers_that_are_recolored_much_later():
@@ -287,13 +286,14 @@ def test_exchanges_that_nobody_proposed_are_limited_and_change_nothing():
     assert world.dropped == {"no_exchange": 5} and not world.root.tree.proposals.ready
 
 
-def test_early_messages_are_limited():
+def test_early_messages_are_limited(monkeypatch):
+    monkeypatch.setattr(capacity, "EARLY_CONTROL_BYTES", 100)
     world = chain(3)
     world.brokers[2].tree.exchange((2, 1, 0), 0)
     world.run(3 * LONGEST)
-    for _ in range(EARLY + 5):
+    for _ in range(100):
         world.root.receive(world.root.tree.proposals.share.towards_new, wire.ForTable(0, wire.Unsub(())))
-    assert world.dropped == {"unknown_table": 5}
+    assert 0 < len(world.root.routing._early) < 30 and world.records["limit_reached"] == 1
 
 
 def test_an_event_is_delivered_once_however_often_it_comes():

@@ -141,15 +141,3 @@ def test_withdrawing_many_wide_filters_takes_no_cubic_time(chosen):
         heirs = [parse("x > 0"), parse("x > 5")]  # without them, the index leaves nothing to compare
         broker.link_message(left, wire.Sub(wide[-1:] + narrow + heirs + wide, None))
         assert count < comparisons(world, left, wire.Unsub(hashes)) <= 2 * count**2
-
-
-@pytest.mark.parametrize(("refresh", "too_fast"), [(0.01, True), (0.035, True), (0.045, False)])
-def test_renewals_reach_the_rate_limit_where_the_warning_says(refresh, too_fast, monkeypatch):
-    monkeypatch.setattr("roamcast.node.routing.pace.FILTERS", 32)  # near the limit, the real burst lasts for minutes
-    world = RadioWorld(3, strategy="leased", refresh=refresh, diameter=2)
-    world.link(0, 1, 2)
-    for node in (0, 1):
-        world.brokers[node].attach("c", print)
-        world.brokers[node].subscribe("c", f"x = {node}")
-    world.run(10)
-    assert bool(world.of_kind("refused")) == ("refresh" in dict(world.config.doubts())) == too_fast

@@ -7,13 +7,11 @@ from collections import Counter
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.node import capacity, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import covers, parse
-from roamcast.node.routing.backlog import Budget
 from roamcast.node.routing.damage import Damage
 from roamcast.node.routing.renewals import Renewals
-from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, parts
 from roamcast.node.schema import stabilization
 from roamcast.node.schema.stabilization import Timing
 from tests.node import healing
@@ -102,37 +100,14 @@ def test_no_bound_below_two_leases_and_a_crossing_would_hold(forwarding, variant
     world.stays_right(1)
 
 
-def test_withdrawn_entries_of_a_full_link_give_way_before_their_slice_comes():
-    far = chain(2).cores[1]
-    link, table = far.neighbors[0], far.routing.table
-    junk = [parse(f"y = {number}") for number in range(MAX_FILTERS_PER_LINK)]
-    for part in parts(junk):
-        far.receive(link, wire.Sub(part, None))
-    far.routing.leases.end(link, [one.hash for one in junk[:3]])
-    far.receive(link, wire.Sub((junk[0], ONE, TWO), None))
-    assert not far.drops and len(table) == MAX_FILTERS_PER_LINK
-    assert {junk[0].hash, ONE.hash, TWO.hash} <= table.filters_of(link).keys()
-
-
-def test_a_link_full_of_wrong_entries_needs_equation_3_1():
+def test_a_table_full_of_wrong_entries_loses_no_event_and_heals(monkeypatch):
+    monkeypatch.setattr(capacity, "TABLE_ENTRIES", 20)
     world = chain(2)
     near, far = world.cores
-    far.routing.clock.set(0)
-    junk = [parse(f"y = {number}") for number in range(MAX_FILTERS_PER_LINK + 200)]
-    for part in parts(junk):
-        far.receive(far.neighbors[0], wire.Sub(part, None))
-    assert len(far.routing.table) == MAX_FILTERS_PER_LINK
-    assert set(far.drops) == {"too_many_filters"} and [kind for kind, _ in far.records] == ["refused"]
-    far.drops.clear()
-    far.receive(far.neighbors[0], wire.Sub((junk[0],), None))
-    assert not far.drops  # a renewal needs no room
+    far.receive(far.neighbors[0], wire.Sub(tuple(parse(f"y = {number}") for number in range(30)), None))
+    assert len(far.routing.table) == 20 + 1 and [kind for kind, _ in far.records] == ["limit_reached"]
     near.subscribe("a", ONE, phase=0)
-    world.run(world.bound)
-    (ending,) = far.routing.leases.ending.values()  # so many leave in slices
-    assert {key for key, _ in far.routing.table} == ending.keys() and ONE.hash not in ending
-    world.run(0.25)
-    assert not len(far.routing.table) and not any(far.routing.leases.stale.values())
-    world.run(REFRESH - 0.25)
+    assert not lost_events(world, 1, 2 * world.bound)  # the wrong entries expire, and then the wildcard
     world.stays_right(3)
 
 
@@ -190,7 +165,7 @@ def test_the_rule_as_printed_loses_events_without_any_fault():
         world = chain(2, seed)
         core = world.cores[0]
         link, routing = core.neighbors[1], core.routing
-        routing.renewals[link] = rule(link, routing.links[link], routing.leases, core, Budget(core))
+        routing.renewals[link] = rule(core, link, routing.links[link], routing.leases)
         core.subscribe("a", ONE, phase=0)
         core.subscribe("b", ONE, phase=0.5)
         world.run(SLOW)

@@ -12,28 +12,18 @@ from itertools import count, product
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.node import capacity, wire
 from roamcast.node.filters import Filter, covers, overlaps, parse
 from roamcast.node.ids import LinkId
 from roamcast.node.reconcile import EVERYTHING
-from roamcast.node.routing import backlog, crowd, forwarding, leftovers, told
 from roamcast.node.routing.advertised import AdvertisedForwarding
 from tests.node.tree_world import TICK, TreeWorld
 
 VICTIM, WIDE, FILLER = parse("x = 1"), parse("x in [0, 1, 2]"), parse("y = 1")
 OTHERS = [parse(text) for text in ("*", "x exists", "x in [0, 1]", "x = 2", "y = 1", "z = 1", "long = 1")]
 OFFERS = [parse(text) for text in ("x = 1", "x = 2", "y = 1 and x = 9")]
-LIMITS = {
-    (backlog, "STEPS"): (2, 10, 30, 100),
-    (told, "MAX_FILTERS_PER_LINK"): (2, 3, 99, 99),
-    (told, "MAX_TOLD_BYTES"): (len(WIDE.key), len(WIDE.key) + len(VICTIM.key), 999),
-    (crowd, "FEW"): (0, 8, 8),
-    (leftovers, "LEFT"): (3000, 1 << 40, 1 << 40),
-    (forwarding, "MANY_TO_REMOVE"): (1, 256),
-    (forwarding, "MANY_TO_TELL"): (1, 1024),
-}
 REST = 10_000  # slices
-RARE = ("relink", "let_go", "begin_anew")
+RARE = ("relink", "let_go")
 MOVES = {
     "timed": (),
     "informed": ("hold", "release"),
@@ -85,9 +75,6 @@ class History:
         for lost in list(self.routing.holding.kept):
             self.routing.let_go(lost)
 
-    def begin_anew(self, link: LinkId, one: Filter) -> None:
-        self.routing.begin_anew(link)
-
     def rec(self, link: LinkId, one: Filter) -> None:
         self.held[link][one.hash] = one
         self.routing.was_assumed(link, [one])
@@ -127,9 +114,11 @@ class History:
 
 def play(seed: int, how: str, kind: str, patch) -> None:
     chance = random.Random(seed)
-    for (module, name), values in LIMITS.items():
-        patch(module, name, chance.choice(values))
+    sizes = len(WIDE.key), len(WIDE.key) + len(VICTIM.key), 999
+    patch(capacity, "LINK_FILTERS", capacity.FilterLimit(chance.choice((1, 2, 99, 99)), 99, chance.choice(sizes)))
+    patch(capacity, "PENDING_CHANGES", chance.choice((1, 256)))
     history, story = History(chance, how, kind == "advertised"), []
+    history.core.work.budget = chance.choice((2, 10, 30, 100))
     moves = [move for move in RARE + MOVES[kind] if chance.random() < 0.6] + ["sub", "subscribe"] * chance.choice(
         (3, 9)
     )
@@ -156,9 +145,9 @@ def test_a_link_at_rest_was_told_all_that_is_wanted(how, kind, seeds, monkeypatc
 
 def full_link(monkeypatch, held=()) -> tuple[History, LinkId, LinkId]:
     """The first link has no room for WIDE, which the second wants, and which stands for VICTIM."""
-    monkeypatch.setattr(backlog, "STEPS", 2)
-    monkeypatch.setattr(told, "MAX_TOLD_BYTES", len(WIDE.key))
+    monkeypatch.setattr(capacity, "LINK_FILTERS", capacity.FilterLimit(99, 99, len(WIDE.key)))
     history = History(random.Random(0), "covering", False)
+    history.core.work.budget = 2
     history.relink(next(iter(history.routing.links)), WIDE, held)
     other, full = history.routing.links
     for one in FILLER, WIDE, VICTIM:
@@ -166,7 +155,7 @@ def full_link(monkeypatch, held=()) -> tuple[History, LinkId, LinkId]:
     for _ in "subscribe", "unsubscribe":  # a local client's filter is not held back
         history.subscribe(full, WIDE)
         history.wait(REST)
-    assert list(history.routing.links[full].excess) == [WIDE.hash]
+    assert history.routing.links[full].overflowed
     return history, full, other
 
 

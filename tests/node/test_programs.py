@@ -20,7 +20,7 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.node import clients, control
+from roamcast.node import capacity, control
 from roamcast.node.client import Client, ClientError
 from tests.node.field_hosts import PATIENCE, environment, own_port, serves, until
 
@@ -397,7 +397,7 @@ def test_filters_are_bounded_in_all_and_the_node_goes_on_while_they_leave(node):
     node.ready()
     programs = [Client(node.socket, timeout=PATIENCE) for _ in range(5)]
     for number, client in enumerate(programs):
-        most = min(clients.MAX_FILTERS_PER_CLIENT, clients.MAX_FILTERS - number * clients.MAX_FILTERS_PER_CLIENT)
+        most = min(capacity.FILTERS_PER_CLIENT, capacity.CLIENT_FILTERS.entries - number * capacity.FILTERS_PER_CLIENT)
         for count in range(most):
             client.subscribe(f"a{number} > {count} and b = {count}")
         with pytest.raises(ClientError, match="at most"):
@@ -412,7 +412,7 @@ def test_filters_are_bounded_in_all_and_the_node_goes_on_while_they_leave(node):
             node.process.send_signal(signal.SIGCONT)
             with eager.makefile("rb") as answers:
                 assert all(answers.readline() for _ in range(51))  # with the greeting
-        while node.records.read_bytes().count(b'"unsubscribed"') < clients.MAX_FILTERS:
+        while node.records.read_bytes().count(b'"unsubscribed"') < capacity.CLIENT_FILTERS.entries:
             other.publish({"kind": "a"})
         other.subscribe("one.more exists")
     node.end()

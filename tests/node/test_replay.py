@@ -6,17 +6,16 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.node import capacity, wire
 from roamcast.node.broker import RECONCILERS
 from roamcast.node.filters import parse
 from roamcast.node.ids import LinkId
-from roamcast.node.routing import recent, replay
-from roamcast.node.routing.effort import Effort
+from roamcast.node.routing import replay
 from roamcast.node.routing.recent import Recent
 from roamcast.node.routing.replaying import REPAIR
-from tests.node.jobs import finished
+from roamcast.node.util.ratelimit import RateLimiter
 from tests.node.radio_world import RadioWorld
-from tests.node.tree_world import TreeWorld
+from tests.node.tree_world import Env, TreeWorld
 
 LINK, OTHER = LinkId(0, 1, 9), LinkId(0, 2, 9)
 ALL = parse("*")
@@ -236,27 +235,27 @@ def test_hundreds_of_events_of_a_long_break_all_come_over_radio():
 
 
 def test_the_memory_is_bounded_in_bytes():
-    memory = Recent(100.0)
+    memory = Recent(100.0, RateLimiter(Env([])))
     for number in range(20):
         memory.passed(event(number, size=30000), 0.0, 0.0, None, ())
-    missed = finished(memory.missed(LINK, [ALL], 0.0, Effort(None, "")))
-    assert len(missed) == recent.MOST_BYTES // missed[0].size and missed[-1].event.sequence == 19
-    assert not finished(memory.missed(LINK, [ALL], 0.0, Effort(None, ""))), "it has gone over the link"
-    assert len(finished(memory.missed(OTHER, [ALL], 0.0, Effort(None, "")))) == len(missed)
+    missed = memory.missed(LINK, [ALL], 0.0)
+    assert len(missed) == capacity.BACKFILL_BYTES // missed[0].size and missed[-1].event.sequence == 19
+    assert not memory.missed(LINK, [ALL], 0.0), "it has gone over the link"
+    assert len(memory.missed(OTHER, [ALL], 0.0)) == len(missed)
 
 
 @pytest.mark.parametrize("filters", [['kind = "b"'], []])
 def test_only_what_matches_and_has_not_been_there(filters):
-    memory = Recent(100.0)
+    memory = Recent(100.0, RateLimiter(Env([])))
     memory.passed(event(1), 0.0, 0.0, LINK, ())
     memory.passed(event(2), 0.0, 0.0, OTHER, [LINK])
     memory.passed(event(3), 0.0, 0.0, None, [OTHER])
-    assert finished(memory.missed(LINK, [parse(text) for text in filters], 0.0, Effort(None, ""))) == []
-    assert [one.event.sequence for one in finished(memory.missed(LINK, [ALL], 0.0, Effort(None, "")))] == [3]
+    assert memory.missed(LINK, [parse(text) for text in filters], 0.0) == []
+    assert [one.event.sequence for one in memory.missed(LINK, [ALL], 0.0)] == [3]
 
 
 def test_what_is_older_than_the_window_is_forgotten():
-    memory = Recent(10.0)
+    memory = Recent(10.0, RateLimiter(Env([])))
     memory.passed(event(1), 0.0, 0.0, None, ())
     memory.passed(event(2), 11.0, 11.0, None, ())
-    assert [one.event.sequence for one in finished(memory.missed(LINK, [ALL], 0.0, Effort(None, "")))] == [2]
+    assert [one.event.sequence for one in memory.missed(LINK, [ALL], 0.0)] == [2]

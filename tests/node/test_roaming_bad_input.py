@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from roamcast.node import schema, wire
+from roamcast.node import capacity, schema, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import parse
 from roamcast.node.ids import LinkId, Peer
@@ -248,9 +248,9 @@ def test_a_silent_session_does_not_lock_the_device_out(token):
     assert 5 in world.sim.brokers[0].sessions.of and liar.attach(nonce=2) == ""
 
 
-@pytest.mark.parametrize(("limit", "value"), [("MAX_FILTERS", 3), ("MAX_FILTER_BYTES", 3 * len(parse("n = 1").key))])
+@pytest.mark.parametrize(("limit", "value"), [("entries", 3), ("encoded_bytes", 3 * len(parse("n = 1").key))])
 def test_a_full_broker_denies_filters_until_the_larger_session_is_absent(monkeypatch, limit, value):
-    monkeypatch.setattr(sessions, limit, value)
+    monkeypatch.setattr(capacity, "DEVICE_FILTERS", capacity.DEVICE_FILTERS._replace(**{limit: value}))
     world, liar = liar_world()
     world.hear(DEVICE, [0])
     world.run(3.0)

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from roamcast.node import wire
+from roamcast.node import capacity, wire
 from roamcast.node.filters import parse
 from roamcast.node.ids import LinkId
 from roamcast.node.routing import differences, resync
-from roamcast.node.routing.backlog import Unlimited
-from roamcast.node.routing.duplicates import MAX_SOURCES, WINDOW, SeenEvents
-from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, SubscriptionTable, parts
+from roamcast.node.routing.duplicates import WINDOW, SeenEvents
+from roamcast.node.routing.table import SubscriptionTable, parts
 from tests.node.tree_world import TreeWorld
 
 GRAY = parse('kind = "gray"')
@@ -149,14 +148,10 @@ def test_a_link_that_is_lost_twice_leaves_no_filters_behind(between):
         core.routing.add_link(links[1])
         core.routing.subscribed(links[1], [parse(f"x = {i}") for i in lot], None)
         core.routing.remove_link(links[1], keep=True)
-        for _ in core.routing._removing(links[1]):
-            pass
         if between:
             core.routing.let_go(links[1])
     core.routing.let_go(links[1])
-    while core.routing._removals:
-        core.routing._removals.advance(Unlimited(core))
-    assert not core.routing.links[links[2]].filters and not core.routing.holding.footprint
+    assert not core.routing.links[links[2]].filters and not core.routing.table.quota.entries
 
 
 def test_messages_of_an_unknown_link_change_nothing():
@@ -251,30 +246,24 @@ def test_seen_events_remember_a_window_of_each_source():
 
 def test_seen_events_forget_the_source_heard_of_least_recently():
     seen = SeenEvents()
-    for source in range(MAX_SOURCES):
+    for source in range(capacity.SEEN_SOURCES):
         seen.first_time(source, 1, 1, 0.0)
     seen.first_time(0, 1, 2, 0.0)
-    seen.first_time(MAX_SOURCES, 1, 1, 0.0)
+    seen.first_time(capacity.SEEN_SOURCES, 1, 1, 0.0)
     assert not seen.first_time(0, 1, 1, 0.0)
     assert seen.first_time(1, 1, 1, 0.0), "evicted"
 
 
 # ---- bounds ------------------------------------------------------------------------------------------
-def test_filters_over_a_link_are_bounded_and_the_refusal_is_recorded_once():
+def test_a_full_table_gives_links_the_wildcard_but_admits_local_clients(monkeypatch):
+    monkeypatch.setattr(capacity, "TABLE_ENTRIES", 20)
     core, links = star()
-    many = [parse(f"x = {i}") for i in range(MAX_FILTERS_PER_LINK + 10)]
-    for part in parts(many):
-        core.receive(links[1], wire.Sub(part, None))
-    assert len(core.routing.table.filters_of(links[1])) == MAX_FILTERS_PER_LINK + 1  # and the umbrella
-    *told, held = core.env.of_kind("refused")
-    assert held == {
-        "what": f"filters over link {links[1]}, which gets all events instead",
-        "limit": MAX_FILTERS_PER_LINK,
-    }
-    assert [one["what"].split(",")[0] for one in told] == [f"filters told over link {links[far]}" for far in (2, 3)]
+    many = [parse(f"x = {i}") for i in range(30)]
+    core.receive(links[1], wire.Sub(tuple(many), None))
+    core.receive(links[1], wire.Unsub((parse("*").hash,)))
     core.clients.subscribe("c", many[-1])
-    core.receive(links[2], wire.Sub((many[-2],), None))
-    assert len(core.routing.table) == MAX_FILTERS_PER_LINK + 3
+    assert core.routing.table.distinct() == [*many[:20], parse("*"), many[-1]]
+    assert [(one["name"], one["limit"]) for one in core.env.of_kind("limit_reached")] == [("wildcard_table_full", 20)]
 
 
 def test_table_digest_is_that_of_the_set():

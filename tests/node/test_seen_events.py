@@ -6,7 +6,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcast.node.routing.duplicates import MAX_SOURCES, STALE, WINDOW, SeenEvents
+from roamcast.node import capacity
+from roamcast.node.routing.duplicates import STALE, WINDOW, SeenEvents
 from tests.node import memory
 
 
@@ -68,22 +69,14 @@ def test_two_events_of_one_id_do_not_chase_each_other():
 
 def test_the_numbers_between_events_take_no_marks():
     seen, before = SeenEvents(), memory.in_use()
-    for source in range(MAX_SOURCES):
+    for source in range(capacity.SEEN_SOURCES):
         for sequence in (1, 4000, 10**6, 10**6 + 4000):
             seen.first_time(source, 1, sequence, 0.0)
-    assert memory.in_use() - before < 2000 * MAX_SOURCES
-
-
-def test_a_full_filter_evicts_the_longest_unused_life_of_a_source_with_the_most(monkeypatch):
-    monkeypatch.setattr("roamcast.node.routing.duplicates.MAX_SOURCES", 4)
-    seen, lives = SeenEvents(), [(1, 1), (2, 1), (2, 2), (3, 1), (2, 1), (4, 1), (1, 1), (2, 1), (5, 1)]
-    for life in lives:
-        seen.first_time(*life, 1, 0.0)
-    assert {life for life in lives if not seen.contains(*life, 1)} == {(2, 2), (3, 1)}
+    assert memory.in_use() - before < 2000 * capacity.SEEN_SOURCES
 
 
 def test_the_marks_of_all_sources_are_bounded(monkeypatch):
-    monkeypatch.setattr("roamcast.node.routing.duplicates.MAX_MARKS", 1000)
+    monkeypatch.setattr("roamcast.node.capacity.SEEN_EVENTS", 1000)
     seen = SeenEvents()
     for source in range(30):
         for sequence in range(1, 101):

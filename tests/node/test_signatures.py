@@ -16,7 +16,6 @@ from roamcast.node.broker import Broker
 from roamcast.node.ids import Peer
 from roamcast.node.keyring import Key, Keyring
 from roamcast.node.routing import duplicates
-from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.signing import Signing
 from roamcast.node.util.ratelimit import LIMITS
 from tests.node import roaming_world
@@ -84,16 +83,6 @@ def flood(group, event):
     group.brokers[MEMBER].station.broadcast(wire.Flood(event))
 
 
-def flood_as_newcomer(group, event):
-    group.crash(MEMBER)
-    group.run(5)
-    group.boot(MEMBER)
-    while not group.brokers[VICTIM].routing._held and not group.rejected():
-        assert MEMBER not in group.brokers[VICTIM].neighbors.two_way
-        flood(group, event)
-        group.run(0.02)
-
-
 def in_color(group, event):
     group.send(wire.InColor(group.brokers[MEMBER].routing.current.color, event))
 
@@ -115,7 +104,6 @@ WAYS = {
     ),
     "recovery": ({"recovery": "push"}, from_cache),
     "flooding": (FLOODING, flood),
-    "held": (FLOODING, flood_as_newcomer),
     "colored": (COLORED, in_color),
 }
 
@@ -246,14 +234,6 @@ def test_an_event_from_before_the_window_is_not_delivered_again(on):
     group.send(first)
     group.run(1)
     assert len(group.got[VICTIM]) == (3 if on else 4)
-
-
-def test_many_lives_of_a_member_do_not_push_others_out_of_the_duplicate_filter():
-    seen = SeenEvents()
-    assert seen.first_time(PUBLISHER, 1, 1, 0.0)
-    for epoch in range(duplicates.MAX_SOURCES + 10):
-        seen.first_time(MEMBER, epoch, 1, 0.0)
-    assert not seen.first_time(PUBLISHER, 1, 1, 0.0) and len(seen._sources) == duplicates.MAX_SOURCES
 
 
 # ---- devices

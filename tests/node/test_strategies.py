@@ -12,7 +12,7 @@ from roamcast.node.broker import RECONCILERS
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import parse
 from roamcast.node.reconcile.strawman import Strawman
-from roamcast.node.routing import flooding, repeats
+from roamcast.node.routing import flooding
 from roamcast.node.routing.events import EventForwarding
 from roamcast.node.routing.hierarchical import HierarchicalForwarding
 from tests.node import histories
@@ -192,7 +192,7 @@ def test_an_event_too_large_to_flood_is_recorded_and_stays_here():
     world.brokers[1].publish("c", {"x": 6}, b"." * flooding.MAX_EVENT)
     world.run(1.0)
     assert [len(events) for events in got.values()] == [0, 1, 0]
-    assert [record["limit"] for record in world.of_kind("refused")] == [flooding.MAX_EVENT]
+    assert [record["limit"] for record in world.of_kind("limit_reached")] == [flooding.MAX_EVENT]
 
 
 @pytest.mark.parametrize(("left", "reached"), [(1, 1), (0, 0)])
@@ -219,15 +219,16 @@ def test_hierarchical_forwarding_replays_to_a_new_parent_what_a_subtree_publishe
     assert len(got) == 1
 
 
-def test_a_flood_of_nonsense_is_dropped_and_repetition_is_bounded():
-    world, got = radio(2, strategy="flood", tree="none")
-    broker, sender = world.brokers[1], world.brokers[0].me
-    broker.routing._flood_received(sender, wire.Flood(wire.Unsub(())))
-    for sequence in range(repeats.WAITING + 10):
-        broker.routing._flood_received(sender, wire.Flood(wire.Event(9, 1, sequence, 0.0, 3, {"x": 1}, b"")))
-    assert broker.routing._repeats.waiting == repeats.WAITING and len(got[1]) == repeats.WAITING + 10
+@pytest.mark.parametrize(("config", "rebroadcast"), [({}, 600), ({"flood_rate": 10}, 20)])
+def test_flooding_has_a_rate_limit_only_if_one_is_set(config, rebroadcast):
+    world, got = radio(2, strategy="flood", tree="none", **config)
+    receive, sender = world.brokers[1].routing.hop_messages[wire.Flood], world.brokers[0].me
+    receive(sender, wire.Flood(wire.Unsub(())))
+    for sequence in range(600):
+        receive(sender, wire.Flood(wire.Event(9, 1, sequence, 0.0, 3, {"x": 6}, b"")))
     world.run(1.0)
-    assert broker.routing._repeats.waiting == 0
+    assert (len(got[1]), len(got[0])) == (600, rebroadcast)
+    assert [record["name"] for record in world.of_kind("limit_reached")] == list(config)
 
 
 @pytest.mark.parametrize(

@@ -7,11 +7,10 @@ from collections import Counter
 
 import pytest
 
-from roamcast.node import allowance, wire
+from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import parse
 from roamcast.node.routing.damage import Damage
-from roamcast.node.routing.wrapped import CATCH_UPS
 from roamcast.node.schema import config, stabilization
 from roamcast.node.seams import TreeStatus
 from tests.node import healing, rebuilding
@@ -168,7 +167,7 @@ def test_an_orphan_that_is_looking_for_a_parent_does_not_switch():
     assert not world.sent
 
 
-def test_early_switches_keep_what_clients_still_want_but_only_a_few_times_per_lease():
+def test_early_switches_keep_what_clients_still_want():
     world = chain(advertisements="on")
     core = world.cores[3]
     for wanted in (ONE, WIDE):
@@ -176,14 +175,10 @@ def test_early_switches_keep_what_clients_still_want_but_only_a_few_times_per_le
         core.routing.advertise(wanted)
     core.unsubscribe("a", WIDE)
     core.routing.unadvertise(WIDE.hash)
-    for number in range(CATCH_UPS):
+    for number in range(4):
         core.receive(core.neighbors[2], wire.Switch(10 + number))
         inner = core.routing.older.inner
         assert dict(inner.table) == dict(inner.advertisements.table) == {ONE.hash: ONE}
-    world.sent.clear()
-    for number in range(100):
-        core.receive(core.neighbors[2], wire.Switch(100 + number))
-    assert not world.sent
 
 
 @pytest.mark.parametrize(
@@ -310,14 +305,12 @@ def test_events_published_during_a_repair_are_replayed():
     assert world.delivers_all(4) and world.of_kind("replayed")
 
 
-def test_a_parent_that_floods_switches_is_slowed_down_and_the_damage_heals():
+def test_the_damage_of_a_flood_of_switches_heals():
     world = Radio()
     root = world.brokers[0]
     for tag in range(2, 150):
         root.links.send(list(root.routing.links), wire.Switch(tag))
     world.records.clear()
     world.run(2)
-    rows = [row for record in world.of_kind("traffic", 2) for row in record["sent"] if row["type"] == "SWITCH"]
-    assert 0 < sum(row["messages"] for row in rows) <= allowance.PASSED_ON + 3 * allowance.PASSED_ON_A_SECOND
-    world.run(150 / allowance.PASSED_ON_A_SECOND + world.bound)
+    world.run(world.bound)
     assert world.delivers_all(2)

@@ -7,7 +7,8 @@ from pydantic import ValidationError
 
 from roamcast import topologies
 from roamcast.emulation.workload.validation import WorkloadError, check_tables
-from roamcast.node.clients import MAX_FILTERS_PER_CLIENT, MAX_PAYLOAD
+from roamcast.node import capacity
+from roamcast.node.clients import MAX_PAYLOAD
 from roamcast.topologies import ScenarioError
 from roamcast.topologies.schema.workload import MAX_FILTERS, Publish, Subscribe
 from tests.support.workloads import table
@@ -29,7 +30,7 @@ def test_an_invalid_filter_or_event_is_named_with_its_key(keys, place):
 
 
 def test_the_tables_bounds_are_the_nodes():
-    assert table(payload=MAX_PAYLOAD).payload == MAX_PAYLOAD and MAX_FILTERS == MAX_FILTERS_PER_CLIENT
+    assert table(payload=MAX_PAYLOAD).payload == MAX_PAYLOAD and MAX_FILTERS == capacity.FILTERS_PER_CLIENT
     with pytest.raises(ValidationError, match=f"less than or equal to {MAX_PAYLOAD}"):
         table(payload=MAX_PAYLOAD + 1)
 
