@@ -1,5 +1,4 @@
-"""What the columns of a run's tables mean, with types and units: docs/concepts/delivery.md has it from here
-(`python -m roamcast.analysis.columns`).
+"""The columns of a run's tables, with types and units. docs/reference/tables.md is generated from them.
 
 The tables of records follow from node/schema/records.toml: there a float is in s, and what is called `bytes` in B.
 tests/analysis/test_columns.py compares all of this with the tables that runs get.
@@ -7,14 +6,11 @@ tests/analysis/test_columns.py compares all of this with the tables that runs ge
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from pathlib import Path
 from typing import NamedTuple
 
 import pyarrow as pa
 
 from roamcast.analysis.records import schemas
-from roamcast.node import schema
 
 
 class Column(NamedTuple):
@@ -77,7 +73,7 @@ DERIVED = {
                 "double",
                 "s",
                 "`delivered - published` for deliveries in time; null if the clocks may differ by more than that "
-                "([field.md](field.md#clocks))",
+                "([clocks](../concepts/clocks.md))",
             ),
             Column(
                 "clocks_apart",
@@ -186,8 +182,6 @@ HEAD = (
     Column("line", "struct<block: int64, row: int64>", "", "the record's position in the file"),
 )
 UNITS = {("clock", "wall"): "s since 1970"}  # of fields that the rule does not tell
-PAGE = Path(__file__).resolve().parent.parent / "docs/concepts/delivery.md"  # of a checkout
-BEGIN, END = "<!-- columns: written by `python -m roamcast.analysis.columns` -->\n", "<!-- end -->\n"
 
 
 def unit(kind: str, name: str, of: pa.DataType) -> str:
@@ -201,35 +195,3 @@ def of_records(kind: str) -> tuple[Column, ...]:
         *HEAD,
         *(Column(field.name, str(field.type), unit(kind, field.name, field.type), "") for field in schemas()[kind]),
     )
-
-
-def page() -> str:
-    """What docs/concepts/delivery.md has to say."""
-    head, _, rest = PAGE.read_text(encoding="utf-8").partition(BEGIN)
-    return head + BEGIN + "\n".join(["", *_derived(), *_kinds(), "", END]) + rest.partition(END)[2]
-
-
-def _derived() -> Iterator[str]:
-    for name, table in DERIVED.items():
-        yield from (f"**`{name}`**: {table.says}.", "", "| column | type | unit | meaning |", "|---|---|---|---|")
-        yield from (f"| `{column.name}` | {column.type} | {column.unit} | {column.says} |" for column in table.columns)
-        yield ""
-
-
-def _kinds() -> Iterator[str]:
-    yield from ("| kind of record | meaning | columns besides `t`, `node`, `line` |", "|---|---|---|")
-    for kind, record in schema.records().items():
-        told = ", ".join(f"`{column.name}` {_inside(column)}" for column in of_records(kind)[len(HEAD) :])
-        yield f"| `{kind}` | {record.doc} | {told} |"
-
-
-def _inside(column: Column) -> str:
-    """The type, and the units of what is in it."""
-    where = f", {column.unit}" if column.unit else "; `bytes` in B" if "bytes: " in column.type else ""
-    return f"({column.type.replace('list<item: ', 'list<')}{where})"
-
-
-if __name__ == "__main__":
-    if page() != PAGE.read_text(encoding="utf-8"):
-        PAGE.write_text(page(), encoding="utf-8")
-        print(PAGE)

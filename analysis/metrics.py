@@ -1,16 +1,14 @@
 """Every metric, in one table: its name, unit and meaning, which direction is better, and how it is computed.
 
 `roamcast analyse`, `compare` and `run --measure`, the report, the files of `--out` and the table of
-docs/concepts/delivery.md (`python -m roamcast.analysis.metrics` writes it) all read it. To add a metric, add a row here
-(docs/how-to/plugins.md).
+docs/reference/metrics.md all read it. To add a metric, add a row here (docs/development/extending.md).
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
-from pathlib import Path
 from typing import Any, Literal, NamedTuple, TypeVar
 
 import numpy as np
@@ -420,8 +418,6 @@ def _from_outside() -> list[Metric]:
 
 METRICS += _from_outside()
 BY_KEY = {metric.key: metric for metric in METRICS}
-PAGE = Path(__file__).resolve().parent.parent / "docs/concepts/delivery.md"  # of a checkout
-BEGIN, END = "<!-- metrics: written by `python -m roamcast.analysis.metrics` -->\n", "<!-- end -->\n"
 UNITS = {
     "count": "",
     "number": "",
@@ -443,25 +439,3 @@ def numbers(*facts: object, unknown: Collection[type] = ()) -> dict[str, float]:
         if metric.computed.facts in known or metric.computed.facts in unknown
     ]
     return {metric.key: metric.computed.by(known[kind]) if kind in known else math.nan for metric, kind in there}
-
-
-def page() -> str:
-    """The up-to-date text of docs/concepts/delivery.md."""
-    text = PAGE.read_text(encoding="utf-8")
-    head, _, rest = text.partition(BEGIN)
-    return head + BEGIN + "\n".join(["", *_rows(), "", END]) + rest.partition(END)[2]
-
-
-def _rows() -> Iterator[str]:
-    yield from ("| key | name | unit | better | meaning |", "|---|---|---|---|---|")
-    families = {metric.key for metric in OURS if metric.computed.facts is Families}
-    for metric in OURS:
-        if metric.key not in families:
-            name = f"{metric.section}: {metric.label}"
-            yield f"| `{metric.key}` | {name} | {UNITS[metric.form]} | {metric.better} | {metric.says} |"
-
-
-if __name__ == "__main__":
-    if page() != PAGE.read_text(encoding="utf-8"):
-        PAGE.write_text(page(), encoding="utf-8")
-        print(PAGE)

@@ -1,7 +1,7 @@
 """The three forms of a beacon: HELLO says all, NEWS what is new, BEAT that nothing is.
 
-In park-30 nine of ten beacons say what the one before said, and a beacon that says all has 84 bytes, a BEAT 22
-(docs/lab/beacons.md). NEWS and BEAT carry a check of all that is so now, and whoever does not come to the same check
+In park-30 nine of ten beacons say what the one before said, and a beacon that says all has 84 bytes, a BEAT 22.
+NEWS and BEAT carry a check of all that is so now, and whoever does not come to the same check
 has missed something: it says so in its own next beacon (MISSED), and the sender's next one is a HELLO. So what a
 receiver believes never rests on which beacons came, and an answer takes no datagram of its own.
 

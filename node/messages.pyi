@@ -1,4 +1,4 @@
-"""Written by `python -m roamcast.node.schema.typed` from schema/messages.toml: change it there, and write this again."""
+"""Written by `python -m roamcast.node.schema.typed` from schema/messages.toml; do not edit."""
 
 from collections.abc import Mapping
 from typing import Any, ClassVar, NamedTuple

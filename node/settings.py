@@ -1,4 +1,4 @@
-"""What a field node is started with, and the file that says so: node.toml (docs/how-to/real-radios.md has every key).
+"""What a field node is started with, and the file that says so: node.toml (docs/reference/node-file.md has every key).
 
     id = 1                      [radio]                 [node]
     interface = "wlan0"         ibss = "manet"          as in a scenario

@@ -1,14 +1,10 @@
-"""The table `frames`: its columns, and the rows of a part of a capture.
-
-`python -m roamcast.analysis.frames.table` writes the columns into docs/how-to/captures.md.
-"""
+"""The table `frames`: its columns, and the rows of a part of a capture."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterator
 from itertools import islice
-from pathlib import Path
 from typing import Any, NamedTuple
 
 import pyarrow as pa
@@ -19,8 +15,6 @@ from roamcast.analysis.frames.packet import Packet, Part
 from roamcast.analysis.frames.reassembly import Reassembler
 
 BATCH = 5000  # rows
-PAGE = Path(__file__).resolve().parents[2] / "docs/how-to/captures.md"
-BEGIN, END = "<!-- frames: written by `python -m roamcast.analysis.frames.table` -->\n", "<!-- end -->\n"
 _OURS = tuple(datagrams.HEADER.magic + bytes([version]) for version in datagrams.VERSIONS)  # how a datagram begins
 _UDP = re.compile(
     re.escape(datagrams.PORT.to_bytes(2, "big")) + b".{4}(?:%b)" % b"|".join(map(re.escape, _OURS)), re.DOTALL
@@ -119,7 +113,12 @@ COLUMNS = (
     ),
     Column("authenticated", pa.bool_(), "", "the datagram has an authentication tag; the tag is not verified"),
     Column("bytes", pa.int64(), "B", "size of the datagram (UDP payload)"),
-    Column("messages", pa.list_(MESSAGE), "", "the messages in the datagram; see [below](#messages)"),
+    Column(
+        "messages",
+        pa.list_(MESSAGE),
+        "",
+        "the datagram's [messages](../how-to/captures.md#query-frames)",
+    ),
     Column("malformed", pa.string(), "", "the defect, as a keyword, a colon and details; null if there is none"),
 )
 SCHEMA = pa.schema([(column.name, column.type) for column in COLUMNS])
@@ -218,24 +217,3 @@ def _unread(found: layers.Layers) -> str | None:
     if found.ports and foreign and foreign.startswith(_OURS):
         return f"unread: a datagram on UDP port {found.ports[1]}; only port {datagrams.PORT} is read"
     return None
-
-
-def page() -> str:
-    """The table of columns for the page."""
-    rows = "".join(f"| `{one.name}` | {_sql(one.type)} | {one.unit} | {one.meaning} |\n" for one in COLUMNS)
-    return f"| column | type | unit | meaning |\n|---|---|---|---|\n{rows}"
-
-
-def _sql(of: pa.DataType) -> str:
-    names = {pa.string(): "string", pa.int64(): "bigint", pa.float64(): "double", pa.bool_(): "boolean"}
-    return names.get(of, "array<struct>")
-
-
-def write_page() -> None:
-    text = PAGE.read_text(encoding="utf-8")
-    before, _, rest = text.partition(BEGIN)
-    PAGE.write_text(f"{before}{BEGIN}\n{page()}\n{END}{rest.partition(END)[2]}", encoding="utf-8")
-
-
-if __name__ == "__main__":
-    write_page()

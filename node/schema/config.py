@@ -122,7 +122,7 @@ def _choice_from_outside(part: Part, where: str, name: object, table: object) ->
             near = (
                 f"; known are {', '.join(known)}"
                 if key != "keys"
-                else "; give keys of [node], as docs/reference/scenario.md lists them"
+                else "; give keys of [node], as docs/reference/node-settings.md lists them"
             )
             raise OutsideError(f"{where} {key}: found {strange[0]!r}, which is none{near}")
     try:

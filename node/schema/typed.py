@@ -1,8 +1,8 @@
-"""What is written from the contracts: Python for editors and type checkers, and tables in the docs.
+"""Generates Python from the schemas, for editors and type checkers.
 
     python -m roamcast.node.schema.typed    # writes what is not current, and says so
 
-tests/test_types.py holds it all current.
+A test checks that the generated files are current.
 """
 
 from __future__ import annotations
@@ -13,7 +13,6 @@ from pathlib import Path
 from roamcast.node.schema import FOLDER, UNSIGNED, Field, MessageSchema, Type, config, messages
 
 NODE = FOLDER.parent
-_OF_THE_RADIO = ("base_rate", "data_rate")  # a scenario takes them from its table [radio]
 _PYTHON = dict.fromkeys(UNSIGNED, "int") | {
     "node": "NodeId",
     "epoch": "Epoch",
@@ -26,7 +25,7 @@ _PYTHON = dict.fromkeys(UNSIGNED, "int") | {
     "message": "Message",
 }
 _MESSAGES = '''\
-"""Written by `python -m roamcast.node.schema.typed` from schema/messages.toml: change it there, and write this again."""
+"""Written by `python -m roamcast.node.schema.typed` from schema/messages.toml; do not edit."""
 
 from collections.abc import Mapping
 from typing import Any, ClassVar, NamedTuple
@@ -63,35 +62,11 @@ class Keys:
 
 {fields}
 '''
-DOCS = NODE.parent / "docs"  # of a checkout
-BEGIN, END = "<!-- {}: written by `python -m roamcast.node.schema.typed` -->\n", "<!-- end -->\n"
 
 
 def files() -> dict[Path, str]:
     """What each written file has to say."""
-    found = {NODE / "messages.pyi": _messages(), FOLDER / "keys.py": _keys()}
-    if DOCS.exists():
-        found |= {DOCS / name: _page(DOCS / name, tables) for name, tables in _tables().items()}
-    return found
-
-
-def _tables() -> dict[str, dict[str, list[str]]]:
-    """The written tables of each page, by the name in the comment above them."""
-    return {
-        "reference/scenario.md": {"keys": key_rows(), "choices": choice_rows(*config.ours())},
-        "concepts/protocols.md": {
-            "routing": choice_rows("strategy", "forwarding", "advertisements"),
-            "reconciliation": choice_rows("reconcile", with_keys=True),
-        },
-    }
-
-
-def _page(page: Path, tables: dict[str, list[str]]) -> str:
-    text = page.read_text(encoding="utf-8")
-    for name, table in tables.items():
-        head, _, rest = text.partition(BEGIN.format(name))
-        text = head + BEGIN.format(name) + "\n".join(["", *table, "", END]) + rest.partition(END)[2]
-    return text
+    return {NODE / "messages.pyi": _messages(), FOLDER / "keys.py": _keys()}
 
 
 def write() -> list[Path]:
@@ -113,47 +88,6 @@ def _keys() -> str:
 
 def _literal(value: object) -> str:
     return json.dumps(value) if isinstance(value, str) else repr(value)
-
-
-def key_rows() -> list[str]:
-    """The table of all keys, as docs/reference/scenario.md has it."""
-    rows = ["| key | default | range | meaning |", "|---|---|---|---|"]
-    for key in config.ours().values():
-        default = "[radio]'s" if key.name in _OF_THE_RADIO else f"`{json.dumps(key.default)}`"
-        rows.append(f"| `{key.name}` | {default} | {_range(key)} | {_unit(key)}{key.doc} |")
-    return rows
-
-
-def choice_rows(*names: str, with_keys: bool = False) -> list[str]:
-    """The table of these keys' choices: what they do, what each needs of the others, and perhaps the keys it reads."""
-    rows = [("choice", "what it does", "needs", "not with", "keys")]
-    for key in map(config.ours().__getitem__, names):
-        for choice in key.choices.values():
-            needs, excludes = (", ".join(filter(None, map(_of, words))) for words in (choice.needs, choice.excludes))
-            read = ", ".join(f"`{name}`" for name in choice.keys) if with_keys else ""
-            rows.append((f'`{key.name} = "{choice.name}"`', choice.doc, needs, excludes, read))
-    used = [column for column in zip(*rows, strict=True) if any(column[1:])]
-    head, *body = (f"| {' | '.join(row)} |" for row in zip(*used, strict=True))
-    return [head, "|" + "---|" * len(used), *body]
-
-
-def _of(supply: str) -> str:
-    """The choices that supply this, as the docs name them."""
-    return " or ".join(
-        f'`{key.name} = "{choice.name}"`'
-        for key in config.ours().values()
-        for choice in key.choices.values()
-        if supply in choice.supplies
-    )
-
-
-def _range(key: config.Key) -> str:
-    if key.range is not None:
-        bounds = f"from {key.range[0]:g} to {key.range[1]:.10g}"
-        return bounds + "".join(
-            f", {word} `{other}`" for word, other in (("at least", key.at_least), ("at most", key.at_most)) if other
-        )
-    return f"at most {key.longest} characters" if key.longest else ", ".join(f'`"{name}"`' for name in key.choices)
 
 
 def _messages() -> str:

@@ -8,7 +8,7 @@ from collections import Counter
 import numpy as np
 import pytest
 
-from roamcast.analysis import facts, metrics
+from roamcast.analysis import facts
 from roamcast.analysis.losses import DROPS, REASONS
 from roamcast.analysis.metrics import BY_KEY, FORMS, METRICS, numbers
 from roamcast.analysis.statistics import Estimate
@@ -74,7 +74,3 @@ def test_every_form_is_written_for_one_run_and_for_several(form):
     assert {row[1] for row in Summary("", [whole]).rows()} == {
         metric.label for metric in METRICS if metric.shown in ("always", "known")
     }
-
-
-def test_the_docs_have_the_table():
-    assert metrics.page() == metrics.PAGE.read_text(encoding="utf-8"), "run `python -m roamcast.analysis.metrics`"

@@ -68,7 +68,7 @@ def test_a_long_scenario_is_cut_and_says_so(tmp_path):
         (r'dropped\("([a-z_]+)"|Malformed\("([a-z_]+)"', codes.DROPPED),
     ],
 )
-def test_every_code_of_the_nodes_has_its_words_here_and_in_the_docs(pattern, known):
+def test_every_code_of_the_nodes_has_a_description(pattern, known):
     found = {
         code
         for path in (ROOT / "node").rglob("*.py")
@@ -77,5 +77,3 @@ def test_every_code_of_the_nodes_has_its_words_here_and_in_the_docs(pattern, kno
         if code
     }
     assert len(found) > 10 and found <= known.keys()
-    page = (ROOT / "docs/concepts/delivery.md").read_text()
-    assert [code for code, words in known.items() if f"| `{code}` | {words} |" not in page] == []

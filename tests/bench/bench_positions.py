@@ -33,7 +33,7 @@ def main() -> None:
     text = f"{measured.stamp()}\n{table()}"
     print(text, end="")
     if "--write" in sys.argv[1:]:
-        measured.write(measured.ROOT / "docs/results/performance.md", COMMAND, text)
+        measured.write(measured.ROOT / "docs/results/worlds.md", COMMAND, text)
 
 
 if __name__ == "__main__":

@@ -1,7 +1,6 @@
 """What a start by the launcher costs beside the program's own: python -m tests.bench.bench_start
 
-Needs a checkout that is set up. The fastest of many, on a machine that does nothing else: docs/lab/set-up.md has the
-number.
+Needs a checkout that is set up. Prints the fastest of many starts; run it on an idle machine.
 """
 
 from __future__ import annotations

@@ -35,7 +35,7 @@ def write(page: Path, command: str, text: str) -> None:
     if old.count(begin(command)) != 1:
         raise ValueError(f"{page.name} has not one part that begins with {begin(command).strip()}")
     before, _, rest = old.partition(begin(command))
-    page.write_text(before + begin(command) + text + END + rest.partition(END)[2], encoding="utf-8")
+    page.write_text(before + begin(command) + text + "\n" + END + rest.partition(END)[2], encoding="utf-8")
 
 
 def _commit() -> str:

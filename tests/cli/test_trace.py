@@ -42,10 +42,9 @@ def row(text: str, label: str) -> list[str]:
     return re.search(rf"(?m)^{re.escape(label)}  +(.*)", text)[1].split()
 
 
-def test_inspect_prints_what_the_page_shows():
-    page = (ROOT / "docs/how-to/traces.md").read_text().partition("## The trace command")[2]
-    done = here(*re.search(r"roamcast (trace inspect .*)", page)[1].split(), cwd=ROOT)
-    assert done.returncode == 0 and done.stdout.startswith(re.search(r"(?s)```text\n(.*?)```", page)[1])
+def test_inspect_agrees_with_bonnmotion():
+    done = here("trace", "inspect", "topologies/traces/rwp50_ped.movements.gz", "--range", 100, cwd=ROOT)
+    assert done.returncode == 0
     means = [row(done.stdout, label)[0] for label in ("contacts", "mean node degree", "link duration (s)")]
     assert means == ["458", "2.2", "108"]  # BonnMotion's
 

@@ -275,14 +275,6 @@ def test_no_real_file_is_claimed_by_two_formats():
         assert len(sure) <= 1, path
 
 
-@pytest.mark.parametrize("name", FORMATS)
-def test_the_index_links_to_a_page_and_lists_the_endings(name):
-    index = (ROOT / "docs/reference/formats/index.md").read_text(encoding="utf-8")
-    row = re.search(rf"^\| \[`{name}`\]\(([\w.-]+)\) \|[^|]*\|([^|]*)\|", index, re.MULTILINE)
-    assert row and set(re.findall(r"`(\S+)`", row[2])) == set(FORMATS[name].endings)
-    assert "```" in (ROOT / "docs" / "formats" / row[1]).read_text(encoding="utf-8")
-
-
 @pytest.mark.parametrize("name", [name for name in WRITTEN if FORMATS[name].capabilities.absences == "any"])
 @pytest.mark.parametrize("heights", [False, True])
 @pytest.mark.parametrize(

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import shutil
-from datetime import datetime
 from functools import reduce
 from pathlib import Path
 
@@ -182,15 +181,6 @@ def test_geojson_times(read):
     one = "LineString", line, {"name": "a", "coordTimes": ["1970-01-01T00:00:01Z", None]}
     two = "MultiLineString", [line, line], {"name": "b", "coordinateProperties": {"times": [[0, 1], [5, 6]]}}
     assert times(read(features(one, two, *points))) == {"a": [1], "b": [0, 1, 5, 6]}
-
-
-def test_nmea_agrees_with_gpsds_own_decoding(read):
-    """The excerpts on the two pages are gpsd's input and output for one fix."""
-    pages = (TRACES.parents[2] / "docs" / "formats" / f"{name}.md" for name in ("nmea", "gpsd"))
-    ours, theirs = (read(page.read_text(encoding="utf-8").split("```")[1]) for page in pages)
-    assert times(ours) == times(theirs) == {"pi": [datetime.fromisoformat("2008-08-23T08:14:37Z").timestamp()]}
-    assert degrees(ours) == pytest.approx(degrees(theirs), abs=1e-9)
-    assert ours.positions(0)[0, 2] == theirs.positions(0)[0, 2] == 102.907
 
 
 @pytest.mark.parametrize(

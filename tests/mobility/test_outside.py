@@ -29,7 +29,7 @@ SHORT = {"run.duration": 2, "run.deadline": 1, "run.grace": 0, "run.capture": Fa
 
 
 def example(name: str) -> str:
-    return re.search(rf"```\w+ {re.escape(name)}\n(.*?)```", PAGE, re.S)[1]
+    return re.search(rf'```\w+ title="{re.escape(name)}"\n(.*?)```', PAGE, re.S)[1]
 
 
 @pytest.fixture

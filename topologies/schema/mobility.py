@@ -24,7 +24,7 @@ class Outside(Section):
 
     model: Literal["outside"] = Field(
         "outside",
-        description="a model from outside the checkout ([extending.md](extending.md#from-outside-the-checkout))",
+        description="a model from a [plug-in](../how-to/plugins.md)",
     )
     name: str = Field(min_length=1, max_length=64, description="the model's name")
     parameters: dict[str, Any] = Field(default={}, description="the model's parameters")
@@ -71,7 +71,7 @@ def _check_format(name: str) -> str:
 class _TraceFile(Section):
     trace: str = Field(min_length=1, description="the file or folder, relative to the scenario's")
     format: Annotated[str, AfterValidator(_check_format)] = Field(
-        description="format of the file (see [formats](formats/README.md)); by default recognized by its content"
+        description="format of the file (see [formats](formats/index.md)); by default recognized by its content"
     )
     start: NotNegative = Field(
         0.0,

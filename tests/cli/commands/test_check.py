@@ -82,12 +82,6 @@ def test_what_check_says(check, more, code, said):
     assert not code or len(text.splitlines()) == 1
 
 
-def test_the_page_shows_what_check_prints(check):
-    page = (Path(__file__).resolve().parents[3] / "docs/concepts/stabilization.md").read_text()
-    shown = {line.strip() for line in page.splitlines() if line.startswith("    heal.toml: ")}
-    assert shown and shown <= set(check("")[1].splitlines())
-
-
 @pytest.mark.parametrize(
     ("more", "code", "said"),
     [

@@ -20,7 +20,7 @@ from roamcast.node.ids import Peer
 from tests.analysis import captures
 from tests.node.sealed import SEAL
 
-PAGE = Path(__file__).resolve().parents[3] / "docs/concepts/worlds.md"
+PAGE = Path(__file__).resolve().parents[3] / "docs/how-to/captures.md"
 VERSION = schema.header().version
 ME = Peer(17, 3)
 EVENT = wire.Event(
@@ -184,7 +184,7 @@ def test_a_capture_without_a_frame_is_reported(tmp_path):
 
 
 def test_the_page_shows_how_scapy_reads_a_capture(tmp_path, monkeypatch, capsys):
-    [example] = re.findall(r"```python\n(.*?)```", PAGE.read_text(encoding="utf-8"), re.DOTALL)
+    example, *_ = re.findall(r"```python\n(.*?)```", PAGE.read_text(encoding="utf-8"), re.DOTALL)
     (tmp_path / "captures").mkdir()
     frames = [frame(wire.encode(Peer(sender, 1), 1, MESSAGES)) for sender in (1, 2)]
     wrpcap(str(tmp_path / "captures" / "3.pcap"), frames)

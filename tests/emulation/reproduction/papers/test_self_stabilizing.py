@@ -135,7 +135,12 @@ def test_a_figure_of_the_analysis_needs_no_runs(tmp_path):
 
 def test_the_page_maps_every_equation_and_figure_to_tests_that_exist():
     root = Path(__file__).resolve().parents[4]
-    table = (root / "docs/results/index.md").read_text().partition("| equations | figures |")[2].partition("\n\n")[0]
+    table = (
+        (root / "docs/results/self-stabilizing.md")
+        .read_text()
+        .partition("| equations | figures |")[2]
+        .partition("\n\n")[0]
+    )
     rows = [line.split("|")[1:] for line in table.splitlines()[2:]]
     for column, count in enumerate((57, 18)):
         spans = [span for row in rows for span in re.findall(r"3\.(\d+)(?: to 3\.(\d+))?", row[column])]

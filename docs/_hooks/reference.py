@@ -1,0 +1,171 @@
+"""A MkDocs hook that replaces each `<!-- generated: NAME -->` in a page with reference tables built from the code."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+from pydantic import BaseModel
+
+from roamcast import diagnostics, mobility
+from roamcast.analysis import columns, metrics
+from roamcast.analysis.frames import table as frames
+from roamcast.cli import arguments, main
+from roamcast.mobility.models import MODELS
+from roamcast.node import schema
+from roamcast.node.schema import codes, config
+from roamcast.topologies.schema import faults, groups, obstacles, radio, run, workload, worlds
+from roamcast.topologies.schema.mobility import Outside, Static, Trace
+
+MARKER = re.compile(r"<!-- generated: ([\w-]+) -->")
+SCENARIO_TABLES: dict[str, type[BaseModel]] = {
+    "[run]": run.Run,
+    "[run.fidelity]": worlds.Fidelity,
+    "[hosts]": run.Hosts,
+    "[hosts.N]": run.HostSettings,
+    "[groups.NAME]": groups.Group,
+    **{f"[mobility] with {name}": model for name, model in (MODELS | {"static": Static}).items()},
+    "[mobility] with a plug-in": Outside,
+    "[mobility] with a trace": Trace,
+    "[radio] with unit_disk": radio.UnitDiskRadio,
+    "[radio] with log_distance": radio.LogDistanceRadio,
+    "[[radio.links]]": radio.RadioLink,
+    "[radio.obstacles]": obstacles.Obstacles,
+    "[[radio.obstacles.kinds]]": obstacles.ObstacleKind,
+    "[workload]": workload.Workload,
+    "[[workload.subscribe]]": workload.Subscribe,
+    "[[workload.publish]]": workload.Publish,
+    "[[faults]] of a host": faults.HostFault,
+    "[[faults]] of a link": faults.LinkFault,
+    "[[faults]] that corrupt": faults.Corruption,
+    "[netns]": worlds.Netns,
+    "[mininet]": worlds.Mininet,
+}
+_BOUNDS = {"minimum": "≥", "exclusiveMinimum": ">", "maximum": "≤", "exclusiveMaximum": "<"}
+_TYPES = {"array": "list", "object": "table", "null": ""}
+
+
+def on_page_markdown(markdown: str, **_: object) -> str:
+    """Return the page with its markers expanded. Raises KeyError for an unknown name."""
+    return MARKER.sub(lambda match: "\n\n".join(GENERATORS[match[1]]()), markdown)
+
+
+def _table(heading: str, rows: Iterable[tuple[str, ...]]) -> str:
+    """Return a Markdown table whose first column is set as code."""
+    lines = [heading, " | ".join("---" for _ in heading.split("|"))]
+    lines += [" | ".join([f"`{name}`", *(cell.replace("|", r"\|") for cell in cells)]) for name, *cells in rows]
+    return "\n".join(f"| {line} |" for line in lines)
+
+
+def _literal(value: object) -> str:
+    return "" if value in (None, [], {}) else f"`{json.dumps(value)}`"
+
+
+def _values(field: dict[str, Any]) -> str:
+    """Describe the values that a field of a JSON schema allows."""
+    if alternatives := field.get("anyOf") or field.get("oneOf"):
+        return " or ".join(dict.fromkeys(filter(None, map(_values, alternatives))))
+    if "enum" in field or "const" in field:
+        return ", ".join(map(_literal, field.get("enum") or [field["const"]]))
+    kind = field.get("type", "object")
+    bounds = ", ".join(f"{sign}&nbsp;{field[name]:g}" for name, sign in _BOUNDS.items() if name in field)
+    return f"{_TYPES.get(kind, kind)} {bounds}".strip()
+
+
+def _scenario() -> Iterator[str]:
+    for title, model in SCENARIO_TABLES.items():
+        table, rows = model.model_json_schema(), []
+        for name, field in table["properties"].items():
+            required = name in table.get("required", ()) and "by default" not in field["description"]
+            default = "required" if required else _literal(field.get("default"))
+            rows.append((name, default, _values(field), field["description"]))
+        yield f"## {title}"
+        yield _table("Key | Default | Values | Meaning", rows)
+
+
+def _node_keys() -> Iterator[str]:
+    def values(key: config.Key) -> str:
+        if key.range is None:
+            return ", ".join(map(_literal, key.choices))
+        others = (f", {sign} `{other}`" for sign, other in (("≥", key.at_least), ("≤", key.at_most)) if other)
+        return f"{key.range[0]:g} to {key.range[1]:g}{''.join(others)}"
+
+    rows = ((key.name, _literal(key.default), values(key), key.unit or "", key.doc) for key in config.keys().values())
+    yield _table("Key | Default | Values | Unit | Meaning", rows)
+
+
+def _node_choices() -> Iterator[str]:
+    keys = [key for key in config.keys().values() if key.choices]
+    settings = {f'`{key.name} = "{choice.name}"`': choice for key in keys for choice in key.choices.values()}
+
+    def suppliers(features: Iterable[str]) -> str:
+        found = (" or ".join(text for text, choice in settings.items() if name in choice.supplies) for name in features)
+        return "; ".join(dict.fromkeys(filter(None, found)))
+
+    for key in keys:
+        yield f"### {key.name}"
+        rows = ((one.name, one.doc, suppliers(one.needs), suppliers(one.excludes)) for one in key.choices.values())
+        yield _table("Value | Meaning | Requires | Conflicts with", rows)
+
+
+def _commands() -> Iterator[str]:
+    for title, names in main.GROUPS.items():
+        yield f"## {title}"
+        for parser in (parser for name in names for parser in arguments.walk(main.build_parser(name))):
+            parser.formatter_class = lambda prog, base=parser.formatter_class: base(prog, width=100)
+            yield f"### {parser.prog}\n\n```text\n{parser.format_help()}```"
+
+
+def _metrics() -> Iterator[str]:
+    for section in dict.fromkeys(metric.section for metric in metrics.OURS):
+        members = (metric for metric in metrics.OURS if metric.section == section)
+        rows = ((one.key, one.label, metrics.UNITS[one.form], one.better, one.says) for one in members)
+        yield f"## {section}"
+        yield _table("Key | Label | Unit | Better | Meaning", rows)
+
+
+def _columns(rows: Iterable[tuple[str, object, str, str]]) -> str:
+    return _table("Column | Type | Unit | Meaning", ((name, f"`{kind}`", *rest) for name, kind, *rest in rows))
+
+
+def _tables() -> Iterator[str]:
+    for name, table in columns.DERIVED.items():
+        yield from (f"## {name}", _sentence(table.says), _columns(table.columns))
+    yield from ("## frames", "One row per captured packet, written by `roamcast ingest`.", _columns(frames.COLUMNS))
+
+
+def _records() -> Iterator[str]:
+    yield _columns(columns.HEAD)
+    for kind, record in schema.records().items():
+        fields = columns.of_records(kind)[len(columns.HEAD) :]
+        yield from (f"### {kind}", _sentence(record.doc))
+        yield _table("Field | Type | Unit", ((field.name, f"`{field.type}`", field.unit) for field in fields))
+
+
+def _sentence(text: str) -> str:
+    return f"{text[0].upper()}{text[1:].rstrip('.')}."
+
+
+def _formats() -> Iterator[str]:
+    rows = (
+        (name, format.title, ", ".join(f"`{ending}`" for ending in format.endings), "yes" if format.write else "no")
+        for name, format in mobility.FORMATS.items()
+    )
+    yield _table("Format | Description | Usual endings | Writable", rows)
+
+
+GENERATORS = {
+    "scenario": _scenario,
+    "node-keys": _node_keys,
+    "node-choices": _node_choices,
+    "commands": _commands,
+    "metrics": _metrics,
+    "tables": _tables,
+    "records": _records,
+    "formats": _formats,
+    "warnings": lambda: [_table("Code | Meaning", sorted(diagnostics.CODES.items()))],
+    "link-loss-reasons": lambda: [_table("Reason | Meaning", codes.LINK_LOST.items())],
+    "drop-reasons": lambda: [_table("Reason | Meaning", codes.DROPPED.items())],
+}

@@ -1,0 +1,321 @@
+"""The examples in docs/development/extending.md and docs/how-to/plugins.md work."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.node.field_hosts import own_port
+from tests.support import command, pages
+from tests.support.checkout import ROOT, copy_checkout
+
+pytestmark = pytest.mark.extended
+ADDED = ("tests/mobility/test_places.py", "tests/analysis/test_latency_p90.py")
+
+
+def test_the_recipes_hold(tmp_path):
+    copy_checkout(tmp_path, "tests", "docs")
+    blocks = pages.files("development/extending.md")
+    assert set(ADDED) < {name for name, _ in blocks}
+    for name, text in blocks:
+        if name == "analysis/metrics.py":
+            _among_metrics(tmp_path / name, text)
+            continue
+        with (tmp_path / name).open("a", encoding="utf-8") as file:
+            file.write(f"\n\n{text}" if (tmp_path / name).stat().st_size else text)
+    formats = tmp_path / "mobility" / "io" / "registry.py"
+    source = formats.read_text(encoding="utf-8").replace(" bonnmotion,", " places, bonnmotion,")
+    assert "ns2.FORMAT," in source
+    formats.write_text(source.replace("ns2.FORMAT,", "ns2.FORMAT, places.FORMAT,"), encoding="utf-8")
+    # the copy's rooms, also where the launcher or a Spark of another test has set these for the checkout's
+    own = {
+        **{key: value for key, value in os.environ.items() if key != "PYTHONSAFEPATH"},
+        "PYTHONPATH": str(tmp_path / "src"),
+    }
+    written = subprocess.run(
+        [sys.executable, "-m", "roamcast.node.schema.typed"], cwd=tmp_path, env=own, capture_output=True, text=True
+    )
+    names = ["keys.py", "messages.pyi"]
+    assert sorted(Path(name).name for name in written.stdout.split()) == names, written.stderr
+    done = subprocess.run(
+        [
+            sys.executable,
+            "-m",
+            "pytest",
+            "-n",
+            "0",
+            "-p",
+            "no:randomly",
+            "-rA",
+            *ADDED,
+        ],
+        cwd=tmp_path,
+        env=own,
+        capture_output=True,
+        text=True,
+    )
+    assert done.returncode == 0 and done.stdout.count("\nPASSED ") == len(ADDED), done.stdout + done.stderr
+    run = [sys.executable, "-m", "roamcast.cli", "run", "topologies/chain-5.toml", "--no-analysis", "--out", "run"]
+    done = subprocess.run(
+        [*run, "--set", "node.strategy=nearby"], cwd=tmp_path, env=own, capture_output=True, text=True
+    )
+    assert done.returncode == 0, done.stderr
+    kinds = {json.loads(line)["kind"] for text in records(tmp_path / "run").values() for line in text.splitlines()}
+    assert "forwarded" in kinds and "delivered" not in kinds  # the subscribers are four hops away
+
+
+def _among_metrics(path: Path, row: str) -> None:
+    """In the place that the recipe names: ahead of the next percentile."""
+    source = path.read_text(encoding="utf-8")
+    assert source.count('    Metric("latency_p95"') == 1
+    path.write_text(source.replace('    Metric("latency_p95"', row + '    Metric("latency_p95"'), encoding="utf-8")
+
+
+# ---- a strategy and a reconciler from outside the checkout
+
+
+@pytest.fixture
+def folder(tmp_path):
+    for name, text in pages.files("how-to/plugins.md"):
+        if name in ("near.py", "hasty.py", "near.toml"):
+            (tmp_path / name).write_text(text)
+    return tmp_path
+
+
+def roamcast(folder: Path, *arguments: object, parts: str = "near.py:hasty.py") -> subprocess.CompletedProcess:
+    return subprocess.run(
+        [sys.executable, "-P", "-m", "roamcast.cli", *map(str, arguments)],
+        cwd=folder,
+        capture_output=True,
+        text=True,
+        env=command.ENVIRONMENT | {"ROAMCAST_PARTS": parts},
+    )
+
+
+def refused(done: subprocess.CompletedProcess) -> str:
+    """One sentence and the exit code 2."""
+    assert (done.returncode, done.stderr.count("\n")) == (2, 1), done.stdout + done.stderr
+    return done.stderr
+
+
+def records(run: Path) -> dict[str, str]:
+    return {file.name: file.read_text() for file in (run / "nodes").iterdir()}
+
+
+def test_parts_from_outside_run_and_run_again_from_the_very_same_text(folder):
+    done = roamcast(folder, "run", "near.toml", "--no-analysis", "--out", "one")
+    assert done.returncode == 0, done.stderr
+    run = folder / "one"
+    told = {one["key"]: one for one in json.loads((run / "manifest.json").read_text())["parts"]}
+    for key, name in (("node.strategy", "near"), ("node.reconcile", "hasty")):
+        text = (folder / f"{name}.py").read_bytes()
+        assert (run / "parts" / f"{name}.py").read_bytes() == text
+        assert told[key] == {
+            "key": key,
+            "name": name,
+            "from": f"{name}.py",
+            "file": f"{name}.py",
+            "sha256": hashlib.sha256(text).hexdigest(),
+        }
+    lines = [json.loads(line) for text in records(run).values() for line in text.splitlines()]
+    assert max(line["hops"] for line in lines if line["kind"] == "delivered") == 3  # near: three links and no more
+    other = roamcast(folder, "run", "near.toml", "--set", "node.reconcile=timed", "--no-analysis", "--out", "other")
+    assert other.returncode == 0 and records(folder / "other") != records(run)  # hasty has a say
+    # changed meanwhile: refused, and the copy is the cure
+    (folder / "near.py").write_text((folder / "near.py").read_text().replace("FARTHEST = 3", "FARTHEST = 1"))
+    said = refused(roamcast(folder, "run", "one/scenario.toml", "--no-analysis", "--out", "two"))
+    assert (
+        "parts.near: found the SHA-256" in said and "near.py begins with" in said and "the run's parts folder" in said
+    )
+    assert "had the SHA-256" in refused(
+        roamcast(folder, "replay", "one/journals/3.journal", "--check", "one/nodes/3.jsonl")
+    )
+    copies = "one/parts/near.py:one/parts/hasty.py"
+    done = roamcast(folder, "run", "one/scenario.toml", "--no-analysis", "--out", "two", parts=copies)
+    assert done.returncode == 0 and records(folder / "two") == records(run), done.stderr
+    done = roamcast(folder, "replay", "one/journals/3.journal", "--check", "one/nodes/3.jsonl", parts=copies)
+    assert done.returncode == 0 and "all the same" in done.stdout, done.stdout + done.stderr
+    assert "came from outside the checkout, and is not here" in refused(
+        roamcast(folder, "replay", "one/journals/3.journal", parts="")
+    )
+    done = roamcast(folder, "run", "one/scenario.toml", parts="")
+    assert done.returncode == 2 and 'node.strategy: found "near"; expected "subscription"' in done.stderr
+    assert "parts.near: found a plug-in that is not installed" in done.stderr
+
+
+@pytest.mark.parametrize(
+    ("change", "file", "told"),
+    [
+        (None, "absent.py", "ROAMCAST_PARTS: absent.py: cannot be read: No such file"),
+        (('"part": Near', '"part": Far'), "near.py", "near.py: cannot be loaded (NameError: name 'Far'"),
+        (('"part": Near', '"part": "Near"'), "near.py", "near.py: [strategy.near] part: found 'Near'; give the class"),
+        (("PARTS =", "MINE ="), "near.py", "near.py: found no PARTS in it"),
+        (
+            ('"told", "tables"', '"told", "chairs"'),
+            "near.py",
+            "[strategy.near] supplies: found 'chairs', which is none; known are links, ends",
+        ),
+        (
+            ('"keys": ["replay_window"]', '"keys": ["window"]'),
+            "near.py",
+            "[strategy.near] keys: found 'window', which is none",
+        ),
+        (('"doc": "as', '"dok": "as'), "near.py", "near.py: [strategy.near] dok: no such key; known are doc"),
+        (
+            ('{"strategy"', '{"tree"'),
+            "near.py",
+            'near.py: found \'tree\' in PARTS; an outside part can be a "strategy" or "reconcile"',
+        ),
+        (('"near":', '"flood":'), "near.py", "near.py: flood: a node.strategy has that name already; give it another"),
+        (
+            ("def next_hops(self, event, arrival)", "def next_hops(self, event)"),
+            "near.py",
+            "near.py: near: Near.next_hops takes (event); it needs next_hops(event, arrival) (Strategy in "
+            "node/routing/strategy.py)",
+        ),
+        (
+            ("SubscriptionForwarding)", "Strategy)"),
+            "near.py",
+            "near.py: near: Near has no is_wanted; it needs is_wanted(link, key) (Routing in "
+            "node/reconcile/__init__.py)",
+        ),
+        (
+            ("def abandoned", "def given_up"),
+            "hasty.py",
+            "hasty.py: hasty: Hasty has no abandoned; it needs abandoned(rid) (Reconciler in "
+            "node/reconcile/__init__.py)",
+        ),
+        (
+            ("self.link_messages, self.routed_messages = {}, {}", "self.link_messages = {}"),
+            "hasty.py",
+            "hasty.py: hasty: Hasty has no routed_messages",
+        ),
+        (("around.station.config", "around.config"), "hasty.py", "a node with it cannot start (AttributeError:"),
+        (
+            ('"needs": ["links"]', '"excludes": ["links"]'),
+            "near.py",
+            'node.strategy: found "near" with node.tree = "maodv", which keeps links that nothing would use',
+        ),
+        (
+            ('"needs": ["tables"]', '"needs": ["covered"]'),
+            "hasty.py",
+            'node.reconcile: found "hasty" with node.forwarding = "identity", which hides no pattern',
+        ),
+        (
+            (
+                "from roamcast.node.routing.forwarding",
+                "from roamcast.node.broker import Broker\nfrom roamcast.node.routing.forwarding",
+            ),
+            "near.py",
+            "imports a module that is itself built from the parts",
+        ),
+    ],
+)
+def test_what_is_wrong_with_a_part_is_one_sentence(folder, change, file, told):
+    if change is not None:
+        text = (folder / file).read_text()
+        assert text.count(change[0]) == 1 or "Forwarding" in change[0]
+        head = "from roamcast.node.routing.strategy import Strategy\n" if "Strategy" in change[1] else ""
+        (folder / file).write_text(head + text.replace(change[0], change[1]))
+    assert told in refused(roamcast(folder, "check", "near.toml", parts="near.py:hasty.py" if change else file))
+
+
+def test_parts_from_outside_run_in_namespaces(folder):
+    done = roamcast(
+        folder, "run", "near.toml", "--world", "netns", "--set", "run.duration=12", "--no-analysis", "--out", "netns"
+    )
+    if done.returncode == 2 and "netns" in done.stderr and "near" not in done.stderr:
+        pytest.skip(done.stderr)
+    assert done.returncode in (0, 3), done.stderr  # 3: a busy machine, which says nothing of parts
+    lines = [json.loads(line) for text in records(folder / "netns").values() for line in text.splitlines()]
+    routed = [line for line in lines if line["kind"] == "delivered" and not line["recovered"]]  # replay knows no limit
+    assert 0 < max(line["hops"] for line in routed) <= 3
+    assert (folder / "netns" / "parts" / "hasty.py").is_file()
+
+
+def test_a_field_node_has_parts_from_outside_or_says_what_is_wrong(folder):
+    (folder / "node.toml").write_text(
+        f'id = 1\naddress = "127.0.0.1"\nbroadcast = "127.255.255.255"\nport = {own_port()}\n'
+        'state = "state.json"\njournal = "1.journal"\n[node]\nstrategy = "near"\n'
+    )
+    said = refused(roamcast(folder, "node", "--config", "node.toml", parts=""))
+    assert (
+        'node.strategy: found "near"; it takes "subscription"' in said
+        and "one from outside, whose file ROAMCAST_PARTS names" in said
+    )
+    text = (folder / "near.py").read_text()
+    (folder / "near.py").write_text(text.replace("(self, event, arrival)", "(self, event)"))
+    assert "near.py: near: Near.next_hops takes (event)" in refused(roamcast(folder, "node", "--config", "node.toml"))
+    assert not (folder / "1.journal").exists()
+    (folder / "near.py").write_text(text)
+    process = subprocess.Popen(
+        [sys.executable, "-P", "-m", "roamcast.cli", "node", "--config", "node.toml"],
+        cwd=folder,
+        text=True,
+        stderr=subprocess.PIPE,
+        env=command.ENVIRONMENT | {"ROAMCAST_PARTS": "near.py"},
+    )
+    assert "node 1, epoch 1" in process.stderr.readline()
+    process.terminate()
+    assert process.wait(30) == 0, process.stderr.read()
+    header = json.loads((folder / "1.journal").read_text().splitlines()[0])
+    assert header["parts"] == {"strategy": {"name": "near", "sha256": hashlib.sha256(text.encode()).hexdigest()}}
+    done = roamcast(folder, "replay", "1.journal")
+    assert done.returncode == 0 and "node_started" in done.stdout
+
+
+SWEEP_KEY = """
+import pathlib
+from roamcast import topologies
+from roamcast.emulation import runner
+from roamcast.emulation.studies import study
+from roamcast.node.schema import outside
+scenario = topologies.load("near.toml", {"run.duration": 2, "run.deadline": 1, "run.grace": 0, "hosts.count": 2})
+for number in "12":
+    pathlib.Path("helper.py").write_text(f"A = {number}")
+    outside._imported.cache_clear()
+    print(study._key(study._tables(scenario)))
+    runner.run(scenario, pathlib.Path(number))
+"""
+
+
+def test_sweeps_and_manifests_see_a_change_in_a_module_that_a_strategy_imports(folder):
+    """In a process of its own, because a process finds the node's parts only once."""
+    (folder / "helper.py").touch()
+    (folder / "near.py").write_text((folder / "near.py").read_text() + "import helper\n")
+    env = command.ENVIRONMENT | {"ROAMCAST_PARTS": "near.py:hasty.py", "PYTHONPATH": f"{ROOT}/src:{folder}"}
+    done = subprocess.run([sys.executable, "-c", SWEEP_KEY], cwd=folder, env=env, capture_output=True, text=True)
+    assert len(set(done.stdout.split())) == 2, done.stderr
+    manifests = [json.loads((folder / number / "manifest.json").read_text()) for number in "12"]
+    first, second = ({one["name"]: one for one in manifest["parts"]} for manifest in manifests)
+    assert first["near"]["code"] != second["near"]["code"] and first["hasty"] == second["hasty"]
+
+
+REPLAYS = """
+import pathlib
+from roamcast.node import journal
+from roamcast.node.schema import outside
+from tests.node.radio_world import RadioWorld
+file = journal.open_journal("0.journal")
+RadioWorld(1, strategy="near", make=lambda *given: journal.JournaledBroker(file, *given)).stop(0)
+list(journal.replay("0.journal", print))
+print("same")
+pathlib.Path("helper.py").write_text("FARTHEST = 1")
+outside._imported.cache_clear()
+list(journal.replay("0.journal", print))
+"""
+
+
+def test_a_replay_says_that_a_module_of_a_part_has_changed(folder):
+    (folder / "helper.py").write_text("FARTHEST = 3\n")
+    part = (folder / "near.py").read_text().replace("FARTHEST = 3", "from helper import FARTHEST")
+    (folder / "near.py").write_text(part)
+    env = command.ENVIRONMENT | {"ROAMCAST_PARTS": "near.py:hasty.py", "PYTHONPATH": f"{ROOT}/src:{folder}"}
+    done = subprocess.run([sys.executable, "-B", "-c", REPLAYS], cwd=folder, env=env, capture_output=True, text=True)
+    assert done.stdout.count("strategy 'near' had other modules") == 1 and done.stdout.startswith("same\n"), done.stderr

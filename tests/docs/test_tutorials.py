@@ -1,0 +1,32 @@
+"""The tutorials' commands and code run as printed."""
+
+import re
+
+import pytest
+
+from tests.support import pages
+
+pytestmark = [pytest.mark.extended, pytest.mark.usefixtures("spark")]
+
+
+def with_two_seeds(name: str) -> str:
+    return re.sub(r'(seeds[ ="]+1-)\d+', r"\g<1>2", pages.read(pages.TUTORIALS[name]))
+
+
+def test_the_quick_start_shows_a_significant_gain(tmp_path):
+    _, comparison = pages.follow(pages.read(pages.TUTORIALS["quickstart"]), tmp_path)
+    assert (tmp_path / "runs/first/report.html").is_file()
+    assert re.search(r"delivery ratio .* \+\d.* differs", comparison)
+    assert re.search(r"physical bound .* equal", comparison)
+
+
+def test_a_trace_becomes_a_figure(tmp_path):
+    list(pages.follow(with_two_seeds("trace-to-figure"), tmp_path))
+    assert (tmp_path / "studies/range/figure-ratio_to_bound.pdf").is_file()
+
+
+def test_pandas_gives_the_printed_delivery_ratio_under_churn(tmp_path):
+    summary, ratios, reasons = pages.follow(with_two_seeds("churn"), tmp_path)
+    first, second = (float(line.split()[1]) for line in ratios.splitlines()[-2:])
+    assert float(re.search(r"delivery ratio +([\d.]+)", summary)[1]) == pytest.approx(50 * (first + second), abs=0.11)
+    assert "late" in reasons and (tmp_path / "churn.html").is_file()
