@@ -12,8 +12,8 @@ from roamcast.analysis.summary import Summary
 from tests.analysis.rundirs import Log
 
 
-@pytest.fixture(scope="module")
-def flooded(tmp_path_factory, study):
+@pytest.fixture(scope="module", params=["limit_reached", "refused"])
+def flooded(request, tmp_path_factory, study):
     """Host 0 floods; it is heard by 1 over a one-way link, 1 by 2 both ways; 3 meets 2 later; 4 is alone."""
     log = Log(5, 60.0, deadline=10.0)
     log.scenario["node"] = {"tree": "none", "strategy": "flood"}
@@ -27,7 +27,10 @@ def flooded(tmp_path_factory, study):
         log.publish(0, t, f"0.1.{number}", {"kind": "a"})
         for hops, host in enumerate(heard, 1):
             log.deliver(host, t + 0.01 * hops, f"0.1.{number}", hops, t)
-    log.add(0, 31.0, "refused", what="event 0.1.4 of 1300 bytes, to be flooded", limit=1150)
+    if request.param == "limit_reached":
+        log.add(0, 31.0, "limit_reached", name="flood_event_bytes", limit=1150, detail="1300 bytes", event="0.1.4")
+    else:  # as older nodes recorded it
+        log.add(0, 31.0, "refused", what="event 0.1.4 of 1300 bytes, to be flooded", limit=1150)
     log.deliver(4, 10.5, "0.1.1", 4, 10.0)  # over a link that was not recorded
     return study(log.write(tmp_path_factory.mktemp("flood") / "run"))
 

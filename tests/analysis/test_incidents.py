@@ -22,7 +22,7 @@ def troubled(tmp_path_factory, spark):
     log.add(0, 5.6, "event_rejected", event="2.1.1", giver=1, reason="unknown_signer")
     log.add(3, 6.0, "refused", what="event 3.1.5 of 2000 bytes, to be flooded", limit=1150)
     log.add(3, 7.0, "refused", what="event 3.1.6 of 1500 bytes, to be flooded", limit=1150)
-    log.add(1, 7.0, "refused", what="neighbors", limit=64)
+    log.add(1, 7.0, "limit_reached", name="neighbors", limit=64, detail=None, event=None)
     log.add(2, 7.5, "refused", what="flooded events to repeat, a second", limit=200)
     log.add(2, 8.0, "queue_overflow", link="1-2.00000001", message="EVENT")
     log.add(2, 8.0, "queue_overflow", link="1-2.00000001", message="EVENT")

@@ -369,15 +369,8 @@ def test_a_life_that_has_sent_all_its_datagrams_falls_silent_and_says_so():
     settle(world)
     world.brokers[1].station.counter = 2**32 - 1 - 3
     world.run(12.0)
-    assert world.of_kind("refused") == [
-        {
-            "t": world.of_kind("refused")[0]["t"],
-            "node": 1,
-            "kind": "refused",
-            "what": "datagrams of one life",
-            "limit": 2**32 - 1,
-        }
-    ]
+    (record,) = world.of_kind("limit_reached")
+    assert (record["node"], record["name"], record["limit"]) == (1, "datagram_counter", 2**32 - 1)
     assert world.brokers[1].station.counter == 2**32 - 1
     assert [record["neighbor"] for record in world.of_kind("neighbor_down", 0)] == [1]
     world.brokers[1].stop()

@@ -200,7 +200,7 @@ def test_a_new_roster_shuts_a_publisher_out_and_a_neighbor_is_not_blamed_for_an_
     group = Group()
     event = group.publish(MEMBER)
     group.brokers[BEHIND].change_signing(Signing(PRIVATE[BEHIND], ROSTER | {MEMBER: (signing.public(PRIVATE[4]),)}))
-    assert not group.brokers[BEHIND].signatures.admits(event, VICTIM, "link")
+    assert not group.brokers[BEHIND].signatures.admits(event, VICTIM)
     for _ in range(50):
         group.brokers[MEMBER].publish("app", {"n": 1})
     group.publish()
