@@ -31,6 +31,8 @@ class History:
         self.chance = chance = random.Random(f"history {seed}")
         self.faults, self.nodes = faults, chance.randrange(3, 11)
         config = {"forwarding": FORWARDINGS[seed % 3], "order": ORDERS[seed // 3 % 3], **config}
+        if config["forwarding"] == "simple" and config.keys() & {"recovery", "reconcile"}:
+            config["forwarding"] = FORWARDINGS[1 + seed % 2]  # these work only with identity and covering
         if faults:
             config = {"replay_window": 10, "reconcile": chance.choice(("strawman", "timed")), **config}
         edges = [(node, chance.randrange(max(node - 3, 0), node)) for node in range(1, self.nodes)]
@@ -46,7 +48,22 @@ class History:
             for client in ("steady", "fickle", "fresh"):
                 core.clients.attach(client, self._receiver(node, client), self._receiver(node, client))
 
+    def _teach_routes(self):
+        """Send every broker one event of every other, because publisher pull follows the route of an earlier event."""
+        clients = [core.clients for core in self.world.cores]
+        for one in clients:
+            one.attach("routes", lambda event: None)
+            one.subscribe("routes", "hello exists")
+        self.world.run(1)
+        for one in clients:
+            one.publish("routes", {"hello": 1})
+        self.world.run(1)
+        for one in clients:
+            one.unsubscribe("routes", "hello exists")
+
     def run(self):
+        if self.world.config.recovery in ("publisher_pull", "combined"):
+            self._teach_routes()
         for _ in range(ROUNDS):
             self._round()
         self.counts.update(outcome for (outcome,) in self.outcomes)
@@ -222,7 +239,7 @@ class History:
         duplicates = {(record["node"], record["event"]) for record in world.of_kind("duplicate")}
         assert duplicates <= recovered, "an event reached a broker twice over the tree"
         if world.config.recovery != "none":  # surplus answers, and gossip whose route the exchange has changed
-            for reason in ("late", "exchanged", "bad_route"):
+            for reason in ("late", "unasked", "exchanged", "bad_route"):
                 del world.drops[reason]
         assert not world.of_kind("order_given_up") and not world.drops, f"no fault, but {dict(world.drops)}"
         assert all(outcome[0] in ("done", "busy", "no_path") for outcome in self.outcomes)

@@ -11,6 +11,7 @@ from itertools import combinations
 from hypothesis import strategies as st
 
 from roamcast.node.broker import Broker
+from roamcast.node.filters import parse
 from tests.node.radio_world import RadioWorld
 
 KINDS = ("a", "b", "c")
@@ -19,6 +20,9 @@ OVER = 0.5  # s around a subscription in which its owner is owed nothing
 
 
 class RecoveryWorld(RadioWorld):
+    filters = {kind: parse(f'kind = "{kind}"') for kind in KINDS}
+    attributes = {kind: {"kind": kind, "text": "x" * 20} for kind in KINDS}
+
     def __init__(self, nodes: int, recovery: str, make=Broker, **config) -> None:
         super().__init__(
             nodes,
@@ -42,18 +46,23 @@ class RecoveryWorld(RadioWorld):
     def subscribe(self, node: int, kind: str) -> None:
         spans = self.held[node, kind]
         if not spans or spans[-1][1] is not None:
-            self.brokers[node].subscribe("c", f'kind = "{kind}"')
+            self.brokers[node].subscribe("c", self.filters[kind])
             spans.append([self.time, None])
 
     def unsubscribe(self, node: int, kind: str) -> None:
         spans = self.held[node, kind]
         if spans and spans[-1][1] is None:
-            self.brokers[node].unsubscribe("c", f'kind = "{kind}"')
+            self.brokers[node].unsubscribe("c", self.filters[kind])
             spans[-1][1] = self.time
 
     def publish(self, node: int, kind: str) -> None:
-        name = self.brokers[node].publish("c", {"kind": kind, "text": "x" * 20})
+        name = self.brokers[node].publish("c", self.attributes[kind])
         self.published[name] = self.time, kind, node
+
+    def _spans(self, node: int, kind: str) -> list[list]:
+        """Return [from, to] of the node's subscriptions that match events of this kind."""
+        matching = [name for name, one in self.filters.items() if one.matches(self.attributes[kind])]
+        return [span for name in matching for span in self.held[node, name]]
 
     def wrong(self) -> list[str]:
         """What was delivered and should not have been."""
@@ -69,7 +78,9 @@ class RecoveryWorld(RadioWorld):
             published, kind, _ = self.published[name]
             if event.attributes.get("kind") != kind:
                 found.append(f"{name} at {node} says what was not published")
-            if not any(since <= published and (until is None or at <= until) for since, until in self.held[node, kind]):
+            if not any(
+                since <= published and (until is None or at <= until) for since, until in self._spans(node, kind)
+            ):
                 found.append(f"{name} of {published:.2f} s at {node} at {at:.2f} s, not wanted throughout")
         return found
 
@@ -80,9 +91,19 @@ class RecoveryWorld(RadioWorld):
             (name, node)
             for name, (at, kind, _) in self.published.items()
             for node in range(len(self.hears))
-            if any(since + SETTLED <= at and until is None for since, until in self.held[node, kind])
+            if any(since + SETTLED <= at and until is None for since, until in self._spans(node, kind))
             and (name, node) not in had
         ]
+
+
+class NestedRangesWorld(RecoveryWorld):
+    """Range c covers b, and b covers a. An event lies in its kind's range, but in no narrower one."""
+
+    filters = {kind: parse(f"x >= {-width} and x <= {width}") for width, kind in enumerate(KINDS, 1)}
+    attributes = {kind: {"kind": kind, "x": width} for width, kind in enumerate(KINDS, 1)}
+
+    def __init__(self, nodes: int, recovery: str, **config) -> None:
+        super().__init__(nodes, recovery, **{"forwarding": "covering", **config})
 
 
 STEPS = st.one_of(

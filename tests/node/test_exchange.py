@@ -19,7 +19,7 @@ CYCLE, OLD = (0, 1, 2, 3, 4, 5), 2
 BEFORE = sorted([*pairwise(CYCLE), (1, 6), (4, 7)])
 AFTER = sorted({*BEFORE, (0, 5)} - {(2, 3)})
 EVENT = wire.Event(9, 1, 1, 0.0, 1, {"x": 1}, b"")
-STOP = wire.Stop(9, 1, 1, 1, (), b"", (), (6,), ())
+STOP = wire.Stop(9, 1, 1, 1, (), (), (6,), ())
 
 
 class Line(ExchangeWorld):
@@ -287,7 +287,7 @@ def test_a_request_for_replay_that_was_withheld_is_made_over_the_new_link():
 @pytest.mark.parametrize("forwarding", ["simple", "identity", "covering"])
 @pytest.mark.parametrize("publisher", [0, 1, 2, 6], ids=["new end", "middle", "old end", "off the cycle"])
 def test_a_long_replay_towards_the_old_link_continues_over_the_new_link(publisher, forwarding):
-    world = Line(replay_window=10, forwarding=forwarding)
+    world = Line(replay_window=10, forwarding=forwarding, reconcile="strawman")
     world.cut(4, 7)
     world.run(1)
     clients = world.cores[publisher].clients

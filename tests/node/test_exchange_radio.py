@@ -14,10 +14,15 @@ from tests.node.radio_world import RadioWorld
 NODES, EVENTS = 5, 150
 
 
-@pytest.mark.parametrize("forwarding", ["simple", "identity", "covering"])
-def test_retransmissions_and_digests_disturb_neither_the_order_nor_the_tables(forwarding):
+@pytest.mark.parametrize(
+    ("forwarding", "recovery"),
+    [("simple", "none"), ("identity", "none"), ("covering", "none"), ("identity", "push"), ("covering", "combined")],
+)
+def test_retransmissions_and_digests_disturb_neither_the_order_nor_the_tables(forwarding, recovery):
     patient = {"hello_interval": 0.2, "hello_losses": 12, "channel_give_up": 5.0, "exchange_wait": 10.0}
-    world = RadioWorld(NODES, tries=1, make_before_break="on", order="fifo", forwarding=forwarding, **patient)
+    world = RadioWorld(
+        NODES, tries=1, make_before_break="on", order="fifo", forwarding=forwarding, recovery=recovery, **patient
+    )
     chance, got, outcomes = random.Random(forwarding), {node: [] for node in range(NODES)}, []
     for pair in combinations(range(NODES), 2):
         world.link(*pair)
