@@ -37,11 +37,11 @@ from roamcast.node.shell.logs import pieces
 
 SUBSCRIBER, MIDDLE, PUBLISHER, ATTACKER = 1, 2, 3, 66  # ids, and the last bytes of their addresses
 NODES = (SUBSCRIBER, MIDDLE, PUBLISHER)
-WANTED = 'kind = "alarm"'
-PATIENCE = 120.0  # s; a machine under load is slow
+SUBSCRIPTION = 'kind = "alarm"'
+TIMEOUT = 120.0  # s; a machine under load is slow
 DRAIN = 4.0  # s to wait for the last events
 
-ETH_P_IP, ETH_P_ARP = 0x0800, 0x0806
+ETH_P_IP = 0x0800
 FORK = multiprocessing.get_context("fork")
 
 
@@ -53,8 +53,8 @@ def _mac(host: int) -> bytes:
     return bytes((2, 0, 0, 0, 0, host))
 
 
-def stand_apart() -> None:
-    """Linux shares the processors between sessions first, so in its own a busy host does not starve the others."""
+def start_session() -> None:
+    """Start a session. Linux shares the CPU between sessions first, so a busy host cannot starve the others."""
     kernel.die_with_parent(os.getppid())
     os.setsid()
 
@@ -69,7 +69,7 @@ def _ip(*lines: str) -> None:
     subprocess.run(["ip", "-batch", "-"], input="\n".join(lines), text=True, check=True)
 
 
-class Heard(NamedTuple):
+class Packet(NamedTuple):
     """A node's datagram, as the attacker overheard it."""
 
     at: float
@@ -85,13 +85,12 @@ class Chain:
     def __init__(self, folder: Path, keyed: bool) -> None:
         self.folder, self.keyed = folder, keyed
         self.keys = folder / "keys" if keyed else None
-        self.heard: list[Heard] = []
-        self.latest: dict[int, Heard] = {}  # by its source
-        self.listeners: list[Callable[[Heard], object]] = []
-        self.forged = 0  # datagrams that the attacker has sent
+        self.capture: list[Packet] = []
+        self.latest: dict[int, Packet] = {}  # by its source
+        self.injected = 0  # datagrams that the attacker has sent
         self.published: dict[str, float] = {}  # when each event of the stream was published
         self.arrived: dict[str, float] = {}
-        self.late = 0.0  # s that this process has overslept at worst
+        self.harness_delay = 0.0  # s that this process has overslept at worst
         self.timer_delays = FORK.Array("d", max(NODES) + 1, lock=False)  # s, the worst of each node
         self.clients: dict[int, Client] = {}
         self._zero = time.monotonic()
@@ -103,61 +102,52 @@ class Chain:
         self._processes: dict[int, multiprocessing.Process] = {}
         if self.keys:
             keyfile.add(self.keys)
-        self._air = _new_namespace()
+        self._bridge_namespace = _new_namespace()
         _ip(
             f"link add air address {_mac(ATTACKER).hex(':')} type bridge",
             f"address add {address(ATTACKER)}/24 brd + dev air",
             "link set air up promisc on",
         )
-        self._ear = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(ETH_P_IP))
-        self._ear.bind(("air", ETH_P_IP))
+        self._sniffer = socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(ETH_P_IP))
+        self._sniffer.bind(("air", ETH_P_IP))
         self._raw = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_RAW)
 
     # ---- hosts ----------------------------------------------------------------------------------
-    def _plug(self, host: int) -> None:
+    def _add_host(self, host: int) -> None:
         """A bridge that learns nothing lets the attacker overhear unicasts. Isolated hosts hear only the middle."""
         self._namespaces[host] = _new_namespace()
         try:
             _ip(
                 f"link add radio address {_mac(host).hex(':')} type veth "
-                f"peer name port{host} netns /proc/{os.getpid()}/fd/{self._air}",
+                f"peer name port{host} netns /proc/{os.getpid()}/fd/{self._bridge_namespace}",
                 f"address add {address(host)}/24 brd + dev radio",
                 "link set radio up",
             )
         finally:
-            kernel.setns(self._air, kernel.CLONE_NEWNET)
+            kernel.setns(self._bridge_namespace, kernel.CLONE_NEWNET)
         _ip(
             f"link set port{host} master air",
             f"link set port{host} type bridge_slave learning off isolated {'off' if host == MIDDLE else 'on'}",
             f"link set port{host} up",
         )
 
-    def pin_neighbors(self) -> None:
-        """Give each node permanent ARP entries for the others, as docs/how-to/real-radios.md advises."""
-        for host, other in itertools.permutations(NODES, 2):
-            kernel.setns(self._namespaces[host], kernel.CLONE_NEWNET)
-            try:
-                _ip(f"neigh replace {address(other)} lladdr {_mac(other).hex(':')} dev radio nud permanent")
-            finally:
-                kernel.setns(self._air, kernel.CLONE_NEWNET)
-
-    def forget_neighbors(self, host: int) -> None:
+    def flush_arp_cache(self, host: int) -> None:
         """Remove the other nodes from the host's ARP table."""
         kernel.setns(self._namespaces[host], kernel.CLONE_NEWNET)
         try:
             _ip(*(f"neigh flush to {address(other)} dev radio" for other in NODES))
         finally:
-            kernel.setns(self._air, kernel.CLONE_NEWNET)
+            kernel.setns(self._bridge_namespace, kernel.CLONE_NEWNET)
 
     def spawn(self, host: int, program: Callable[[], object]) -> None:
         """Run the program on this host, which is made if it is new."""
         if host not in self._namespaces:
-            self._plug(host)
+            self._add_host(host)
 
         def there() -> None:
-            stand_apart()
+            start_session()
             kernel.setns(self._namespaces[host], kernel.CLONE_NEWNET)
-            sys.stderr = (self.folder / f"{host}.said").open("a", buffering=1)
+            sys.stderr = (self.folder / f"{host}.stderr").open("a", buffering=1)
             program()
 
         self._processes[host] = FORK.Process(target=there)
@@ -174,7 +164,7 @@ class Chain:
 
         def connected() -> bool:
             with contextlib.suppress(ClientError):
-                self.clients[node] = Client(paths["control"], PATIENCE)
+                self.clients[node] = Client(paths["control"], TIMEOUT)
             return node in self.clients
 
         self.until(connected, f"node {node} did not start")
@@ -193,11 +183,11 @@ class Chain:
         daemon.Port = MeasuredPort
         sys.exit(command.main(["node", f"--config={config}", f"--began={self._began}"]))
 
-    def begin(self, settings: str = "") -> None:
+    def start_all(self, settings: str = "") -> None:
         """Start all three, and wait until events flow."""
         for node in NODES:
             self.start(node, settings)
-        self.clients[SUBSCRIBER].subscribe(WANTED)
+        self.clients[SUBSCRIBER].subscribe(SUBSCRIPTION)
         self.until(lambda: all(self.leader(node) == SUBSCRIBER for node in NODES), "the nodes formed no tree")
         self.until(lambda: self.publish() or self.arrived, "no event arrived")
         self.published.clear()
@@ -209,13 +199,6 @@ class Chain:
         process.kill()
         process.join()
 
-    def pid(self, host: int) -> int:
-        return self._processes[host].pid
-
-    def worked(self, host: int) -> float:
-        """The processor time that the host's program has taken, s. Unlike a wait, it does not grow with the load."""
-        return int(Path(f"/proc/{self.pid(host)}/schedstat").read_text().split()[0]) / 1e9
-
     def stop(self) -> None:
         """End the nodes in order, so that their records are complete."""
         self.stopped = min(self.stopped, self.now())
@@ -223,16 +206,16 @@ class Chain:
         for process in nodes.values():
             process.terminate()
         for node, process in nodes.items():
-            process.join(PATIENCE)
-            assert process.exitcode == 0, f"node {node} failed: {self.path(node, 'said').read_text()}"
+            process.join(TIMEOUT)
+            assert process.exitcode == 0, f"node {node} failed: {self.path(node, 'stderr').read_text()}"
 
     def close(self) -> None:
         for host in list(self._processes):
             self.kill(host)
 
     # ---- what the nodes recorded ---------------------------------------------------------------------
-    def path(self, host: int, what: str) -> Path:
-        return self.folder / f"{host}.{what}"
+    def path(self, host: int, suffix: str) -> Path:
+        return self.folder / f"{host}.{suffix}"
 
     def record_files(self, node: int) -> list[Path]:
         return [path for path in (*pieces(self.path(node, "records")), self.path(node, "records")) if path.exists()]
@@ -245,7 +228,7 @@ class Chain:
         return next((record["leader"] for record in reversed(self.records(node, "tree_state"))), None)
 
     def dropped(self) -> Counter[str]:
-        """What all nodes have turned away, by reason."""
+        """Return the number of datagrams that the nodes dropped, by reason."""
         rows = (row for node in NODES for record in self.records(node, "traffic") for row in record["dropped"])
         return sum((Counter({row["reason"]: row["datagrams"]}) for row in rows), Counter())
 
@@ -255,49 +238,38 @@ class Chain:
         return time.monotonic() - self._zero
 
     def every(self, pause: float, seconds: float, action: Callable[[int], object]) -> None:
-        """Call `action(i)` again and again from now on, while the chain runs."""
+        """Call `action(i)` every `pause` seconds, while the chain runs."""
         for i in range(round(seconds / pause)):
             heapq.heappush(self._due, (self.now() + i * pause, next(self._order), lambda i=i: action(i)))
-
-    def repeat(self, pause: float, action: Callable[[], object], wanted: Callable[[], bool]) -> None:
-        """Likewise, for as long as it is wanted. After a delay it does not catch up."""
-        if wanted():
-            action()
-            again = partial(self.repeat, pause, action, wanted)
-            heapq.heappush(self._due, (self.now() + pause, next(self._order), again))
 
     def run(self, seconds: float) -> None:
         end = self.now() + seconds
         while (wake := min(end, self._due[0][0]) if self._due else end) < end or self.now() < end:
             subscriber = self.clients.get(SUBSCRIBER)
-            sockets = [self._ear, *([subscriber._socket] if subscriber else [])]
+            sockets = [self._sniffer, *([subscriber._socket] if subscriber else [])]
             asleep = self.now()
             ready = select.select(sockets, [], [], max(wake - asleep, 0.0))[0]
-            self.late = max(self.late, self.now() - max(wake, asleep))
+            self.harness_delay = max(self.harness_delay, self.now() - max(wake, asleep))
             while subscriber and subscriber._socket in ready and (event := subscriber.receive(0)):
                 self.arrived.setdefault(event.id, self.now())
-            for heard in self._overheard():
-                self.heard.append(heard)
-                self.latest[heard.source] = heard
-                for listener in self.listeners:
-                    listener(heard)
+            for packet in self._sniff():
+                self.capture.append(packet)
+                self.latest[packet.source] = packet
             if wake < end and wake <= self.now():
                 heapq.heappop(self._due)[2]()
 
-    def until(self, condition: Callable[[], object], otherwise: str) -> None:
-        end = self.now() + PATIENCE
+    def until(self, condition: Callable[[], object], failure: str) -> None:
+        end = self.now() + TIMEOUT
         while not condition():
-            assert self.now() < end, f"in {PATIENCE:g} s, {otherwise}"
+            assert self.now() < end, f"in {TIMEOUT:g} s, {failure}"
             self.run(0.1)
 
     def publish(self) -> None:
         at = self.now()
         self.published[self.clients[PUBLISHER].publish({"kind": "alarm"})] = at
 
-    def stream(self, seconds: float, after: Callable[[], bool] = lambda: True) -> None:
-        """Publish ten events a second until `after()` holds and then for so long, and wait for the last."""
-        self.repeat(0.1, self.publish, lambda: not after())
-        self.until(after, "the attack did not get through")
+    def stream(self, seconds: float) -> None:
+        """Publish ten events per second, and wait for the last."""
         self.every(0.1, seconds, lambda _: self.publish())
         self.run(seconds)
         end = self.now() + DRAIN
@@ -305,14 +277,14 @@ class Chain:
             self.run(0.1)
 
     # ---- the attacker's radio -----------------------------------------------------------------------
-    def _overheard(self) -> Iterator[Heard]:
+    def _sniff(self) -> Iterator[Packet]:
         while True:
             try:
-                packet = self._ear.recv(2048, socket.MSG_DONTWAIT)
+                packet = self._sniffer.recv(2048, socket.MSG_DONTWAIT)
             except BlockingIOError:
                 return
             if packet[9] == socket.IPPROTO_UDP and packet[22:24] == wire.PORT.to_bytes(2, "big"):
-                yield Heard(self.now(), packet[15], packet[19], packet[28:], *wire.decode(packet[28:], self.keyed))
+                yield Packet(self.now(), packet[15], packet[19], packet[28:], *wire.decode(packet[28:], self.keyed))
 
     def send(self, to: int, datagram: bytes, source: int = ATTACKER) -> None:
         """Send from any host's address. The kernel fills in the IP header's length and checksum."""
@@ -321,14 +293,9 @@ class Chain:
             "!B7xBB2x8sHHH2x", 0x45, 64, socket.IPPROTO_UDP, ends, *[wire.PORT] * 2, 8 + len(datagram)
         )
         self._raw.sendto(headers + datagram, (address(to), 0))
-        self.forged += 1
+        self.injected += 1
 
     def forge(self, to: int, sender: Peer, counter: int, *messages: wire.Message, source: int = ATTACKER) -> None:
-        """Against nodes with a key, the datagram has a tag by a wrong key with the right number."""
+        """Against nodes with a key, the datagram has a MAC by a wrong key with the right number."""
         seal = wire.Seal(Key(0, bytes(KEY_BYTES)), radio.source(address(source), wire.PORT, wire.PORT))
         self.send(to, wire.encode(sender, counter, messages, seal if self.keyed else None), source)
-
-    def divert(self, at: int, victim: int) -> None:
-        """Tell a host by ARP that the victim's address is the attacker's."""
-        claim = _mac(ATTACKER) + socket.inet_aton(address(victim)) + _mac(at) + socket.inet_aton(address(at))
-        self._ear.sendto(struct.pack("!HHBBH", 1, ETH_P_IP, 6, 4, 2) + claim, ("air", ETH_P_ARP, 0, 0, _mac(at)))

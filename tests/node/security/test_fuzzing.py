@@ -1,0 +1,61 @@
+"""Short rounds of the fuzz campaign, and checks that the campaign can fail."""
+
+from itertools import combinations
+
+import pytest
+
+from roamcast.node import wire
+from roamcast.node.broker import Broker
+from roamcast.node.config import NodeConfig
+from roamcast.node.schema import config
+from tests.node.security import fuzzer
+from tests.node.security.network import ATTACKER_ADDRESS, SECRET
+
+NON_DEFAULT = [(name, value) for name, value in fuzzer.setting_choices() if value != config.keys()[name].default]
+
+
+@pytest.mark.parametrize("seed", [1, 5])
+@pytest.mark.parametrize("role", fuzzer.ROLES)
+def test_round_finds_no_violation(role, seed):
+    result = fuzzer.run_round(seed, role, datagrams=2000, seconds=2.0)
+    assert result.datagrams == 2000 and not result.violations
+    assert role == "outsider" or result.accepted > 400
+
+
+def test_round_detects_a_missing_mac_check(monkeypatch):
+    monkeypatch.setattr(wire, "compare_digest", lambda *_: True)
+    accepted, records, *_ = fuzzer.run_round(1, "outsider", datagrams=500, seconds=1.0).violations
+    assert accepted.startswith("accepted") and records.startswith("records differ")
+
+
+def test_round_detects_a_leak_and_a_lasting_fault(monkeypatch):
+    receive, leaked = Broker.datagram_received, []
+
+    def faulty_receive(broker, datagram, signal, source):
+        if source == ATTACKER_ADDRESS:
+            leaked.append(bytes(500_000))
+        return not leaked and receive(broker, datagram, signal, source)
+
+    monkeypatch.setattr(Broker, "datagram_received", faulty_receive)
+    growth, delivery = fuzzer.run_round(1, "no key", datagrams=500, seconds=1.0).violations
+    assert growth.startswith("memory") and delivery.startswith("wrong")
+
+
+def test_random_settings_cover_every_choice():
+    seen = {pair for seed in range(400) for pair in fuzzer.random_settings(seed, keyed=True).items()}
+    assert seen == {*NON_DEFAULT, ("secret", SECRET)}
+
+
+def valid_pairs():
+    """Yield all valid pairs of settings. The pair that is not marked as slow once crashed."""
+    for pair in map(dict, combinations(NON_DEFAULT, 2)):
+        if len(pair) == 2 and not any(NodeConfig(**fuzzer.TIMERS | pair).mismatches()):
+            regression = pair == {"forwarding": "simple", "optimize": "associativity"}
+            yield pytest.param(pair, id=str(pair), marks=() if regression else pytest.mark.slow)
+
+
+@pytest.mark.parametrize("pair", list(valid_pairs()))
+def test_pair_of_settings_delivers_without_an_attacker(pair):
+    network = fuzzer.ring(1, pair | {"secret": SECRET}, roam_until=0.0)
+    network.run_workload(12.0)
+    assert not network.delivery_errors()
