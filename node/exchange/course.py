@@ -15,8 +15,10 @@ Unlike the print, nothing goes out of band: what is relayed follows the cycle's 
 FIFO over radio too. And Q_sub is no queue. The routing keeps track of what it would tell over the new link, and none of
 that is sent until the far end's END says what it holds (rule 5). The difference is then sent at once.
 
-A paced replay towards the old link would lose its remaining portions in step 3. Its broker therefore relays
-RESUME_REPLAY ahead of the first SEPARATOR, and the new end replays its side's recent events over the new link.
+A repair elsewhere may ask for a replay meanwhile, which the exchange would cut short in two ways. A paced replay
+towards the old link loses its remaining portions in step 3; its broker reports that with RESUME_REPLAY. And a request
+that reaches the new end misses the black events still on their way there. In both cases, the new end replays its
+side's recent events over the new link when it commits.
 
 The fallback is ours. A broker that loses a link of the cycle, or waits too long, sends ABORT both ways. Waiting events
 are released, the new link is closed, and the ends of the old link tell each other all filters again and ask for a
@@ -76,6 +78,11 @@ def _fits_relayed(message: wire.Message) -> bool:
         return False
 
 
+def _requests_replay(message: wire.Message) -> bool:
+    inner = message.message if isinstance(message, wire.Owned) else message
+    return isinstance(inner, (wire.Sub, wire.SubFlush)) and inner.since is not None
+
+
 class Course:
     """`ended(course, outcome)` is called once. The handlers return False for a message that is out of turn."""
 
@@ -93,6 +100,7 @@ class Course:
         self._held: frozenset[FilterHash] | None = None  # by the far end of the new link, once its END has said so
         self._listed: list[FilterHash] = []  # by its ENDs so far
         self._replay_withheld = False
+        self._replay_owed = False  # to the far end of the new link
         self._early: list[wire.Message] = []
         self._deferred_digests: deque[wire.Message] = deque(maxlen=MOST_EARLY)  # needed only after a fallback
         self._locked_at = self._env.now()
@@ -129,8 +137,7 @@ class Course:
             self.colors.send(links, message)
             return
         passable = [link for link in links if type(message) is wire.Late or not self._is_shut(link)]
-        told = message.message if isinstance(message, wire.Owned) else message
-        if len(passable) < len(links) and isinstance(told, (wire.Sub, wire.SubFlush)) and told.since is not None:
+        if len(passable) < len(links) and _requests_replay(message):
             self._withhold_replay()
         if passable:
             self._channels.send(passable, message)
@@ -149,14 +156,15 @@ class Course:
             return False
         if isinstance(message, wire.AnyEvent):
             self.colors.received(link, message, marked=False)
+        elif type(message) is wire.SubFlush and self._is_shut(link):  # the reconciler's timer stands in for the FLUSH
+            self._notices.link_message(link, wire.Sub(message.filters, message.since))
         elif link == place.new:
+            self._replay_owed |= _requests_replay(message)
             return self._came_early(message)
         elif not self._is_shut(link):
             return False
         elif type(message) in EVENT_DIGESTS:
             self._deferred_digests.append(message)
-        elif type(message) is wire.SubFlush:  # the reconciler's timer stands in for the FLUSH
-            return self.intercepts(link, wire.Sub(message.filters, message.since))
         elif type(message) not in FILTERS | {wire.Stop}:
             return False
         elif type(message) in FILTERS and not self._relaying_ended:
@@ -246,9 +254,9 @@ class Course:
         elif separates:
             self._turn_gray()
         elif message == RESUME_REPLAY:
-            filters = list(self._table.filters_of(self.place.new).values())
-            self._routing.subscribed(self.place.new, filters, LONGEST_AGO)
+            self._replay_owed = True
         elif (handler := self._routing.link_messages.get(type(message))) is not None:
+            self._replay_owed |= _requests_replay(message)
             handler(self.place.new, message)
         else:
             self._station.dropped("misplaced")
@@ -352,6 +360,8 @@ class Course:
         self._outward(wire.Unlock(self._nonce))
         if place.is_new_end:
             self._notices.adopted(place.new)
+            if self._replay_owed:
+                self._routing.subscribed(place.new, list(self._table.filters_of(place.new).values()), LONGEST_AGO)
             for message in self._early:
                 self._notices.link_message(place.new, message)
 

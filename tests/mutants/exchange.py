@@ -50,6 +50,7 @@ _FILES = {  # file -> (what is wrong, old text, new text)
         ),
         ("a long replay ends with the old link", "self._relay(RESUME_REPLAY)", "pass"),
         ("gossip overtakes gray events", "self._deferred_digests.append(message)", "return False"),
+        ("the new end owes no replay", "if self._replay_owed:", "if False:"),
         ("no timer", 'self.abort("timeout", begun=True)', "pass"),
         ("the fallback asks for no replay", "routing.retell(place.inward, (), missed=True)", "pass"),
         ("the fallback leaves stale filters", "routing.send_snapshot(place.inward)", "pass"),
