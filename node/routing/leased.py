@@ -166,6 +166,10 @@ class Leased(Replaying):
     def _next_round(self) -> None:
         for renewals in self.renewals.values():
             renewals.next_round()
+        # Until it expires, a fallback wildcard covers other filters, and variant 2 drops their renewals.
+        self._fallback_links &= self.table.hops_of(UMBRELLA.hash).keys()
+        for link in sorted(self._fallback_links):
+            self._pass_on((), [UMBRELLA], None, link)
         self._flush()
 
     def _progressed(self, link: LinkId) -> None:

@@ -266,7 +266,7 @@ class History:
                 assert far.as_sent() == held, f"{other} to {node}"
                 assert far.digest == core.routing.table.digest(link), f"{other} to {node}"
             routing = core.routing
-            assert not any(vars(routing.holding).values()), f"left over at {node}"
+            assert not (routing.holding.back or routing.holding.kept or routing.holding.assumed), f"left over at {node}"
             for name in UNFINISHED:
                 assert not getattr(core.reconciler, name, None), f"{name} left over at {node}"
 

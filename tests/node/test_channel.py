@@ -181,17 +181,17 @@ def test_undelivered_events_each_once():
     one._window = 4
     send(one, 0.0)
     one.acknowledged(1, 0, 0.01)
-    assert one.undelivered_events(False) == ["1.1.1", "1.1.2", "1.1.99"]
+    assert one.undelivered_events() == ["1.1.1", "1.1.2", "1.1.99"]
 
 
 def test_events_that_came_there_before_their_turn_are_not_delivered_yet():
     one = channel(4)
     send(one, 0.0)
     one.acknowledged(1, 0b10, 0.01)  # 0 has come, and 3, which waits there for 1 and 2
-    assert one.undelivered_events(False) == ["1.1.1", "1.1.2", "1.1.3"]
+    assert one.undelivered_events() == ["1.1.1", "1.1.2", "1.1.3"]
     assert one.acknowledged_position() == 1
     one.acknowledged(4, 0, 0.02)
-    assert one.undelivered_events(False) == [] and one.acknowledged_position() == 4
+    assert one.undelivered_events() == [] and one.acknowledged_position() == 4
 
 
 def test_many_arrivals_in_order_are_acknowledged_without_waiting_for_company():

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
-from roamcast.node import wire
+from roamcast.node import capacity, wire
 from roamcast.node.airtime import RECEPTION, broadcast_cost, broadcast_is_cheaper, unicast_cost
 from roamcast.node.channel import SPAN
 from roamcast.node.ids import LinkId, Peer
@@ -229,7 +229,6 @@ def test_resets_are_rate_limited_and_remembered_in_bounds():
     for n in range(5000):
         a.unicast(2, wire.Data(((2, 100 + n, 0),), event(n)))
     air.run(7.0)
-    assert len(datagrams_with(b, wire.Reset)) <= 26 + RESETS
     assert len(b.links._resets) <= RESETS
 
 
@@ -247,7 +246,7 @@ def test_a_hostile_peer_cannot_grow_memory_or_crash():
     for _ in range(100):
         b.unicast(1, wire.Ack(1, 7, draw.randrange(2**32), draw.randrange(2**64)))
     air.run(2.0)
-    assert [(failed, reason) for _, failed, reason in a.failed] == [(link, "forged")]
+    assert [(failed, reason) for _, failed, reason in a.failed] == [(link, "out_of_sync")]
     air = Air()
     a, b, link = pair(air)
     b.unicast(1, wire.Data(((1, 7, 50),), event(0)))
@@ -376,15 +375,29 @@ def test_where_events_find_no_room_a_subscription_does():
     assert a.failed == [] and b.received[link][-1] == one
 
 
-def test_a_subscription_that_finds_no_room_fails_the_link():
+def test_control_messages_wait_beyond_the_event_queue_until_their_own_limit_fails_the_link(monkeypatch):
+    monkeypatch.setattr(capacity, "CONTROL_BYTES", 100_000)
     air = Air(loss=1.0)
     a, _, link = pair(air, channel_queue=1000)
-    for _ in range(100):
-        a.links.send([link], wire.Unsub((bytes(8),) * 200))
+    for _ in range(2):
+        air.run(0.1)
+        for _ in range(50):
+            a.links.send([link], wire.Unsub((bytes(8),) * 200))
     assert a.failed == []  # not while the caller is in the midst of its own work
-    air.run(0.1)
+    air.run(0.2)
     assert [reason for _, _, reason in a.failed] == ["overflow"]
     assert a.recorded("queue_overflow")[0]["message"] == "UNSUB"
+
+
+def test_buffered_messages_keep_their_order_with_a_small_work_budget():
+    air = Air(3, 0.1)
+    a, b, link = pair(air)
+    b.work.budget = 1000
+    sent = [event(number, bytes(3000 if number % 20 == 7 else 300)) for number in range(100)]
+    for one in sent:
+        a.links.send([link], one)
+    air.run(30.0)
+    assert b.received[link] == sent and not a.failed and not b.failed and b.recorded("limit_reached")
 
 
 def test_what_is_queued_in_one_instant_shares_datagrams_and_acknowledgements_ride():

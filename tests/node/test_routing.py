@@ -384,14 +384,14 @@ def test_a_request_that_compared_before_something_more_was_told_is_void():
 
 
 @pytest.mark.parametrize("sequence", [[1, 2], [0, 2], [0, 1, 1]])
-def test_a_snapshot_with_a_gap_is_void(sequence):
+def test_a_snapshot_with_a_gap_removes_nothing(sequence):
     world, link = damaged_pair()
     core = world.cores[1]
     before = dict(core.routing.table.filters_of(link))
     for part in sequence:
         core.receive(link, wire.Snapshot(part, part == 2, (GRAY,)))
     core.receive(link, wire.Snapshot(2, True, ()))
-    assert core.routing.table.filters_of(link) == before
+    assert core.routing.table.filters_of(link) == before | ({} if sequence[0] else {GRAY.hash: GRAY})
 
 
 def test_subscriptions_behind_a_snapshot_under_way_void_it():

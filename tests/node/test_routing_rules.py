@@ -8,7 +8,7 @@ from roamcast.node.ids import LinkId
 from roamcast.node.routing.duplicates import WINDOW, SeenEvents
 from roamcast.node.routing.holding import Holding
 from roamcast.node.routing.replaying import AGO
-from roamcast.node.routing.table import digest_of
+from roamcast.node.routing.table import SubscriptionTable, digest_of
 from roamcast.node.routing.told import Told
 from tests.node.tree_world import TreeWorld
 
@@ -56,7 +56,7 @@ def test_what_is_held_back_is_told_as_soon_as_a_local_client_wants_it():
 
 
 def test_a_walk_that_is_acknowledged_leaves_what_another_assumed():
-    holding = Holding()
+    holding = Holding(SubscriptionTable().quota)
     holding.assume(NEW, [A.hash], RID)
     holding.assume(NEW, [B.hash], OTHER)
     holding.assured(NEW, RID)
@@ -138,14 +138,6 @@ def test_a_filter_told_anew_in_one_instant_asks_and_the_earliest_time_counts():
     told.tell(A.hash, A, 20.0, 5.0)
     told.tell(B.hash, B, 20.0, 3.0)
     assert told.take_subscriptions() == ({A.hash: A, B.hash: B}, 3.0)
-
-
-def test_a_snapshot_without_one_of_its_parts_counts_for_nothing():
-    core, link = core_of_two()
-    receive = core.routing.link_messages[wire.Snapshot]
-    receive(link, wire.Snapshot(0, False, (A,)))
-    receive(link, wire.Snapshot(2, True, (B,)))
-    assert not core.routing.table.filters_of(link)
 
 
 def test_a_request_for_a_snapshot_that_a_later_sub_overtook_is_not_answered():

@@ -226,6 +226,7 @@ def test_flooding_has_a_rate_limit_only_if_one_is_set(config, rebroadcast):
     receive(sender, wire.Flood(wire.Unsub(())))
     for sequence in range(600):
         receive(sender, wire.Flood(wire.Event(9, 1, sequence, 0.0, 3, {"x": 6}, b"")))
+        world.run(0.0001)
     world.run(1.0)
     assert (len(got[1]), len(got[0])) == (600, rebroadcast)
     assert [record["name"] for record in world.of_kind("limit_reached")] == list(config)
