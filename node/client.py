@@ -141,7 +141,7 @@ class Client:
         its advertisements is refused. Returns whether the node routes by advertisements (`node.advertisements`).
 
         You can publish at once, and close afterwards. Events published before the subscriptions have arrived are
-        replayed, and reach their subscribers marked as `recovered` (docs/concepts/protocols.md gives the limits).
+        replayed, and reach their subscribers marked as `recovered` (docs/concepts/recovery.md gives the limits).
         """
         return bool(self._ask({"do": "advertise", "filter": filter})["routed"])
 

@@ -263,7 +263,7 @@ def _radios(told: Mapping[str, pa.Table]) -> Iterator[str]:
         named = some([f"{cell} ({some(sorted(nodes))})" for cell, nodes in cells.items()])
         yield (
             f"the nodes sent in {len(cells)} ad hoc cells, {named}: they hear each other only while they share one, "
-            "so pairs that never did are left out of the hidden terminals; see the traps in docs/how-to/real-radios.md"
+            "so pairs that never did are left out of the hidden terminals; see docs/how-to/real-radios.md"
         )
     if len(keyed := _sets(told, "authenticated", "sender")) > 1:
         yield (

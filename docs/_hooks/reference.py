@@ -70,7 +70,7 @@ def _values(field: dict[str, Any]) -> str:
     if "enum" in field or "const" in field:
         return ", ".join(map(_literal, field.get("enum") or [field["const"]]))
     kind = field.get("type", "object")
-    bounds = ", ".join(f"{sign}&nbsp;{field[name]:g}" for name, sign in _BOUNDS.items() if name in field)
+    bounds = ", ".join(f"{sign}&nbsp;{field[name]:,.15g}" for name, sign in _BOUNDS.items() if name in field)
     return f"{_TYPES.get(kind, kind)} {bounds}".strip()
 
 
@@ -90,7 +90,7 @@ def _node_keys() -> Iterator[str]:
         if key.range is None:
             return ", ".join(map(_literal, key.choices))
         others = (f", {sign} `{other}`" for sign, other in (("≥", key.at_least), ("≤", key.at_most)) if other)
-        return f"{key.range[0]:g} to {key.range[1]:g}{''.join(others)}"
+        return f"{key.range[0]:g} to {key.range[1]:,.15g}{''.join(others)}"
 
     rows = ((key.name, _literal(key.default), values(key), key.unit or "", key.doc) for key in config.keys().values())
     yield _table("Key | Default | Values | Unit | Meaning", rows)

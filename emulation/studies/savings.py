@@ -1,7 +1,7 @@
 """An estimate of the messages that filtering saves in a scenario, for `roamcast check`.
 
 This applies the recursive form of jaeger-self-managing-thesis, section 3.5.4, to the scenario's own movement and
-workload. docs/results/index.md lists the assumptions and compares the estimate with runs.
+workload. docs/results/self-stabilizing.md lists the assumptions and compares the estimate with runs.
 """
 
 from __future__ import annotations

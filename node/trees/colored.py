@@ -3,7 +3,7 @@
 jaeger-self-managing-thesis, section 4.5.3, algorithms 9 to 15. A broker keeps its pointers for three trees: the old,
 the current and the new one. Once per lease (the thesis's xi) the root sends RECOLOR down, and every broker moves on by
 one color. One RECOLOR announces an exchange and the next makes it current. A parent drops a child that does not answer,
-and a broker that hears no RECOLOR joins again (places.py). docs/concepts/exchange.md lists where this differs from the
+and a broker that hears no RECOLOR joins again (places.py). docs/results/layered.md lists where this differs from the
 thesis.
 """
 

@@ -49,7 +49,7 @@ class UnitDiskRadio(AnyRadio):
 class LogDistanceRadio(AnyRadio):
     """Log-distance path loss with log-normal shadowing; reception falls smoothly with distance.
 
-    The defaults are an 802.11a radio near the ground; docs/concepts/worlds.md has their sources. Both rates
+    The defaults are an 802.11a radio near the ground; docs/concepts/radio.md has their sources. Both rates
     reach equally far unless the sensitivities say otherwise: a radio that adapts its rate does so too.
     """
 

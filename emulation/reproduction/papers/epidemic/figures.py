@@ -3,7 +3,7 @@
 The axes are those of Costa, Migliavacca, Picco, Cugola, "Epidemic Algorithms for Reliable Content-Based
 Publish-Subscribe: An Evaluation" (ICDCS 2004): link error rate, interval between reconfigurations, buffer size, gossip
 interval, number of patterns, number of subscribers. We did not have its text, so the values are ours;
-docs/results/index.md says what depends on them. Parameters are those of `roamcast reproduce overlay`; of the figures
+docs/results/epidemic.md says what depends on them. Parameters are those of `roamcast reproduce overlay`; of the figures
 over radio, a scenario's keys.
 """
 

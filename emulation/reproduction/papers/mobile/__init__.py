@@ -1,4 +1,4 @@
-"""The five reconciliation protocols on a tree repaired over radio, compared with flooding (docs/results/index.md).
+"""The five reconciliation protocols on a tree repaired over radio, compared with flooding (docs/results/mobile.md).
 
 This goes beyond cugola-frey-murphy-picco-dynamic-topology, which replaces links on a schedule. Here hosts follow the
 random-waypoint model, `maodv` maintains the tree over simulated radios, and every message goes on the wire. Each run is
