@@ -30,7 +30,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.schema import config
 from roamcast.topologies import Scenario, lint
 from roamcast.topologies.churn import churn
-from roamcast.topologies.schema.mobility import Outside, Trace
+from roamcast.topologies.schema.mobility import PluginModel, Trace
 from roamcast.topologies.schema.obstacles import FOOTPRINTS
 from roamcast.topologies.schema.radio import LINK_EXISTS
 from roamcast.topologies.schema.worlds import TOPOLOGY
@@ -134,7 +134,7 @@ def _archive_plugins(scenario: Scenario, directory: RunDirectory) -> None:
     """Store the plug-ins' source and hashes. Raises DiskFull, or OutsideError if a file changed since loading."""
     loaded = {f"node.{key}": plugin for key, plugin in config.from_outside(scenario.node.model_dump()).items()}
     extra: dict[str, dict[str, object]] = {}  # further manifest fields, by key
-    if isinstance(scenario.mobility, Outside):
+    if isinstance(scenario.mobility, PluginModel):
         loaded["mobility.name"] = plugins.models()[scenario.mobility.name]
         parameters = json.loads(json.dumps(scenario.mobility.parameters, default=str))  # JSON has no dates
         extra["mobility.name"] = {"parameters": parameters}

@@ -147,7 +147,7 @@ class Movement:
             return has_met
         if search_cost(self.segments, radius, 0.0, self.duration) > max_effort:
             return None
-        for t in np.linspace(0.0, self.duration, _PROBES):  # most hosts meet somebody soon, and need no more
+        for t in np.linspace(0.0, self.duration, _PROBES):  # most hosts have a neighbor at one of these times
             positions = self.positions(t)
             present = np.flatnonzero(~np.isnan(positions[:, 0]))
             if len(present) > 1:
@@ -185,7 +185,7 @@ class Movement:
         return Movement(**{name: getattr(self, name) for name in signature(Movement).parameters} | changes)
 
     def _seek(self, t: float) -> None:
-        """Find the segment of every host that holds at `t`, from the last ones if time went on."""
+        """Find each host's segment at `t`, continuing from the current segments if `t` is later."""
         p = self.segments
         forward = t >= self._span[1]
         current = self._current if forward else p.first[:-1].copy()

@@ -20,7 +20,7 @@ from roamcast.topologies.hosts import Naming
 from roamcast.topologies.schema.base import Section
 from roamcast.topologies.schema.faults import Faults, HostFault
 from roamcast.topologies.schema.groups import Group
-from roamcast.topologies.schema.mobility import Mobility, Outside, Static, Trace, reader_options
+from roamcast.topologies.schema.mobility import Mobility, PluginModel, Static, Trace, reader_options
 from roamcast.topologies.schema.node import Node
 from roamcast.topologies.schema.obstacles import Obstacles
 from roamcast.topologies.schema.radio import LogDistanceRadio, Radio, UnitDiskRadio
@@ -127,7 +127,7 @@ class Scenario(Section):
         table, count, duration = self.mobility, max(self.followers, default=0) + 1, self.run.duration
         if isinstance(table, Trace):
             return read_trace(table.model_dump()).first(count).window(table.start, duration)
-        if isinstance(table, Outside):
+        if isinstance(table, PluginModel):
             return table.movement(count, duration, self.run.seed).window(0.0, duration)
         if isinstance(table, Static):
             paths = [mobility.Trajectory.fixed(position) for position in table.positions]
@@ -136,7 +136,7 @@ class Scenario(Section):
 
     def downtime(self) -> Spans:
         """Return the periods in which hosts are absent or stopped by a fault. Raises mobility.TraceError."""
-        if isinstance(self.mobility, Trace | Outside):
+        if isinstance(self.mobility, Trace | PluginModel):
             return churn(self.faults, self.movement()).down()
         # Hosts of built-in models are always present, so their movement need not be computed.
         return Churn(late_starters(self.faults), [], [f for f in self.faults if isinstance(f, HostFault)]).down()
@@ -152,22 +152,23 @@ class Scenario(Section):
         footprints: str | None = None,
         topology: str | None = None,
     ) -> str:
-        """Return TOML with all defaults and the plug-ins' SHA-256. It loads to an equal scenario, except for the
-        secret.
+        """Return TOML that loads to an equal scenario, with all defaults and plug-in hashes but without the secret.
 
         The arguments are relative paths of copies, which the text names in place of the originals: `trace` of
         `movement()`, `log` of workload.log, `footprints` of radio.obstacles.file and `topology` of mininet.topology.
         """
         tables = self.model_dump(mode="json", by_alias=True, exclude_none=True)
         tables["hosts"].update(tables["hosts"].pop("each"))
-        if isinstance(self.mobility, Outside):  # JSON has no dates
+        if isinstance(self.mobility, PluginModel):  # JSON has no dates
             tables["mobility"]["parameters"] = self.mobility.parameters
         tables["node"]["secret"] = secret.stored(self.node.secret)
         tables["parts"] = {part.name: part.sha256 for part in config.from_outside(tables["node"]).values()}
         for optional in ("parts", "groups"):
             if not tables[optional]:
                 del tables[optional]
-        if trace is not None and (isinstance(self.mobility, Trace | Outside) or self.mininet and self.mininet.attached):
+        if trace is not None and (
+            isinstance(self.mobility, Trace | PluginModel) or self.mininet and self.mininet.attached
+        ):
             tables["mobility"] = {"trace": trace, "start": 0.0, **_saved_trace_options(self.movement())}
         if log is not None and self.workload.log is not None:
             tables["workload"]["log"] = log

@@ -108,17 +108,15 @@ def _check_writable(movement: Movement, format: Format, target: Target, radius: 
 def _as_contacts(movement: Movement, radius: float, losses: list[Loss]) -> Movement:
     losses.append(Loss("positions", f"positions are lost: only the contacts within {radius:g} m are written"))
     first, last = extent(movement)
-    if first == last:  # no contact fits into no time
+    if first == last:  # contacts need a duration
         last += SNAPSHOT
         losses.append(Loss("duration", f"the trace has no duration, so its contacts are written for {SNAPSHOT:g} s"))
     return movement.replace(links=movement.contacts(radius, start_time(movement), last), duration=last)
 
 
 def _dialect_losses(movement: Movement, capabilities: Capabilities) -> list[Loss]:
-    has_heights, absences = (
-        movement.dimensions == 3,
-        not all(trajectory.always_present for trajectory in movement.trajectories),
-    )
+    has_heights = movement.dimensions == 3
+    absences = not all(trajectory.always_present for trajectory in movement.trajectories)
     found = (
         (capabilities.heights_caveat, has_heights),
         (capabilities.absences_caveat, absences and not (has_heights and capabilities.commented_3d)),

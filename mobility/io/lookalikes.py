@@ -64,7 +64,7 @@ def _identify_rows(rows: Sequence[str], tried: str) -> tuple[str, str] | None:
 def identify_table(words: Sequence[Sequence[str]], start_times: Collection[float] = ()) -> tuple[str, str] | None:
     """Return (description, hint) for rows of numbers, or None if they may be BonnMotion hosts.
 
-    `start_times` has the first number of every line, if the file parses as BonnMotion. Hosts of one trace begin together.
+    `start_times` has the first number of every line, if the file parses as BonnMotion. Its hosts begin together.
     """
     widths = {len(row) for row in words}
     if len(widths) != 1 or not all(is_number(word) for row in words for word in row):

@@ -29,8 +29,8 @@ class Options(BaseModel):
         description="2 drops heights (the default for GPS logs) and 3 keeps them; "
         "also how to read a BonnMotion file that could be either",
     )
-    zero_speed: Literal["stop", "jump"] = Field(
-        "stop", description="an ns-2 `setdest` of speed 0 stops the node (ns-2) or moves it there at once (CORE)"
+    zero_speed: Literal["stop", "jump"] | None = Field(
+        None, description="a `setdest` of speed 0 stops the node (ns-2) or moves it at once (CORE); by default it stops"
     )
     columns: str | None = Field(
         None, max_length=1000, description='the columns of a table, such as `"node,time,x,y"`; `-` skips one'
@@ -48,7 +48,6 @@ class Options(BaseModel):
         None, description="degrees: latitude and longitude of x = y = 0; by default the middle of a trace in degrees"
     )
     step: float | None = Field(None, ge=1e-6, le=1e9, description="s: time between records, if the file lacks it")
-    unsorted: Literal["sort"] | None = Field(None, description="has no effect: records are always sorted by time")
     duplicates: Literal["first", "last"] | None = Field(
         None, description="which position counts if a host has several at one time; by default the first"
     )
@@ -86,9 +85,8 @@ class Options(BaseModel):
     )
 
     def given(self) -> dict[str, Any]:
-        """Return the reader options that differ from their defaults."""
-        fields = Options.model_fields
-        return {name: getattr(self, name) for name in fields if getattr(self, name) != fields[name].default}
+        """Return the reader options that are set."""
+        return {name: getattr(self, name) for name in Options.model_fields if getattr(self, name) is not None}
 
 
 class Flag(NamedTuple):

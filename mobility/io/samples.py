@@ -17,7 +17,7 @@ from roamcast.mobility.io.values import quote
 from roamcast.mobility.movement import Movement
 from roamcast.mobility.trajectory import Trajectory
 
-OPTIONS = ("unsorted", "duplicates", "absent", "unplaced")  # of every format that uses `Samples`
+OPTIONS = ("duplicates", "absent", "unplaced")  # of every format that uses `Samples`
 GAP_OPTIONS = (*OPTIONS, "gaps", "max_gap")  # of those in which a long time between records is a gap, not a leg
 MAX_SAMPLES, MAX_NAME = 10_000_000, 256
 _MAX_STRETCH = 0.01  # relative error of the projection
@@ -106,9 +106,8 @@ class Samples:
         if degrees and recorded:
             table = self._drop_null_fixes(table)
         origin = self._project(table) if degrees else None
-        if has_heights := bool(
-            table[:, _Z].any()
-        ):  # `_waypoints` interpolates instead, for hosts that have some heights
+        has_heights = bool(table[:, _Z].any())
+        if has_heights:  # `_waypoints` interpolates instead, for hosts that have some heights
             table[table[:, _KIND] == _2D, _Z] = np.median(table[table[:, _KIND] == _3D, _Z])
         table = self._sort(table)
         if not jumps:

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING
 from roamcast.util.atomic_write import TEMP_SUFFIX, check_destination, write_atomic
 
 if TYPE_CHECKING:
-    from _typeshed import WriteableBuffer as Buffer
+    from _typeshed import WriteableBuffer
 
 MAX_BYTES = 1 << 29  # of a trace, unpacked: some 20 million waypoints
 MAX_LINE = 1 << 24  # characters of one line: a week of one host's positions at 1 Hz
@@ -59,7 +59,7 @@ class _XzReader(io.RawIOBase):
     def __init__(self, file: io.BufferedReader) -> None:
         self._file, self._xz = file, lzma.LZMADecompressor(lzma.FORMAT_XZ, XZ_MEMORY)
 
-    def readinto(self, buffer: Buffer) -> int:
+    def readinto(self, buffer: WriteableBuffer) -> int:
         view, data = memoryview(buffer), b""
         while not data:
             packed = b""
@@ -86,7 +86,7 @@ class _BoundedReader(io.RawIOBase):
     def readable(self) -> bool:
         return True
 
-    def readinto(self, buffer: Buffer) -> int:
+    def readinto(self, buffer: WriteableBuffer) -> int:
         try:
             count = self._stream.readinto(buffer)
         except (gzip.BadGzipFile, EOFError, zlib.error):
@@ -135,7 +135,7 @@ def read_blocks(path: Path, size: int, errors: str = "strict") -> Iterator[list[
 def open_bytes(path: Path) -> Iterator[io.BufferedReader]:
     """Open a file as a decompressed stream with size limits. Opening and reading raise TraceError."""
     try:
-        if path.exists() and not path.is_file() and not path.is_dir():  # a pipe would wait, a device never end
+        if path.exists() and not path.is_file() and not path.is_dir():  # a pipe or device could block
             raise TraceError(path, None, "not a file; give a regular file")
         try:
             file = path.open("rb")
@@ -238,8 +238,8 @@ def find_side_file(path: Path, names: Sequence[str]) -> Path | None:
     wanted = dict.fromkeys(name + packing for packing in ("", ".gz", ".xz") for name in names)
     for name in wanted:
         if os.path.islink(path.with_name(name)) and not os.path.exists(path.with_name(name)):
-            raise TraceError(path, None, f"found {name} next to it, a link to nothing; restore its file, or remove it")
-    matches = [name for name in wanted if os.path.isfile(path.with_name(name))]  # False too for a name that cannot be
+            raise TraceError(path, None, f"found {name} next to it, a broken symlink; restore its file, or remove it")
+    matches = [name for name in wanted if os.path.isfile(path.with_name(name))]
     if not matches:
         folded = {name.casefold() for name in wanted}
         with suppress(OSError, ValueError), os.scandir(path.parent) as entries:

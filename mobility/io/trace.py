@@ -60,11 +60,6 @@ def read(path: Path | str, format: str | None = None, **options: object) -> Move
     )
 
 
-def is_run_copy(path: Path) -> bool:
-    """Return whether a trace is a run directory's copy of its movement."""
-    return path.name in (MOVEMENTS, CONTACTS) and os.path.isfile(path.with_name("manifest.json"))
-
-
 def write(
     movement: Movement,
     path: Path | str,

@@ -15,7 +15,9 @@ _DATE, _ZONE = r"\d{4}-?(\d\d-?\d\d|W\d\d-?\d)", r"Z|[-+]\d\d(:?[0-5]\d){0,2}"
 _ISO = re.compile(rf"{_DATE}([^\d.,]\d\d(:?\d\d(:?\d\d([.,]\d+|:(\d\d\d){{1,3}})?)?)? ?({_ZONE})?)?")
 _ZONED_DAY = re.compile(r"\d{4}-?\d\d-?\d\d[-+]\d\d(:?\d\d)?")  # Python takes the zone for the time of day
 _LOCAL_DATE = re.compile(r"(\d{4}|\d\d?)([-/.])(\d\d?)\2(\d{4}|\d\d?),?[T ]+(.+)")
-_CLOCK = re.compile(r"(\d\d?)(:\d\d(?::\d\d(?:[.,]\d+)?)?)\s?([AP]M)? ?(UTC|GMT|Z)?([-+][\d:]+)?", re.IGNORECASE)
+_CLOCK = re.compile(
+    r"(\d\d?)(:\d\d(?::\d\d(?:[.,]\d+)?)?)\s?([AP]M)? ?(UTC|GMT|Z)?([-+]\d\d(?::?[0-5]\d)?)?", re.IGNORECASE
+)
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _DIVISORS = {1e-3: 1e3, 1e-6: 1e6, 1e-9: 1e9}  # dividing is exact where multiplying is not: 3e10 * 1e-9 > 30
 

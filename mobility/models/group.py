@@ -71,9 +71,7 @@ class ReferencePointGroup(SpeedRangeModel):
         legs = 2 * count * (1 + (self.ignore + duration) / (self._mean_leg_time() + sum(self.pause) / 2))
         check_work(legs * MAX_ATTEMPTS / 2, "area", "a larger area, lower speeds, a shorter ignore")
         candidates = self.pGroupChange * count / self.groupsize_E  # per leg
-        changes = candidates * min(
-            1.0, 2 * self.maxdist / min(self._reference_area())
-        )  # each of which starts another leg
+        changes = candidates * min(1.0, 2 * self.maxdist / min(self._reference_area()))  # each starts another leg
         check_work(legs * (1 + changes) * candidates, "pGroupChange", "a lower probability, a shorter ignore")
 
     def _reference_area(self) -> Pair:

@@ -137,7 +137,7 @@ class _Route:
         return crossing[0] / self._blocks[0] * self._grid.area[0], crossing[1] / self._blocks[1] * self._grid.area[1]
 
     def go(self, distance: float) -> bool:
-        """Move on by at most `ahead` meters; returns whether the host then turns."""
+        """Move on by at most `ahead` meters, and return whether the host then turns."""
         self.ahead -= distance
         if self.ahead > 0:
             return False

@@ -19,9 +19,14 @@ MERGE_DISTANCE, MERGE_ANGLE = 0.05, 0.02  # m and radians within which two walls
 
 
 class Footprint(NamedTuple):
-    """shape: a valid polygon, or a line, in m. wall_loss in dB, depth_loss in dB/m. terrain: not a building or wall.
+    """An obstacle's outline and losses.
 
-    free_standing: its outline is the wall itself, as around a yard, so another outline there draws the same wall.
+    Attributes:
+        shape: A valid polygon or a line, in m.
+        wall_loss: dB per crossing of the outline.
+        depth_loss: dB/m inside the polygon.
+        terrain: Whether the obstacle is neither a building nor a wall.
+        free_standing: Whether the outline is the wall itself, as around a yard. Coinciding walls count once.
     """
 
     shape: shapely.Geometry
@@ -45,14 +50,14 @@ class WallIndex:
     """The walls of one or more footprints, indexed. Losses add up, but a free-standing wall counts only once."""
 
     def __init__(self, footprints: Sequence[Footprint]) -> None:
-        walls = [np.vstack([np.hstack((at[:-1], at[1:])) for at in one.outlines()]) for one in footprints]
-        self._tree = shapely.STRtree([one.shape for one in footprints])
+        walls = [np.vstack([np.hstack((at[:-1], at[1:])) for at in footprint.outlines()]) for footprint in footprints]
+        self._tree = shapely.STRtree([footprint.shape for footprint in footprints])
         self._count = np.array([len(edges) for edges in walls])
         self._first = np.cumsum(self._count) - self._count
         self._tail, self._head = np.vstack(walls).view(complex).T.copy()  # points as x + iy
-        self._wall_loss = np.repeat([one.wall_loss for one in footprints], self._count)
-        self._free = np.repeat([one.free_standing for one in footprints], self._count)
-        self._depth_loss = np.repeat([one.depth_loss * one.solid for one in footprints], self._count)
+        self._wall_loss = np.repeat([footprint.wall_loss for footprint in footprints], self._count)
+        self._free = np.repeat([footprint.free_standing for footprint in footprints], self._count)
+        self._depth_loss = np.repeat([footprint.depth_loss * footprint.solid for footprint in footprints], self._count)
 
     def losses(self, start: np.ndarray, ends: np.ndarray) -> np.ndarray:
         """Return the losses (k,) in dB for the lines from `start` (2,) to each of `ends` (k, 2), in m; k >= 1.

@@ -117,13 +117,13 @@ def _interior_faces(faces: list[shapely.Polygon]) -> list[shapely.Polygon]:
             for edge in _edges(list(ring.coords)):
                 sides[edge].append(number)
     neighbors: dict[int, set[int]] = defaultdict(set)
-    for one, other, *_ in ((*numbers, _OUTSIDE) for numbers in sides.values()):
-        neighbors[one].add(other)
-        neighbors[other].add(one)
+    for current, other, *_ in ((*numbers, _OUTSIDE) for numbers in sides.values()):
+        neighbors[current].add(other)
+        neighbors[other].add(current)
     inside, queue = {_OUTSIDE: False}, [_OUTSIDE]
-    for one in queue:
-        for other in [other for other in neighbors[one] if other not in inside]:
-            inside[other] = not inside[one]
+    for current in queue:
+        for other in [other for other in neighbors[current] if other not in inside]:
+            inside[other] = not inside[current]
             queue.append(other)
     return [face for number, face in enumerate(faces) if inside.get(number)]
 

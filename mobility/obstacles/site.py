@@ -56,11 +56,11 @@ class Site:
         """Return the distance (m) from each footprint to the bounding box of `points` (k, 2)."""
         (left, bottom), (right, top) = points.min(axis=0), points.max(axis=0)
         box = shapely.MultiPoint([(x, y) for x in (left, right) for y in (bottom, top)]).convex_hull  # may be flat
-        return np.asarray(shapely.distance(box, [one.shape for one in self.footprints]))
+        return np.asarray(shapely.distance(box, [footprint.shape for footprint in self.footprints]))
 
     def overshoot(self, points: np.ndarray) -> float:
         """Return how far (m) the farthest of `points` (k, 2) is outside the bounding box of all footprints."""
-        low, high = shapely.total_bounds([one.shape for one in self.footprints]).reshape(2, 2)
+        low, high = shapely.total_bounds([footprint.shape for footprint in self.footprints]).reshape(2, 2)
         return float(np.hypot(*(points - points.clip(low, high)).T).max())
 
 
@@ -168,5 +168,5 @@ def _project(path: Path, footprints: list[Footprint], origin: Origin) -> list[Fo
             )
         return points
 
-    shapes = shapely.transform([one.shape for one in footprints], to_meters)
-    return [one._replace(shape=shape) for one, shape in zip(footprints, shapes, strict=True)]
+    shapes = shapely.transform([footprint.shape for footprint in footprints], to_meters)
+    return [footprint._replace(shape=shape) for footprint, shape in zip(footprints, shapes, strict=True)]

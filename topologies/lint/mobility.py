@@ -12,7 +12,7 @@ from roamcast.mobility import Movement, Trajectory
 from roamcast.mobility.lint import check_tail
 from roamcast.mobility.models import Model
 from roamcast.topologies.scenario import Scenario
-from roamcast.topologies.schema.mobility import Outside, Trace
+from roamcast.topologies.schema.mobility import PluginModel, Trace
 
 
 def check(scenario: Scenario) -> Iterator[Diagnostic]:
@@ -25,7 +25,7 @@ def check(scenario: Scenario) -> Iterator[Diagnostic]:
             yield from group.mobility.warnings(f"groups.{name}.mobility")
     if isinstance(table, Model):
         yield from table.warnings()
-    elif isinstance(table, Outside):
+    elif isinstance(table, PluginModel):
         yield from table.movement(count, run.duration, run.seed).warnings
     elif isinstance(table, Trace) and (trace := scenario.trace()) is not None:
         yield from trace.warnings

@@ -19,7 +19,7 @@ Coordinate = Annotated[float, Field(ge=-MAX_COORDINATE, le=MAX_COORDINATE)]
 Position = Annotated[tuple[Coordinate, ...], AsTuple, Field(min_length=2, max_length=3)]
 
 
-class Outside(Section):
+class PluginModel(Section):
     """A mobility model from a plug-in."""
 
     model: Literal["outside"] = Field(
@@ -34,7 +34,7 @@ class Outside(Section):
         try:
             part = plugins.models()[self.name]
         except (plugins.OutsideError, KeyError) as error:
-            raise TraceError(self.name, None, f"the model is not there ({error})") from None
+            raise TraceError(self.name, None, f"the model cannot be loaded ({error})") from None
         try:
             movement = part.value(hosts, duration, seed, **self.parameters)
         except Exception as error:  # a plug-in may raise anything
@@ -115,7 +115,7 @@ def _union(kinds: Mapping[str, Any]) -> Any:
 
 if TYPE_CHECKING:
     GroupMobility = Model | Static
-    Mobility = Model | Static | Outside | Trace
+    Mobility = Model | Static | PluginModel | Trace
 else:
     GroupMobility = _union(MODELS | {"static": Static})
-    Mobility = _union(MODELS | {"static": Static, "outside": Outside, "trace": Trace})
+    Mobility = _union(MODELS | {"static": Static, "outside": PluginModel, "trace": Trace})

@@ -11,7 +11,7 @@ from roamcast.mobility.models import Model, ParameterError
 from roamcast.topologies.errors import Finding, show, suggest
 from roamcast.topologies.groups import assign_nodes
 from roamcast.topologies.scenario import Scenario
-from roamcast.topologies.schema.mobility import Outside, Static, Trace
+from roamcast.topologies.schema.mobility import PluginModel, Static, Trace
 from roamcast.topologies.schema.radio import UnitDiskRadio
 
 
@@ -27,7 +27,7 @@ def check(scenario: Scenario) -> Iterator[Finding]:
                 "positions with two and with three coordinates",
                 "expected the same number for all",
             )
-    elif isinstance(table, Outside):
+    elif isinstance(table, PluginModel):
         yield from _check_plugin(scenario, table)
     elif isinstance(table, Model):
         yield from check_model(table, max(scenario.followers, default=0) + 1, scenario.run.duration)
@@ -41,7 +41,7 @@ def check_model(table: Model, count: int, duration: float) -> Iterator[Finding]:
         yield f"mobility.{error.key}", error.found, error.hint
 
 
-def _check_plugin(scenario: Scenario, table: Outside) -> Iterator[Finding]:
+def _check_plugin(scenario: Scenario, table: PluginModel) -> Iterator[Finding]:
     """Check that a plug-in model exists and accepts its parameters."""
     try:
         known = plugins.models()

@@ -1,4 +1,4 @@
-"""Runs all checks across the keys of a scenario, and has those of [run], [radio], [node] and [parts]."""
+"""Runs all checks that involve several keys, and defines those of [run], [radio], [node] and [parts]."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from roamcast.node.schema import config
 from roamcast.node.schema.outside import PARTS
 from roamcast.topologies.errors import Finding, format_problem, show
 from roamcast.topologies.scenario import Scenario
-from roamcast.topologies.schema.mobility import Outside, Trace
+from roamcast.topologies.schema.mobility import PluginModel, Trace
 from roamcast.topologies.validation import faults, groups, hosts, mobility, stabilization, workload, worlds
 from roamcast.topologies.validation.hosts import check_id
 
@@ -35,7 +35,7 @@ def find_problems(
     if not {"mobility", "hosts", "groups", "run"} & set(broken) and isinstance(scenario.mobility, Trace):
         findings += mobility.check_trace(scenario, read_trace())
     if not findings and not broken:
-        source = scenario.base_movement() if isinstance(scenario.mobility, Outside) else scenario.trace()
+        source = scenario.base_movement() if isinstance(scenario.mobility, PluginModel) else scenario.trace()
         findings += groups.check_overrides(scenario, source)
         if source is not None:
             findings += mobility.check_contact_trace(scenario, source)

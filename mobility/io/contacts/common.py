@@ -12,6 +12,7 @@ from roamcast.mobility.contacts import CONTACT
 from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.options import SECONDS
 from roamcast.mobility.io.samples import sort_numerically
+from roamcast.mobility.io.tables.columns import UNITS
 from roamcast.mobility.io.textfile import MAX_HOSTS, FormatMismatch, TraceError, natural_key, read_lines
 from roamcast.mobility.io.values import is_number, number, quote
 from roamcast.mobility.movement import Movement
@@ -23,7 +24,11 @@ ID = r"0|[1-9][0-9]{0,8}"
 DECLARATION_PREFIX = "# roamcast "
 _TIME_HEADINGS = {"t", "time", "timestamp", "start", "begin", "end", "stop"}
 # words that a header must not have in the place of each column
-_WRONG_HEADINGS = {"HOST": _TIME_HEADINGS, "START": {"end", "stop"}, "END": {"duration", "dur", "length"}}
+_WRONG_HEADINGS = {
+    "HOST": _TIME_HEADINGS,
+    "START": {"end", "stop"},
+    "END": {"start", "begin", "duration", "dur", "length"},
+}
 
 
 def split_fields(text: str) -> list[str]:
@@ -141,10 +146,11 @@ class ContactParser:
     def _check_header(self, headings: list[str]) -> None:
         """Refuse a header that contradicts the order or the unit of the columns."""
         for heading, role in zip(headings, self._layout.split()[:4]):
-            words = re.findall("[a-z]+", re.sub("(?<=[a-z])(?=[A-Z])", " ", heading).lower())
+            words = re.findall("[a-zµ]+", re.sub("(?<=[a-z])(?=[A-Z])", " ", heading).lower())
             found = f"found the column {quote(heading)}"
-            if len(words) > 1 and role != "HOST" and SECONDS.get(words[-1], self._unit) != self._unit:
-                raise self.error(f'{found}; use time_unit = "{words[-1]}"')
+            unit = UNITS.get(words[-1], "") if len(words) > 1 else ""
+            if role != "HOST" and SECONDS.get(unit, self._unit) != self._unit:
+                raise self.error(f'{found}; use time_unit = "{unit}"')
             if _WRONG_HEADINGS.get(role, set()).intersection(words) and not {"node", "id"}.intersection(words):
                 raise self.error(f"{found} in the place of {role}; give the columns `{self._layout}`")
 

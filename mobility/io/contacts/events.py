@@ -101,7 +101,7 @@ CONN = Format(
         target.path: format_declarations(movement) + _format_events(movement, "{} CONN {} {} {}\n")
     },
     capabilities=Capabilities(motion="contacts", names=ID, absences="any"),
-    options=("unsorted", "time_unit"),
+    options=("time_unit",),
 )
 DTNSIM2 = Format(
     name="dtnsim2",

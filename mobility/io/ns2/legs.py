@@ -22,13 +22,13 @@ _NUMBER = rb"-?0{1,12}(?:\.0{1,30})?"  # always within `MAX_MAGNITUDE`
 _GENERATED_LEG = re.compile(rb'\$ns_ at %b "\\?\$node_\(0{1,9}\) setdest((?: %b){3,4})"' % (_NUMBER, _NUMBER))
 
 
-class Bulk:
+class BulkParser:
     """Extracts the legs in the generators' form from a file."""
 
     def __init__(self) -> None:
         self._legs: dict[str, array[float]] = {}  # by node, as written
 
-    def sift(self, blocks: Iterable[list[str]]) -> Iterator[tuple[int, str]]:
+    def extract(self, blocks: Iterable[list[str]]) -> Iterator[tuple[int, str]]:
         """Yield the numbered lines that still need parsing. A run of extracted legs leaves one blank line."""
         first, before = 1, ""
         for lines in blocks:

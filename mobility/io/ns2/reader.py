@@ -26,7 +26,7 @@ import numpy as np
 from roamcast.mobility import lint
 from roamcast.mobility.io.base import Source
 from roamcast.mobility.io.ns2 import params, tcl
-from roamcast.mobility.io.ns2.legs import BLOCK, COLUMNS, FOURTH, LINE, THIRD, TIME, Bulk, X
+from roamcast.mobility.io.ns2.legs import BLOCK, COLUMNS, FOURTH, LINE, THIRD, TIME, BulkParser, X
 from roamcast.mobility.io.textfile import (
     MAX_HOSTS,
     MAX_MAGNITUDE,
@@ -115,8 +115,8 @@ def read(source: Source) -> Movement:
 
 
 def _parse(path: Path) -> _Script:
-    script, bulk = _Script(), Bulk()
-    for number, line in tcl.join_continuations(path, bulk.sift(read_blocks(path, BLOCK))):
+    script, bulk = _Script(), BulkParser()
+    for number, line in tcl.join_continuations(path, bulk.extract(read_blocks(path, BLOCK))):
         script.header = script.header or params.parse_header(path, number, line)
         for command in tcl.parse_line(path, number, line):
             _add_command(path, number, command, script)
@@ -213,7 +213,7 @@ def _read_activity(path: Path, script: _Script) -> tuple[dict[str, list[tuple[fl
                     raise TraceError(
                         side_file,
                         number,
-                        'found a line that is not of an activity file; expected `$ns_ at TIME "$g(ID) start"`',
+                        'found a line that does not belong in an activity file; expected `$ns_ at TIME "$g(ID) start"`',
                     )
                 switches.append((_normalize_id(command.node), command.time, command.on, number))
                 script.sumo_ids[_normalize_id(command.node)] = line.partition(_SUMO)[2].strip()
@@ -274,10 +274,10 @@ def _check_legs(source: Source, script: _Script) -> None:
     """Warn about legs that do not take their nodes to the destination."""
     legs, replaced = sum(len(node.legs) for node in script.nodes.values()), len(script.shortfalls)
     # A few such legs are ordinary stops, as SUMO writes them.
-    if 2 * script.zero_speed_legs >= legs > 0 and "zero_speed" not in source.options.model_fields_set:
+    if 2 * script.zero_speed_legs >= legs > 0 and not source.options.zero_speed:
         message = f"{script.zero_speed_legs} of {legs} setdest have speed 0, so the node stops, as in ns-2"
         source.warn("zero-speed", message, 'use zero_speed = "jump" to move it there at once, as in CORE')
-    source.count(f"setdest of speed 0 read as {source.options.zero_speed}s", script.zero_speed_legs)
+    source.count(f"setdest of speed 0 read as {source.options.zero_speed or 'stop'}s", script.zero_speed_legs)
     if replaced >= _MIN_LEGS and 2 * replaced > legs and (shortfall := np.mean(script.shortfalls)) > _MAX_SHORTFALL:
         message = f"{replaced} of {legs} setdest are replaced, on average {shortfall:.4g} m before the node arrives"
         source.warn("unfinished-legs", message, "check that speeds are in m/s")

@@ -80,7 +80,7 @@ class Leg:
 
 @dataclass(slots=True)
 class Switch:
-    """`$ns_ at 8.0 "$g(1) start"`: from then on the node is there, until its `stop`."""
+    """`$ns_ at 8.0 "$g(1) start"`: the node is present from then until its `stop`."""
 
     node: str  # only the id
     time: float

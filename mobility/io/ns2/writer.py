@@ -30,9 +30,8 @@ def write(movement: Movement, target: Target) -> Files:
         side_file: f"set val(nn) {len(movement)}\nset val(duration) {movement.duration!r}\n",
     }
     activity = activity_file(target.path)
-    if os.path.isfile(activity) or not all(
-        trajectory.always_present for _, trajectory in hosts
-    ):  # an old one would still apply
+    has_absences = not all(trajectory.always_present for _, trajectory in hosts)
+    if has_absences or os.path.isfile(activity):  # an old file would still apply
         first = start_time(movement)
         files[activity] = "".join(line for name, trajectory in hosts for line in _switches(name, trajectory, first))
     return files

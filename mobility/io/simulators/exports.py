@@ -144,7 +144,7 @@ WISEML = Format(
     endings=(".wml", ".wiseml"),
     recognize=lambda head: sure_if(head.tags[:1] in (["wiseml"], ["timestamp"])),
     read=_read_wiseml,
-    options=("duplicates", "absent", "unplaced"),
+    options=OPTIONS,
 )
 ANSIM = Format(
     name="ansim",

@@ -234,6 +234,6 @@ OMNET = Format(
     endings=(".anim",),
     recognize=lambda head: sure_if("mobility_trace" in head.tags[:2]),
     read=_read_omnet,
-    options=("unsorted", "duplicates", "unplaced", "coordinates"),
+    options=("duplicates", "unplaced", "coordinates"),
     lists_present=True,
 )

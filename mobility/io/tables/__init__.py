@@ -19,7 +19,7 @@ CSV = Format(
     capabilities=Capabilities(
         names=rf"(?! )[\w -~]{{1,{MAX_NAME}}}(?<! )", heights=True, absences="any", degrees="if known"
     ),
-    options=(*GAP_OPTIONS, "columns", "time_unit", "length_unit", "coordinates", "truncated"),
+    options=(*GAP_OPTIONS, "columns", "time_unit", "length_unit", "coordinates", "no_fix", "truncated"),
     folder=True,
 )
 PARQUET = replace(

@@ -27,6 +27,7 @@ _HEADINGS = {
     "z": "z altitude alt elevation ele height",
     "lat": "latitude lat",
     "lon": "longitude lon lng long",
+    "fix": "fix valid",
 }
 _ROLES = {heading: role for role, headings in _HEADINGS.items() for heading in headings.split()}
 _QUALIFIERS = re.compile(r"^(gps|location|position|pos|utc|utm|decimal|lcl)|(utc|gmt|wgs84|position|pos|coord)$")
@@ -42,23 +43,25 @@ _SPELLINGS = {
     "ft": "feet",
     "deg": "degree degrees dd",
 }
-_UNITS = {word: unit for unit in SECONDS | METERS | _DEGREES for word in (unit, *_SPELLINGS.get(unit, "").split())}
+UNITS = {word: unit for unit in SECONDS | METERS | _DEGREES for word in (unit, *_SPELLINGS.get(unit, "").split())}
 _NOT_UNITS = ("utc", "gmt", "local", "iso", "unix", "epoch", "msl", "n", "e")
+_HEMISPHERE = "N/S|E/W"  # after the heading of a coordinate, or as the heading of the next column
 _COLUMNS_HINT = 'name them in order, such as columns = "node,time,x,y" or "time,-,lat,lon" (- skips one)'
 
 
 def parse_heading(cell: str) -> tuple[str | None, str | None]:
     """Return the known name and the unit in a heading such as `x_km`, `timestampMs` or `GPS Latitude (deg)`."""
     label, *brackets = re.split(r"[(\[\])]", cell)
+    label = re.sub(rf"\s(?:{_HEMISPHERE})", "", label)
     words = re.findall(r"[^\W_]+", re.sub(r"(?<=[a-z])(?=[A-Z])", " ", label).lower())
     unit = brackets[0].strip().lower() if brackets else ""
-    if len(words) > 1 and words[-1] in _UNITS:
+    if len(words) > 1 and words[-1] in UNITS:
         unit = words.pop()
     name = "".join(words)
     if name not in _ROLES:
         name = _QUALIFIERS.sub("", name)
     unknown_unit = unit if unit.isalpha() and unit not in _NOT_UNITS else None
-    return name if name in _ROLES else None, _UNITS.get(unit, unknown_unit)
+    return name if name in _ROLES else None, UNITS.get(unit, unknown_unit)
 
 
 def is_header(cells: Sequence[str]) -> bool:
@@ -71,7 +74,8 @@ class Layout:
     """The columns of one file, from its first rows and the options. Raises TraceError.
 
     Attributes:
-        index: The column of each role: "time", "x" and "y", and perhaps "date", "node" and "z".
+        index: The column of each role: "time", "x" and "y", and perhaps "date", "node", "z", "fix", and the
+            hemispheres "x_sign" and "y_sign".
         degrees: Whether x and y are longitude and latitude.
         scale: The factor from "time", "x", "y" and "z" to s, m or degrees.
         time_unit: The unit of numeric times.
@@ -88,6 +92,9 @@ class Layout:
             raise self._error(f"found {len(first)} columns, but the option names {len(headings)}; {_COLUMNS_HINT}")
         self.index = index = self._assign_roles(headings, explicit=bool(options.columns))
         self.degrees = self._choose_coordinates(options)
+        for axis in "xy":
+            if index[axis] + 1 < len(first) and re.fullmatch(_HEMISPHERE, first[index[axis] + 1].strip()):
+                index[f"{axis}_sign"] = index[axis] + 1
         if "time" not in index:
             index["time"] = index.pop("date")
         self.has_header = line == 0 or not any(

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import csv
+import re
 from collections.abc import Sequence
 from itertools import chain, islice
 from pathlib import Path
@@ -13,6 +14,7 @@ from roamcast.mobility.io.textfile import FormatMismatch, TraceError, read_lines
 from roamcast.mobility.io.values import is_number
 
 _MAX_ROW = 1 << 16  # characters
+_PADDING = re.compile(r"(?<!\0)\0+(?=,|$)")  # Columbus loggers fill their cells with NUL
 
 
 def recognize(head: Head) -> Match:
@@ -43,6 +45,7 @@ def read_rows(path: Path, source: Source) -> Rows:
     for line, text in chain(head[start:], lines):
         if len(text) > _MAX_ROW:
             raise TraceError(path, line, f"found a row of more than {_MAX_ROW} characters; give one position per row")
+        text = _PADDING.sub("", text) if "\0" in text else text
         if '"' not in text:
             yield line, text.split(separator)
             continue

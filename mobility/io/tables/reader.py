@@ -21,6 +21,7 @@ _MAX_LISTED = 4  # unused columns in the summary
 _MISSING = frozenset(("", "NA", "N/A", "n/a", "NaN", "nan", "null", "NULL", "None"))
 _TIME_OF_DAY = re.compile(r"\d\d?:\d\d")
 _AMBIGUOUS_DATE = re.compile(r"\d\d?[-/]\d\d?[-/]\d{2,4}")
+_HEMISPHERES = {"x": ("E", "W"), "y": ("N", "S")}  # positive, negative
 _DAY = 86400.0  # s
 
 
@@ -31,6 +32,8 @@ def read(read_rows: Callable[[Path, Source], Rows], source: Source) -> Movement:
         degrees.add(reader.read_file(path).degrees)
         if len(degrees) > 1:
             raise TraceError(path, 1, "found degrees and meters in one folder; use the same in all files")
+    if not len(reader.samples) and NO_FIX in source.counts:
+        raise TraceError(source.path, None, 'found no row with a fix; if the positions are valid, use no_fix = "use"')
     if unused := list(map(quote, reader.unused)):
         source.assume(f"unused columns {', '.join(unused[:_MAX_LISTED])}{', ...' * (len(unused) > _MAX_LISTED)}")
     return reader.samples.movement(degrees=degrees.pop(), recorded=True)
@@ -56,9 +59,8 @@ class _Reader:
             self._source.assume(f"times in {layout.time_unit}")
         marks_absence = not layout.degrees or tuple(first[:2]) == WRITTEN_HEADINGS
         for line, cells in rows:
-            if (
-                not any(cells) or layout.has_header and cells[: len(first)] == first
-            ):  # loggers repeat the header after a restart
+            is_header = layout.has_header and cells[: len(first)] == first  # loggers repeat it after a restart
+            if is_header or not any(cells):
                 continue
             if len(cells) < len(first) or any(cells[len(first) :]):
                 problem = f"found {len(cells)} columns; expected {len(first)}, as in the first row"
@@ -88,14 +90,15 @@ class _Reader:
             return
         time = self._parse_time(path, line, text, host) if ":" in text else _decimal(path, line, text, scale["time"])
         x, y = cells[index["x"]].strip(), cells[index["y"]].strip()
+        no_fix = "fix" in index and cells[index["fix"]].strip().lower() in ("none", "no fix")
         if marks_absence and not x and not y:
             self._source.count("empty positions read as absences")
             self.samples.leave(line, host, time)
-        elif x in _MISSING and y in _MISSING:
+        elif (x in _MISSING and y in _MISSING) or (no_fix and not self._source.options.no_fix):
             self._source.count(NO_FIX)
         else:
             z = cells[index["z"]].strip().rstrip(" mM") if "z" in index else ""
-            east, north = _decimal(path, line, x, scale["x"]), _decimal(path, line, y, scale["y"])
+            east, north = _coordinate(path, line, cells, layout, "x"), _coordinate(path, line, cells, layout, "y")
             height = None if z in _MISSING else _decimal(path, line, z, scale["z"])  # MTK loggers write "98.4 m"
             self.samples.add(line, host, time, east, north, height)
 
@@ -139,9 +142,21 @@ def _time_text(cells: Sequence[str], layout: Layout) -> str:
     date = cells[layout.index["date"]].strip()
     if date.isdecimal() and len(text) == 6 and text.isdecimal():  # hhmmss
         text = f"{text[:2]}:{text[2:4]}:{text[4:]}"
+        date = f"20{date}" if len(date) == 6 else date  # yymmdd
     if not _TIME_OF_DAY.match(text):
         return text
     return "" if date in _MISSING else f"{date} {text}"
+
+
+def _coordinate(path: Path, line: int, cells: Sequence[str], layout: Layout, axis: str) -> float:
+    """Parse x or y. Degrees may have their hemisphere as a suffix or in the next column."""
+    word, hemisphere = cells[layout.index[axis]].strip(), ""
+    if layout.degrees and word.endswith(_HEMISPHERES[axis]) and word not in _MISSING:
+        word, hemisphere = word[:-1], word[-1]
+    elif (column := layout.index.get(f"{axis}_sign")) is not None:
+        hemisphere = cells[column].strip()
+    value = _decimal(path, line, word, layout.scale[axis])
+    return -abs(value) if hemisphere == _HEMISPHERES[axis][1] else value
 
 
 def _decimal(path: Path, line: int, word: str, unit: float) -> float:
