@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from itertools import combinations, pairwise
-from pathlib import Path
 
 import numpy as np
 import pytest
@@ -14,8 +13,9 @@ from roamcast import mobility
 from roamcast.mobility import Movement, Trajectory, random_waypoint
 from roamcast.mobility.contacts import find_contacts
 from roamcast.mobility.io.textfile import read_lines
+from tests.support.examples import examples
+from tests.support.traces import TRACES
 
-TRACES = Path(__file__).resolve().parents[1] / "data" / "traces"
 NAMES = ["gm25", "manh30", "rpgm40", "rwp100_strip", "rwp3d_15", "rwp50_ped", "ssrwp30", "static20"]
 
 
@@ -32,23 +32,25 @@ def _movement(*tracks, duration=100.0, lives=None) -> mobility.Movement:
     return mobility.Movement([str(k) for k in range(len(parts))], parts, duration)
 
 
+@pytest.mark.extended_after(4)
 @pytest.mark.parametrize("radius", [100, 250])
 @pytest.mark.parametrize("name", NAMES)
 def test_agree_with_bonnmotion_linkdump(name, radius):
     contacts = mobility.read(TRACES / f"bonnmotion/{name}.movements.gz").contacts(radius)
     dump = next((TRACES / "reference").glob(f"{name}.linkdump_{radius}.txt*"))
-    wanted = {}
+    expected = {}
     for line in filter(None, read_lines(dump)):
         i, j, *spans = line.split()
         assert not any("E" in span for span in spans)
-        wanted[int(i), int(j)] = [tuple(map(float, span.split("-"))) for span in spans]
+        expected[int(i), int(j)] = [tuple(map(float, span.split("-"))) for span in spans]
     found = _by_pair(contacts)
-    assert set(found) == set(wanted)
-    for pair, spans in wanted.items():
+    assert set(found) == set(expected)
+    for pair, spans in expected.items():
         assert np.array(found[pair]) == pytest.approx(np.array(spans), abs=1e-6), pair
     assert (np.diff(contacts.up) >= 0).all()
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("name", NAMES)
 def test_agree_with_bonnmotion_statistics(name):
     """Mean degree, number of contacts and of their ends, mean durations at 100 m and 250 m."""
@@ -74,10 +76,10 @@ def test_agree_with_bonnmotion_statistics(name):
 def test_agree_with_the_one():
     """The ONE sees changes on whole seconds only: each of its instants is the next second after ours."""
     contacts = mobility.read(TRACES / "bonnmotion/rwp50_ped.movements.gz").contacts(100.0)
-    told: dict[tuple[int, int], list[tuple[float, bool]]] = {}
+    reported: dict[tuple[int, int], list[tuple[float, bool]]] = {}
     for line in filter(None, read_lines(TRACES / "reference/rwp50_ped.one_contacts_100m.txt")):
         t, _, a, b, change = line.split()
-        told.setdefault((min(int(a), int(b)), max(int(a), int(b))), []).append((float(t), change == "up"))
+        reported.setdefault((min(int(a), int(b)), max(int(a), int(b))), []).append((float(t), change == "up"))
     seconds = np.arange(1.0, 900.0)
     ours = {}
     for pair, spans in _by_pair(contacts).items():
@@ -87,7 +89,7 @@ def test_agree_with_the_one():
         edges = np.flatnonzero(np.diff(np.concatenate(([False], inside))))
         if len(edges):
             ours[pair] = [(seconds[k], bool(inside[k])) for k in edges]
-    assert ours == told
+    assert ours == reported
 
 
 def test_a_radius_of_exactly_the_distance_counts():
@@ -145,7 +147,7 @@ def test_a_radius_must_be_positive():
             _movement([(0, 0, 0)], [(0, 1, 0)]).contacts(radius)
 
 
-def test_none_and_one_host():
+def test_fewer_than_two_hosts_have_no_contacts():
     assert not len(mobility.Movement([], [], 10.0).contacts(5.0))
     assert not len(_movement([(0, 0, 0)]).contacts(5.0))
 
@@ -163,7 +165,7 @@ def movements(draw):
     return mobility.Movement([str(k) for k in range(len(parts))], parts, draw(st.integers(1, 30)))
 
 
-@settings(max_examples=120, deadline=None)
+@settings(max_examples=examples(120), deadline=None)
 @given(movements(), st.sampled_from([1.0, 3.0, 5.0, 7.5]))
 def test_against_every_closest_approach(movement, radius):
     """Within every span in which nobody turns, at its ends, at the closest approach and in between, two
@@ -194,7 +196,7 @@ def test_against_every_closest_approach(movement, radius):
                     assert not strictly, (i, j, t, distance)
 
 
-def test_the_index_loses_nothing():
+def test_the_spatial_index_misses_no_contact():
     """At 300 instants the hosts in contact are those within the radius, pair by pair; and 60 pairs worked
     out on their own, where there is nothing to search, have the same contacts."""
     count, side = 120, (120 * 12_000.0) ** 0.5
@@ -208,13 +210,13 @@ def test_the_index_loses_nothing():
         assert set(zip(now.i.tolist(), now.j.tolist())) == set(zip(i[near].tolist(), j[near].tolist()))
     found = _by_pair(contacts)
     for k in np.random.default_rng(1).choice(len(i), 60, replace=False):
-        ways = [movement.trajectories[i[k]], movement.trajectories[j[k]]]
-        alone = mobility.Movement(["a", "b"], ways, 200.0).contacts(150.0)
+        trajectories = [movement.trajectories[i[k]], movement.trajectories[j[k]]]
+        alone = mobility.Movement(["a", "b"], trajectories, 200.0).contacts(150.0)
         spans = np.array(found.get((int(i[k]), int(j[k])), [])).reshape(-1, 2)
         assert spans == pytest.approx(np.column_stack((alone.up, alone.down)), abs=1e-7)
 
 
-def test_a_crowd_past_counting_is_refused_before_it_takes_the_memory(monkeypatch):
+def test_too_many_pairs_are_refused(monkeypatch):
     monkeypatch.setattr("roamcast.mobility.contacts.MAX_PAIRS", 10_000)
     crowd = [mobility.Trajectory(np.zeros(1), np.zeros((1, 2))) for _ in range(200)]
     names = [str(k) for k in range(200)]
@@ -223,7 +225,7 @@ def test_a_crowd_past_counting_is_refused_before_it_takes_the_memory(monkeypatch
     assert len(mobility.Movement(names[:100], crowd[:100], 9.0).contacts(10.0)) == 4950
 
 
-def _comers(seed: int) -> Movement:
+def _sparse_movement(seed: int) -> Movement:
     """Hosts that wander far apart, some of them absent for a while."""
     movement = random_waypoint(40, (3000, 3000), (1, 20), (0, 10), 120, seed)
     parts = [
@@ -233,6 +235,7 @@ def _comers(seed: int) -> Movement:
     return Movement(movement.names, parts, 120)
 
 
+@pytest.mark.extended_after(4)
 @pytest.mark.parametrize(
     ("radius", "seed"),
     [
@@ -240,8 +243,8 @@ def _comers(seed: int) -> Movement:
         *((radius, seed) for radius in (40.0, 400.0) for seed in range(6)),
     ],
 )
-def test_who_ever_meets_somebody_is_who_has_a_contact(seed, radius):
-    movement = _comers(seed)
+def test_met_agrees_with_the_contacts(seed, radius):
+    movement = _sparse_movement(seed)
     contacts = movement.contacts(radius)
     assert set(np.flatnonzero(movement.met(radius, 10**9)).tolist()) == {*contacts.i.tolist(), *contacts.j.tolist()}
     some = np.array([3, 10, 17])
@@ -261,3 +264,44 @@ def test_contacts_do_not_depend_on_how_often_their_parts_are_joined(monkeypatch)
 def test_standing_hosts_that_are_written_one_range_apart_are_in_contact(first, apart):
     chain = _movement(*([(0, round(first + k * apart, 6), 0)] for k in range(20)))
     assert len(chain.contacts(apart)) == 19 and len(chain.contacts(apart * (1 - 1e-7))) == 0
+
+
+@pytest.mark.parametrize("east", [0, 5_500_000])
+@pytest.mark.parametrize("speed", [1.2, 10, 13.89])
+@pytest.mark.parametrize("step", [0.1, 1])
+def test_a_convoy_exactly_one_range_apart_stays_together(tmp_path, east, speed, step):
+    times = np.arange(60) * step
+    rows = (f"{t:.1f},{host},{east + 100 * host + speed * t:.3f},7\n" for t in times for host in range(5))
+    (tmp_path / "t.csv").write_text("t,host,x,y\n" + "".join(rows))
+    movement = mobility.read(tmp_path / "t.csv")
+    assert movement.contacts(100.0).tolist() == [(host, host + 1, 0.0, movement.duration) for host in range(4)]
+    assert not len(movement.contacts(99.99999))
+
+
+def test_set_dist_lines_agree_with_contacts():
+    """setdest's own hop counts: every change of `set-dist i j` to or from 1 is a contact's end at 250 m.
+
+    setdest works in steps, so its instants are compared to 1e-4 s and one that lies at a
+    direction change may be reported late.
+    """
+    path = TRACES / "ns2/setdest_sd2_30.txt.gz"
+    contacts = mobility.read(path, "ns2").contacts(250.0, 0.0, 250.0)
+    expected: dict[tuple[int, int], list[float]] = {}
+    hops: dict[tuple[int, int], int] = {}
+    for line in read_lines(path):
+        words = line.replace('"', " ").split()
+        if "set-dist" not in words or line.startswith("#"):
+            continue
+        at = words.index("set-dist")
+        i, j, now = map(int, words[at + 1 : at + 4])
+        t = float(words[2]) if words[1] == "at" else 0.0
+        if (now == 1) != (hops.get((i, j), 0) == 1) and t <= 250.0:
+            expected.setdefault((i, j), []).append(t)
+        hops[i, j] = now
+    found: dict[tuple[int, int], list[float]] = {}
+    for contact in contacts:
+        pair = found.setdefault((int(contact.i), int(contact.j)), [])
+        pair += [t for t in (contact.up, contact.down) if t < 250.0]
+    assert set(found) == set(expected)
+    for pair, instants in expected.items():
+        assert sorted(found[pair]) == pytest.approx(instants, abs=1e-4)

@@ -42,9 +42,9 @@ TRACES = [
 ]
 GPX_OPTIONS = {
     DRIVE: {},
-    "cerknicko-jezero-without-elevations": {"unplaced": "drop"},
+    "cerknicko-jezero-without-elevations": {},
     "gpx-with-node-with-comments": {},
-    "kreis_freerunner": {"duplicates": "first"},
+    "kreis_freerunner": {},
     "Mojstrovka": {"step": 10},
     "route": {"step": 10},
     "track-with-extremes": {"step": 10},
@@ -52,7 +52,7 @@ GPX_OPTIONS = {
 
 
 def read(name: str, **options) -> Movement:
-    """Read a trace with its own times and without cleaning, as the facts describe it."""
+    """Read a trace with its own times, as the facts describe it."""
     return mobility.read(corpus.path(f"traces/{name}"), **{"time_zero": "file"} | options)
 
 
@@ -88,8 +88,8 @@ def test_hosts_positions_and_links(expected, name):
 
 @pytest.mark.parametrize("name", GPX_OPTIONS)
 def test_gpx_tracks(expected, name):
-    facts, movement = expected[f"gpx/{name}.gpx"], read(f"gpx/{name}.gpx", **GPX_OPTIONS[name])
-    assert len(movement) + len(movement.unplaced) == facts["tracks"] + facts["routes"]
+    facts, movement = expected[f"gpx/{name}.gpx"], read(f"gpx/{name}.gpx", teleports="line", **GPX_OPTIONS[name])
+    assert len(movement) + name.startswith("cerknicko") == facts["tracks"] + facts["routes"]  # it has an empty track
     assert_positions(movement, facts)
     for span in facts.get("track_spans", ()):
         ends = movement.origin.to_degrees(movement.trajectories[0].points)[[0, -1]]
@@ -119,6 +119,14 @@ def test_a_sumo_export_moves_like_the_floating_car_data(suffix):
     source, export = read("fcd/sumo20_newyork_xy.fcd.xml.gz"), read(f"other/sumo20_newyork.{suffix}", time_zero="first")
     for t in range(30):
         np.testing.assert_allclose(export.positions(t), source.positions(t), rtol=0, atol=1e-9)
+
+
+def test_gps_logs_and_tables_with_a_header_need_no_options():
+    patterns = ("*/*.gpx", "*/*.kml", "*/*.geojson", "*/*.csv")
+    paths = [
+        path for pattern in patterns for path in corpus.path("traces").glob(pattern) if "noheader" not in path.name
+    ]
+    assert len(paths) > 10 and all(len(mobility.read(path)) for path in paths)
 
 
 def test_both_core_scenario_formats_agree_with_the_mobility_script():

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 from pyproj import Geod
 
-from roamcast.mobility.geo import Origin, origin_of
+from roamcast.mobility.geo import Origin, crs_problem, origin_of
 
 
 @pytest.mark.parametrize("origin", [Origin(50.7, 7.1), Origin(0.0, 0.0), Origin(-17.0, 179.99), Origin(89.9, -40.0)])
@@ -24,3 +24,24 @@ def test_x_is_east_and_y_is_north():
 
 def test_the_origin_of_a_walk_across_the_180th_meridian_is_on_the_walk():
     assert origin_of(np.array([-17.0, -17.2]), np.array([179.9, -179.7])) == (-17.1, -179.9)
+
+
+@pytest.mark.parametrize(
+    ("properties", "accepted"),
+    [
+        ({"name": "urn:ogc:def:crs:OGC:1.3:CRS84"}, True),
+        ({"name": "urn:ogc:def:crs:OGC::CRS84"}, True),
+        ({"name": "urn:ogc:def:crs:EPSG::4326"}, True),
+        ({"name": "http://www.opengis.net/def/crs/EPSG/0/4979"}, True),
+        ({"code": 4326}, True),
+        ({"href": "http://spatialreference.org/ref/epsg/4326/proj4/", "type": "proj4"}, True),
+        ({"name": "EPSG:4230", "note": "was 4326"}, False),
+        ({"name": "EPSG:4230", "code": 4326}, False),
+        ({"name": 'PROJCS["local",GEOGCS["WGS 84",AUTHORITY["EPSG","4326"]]]'}, False),
+        ({"name": "ESRI:4326"}, False),
+        ({"code": 4326, "coordinate_order": [1, 0]}, False),
+        ({}, False),
+    ],
+)
+def test_only_wgs_84_is_accepted(properties, accepted):
+    assert (crs_problem({"type": "name", "properties": properties}) is None) == accepted

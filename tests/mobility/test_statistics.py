@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import functools
 import re
-from pathlib import Path
 
 import numpy as np
 import pytest
@@ -13,8 +12,8 @@ from scipy.sparse.csgraph import connected_components
 from roamcast import mobility
 from roamcast.mobility import Movement, Trajectory, statistics
 from roamcast.mobility.contacts import CONTACT
+from tests.support.traces import TRACES
 
-TRACES = Path(__file__).resolve().parents[1] / "data" / "traces"
 REFERENCE = TRACES / "reference"
 MOVING = ("gm25", "manh30", "rpgm40", "rwp100_strip", "rwp3d_15", "rwp50_ped", "ssrwp30")
 DETAILED = ("manh30", "rwp3d_15", "rwp50_ped")
@@ -49,6 +48,7 @@ def bonnmotions_partitions(movement: Movement, found: statistics.Network) -> flo
     return late.over_time(late.partitions).mean
 
 
+@pytest.mark.extended_after(4)
 @pytest.mark.parametrize("radius", RANGES)
 @pytest.mark.parametrize("name", [*MOVING, "static20"])
 def test_means_and_counts_equal_bonnmotions(name, radius):

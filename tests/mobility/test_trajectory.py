@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import tracemalloc
+
 import numpy as np
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from roamcast.mobility import Movement, Trajectory, random_waypoint
+from tests.support.examples import examples
 
 
 def _track(*rows, lives=None) -> Trajectory:
@@ -49,10 +52,10 @@ def tracks(draw):
     return Trajectory(times, np.array(points), lives)
 
 
-@settings(max_examples=100, deadline=None)
+@settings(max_examples=examples(100), deadline=None)
 @given(st.lists(tracks(), min_size=1, max_size=4), st.lists(st.floats(-10, 60), min_size=1, max_size=12))
-def test_positions_of_all_are_those_of_each(parts, instants):
-    """In whatever order the times are asked for: the remembered pieces change nothing."""
+def test_a_movement_agrees_with_its_trajectories(parts, instants):
+    """The cached segments must work for times in any order."""
     movement = Movement([str(k) for k in range(len(parts))], parts, 40.0)
     for t in instants:
         each = np.array([part.position(t) for part in parts])
@@ -60,9 +63,9 @@ def test_positions_of_all_are_those_of_each(parts, instants):
         assert movement.present(t).tolist() == [part.present(t) for part in parts]
 
 
-@settings(max_examples=100, deadline=None)
+@settings(max_examples=examples(100), deadline=None)
 @given(tracks(), st.floats(0, 20), st.floats(0.5, 30))
-def test_window_is_the_same_way_on_another_clock(track, start, length):
+def test_a_window_is_the_same_path_shifted_in_time(track, start, length):
     cut = track.window(start, length)
     assert cut.times[0] == 0.0 and cut.times[-1] <= length
     for share in (0.0, 0.1, 0.5, 0.77, 0.999):
@@ -72,15 +75,15 @@ def test_window_is_the_same_way_on_another_clock(track, start, length):
             assert cut.position(t) == pytest.approx(track.position(start + t), abs=1e-7, nan_ok=True)
 
 
-@settings(max_examples=100, deadline=None)
+@settings(max_examples=examples(100), deadline=None)
 @given(tracks(), st.floats(0, 20), st.floats(0.5, 30))
-def test_window_of_a_window_is_bit_by_bit_the_same(track, start, length):
+def test_taking_a_window_is_idempotent(track, start, length):
     once = track.window(start, length)
     again = once.window(0.0, length)
     assert (once.times == again.times).all() and (once.points == again.points).all()
 
 
-def test_window_forgets_waypoints_of_a_host_that_stands():
+def test_a_window_drops_redundant_waypoints():
     stands = _track(*[(t, 3, 3) for t in range(100)])
     assert stands.window(10.0, 40.0).times.tolist() == [0.0]
     comes = _track((0, 0, 0), (10, 10, 0), (20, 10, 0), (30, 10, 0), (40, 0, 0))
@@ -119,6 +122,16 @@ def test_names_must_fit():
         Movement(["a", "a"], [track, track], 1.0)
 
 
-def test_arrays_cannot_be_changed_behind_the_back():
+def test_arrays_are_read_only():
     with pytest.raises(ValueError, match="read-only"):
         _track((0, 0, 0)).points[0, 0] = 1.0
+
+
+def test_many_absences_take_little_memory():
+    movement = Movement(["a"], [_track((0, 0, 0), (10, 10, 0), lives=np.arange(10_000.0))], 10)
+    tracemalloc.start()
+    try:
+        assert [movement.present(t)[0] for t in (0, 1, 2)] == [True, False, True]
+        assert tracemalloc.get_traced_memory()[1] < 10e6
+    finally:
+        tracemalloc.stop()

@@ -10,6 +10,7 @@ import pytest
 from roamcast import topologies
 from roamcast.mobility.models import MODELS
 from roamcast.topologies import ScenarioError, loader, study
+from roamcast.topologies.inheritance import merge
 
 PARK = """
 [run]
@@ -217,5 +218,5 @@ def test_another_model_keeps_the_speeds_of_the_base(tmp_path, model):
 
 
 def test_only_the_table_hosts_loses_its_count_to_names():
-    found = loader.on_top({"own": {"hosts": {"count": 1}}}, {"own": {"hosts": {"names": 2}}})
+    found = merge({"own": {"hosts": {"count": 1}}}, {"own": {"hosts": {"names": 2}}})
     assert found == {"own": {"hosts": {"count": 1, "names": 2}}}

@@ -65,6 +65,7 @@ def outcome(path) -> list[str]:
     return []
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("heading", TABLES)
 def test_any_value_at_any_key(tmp_path, heading):
     (tmp_path / "t.movements").write_text("0 1 1 60 2 2\n0 3 3 60 4 4\n0 3 3 60 4 4\n")
@@ -209,6 +210,7 @@ MANY = 30_000
 ENTRIES = ", ".join(f'"n{k}"' for k in range(MANY))
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("text", [
     "".join(f"k{k} = 1\n" for k in range(MANY)),
     "".join(f"[k{k}]\n" for k in range(MANY)),
@@ -228,12 +230,13 @@ def test_the_number_of_described_problems_is_limited(tmp_path, text):
     assert len(outcome(tmp_path / "x.toml")) <= 2 * errors.MAX_REPORTED + check.MAX_FINDINGS
 
 
-def test_telling_a_study_from_a_scenario_reads_the_file_once(monkeypatch):
+def test_is_study_reads_the_file_once(monkeypatch):
     read = []
-    monkeypatch.setattr(study.file, "read", lambda path: read.append(path) or {})
+    monkeypatch.setattr(study.loader, "read", lambda path: read.append(path) or {})
     assert not study.is_study("x.toml") and len(read) == 1
 
 
+@pytest.mark.extended
 def test_a_duplicate_is_found_without_a_search_for_each(tmp_path):
     names = ", ".join(f'"n{k}"' for k in range(90_000))
     (tmp_path / "x.toml").write_text(GOOD.replace("count = 3", f'names = [{names}, "n89999"]'))
@@ -242,6 +245,7 @@ def test_a_duplicate_is_found_without_a_search_for_each(tmp_path):
     ]
 
 
+@pytest.mark.extended
 def test_a_key_of_megabytes_is_not_repeated(tmp_path):
     (tmp_path / "x.toml").write_text(f'{GOOD}"{"a" * 5_000_000}" = 1\n')
     assert outcome(tmp_path / "x.toml")

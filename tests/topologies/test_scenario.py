@@ -11,6 +11,7 @@ from roamcast import mobility, topologies
 from roamcast.topologies.schema.faults import HostFault, LinkFault
 from roamcast.topologies.schema.mobility import Trace
 from roamcast.topologies.schema.radio import LogDistanceRadio, UnitDiskRadio
+from tests.support.examples import examples
 
 BASE = """
 [run]
@@ -261,7 +262,7 @@ def tables(draw):
     }
 
 
-@settings(max_examples=80, deadline=None)
+@settings(max_examples=examples(80), deadline=None)
 @given(tables())
 def test_written_toml_loads_to_an_equal_scenario(tmp_path_factory, table):
     folder = tmp_path_factory.mktemp("equal")

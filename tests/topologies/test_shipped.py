@@ -60,6 +60,7 @@ def test_park_30_has_the_documented_settings():
     assert (work.kinds, work.subscriptions, work.publish_interval) == (20, 2, 5.0)
 
 
+@pytest.mark.extended
 def test_rwp50_ped_is_bonnmotions_trace():
     for ending in (".movements.gz", ".params"):
         copy = (FOLDER / f"traces/rwp50_ped{ending}").read_bytes()

@@ -7,7 +7,7 @@ import tomllib
 import pytest
 
 from roamcast import mobility, topologies
-from roamcast.cli import tracetext
+from roamcast.cli.commands.trace.text import scenario as suggested_scenario
 from roamcast.cli.main import main
 from roamcast.emulation import runner
 from roamcast.mobility import statistics
@@ -86,7 +86,7 @@ def test_a_runs_own_scenario_gives_the_same_bytes_whatever_the_order_of_attribut
 def test_the_scenario_that_inspect_suggests_replays_what_it_describes(tmp_path):
     (tmp_path / "late.contacts").write_text("0 1 90000 90100\n")
     keys = {"trace": str(tmp_path / "late.contacts"), "time_zero": "file"}
-    lines = tracetext.scenario(mobility.read(keys["trace"], time_zero="file"), keys, None)
+    lines = suggested_scenario(mobility.read(keys["trace"], time_zero="file"), keys, None)
     assert topologies.build(tomllib.loads("\n".join(lines[1:]))).movement().links.tolist() == [(0, 1, 0, 100)]
 
 

@@ -62,6 +62,7 @@ def assert_uniform(points):
         assert_follows(coordinate, stats.uniform.cdf, wrong=stats.beta(2, 2).cdf)  # roughly random waypoint's
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize(
     ("model", "right", "wrong"),
     [
@@ -192,6 +193,7 @@ def test_groups_have_bonnmotions_steady_state():
     assert to_partner(ours).max() <= 100
 
 
+@pytest.mark.extended
 def test_hosts_change_group_at_the_given_share_of_encounters():
     def moved(chance):
         return pairs(area=(2000, 2000), maxdist=5, ignore=0, pGroupChange=chance).movement(600, 200, seed=1)

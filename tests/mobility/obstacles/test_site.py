@@ -18,6 +18,7 @@ from roamcast.mobility import TraceError
 from roamcast.mobility.geo import Origin
 from roamcast.mobility.obstacles import site
 from tests.support import corpus
+from tests.support.examples import examples
 from tests.support.maps import (
     HOUSE,
     HUT,
@@ -232,7 +233,7 @@ def test_a_map_is_not_called_a_trace(tmp_path):
     assert "trace" not in caught.value.problem
 
 
-@settings(max_examples=200, deadline=None)
+@settings(max_examples=examples(200), deadline=None)
 @given(st.sampled_from([collection(feature(wall_loss=1), feature("MultiLineString")), osm(*BLOCK)]), st.data())
 def test_damaged_files_are_read_or_refused(tmp_path_factory, text, data):
     start, end = data.draw(st.sampled_from([at.span() for at in re.finditer(r'"[^"]*"|\[[^][]*]|-?[0-9.]+', text)]))

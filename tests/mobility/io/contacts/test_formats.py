@@ -12,8 +12,8 @@ import pytest
 from roamcast import mobility
 from roamcast.mobility import CONTACT, Movement, TraceError, Trajectory
 from roamcast.mobility.io.contacts.common import named_contacts
+from tests.support.traces import TRACES
 
-TRACES = Path(__file__).resolve().parents[3] / "data" / "traces"
 ONE, DTNSIM2 = "contacts/one_s_connectivity.txt", "contacts/one_s_dtnsim2.txt"
 
 
@@ -40,8 +40,8 @@ def test_the_haggle_file_has_the_closed_contacts_of_its_source():
 
 def test_a_link_dump_has_the_contacts_of_its_movement_and_is_written_as_bonnmotion_does(tmp_path):
     path = TRACES / "reference/rwp3d_15.linkdump_100.txt"
-    dump, wanted = mobility.read(path), mobility.read(TRACES / "bonnmotion/rwp3d_15.movements.gz").contacts(100)
-    assert np.array(dump.links.tolist()) == pytest.approx(np.array(wanted.tolist()), abs=1e-9)
+    dump, expected = mobility.read(path), mobility.read(TRACES / "bonnmotion/rwp3d_15.movements.gz").contacts(100)
+    assert np.array(dump.links.tolist()) == pytest.approx(np.array(expected.tolist()), abs=1e-9)
     mobility.write(dump, tmp_path / "x.linkdump")
     assert (tmp_path / "x.linkdump").read_text() == path.read_text()
 
@@ -88,12 +88,14 @@ def test_bad_lines_are_refused(tmp_path, format, text, problem):
 
 
 def test_hosts_without_contacts_are_kept_or_stated_as_lost(tmp_path):
-    ways = [Trajectory([0], [[0, 0]], lives) for lives in (None, [], [15, 41, 99, np.inf])]
-    movement = Movement(["0", "1", "2"], ways, 90)
+    trajectories = [Trajectory([0], [[0, 0]], lives) for lives in (None, [], [15, 41, 99, np.inf])]
+    movement = Movement(["0", "1", "2"], trajectories, 90)
     for name in ("x.contacts", "x.conn"):
         mobility.write(movement, tmp_path / name, radius=1)
         back = mobility.read(tmp_path / name)
-        assert [way.lives.tolist() for way in back.trajectories] == [way.lives.tolist() for way in ways]
+        assert [trajectory.lives.tolist() for trajectory in back.trajectories] == [
+            trajectory.lives.tolist() for trajectory in trajectories
+        ]
     assert back.met(1, 0).tolist() == back.present(20).tolist() == [True, False, True]
     with pytest.raises(ValueError, match="no positions"):
         back.positions(0)
@@ -111,8 +113,8 @@ def test_merged_contacts_cover_the_same_instants_once():
     given = [(*draw.sample(range(4), 2), up, up + draw.randrange(9)) for up in draw.choices(range(90), k=90)]
     trace = Movement.of_contacts("abcd", np.array(given, dtype=CONTACT), 100)
     for t in np.arange(0, 100, 0.5):
-        wanted = {(min(i, j), max(i, j)) for i, j, up, down in given if up <= t <= down}
-        assert [row[:2] for row in trace.contacts(1, t, t).tolist()] == sorted(wanted)
+        expected = {(min(i, j), max(i, j)) for i, j, up, down in given if up <= t <= down}
+        assert [row[:2] for row in trace.contacts(1, t, t).tolist()] == sorted(expected)
 
 
 @pytest.mark.parametrize(("format", "line"), [("contacts", "{} {} 1 2\n"), ("conn", "1 CONN {} {} up\n")])

@@ -1,0 +1,201 @@
+"""The movement that an ns-2 script describes, and SUMO's activity files."""
+
+from __future__ import annotations
+
+import numpy as np
+import pytest
+
+from roamcast import mobility
+from roamcast.mobility.io.textfile import write_files
+from tests.support.traces import (
+    ACTIVITY,
+    CARS,
+    PLACED,
+    TRACES,
+    codes,
+    read,
+    refusal,
+)
+
+
+def test_speed_zero_stops_a_node_and_a_new_leg_replaces_the_old(tmp_path):
+    path = tmp_path / "x.tcl"
+    path.write_text(
+        '$ns_ at 0 "$node_(0) setdest 10 0 1"\n$ns_ at 4 "$node_(0) setdest 99 0 0"\n'
+        '$ns_ at 6 "$node_(0) setdest 4 8 2"\n$ns_ at 7 "$node_(0) setdest 0 2 2"\n'
+    )
+    track = mobility.read(path).trajectories[0]
+    assert track.position(5.0).tolist() == [4, 0]
+    assert track.position(6.5).tolist() == [4, 1]
+    assert track.position(8.0).tolist() == [2, 2]
+    assert track.times[-1] == 9.0
+
+
+@pytest.mark.parametrize(("order", "later"), [((0, 1), [50, 2]), ((1, 0), [50, 0])])
+def test_a_scheduled_position_is_a_jump_that_ends_the_leg(tmp_path, order, later):
+    commands = "; ".join(("$n(0) set X_ 50", "$n(0) setdest 50 9 1")[k] for k in order)
+    (tmp_path / "x").write_text(f'$ns_ at 0 "$n(0) setdest 10 0 1"\n$ns_ at 4 "{commands}"\n')
+    [trajectory] = mobility.read(tmp_path / "x").trajectories
+    assert [trajectory.position(t).tolist() for t in (3.0, 4.0, 6.0)] == [[3, 0], [50, 0], later]
+
+
+def test_speed_zero_at_the_current_position_is_a_pause(tmp_path):
+    assert read(tmp_path, PLACED + '$ns_ at 1 "$node_(0) setdest 5.0000001 6 0"\n').warnings == ()
+
+
+def test_the_leg_after_a_jump_starts_at_its_target(tmp_path):
+    movement = read(
+        tmp_path,
+        PLACED + '$ns_ at 0 "$node_(0) setdest 5 106 1"\n$ns_ at 4 "$node_(0) setdest 50 6 0"\n'
+        '$ns_ at 6 "$node_(0) setdest 50 10 2"\n',
+        zero_speed="jump",
+    )
+    assert [movement.positions(t).tolist()[0] for t in (3, 5, 7, 9)] == [[5, 9], [50, 6], [50, 8], [50, 10]]
+
+
+def test_four_numbers_are_3d_if_z_is_set(tmp_path):
+    path = tmp_path / "x.tcl"
+    path.write_text('$node_(0) set Z_ 3\n$ns_ at 0 "$node_(0) setdest 0 4 3 2"\n')
+    movement = mobility.read(path)
+    assert (movement.dimensions, movement.positions(1.0).tolist(), movement.duration) == (3, [[0, 2, 3]], 2.0)
+
+
+def test_four_numbers_without_z_must_end_in_a_status(tmp_path):
+    message = refusal(tmp_path, PLACED + '$ns_ at 1 "$node_(0) setdest 10 20 5 1.37"\n')
+    assert message.startswith("trace:3: found setdest with four numbers, the last of them 1.37, in a file without Z_")
+
+
+def test_hosts_are_sorted_by_number_and_then_by_name(tmp_path):
+    path = tmp_path / "x.tcl"
+    path.write_text("".join(f"$node_({name}) set X_ 1\n" for name in ("10", "9", "b", "2", "a")))
+    assert mobility.read(path).names == ["2", "9", "10", "a", "b"]
+
+
+def test_legs_before_time_zero_are_played():
+    """Negative times are played: The ONE's warm-up leaves nodes in the middle of a leg."""
+    movement = mobility.read(TRACES / "ns2/one_s_warmup_negative_times.txt.gz", "ns2")
+    moving = [trajectory.velocity(0.0) for trajectory in movement.trajectories]
+    assert sum(np.linalg.norm(v) > 0 for v in moving) > 5
+    assert min(trajectory.times[0] for trajectory in movement.trajectories) == -80.0
+
+
+EXPORTED = [
+    "rwp50_ped",
+    "rwp100_strip",
+    "gm25",
+    "manh30",
+    "rpgm40",
+    "rwp3d_15",
+    "static20",
+    "ssrwp30",
+]
+
+
+@pytest.mark.parametrize("name", EXPORTED)
+def test_bonnmotions_export_is_the_same_movement_with_a_border(name):
+    ns2 = next((TRACES / "ns2").glob(f"bm_{name}.ns_movements*"))
+    one, other = mobility.read(TRACES / f"bonnmotion/{name}.movements.gz"), mobility.read(ns2)
+    for t in np.linspace(0, one.duration, 97):
+        assert np.abs(one.positions(t) + 10.0 - other.positions(t)).max() < 1e-6
+
+
+def test_a_node_without_a_position_starts_at_the_origin_if_it_moves(tmp_path):
+    movement = read(tmp_path, PLACED + '$ns_ at 1 "$node_(1) setdest 4 5 6"\nset node_(4) [$ns_ node]\n')
+    assert movement.positions(0).tolist() == [[5, 6], [0, 0]] and codes(movement) == ["unplaced-hosts"]
+    assert "unplaced hosts left out (1)" in movement.assumptions
+
+
+def test_a_position_scheduled_at_time_zero_places_a_node(tmp_path):
+    assert not read(tmp_path, '$ns_ at 0 "$node_(0) set X_ 1; $node_(0) set Y_ 1"\n').warnings
+
+
+@pytest.mark.parametrize(("speed", "expected"), [(0.2, ["unfinished-legs"]), (50, [])])
+def test_legs_that_never_arrive_get_a_warning(tmp_path, speed, expected):
+    legs = "".join(f'$ns_ at {7 * k} "$node_(0) setdest {30 * k} 6 {speed}"\n' for k in range(20))
+    assert codes(read(tmp_path, PLACED + legs)) == expected
+
+
+def test_the_activity_file_defines_presence(tmp_path):
+    (tmp_path / "x.ns2activity.tcl").write_text(ACTIVITY)
+    movement = read(tmp_path, CARS, "x.ns2mobility.tcl")
+    assert [movement.present(t).tolist() for t in (0, 11.9, 12, 29.9, 30, 49, 50)] == [
+        [True, False],
+        [True, False],
+        [False, False],
+        [False, False],
+        [False, True],
+        [False, True],
+        [False, False],
+    ]
+    assert len(movement.contacts(1e3, 0.0, 60.0)) == 0
+    assert "x.ns2activity.tcl" in movement.summary()
+    whole = read(tmp_path, CARS + ACTIVITY, "x.tcl")  # both in one file
+    assert [t.lives.tolist() for t in whole.trajectories] == [t.lives.tolist() for t in movement.trajectories]
+
+
+@pytest.mark.parametrize("stem", ["mobility", "activity"])
+def test_the_activity_of_a_study_named_mobility_is_found(tmp_path, stem):
+    (tmp_path / f"{stem}_study.ns2activity.tcl").write_text(ACTIVITY)
+    assert not read(tmp_path, CARS, "mobility_study.ns2mobility.tcl").present(20.0).any()
+
+
+@pytest.mark.parametrize(
+    ("name", "side_file"),
+    [
+        ("Mobility.tcl", "Activity.tcl"),
+        ("CARS.MOBILITY.TCL", "CARS.ACTIVITY.TCL"),
+        ("x.ns2Mobility.tcl.gz", "x.ns2Activity.tcl"),
+        ("Mobility.tcl", "activity.tcl"),
+        ("mobility.tcl", "Activity.tcl.gz"),
+    ],
+)
+def test_the_activity_file_is_found_in_any_letter_case(tmp_path, name, side_file):
+    write_files(tmp_path / name, {tmp_path / name: CARS, tmp_path / side_file: ACTIVITY})
+    movement = mobility.read(tmp_path / name)
+    assert movement.present(20.0).tolist() == [False, False] and side_file in movement.summary()
+
+
+@pytest.mark.parametrize(
+    ("text", "problem"),
+    [
+        (ACTIVITY + '$ns_ at 60 "$g(2) start"\n', ":5: found host 2, which x.ns2mobility.tcl does not move"),
+        (ACTIVITY.replace("stop", "start", 1), ":2: host 0 starts twice in a row"),
+        (ACTIVITY.split("\n", 1)[1], ":1: host 0 stops twice in a row"),
+        ("\n".join(ACTIVITY.split("\n")[:2]), ": found no start of host 1"),
+        (ACTIVITY + "$node_(0) set X_ 4\n", ":5: found a line that does not belong in an activity file"),
+    ],
+)
+def test_activity_of_another_run_is_refused(tmp_path, text, problem):
+    (tmp_path / "x.ns2activity.tcl").write_text(text)
+    assert f"x.ns2activity.tcl{problem}" in refusal(tmp_path, CARS, "x.ns2mobility.tcl")
+
+
+def test_two_activity_files_are_refused(tmp_path):
+    for name in ("x.ns2activity.tcl", "x.ns2activity.tcl.gz"):
+        (tmp_path / name).write_text(ACTIVITY)
+    assert "x.ns2activity.tcl and x.ns2activity.tcl.gz next to it" in refusal(tmp_path, CARS, "x.ns2mobility.tcl")
+
+
+@pytest.mark.parametrize(
+    "third", [[], [0], [0, 1], [*range(10), *range(20, 40)]], ids=["fixed", "1", "2", "teleported"]
+)
+@pytest.mark.parametrize("second", [range(20), range(20, 40)], ids=["leaves", "comes"])
+def test_partial_trips_without_an_activity_file_get_a_warning(tmp_path, third, second):
+    script = "".join(f"$node_({car}) set X_ 0\n$node_({car}) set Y_ {car}\n" for car in range(3))
+    for car, times in enumerate((range(40), second, third)):
+        script += "".join(f'$ns_ at {t} "$node_({car}) setdest {k} {car} 1"\n' for k, t in enumerate(times))
+    (tmp_path / "mobility.tcl").write_text(script)
+    assert "missing-activity" in codes(mobility.read(tmp_path / "mobility.tcl"))
+
+
+def test_a_status_of_disaster_area_gets_a_warning(tmp_path):
+    assert codes(read(tmp_path, PLACED + '$ns_ at 1 "$node_(0) setdest 5 9 1 2.0"\n')) == ["missing-activity"]
+
+
+@pytest.mark.parametrize(("ids", "renumbered"), [("12", True), ("01", False), ("ab", False)])
+def test_the_summary_mentions_renumbered_cars(tmp_path, ids, renumbered):
+    places = (f"$node_({k}) set {axis}_ {k + 5}\n" for k in (0, 1) for axis in "XY")
+    starts = (f'$ns_ at 0.0 "$g({k}) start"; # SUMO-ID: {name}\n' for k, name in enumerate(ids))
+    (tmp_path / "mobility.tcl").write_text("".join(places))
+    (tmp_path / "activity.tcl").write_text("".join(starts))
+    assert ('SUMO\'s "1" is host 0' in mobility.read(tmp_path / "mobility.tcl").summary()) == renumbered

@@ -1,0 +1,25 @@
+"""ns-3's logs of course changes."""
+
+from __future__ import annotations
+
+from tests.support.traces import (
+    read,
+    refusal,
+    sample,
+    x_at,
+)
+
+
+def test_a_node_keeps_its_course_until_it_is_moved(tmp_path):
+    movement = read(tmp_path, "now=+0ns node=0 pos=0:0:0 vel=1:0:0\nnow=+1e+10ns node=0 pos=500:0:0 vel=0:0:0\n")
+    assert x_at(movement, 9, 10) == [9, 500] and not movement.warnings
+
+
+def test_rounding_causes_no_jumps():
+    assert "jumps" not in sample("other/ns3_sd2_10.mob").summary()
+
+
+def test_decreasing_times_are_refused(tmp_path):
+    assert ":2: found time" in refusal(
+        tmp_path, "now=+9ns node=0 pos=0:0:0 vel=0:0:0\nnow=+1ns node=0 pos=0:0:0 vel=0:0:0\n"
+    )

@@ -1,0 +1,169 @@
+"""CSV tables: separators, headings, units, dates, and the flaws of real exports."""
+
+from __future__ import annotations
+
+import pytest
+
+from roamcast import mobility
+from roamcast.emulation.studies import study
+from roamcast.mobility import TraceError
+from roamcast.mobility.io.values import iso
+from tests.support.traces import (
+    codes,
+    degrees,
+    read,
+    refusal,
+    times_by_host,
+)
+
+HEAD = "time_s,node,x_m,y_m "
+# A header, and a row with placeholders for the last digits of the second and the latitude. The data is made up.
+EXPORTS = {
+    "GPSLogger": (
+        "time,lat,lon,elevation,accuracy,provider",
+        "2024-05-13T10:00:0{0}.000Z,-33.5000{0},-70.75,520,4,gps",
+    ),
+    "GPSBabel": ("No,Latitude,Longitude,Name,Date,Time", '{0},-33.5000{0},-70.75,"WPT{0}",2024/05/13,10:00:0{0}'),
+    "Movebank": (
+        "event-id,timestamp,location-long,location-lat,individual-local-identifier",
+        "{0},2024-05-13 10:00:0{0}.000,-70.75,-33.5000{0},stork",
+    ),
+    "AIS": ("MMSI,BaseDateTime,LAT,LON,SOG", "123456789,2024-05-13T10:00:0{0},-33.5000{0},-70.75,2"),
+    "Google Takeout": ("timestampMs,latitudeE7,longitudeE7", "171559440{0}000,-335000{0}00,-707500000"),
+    "Sensor Logger": ("time,seconds_elapsed,longitude,latitude", "171559440{0}000000000,{0},-70.75,-33.5000{0}"),
+    "pandas": (",device_id,datetime,lat,lng", "{0},a,2024-05-13 12:00:0{0}+02:00,-33.5000{0},-70.75"),
+    "German Excel": ("sep=;\nDate;Time;Lat;Lon;H\xf6he", "13.05.2024;10:00:0{0};-33,5000{0};-70,75;520"),
+    "US Excel": ("Timestamp\tGPS Latitude (deg)\tGPS Longitude (deg)", "5/13/2024 10:00:0{0} AM\t-33.5000{0}\t-70.75"),
+    "MTK": (
+        "INDEX,DATE,TIME,LATITUDE,N/S,LONGITUDE,E/W,HEIGHT,",
+        "{0},2024/05/13,10:00:0{0},33.5000{0},S,70.75,W,520 m,",
+    ),
+    "MTK with signs": ("DATE,TIME,LATITUDE,N/S,LONGITUDE,E/W", "2024/05/13,10:00:0{0},-33.5000{0},S,-70.75,W"),
+    "Columbus": (
+        "INDEX,TAG,DATE,TIME,LATITUDE N/S,LONGITUDE E/W,HEIGHT",
+        "{0}\0\0,T,240513,10000{0},33.5000{0}S,070.75W,520\0\0",
+    ),
+}
+
+
+def _file(folder, rows, name="x.csv"):
+    (folder / name).write_text(rows.replace(" ", "\n") + "\n")
+    return folder / name
+
+
+@pytest.mark.parametrize("tool", EXPORTS)
+def test_exports_are_read_without_options(tmp_path, tool):
+    header, row = EXPORTS[tool]
+    movement = read(tmp_path, "\r\n".join([header, *map(row.format, range(5))]).encode("latin-1"))
+    assert (len(movement), movement.duration, movement.warnings) == (1, 4, ())
+    assert iso(tmp_path, movement.time_offset) == "2024-05-13T10:00:00Z"
+    assert degrees(movement)[-1] == pytest.approx([-33.50004, -70.75], abs=1e-9)
+
+
+@pytest.mark.parametrize(
+    ("rows", "options"),
+    [
+        ("Y;X;ID;T;speed 2;0;a;0;1 2;10;a;10;1", {}),
+        ("time(ms),node,x_cm,y[km] 0,a,0,0.002 10000,a,1000,0.002", {}),
+        ("a,0,0,200,? a,1e4,1000,200,?", {"columns": "node,time,x,y,-", "time_unit": "ms", "length_unit": "cm"}),
+        ("who,when,e,n a,0,0,2 a,10,10,2", {"columns": "node,time,x,y"}),
+        (HEAD + "2020-01-01T01:00:00+01:00,a,0,2 2020-01-01T00:00:10Z,a,10,2", {}),
+        (HEAD + "0,a,0,2 0,a,0,2 10,a,10,2", {}),
+    ],
+)
+def test_dialects(tmp_path, rows, options):
+    movement = mobility.read(_file(tmp_path, rows), **options)
+    assert (movement.names, movement.duration, movement.warnings) == (["a"], 10, ())
+    assert movement.positions(4.0)[0] == pytest.approx([4, 2])
+
+
+@pytest.mark.parametrize(
+    ("rows", "options", "problem"),
+    [
+        ("0,0,1,2 0,1,2,3", {}, ":1: found no columns named .* columns = "),
+        (HEAD + "5,a,0", {}, ":2: found 3 columns"),
+        (HEAD + "5,a,0,", {}, ':2: found ""'),
+        (HEAD + "5,a,0,95", {"length_unit": "km"}, ':1: found x in "m"; expected km'),
+        ("t,x,y 5,0,95", {"coordinates": "degrees"}, ":2: found latitude 95"),
+        ("t,lat,lon 0,0,0", {"coordinates": "meters"}, "both degrees and meters"),
+        ("t,x,y 0,0,0 1,1 2,2,2", {}, ":3: found 2 columns"),
+        ("t,x,y,x 0,0,0,0", {}, ":1: found a second column"),
+        ("t,x,y 10:30,0,0", {}, ":2: .* such as 06:15:50"),
+        ("t,lat,lon 0,50E,7N", {}, ':2: found "7N"'),
+    ],
+)
+def test_malformed_tables_are_refused(tmp_path, rows, options, problem):
+    with pytest.raises(TraceError, match=problem):
+        mobility.read(_file(tmp_path, rows), **options)
+
+
+@pytest.mark.parametrize("flaw", ["time,lat,lon", "5,,", "5,NA,NA", ",50,7", ",,", "# restarted"])
+def test_rows_without_a_fix_are_skipped(tmp_path, flaw):
+    movement = read(tmp_path, f"time,lat,lon\n0,50,7\n{flaw}\n9,50.0001,7\n")
+    assert times_by_host(movement) == {"trace": [0, 9]} and movement.present(6)[0] and not movement.warnings
+
+
+def test_a_column_can_mark_rows_as_having_no_fix(tmp_path):
+    text = "TIME,VALID,LAT,LON\n0,No fix,50.0001,7\n"
+    assert 'no_fix = "use"' in refusal(tmp_path, text)
+    assert [read(tmp_path, text + "9,SPS,50,7\n", no_fix=choice).duration for choice in (None, "use")] == [0, 9]
+
+
+def test_a_truncated_last_row_is_dropped_with_a_warning(tmp_path):
+    movement = read(tmp_path, "t,x,y\n0,0,0\n9,1,1\n10,1")
+    assert (movement.duration, codes(movement)) == (9, ["incomplete-trace"])
+
+
+@pytest.mark.parametrize(
+    ("first", "last"),
+    [
+        ("23:59:50", "00:00:10"),
+        ("01/02/2020 23:59:50", "02/02/2020 0:00:10"),
+        ("02/01/2020 23:59:50", "02/02/2020 0:00:10"),
+    ],
+)
+def test_a_trace_may_cross_midnight(tmp_path, first, last):
+    assert read(tmp_path, f"time,x,y\n{first},0,0\n{last},9,0\n").duration == 20
+
+
+def test_degrees_take_precedence_and_unused_columns_are_listed(tmp_path):
+    movement = read(tmp_path, "t,x,y,lat,lon\n0,1,2,50,7\n")
+    assert (movement.origin, movement.assumptions) == ((50, 7), ('unused columns "x", "y"',))
+
+
+def test_the_summary_is_short_and_printable(tmp_path):
+    header = "t,x,y" + "".join(f",\x1b[2J{k}{'y' * 999}" for k in range(50))
+    summary = read(tmp_path, header + "\n0,5,5" + ",1" * 50).summary()
+    assert summary.isprintable() and len(summary) < 300
+
+
+def test_a_heading_of_several_words_states_its_unit(tmp_path):
+    table = "Elapsed time (ms),Pos X [km],Pos Y [km]\n0,1,2\n5000,1.1,2\n"
+    movement = read(tmp_path, table, format="csv", columns="time,x,y")
+    assert (movement.duration, movement.positions(0).tolist()) == (5, [[1000, 2000]])
+    with pytest.raises(TraceError, match='found time in "ms"; expected s'):
+        read(tmp_path, table, format="csv", columns="time,x,y", time_unit="s")
+
+
+@pytest.mark.parametrize(("unit", "tenth"), [("ms", 10**2), ("us", 10**5), ("ns", 10**8)])
+def test_times_in_small_units_equal_those_in_seconds(tmp_path, unit, tenth):
+    (tmp_path / "t.csv").write_text("t,host,x,y\n" + "".join(f"{k * tenth},a,{k},5\n" for k in range(400)))
+    (trajectory,) = mobility.read(tmp_path / "t.csv", time_unit=unit).trajectories
+    assert trajectory.times.tolist() == [k / 10 for k in range(400)]
+
+
+def test_a_folder_has_a_file_per_host_and_all_count_for_a_sweep(tmp_path):
+    for y, name in enumerate(("n10.csv", "n2.csv"), 1):
+        _file(tmp_path, f"t,x,y 0,0,0 9,1,{y}", name)
+    _file(tmp_path, "hello", "README")
+    movement = mobility.read(tmp_path)
+    assert movement.names == ["n2", "n10"] and "other than csv skipped (1)" in movement.summary()
+    before = study._digest(str(tmp_path), True)
+    _file(tmp_path, "t,x,y 0,0,0 9,one,1", "n10.csv")
+    study._digest.cache_clear()
+    assert study._digest(str(tmp_path), True) != before
+    with pytest.raises(TraceError, match='n10.csv:3: found "one"'):
+        mobility.read(tmp_path)
+    _file(tmp_path, "t,x,y 0,0,0", "n2.txt")
+    with pytest.raises(TraceError, match='host "n2" a second time'):
+        mobility.read(tmp_path)
