@@ -110,12 +110,11 @@ TESTS = {  # of each group, quick ones first: they run until one fails
     "colored": ("colored", "colored_histories"),
     "trees": ("tree_rules", "maodv", "maodv_histories"),
     "roaming": (
-        "roaming_sealing",
         "roaming_rules",
+        "roaming_bad_input",
         "stop_way",
         "handoff",
         "roaming_client",
-        "roaming_liars",
         "roaming",
     ),
     "recovery": ("recovery_parts", "recovery_algorithms", "recovery_bad_input", "nouns", "recovery_histories"),
