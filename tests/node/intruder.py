@@ -7,7 +7,6 @@ from itertools import count
 
 from roamcast.node import wire
 from roamcast.node.ids import LinkId, Peer
-from roamcast.node.roaming.sealing import Sealer, Secrets
 from tests.node.radio_world import RadioWorld
 
 
@@ -68,10 +67,7 @@ class Intruder:
 
     def attach(self, name: int, nonce: int) -> LinkId:
         """As a device."""
-        self.say(name, wire.Knock(nonce))
-        invite = self.broker.sessions._door._invites[Peer(name, 1), nonce][0]
-        plain = wire.Attach(nonce, 1, (), (), b"", b"", b"", b"", b"")
-        self.say(name, Sealer(Peer(name, 1), b"").seal(Secrets(bytes(16), ()), self.broker.me, invite, plain))
+        self.say(name, wire.Attach(nonce, 1, bytes(16), (), ()))
         return LinkId.between(name, self.node, nonce)
 
     def tell(self, link: LinkId, *messages: wire.Message) -> None:

@@ -258,7 +258,7 @@ def test_the_radio_learns_an_address_only_from_what_the_core_accepts():
         radio.close()
 
 
-def test_the_radio_lets_senders_take_turns_and_timers_too():
+def test_the_radio_keeps_the_order_of_datagrams_and_yields_to_timers():
     with socket.socket(type=socket.SOCK_DGRAM) as free:
         free.bind(("", 0))
         port = free.getsockname()[1]
@@ -271,11 +271,11 @@ def test_the_radio_lets_senders_take_turns_and_timers_too():
                 for datagram in datagrams:
                     far.sendto(datagram, ("127.0.0.1", port))
         radio.read(clock, broker)
-        assert handled == [b"0", b"probe"]
+        assert handled == [b"0", b"1"]
         while len(handled) < 41:
             trio.run(_waited, radio)
             radio.read(clock, broker)
-        assert handled[2:] == [b"%d" % number for number in range(1, 40)]
+        assert handled[2:] == [b"%d" % number for number in range(2, 40)] + [b"probe"]
     finally:
         radio.close()
 

@@ -11,7 +11,6 @@ from hypothesis import strategies as st
 
 from roamcast import node
 from roamcast.node import wire
-from roamcast.node.bucket import Bucket
 from roamcast.node.event import id_of, plain
 from roamcast.node.ids import EventId
 from roamcast.node.memory import Memory, Once
@@ -78,14 +77,6 @@ def test_what_has_come_once_is_known_until_it_is_forgotten():
     once = Once(2)
     assert [once.first_time(key) for key in "abab"] == [True, True, False, False]
     assert once.first_time("c") and not once.first_time("b") and once.first_time("a")
-
-
-# ---- buckets ---------------------------------------------------------------------------------------
-def test_a_bucket_gives_so_much_at_once_and_so_much_a_second():
-    bucket = Bucket(4, 2.0, 10.0)
-    assert [bucket.take(3, 10.0), bucket.take(2, 10.0), bucket.take(1, 10.0)] == [True, False, True]
-    assert not bucket.take(2, 10.5) and bucket.take(2, 11.0)
-    assert bucket.take(4, 1000.0) and not bucket.take(1, 1000.0), "it holds no more than it did at first"
 
 
 # ---- windows ---------------------------------------------------------------------------------------

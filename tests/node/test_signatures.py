@@ -126,7 +126,7 @@ def test_a_member_cannot_publish_in_anothers_name_or_take_the_place_of_its_event
     assert group.payloads(VICTIM) == group.payloads(BEHIND) == [b"true"]
 
 
-@pytest.mark.parametrize("way", ["replay", "pull", "recovery", "held"])
+@pytest.mark.parametrize("way", ["replay", "pull", "recovery"])
 def test_a_true_event_keeps_its_signature_on_the_indirect_ways(way):
     config, send = WAYS[way]
     group = Group(**config)

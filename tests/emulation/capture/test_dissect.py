@@ -407,7 +407,7 @@ def test_an_error_that_quotes_a_datagram_does_not_pass_for_it(tmp_path):
 @pytest.mark.needs("tshark")
 def test_tshark_finds_events_that_are_handed_over_and_rounds_no_number(capture):
     handed = wire.Data((), wire.Handed(1, 2, "events", 3, True, (wire.Late(1, EVENT),), b"", (1, 2)))
-    attach = wire.Attach(1, 1, ((1, 2, 2**53 + 1),), (), b"", b"", b"", b"", b"")
+    attach = wire.Attach(1, 1, bytes(16), ((1, 2, 2**53 + 1),), ())
     files = capture(wire.encode(ME, 1, [handed, attach, wire.Data((), wire.Owned((), SUB))]))
     shown = tshark(files, "-Y", "roamcast.event.sequence == 9", "-O", "roamcast")
     assert "(1, 2, 9007199254740993)" in shown and "DATA(HANDED), ATTACH, DATA(OWNED(SUB))" in shown
