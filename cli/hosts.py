@@ -36,7 +36,7 @@ def host_of(run: Path, text: str) -> int:
     return host
 
 
-def whose(file: Path) -> str:
+def describe_owner(file: Path) -> str:
     """Name the host of a file such as captures/1.pcap if host names could be mistaken for ids; otherwise return ""."""
     path = Path(os.path.abspath(file))
     naming = _read_naming(path.parent.parent) if path.parent.name in ("captures", "journals") else None

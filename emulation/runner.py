@@ -22,7 +22,7 @@ from roamcast.emulation.records import DiskFull, is_disk_full
 from roamcast.emulation.rundir import RunDirectory
 from roamcast.emulation.workload import lint as workload_lint
 from roamcast.emulation.workload import validation
-from roamcast.emulation.worlds.base import Refusal, Report, Run, Say, World, WorldError
+from roamcast.emulation.worlds.base import Notify, Refusal, Report, Run, World, WorldError
 from roamcast.mobility import plugins
 from roamcast.mobility.io.trace import CONTACTS, MOVEMENTS
 from roamcast.node import trial
@@ -55,12 +55,12 @@ def run(
     scenario: Scenario,
     out: Path | None = None,
     progress: Report | None = None,
-    say: Say = lambda sentence: None,
+    notify: Notify = lambda message: None,
     world: World | None = None,
 ) -> Path:
     """Run a scenario and return its run directory, whose manifest holds the outcome.
 
-    `progress` is called for each second of the run, and `say` with messages for the user. `world` overrides the
+    `progress` is called for each second of the run, and `notify` with messages for the user. `world` overrides the
     scenario's, for example with a guest. Raises WorkloadError, TraceError, RunDirError or WorldError if the run cannot
     start. A run that fails later keeps its records.
     """
@@ -69,7 +69,7 @@ def run(
     world.check(scenario)
     with stage("compute the movement"):
         movement = scenario.movement()
-    run = world.prepare(scenario, movement, progress, say)
+    run = world.prepare(scenario, movement, progress, notify)
     path = out or rundir.default_path(scenario.run.name, scenario.run.seed)
     trace = MOVEMENTS if movement.links is None else CONTACTS
     directory = RunDirectory(

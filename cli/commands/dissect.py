@@ -37,7 +37,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: Arguments) -> int:
     from roamcast.cli.console import print_lines
     from roamcast.cli.errors import UserError
-    from roamcast.cli.hosts import whose
+    from roamcast.cli.hosts import describe_owner
     from roamcast.emulation.capture import dissect
     from roamcast.util.atomic_write import write_atomic
 
@@ -46,7 +46,7 @@ def run(args: Arguments) -> int:
             write_atomic(args.out, dissect.wireshark_lua())
             print(f"{args.out}: written; for example: tshark -X lua_script:{args.out} -r captures/0.pcap")
         elif args.capture is not None:  # one of the two is required
-            if owner := whose(args.capture):
+            if owner := describe_owner(args.capture):
                 info(owner)
             print_lines(lines(args.capture))
     except OSError as error:

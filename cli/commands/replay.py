@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from roamcast.cli.console import info, print_lines
 from roamcast.cli.errors import UserError
-from roamcast.cli.hosts import whose
+from roamcast.cli.hosts import describe_owner
 
 if TYPE_CHECKING:
     from roamcast.node.keyring import Keyring
@@ -57,7 +57,7 @@ def run(args: Arguments) -> int:
     from roamcast.node.journal import JournalError, NoJournal, replay
     from roamcast.node.shell.logs import pieces
 
-    if owner := whose(args.journal):
+    if owner := describe_owner(args.journal):
         info(owner)
     if earlier := pieces(args.journal):
         info(

@@ -110,10 +110,10 @@ def missing_for_build(kind: Kind, source: Path | None = None) -> list[str]:
     return problems
 
 
-def build(kind: Kind, say: Callable[[str], None], step: Step, source: Path | None = None) -> None:
+def build(kind: Kind, notify: Callable[[str], None], step: Step, source: Path | None = None) -> None:
     """Build a guest unless it exists. Raises GuestError.
 
-    `say` receives an estimate of the cost. `source` is a kernel source archive that replaces the download.
+    `notify` receives an estimate of the cost. `source` is a kernel source archive that replaces the download.
     """
     if is_built(kind):
         return
@@ -124,7 +124,7 @@ def build(kind: Kind, say: Callable[[str], None], step: Step, source: Path | Non
         with _locked(work):
             opening = "resuming; the whole build needs" if any(work.iterdir()) else "the build needs"
             download = f"a {sum(package.size for package in downloads) / 1e6:.0f} MB download, " if downloads else ""
-            say(
+            notify(
                 f"{opening} {download}{kind.DISK_SPACE / 1e9:.1f} GB of temporary space in {root()}, and "
                 f"{kind.EFFORT}; if you interrupt it, run the same command to continue"
             )

@@ -17,7 +17,7 @@ from roamcast.emulation.linux import programs
 from roamcast.emulation.realtime import launcher, virtual
 from roamcast.emulation.records import DiskFull
 from roamcast.emulation.rundir import RunDirectory
-from roamcast.emulation.worlds.base import Progress, Refusal, Report, Say, WorldError
+from roamcast.emulation.worlds.base import Notify, Progress, Refusal, Report, WorldError
 from roamcast.emulation.worlds.hwsim import radio
 from roamcast.emulation.worlds.mininet import installation
 from roamcast.emulation.worlds.sim.world import EPOCH
@@ -75,17 +75,25 @@ class GuestWorld:
         if problems:
             raise WorldError("\n".join(problems))
 
-    def prepare(self, scenario: Scenario, movement: Movement, progress: Report | None, say: Say) -> GuestRun:
+    def prepare(self, scenario: Scenario, movement: Movement, progress: Report | None, notify: Notify) -> GuestRun:
         worlds.named(scenario.run.world)  # the guest cannot cache bytecode itself
-        say("starting the guest, to run in virtual time ...")
-        return GuestRun(cache.find(), scenario, movement, progress, say)
+        notify("starting the guest, to run in virtual time ...")
+        return GuestRun(cache.find(), scenario, movement, progress, notify)
 
 
 class GuestRun:
     """A `Run` in a guest."""
 
-    def __init__(self, kind: Kind, scenario: Scenario, movement: Movement, progress: Report | None, say: Say) -> None:
-        self._kind, self._scenario, self._movement, self._progress, self._say = kind, scenario, movement, progress, say
+    def __init__(
+        self, kind: Kind, scenario: Scenario, movement: Movement, progress: Report | None, notify: Notify
+    ) -> None:
+        self._kind, self._scenario, self._movement, self._progress, self._notify = (
+            kind,
+            scenario,
+            movement,
+            progress,
+            notify,
+        )
         self._status = job.Status(0.0, {"fidelity": virtual.annotate({}, kind.NAME)})
         self.stopping = False
 
@@ -161,7 +169,7 @@ class GuestRun:
 
     def _handle(self, message: str | Progress | job.Status) -> None:
         if isinstance(message, str):
-            self._say(message)
+            self._notify(message)
         elif isinstance(message, job.Status):
             self._status = message
         elif self._progress is not None:

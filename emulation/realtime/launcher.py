@@ -23,7 +23,7 @@ from roamcast.emulation.realtime.processes import Failed, Refused
 from roamcast.emulation.realtime.supervisor import Supervisor
 from roamcast.emulation.records import DiskFull
 from roamcast.emulation.rundir import RunDirectory
-from roamcast.emulation.worlds.base import Progress, Refusal, Report, Say, WorldError
+from roamcast.emulation.worlds.base import Notify, Progress, Refusal, Report, WorldError
 from roamcast.mobility import Movement
 from roamcast.topologies import Scenario
 
@@ -48,12 +48,12 @@ class RealTimeWorld:
         if problems := [*self.missing(), *scenario_problems(scenario)]:
             raise WorldError("\n".join(problems))
 
-    def prepare(self, scenario: Scenario, movement: Movement, progress: Report | None, say: Say) -> RealTimeRun:
+    def prepare(self, scenario: Scenario, movement: Movement, progress: Report | None, notify: Notify) -> RealTimeRun:
         expected = forecast(scenario, movement)
         if virtual.guest() is None:  # in virtual time, the load only decides how long the run takes
-            say(str(expected))
+            notify(str(expected))
         if warning := _arp_table_warning(scenario):
-            say(warning)
+            notify(warning)
         return RealTimeRun(self.backend, scenario, movement, expected, progress)
 
 

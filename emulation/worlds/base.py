@@ -24,7 +24,7 @@ class Progress(NamedTuple):
 
 
 Report = Callable[[Progress], None]
-Say = Callable[[str], None]
+Notify = Callable[[str], None]
 
 
 class WorldError(Exception):
@@ -60,6 +60,6 @@ class World(Protocol):
     def check(self, scenario: Scenario) -> None:
         """Check, before anything starts, that this machine can run the scenario. Raises WorldError."""
 
-    def prepare(self, scenario: Scenario, movement: Movement, progress: Report | None, say: Say) -> Run:
-        """Create a run without starting it. `progress` is called for each second of the run; `say` receives notes that
-        the user should see beforehand."""
+    def prepare(self, scenario: Scenario, movement: Movement, progress: Report | None, notify: Notify) -> Run:
+        """Create a run without starting it. `progress` is called for each second of the run; `notify` receives notes
+        that the user should see beforehand."""

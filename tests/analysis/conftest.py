@@ -4,11 +4,15 @@ from __future__ import annotations
 
 import pytest
 
+from roamcast.analysis.findings import findings
+from roamcast.analysis.local import Local
+from roamcast.analysis.run import read
+
 
 @pytest.fixture(scope="session")
-def study(spark):
-    """study(path) -> the Findings of a run directory."""
-    from roamcast.analysis import run as runs
-    from roamcast.analysis.findings import findings
+def study():
+    """Return a function from a run directory to its Findings.
 
-    return lambda path: findings(spark, runs.read(path))
+    The jobs run in this process, as in a sweep. test_local.py checks that Spark gives the same results.
+    """
+    return lambda path: findings(Local(), read(path))

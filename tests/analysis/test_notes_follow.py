@@ -251,9 +251,11 @@ def test_whose_capture_it_is_is_said_however_it_is_named(tmp_path, monkeypatch):
     (tmp_path / "scenario.toml").write_text('[hosts]\ncount = 2\nnames = ["1", "2"]\n')
     (tmp_path / "captures").mkdir()
     monkeypatch.chdir(tmp_path / "captures")
-    assert "files are named by id" in hosts.whose(Path("1.air.pcap"))
-    assert all(hosts.whose(Path(name)) for name in ("1.pcap.gz", "../journals/1.journal", "../journals/1.journal.2"))
-    assert not any(hosts.whose(Path(name)) for name in ("1.4GHz.pcap", "1.0.0.2.pcap", "../other/1.pcap"))
+    assert "files are named by id" in hosts.describe_owner(Path("1.air.pcap"))
+    assert all(
+        hosts.describe_owner(Path(name)) for name in ("1.pcap.gz", "../journals/1.journal", "../journals/1.journal.2")
+    )
+    assert not any(hosts.describe_owner(Path(name)) for name in ("1.4GHz.pcap", "1.0.0.2.pcap", "../other/1.pcap"))
 
 
 @pytest.mark.parametrize("damage", ["", "longer", "shorter", "last byte", "cut", "not packed"])

@@ -174,7 +174,7 @@ def test_a_scenario_is_run_and_analysed_with_the_labs_libraries(installed, tmp_p
 def test_mypy_checks_a_users_script(request, kind, tmp_path):
     installed = request.getfixturevalue(kind)
     pytest.importorskip("mypy")
-    right = Path(__file__).with_name("stranger.py").read_text()
+    right = Path(__file__).with_name("user_script.py").read_text()
     (tmp_path / "right.py").write_text(right)
     (tmp_path / "wrong.py").write_text(right.replace("client.receive(30.0)", 'client.receive("soon")'))
     done = subprocess.run(
@@ -252,7 +252,7 @@ def test_a_node_lives_there_and_serves_its_programs(installed, tmp_path):
         assert '"value": 4' in sub.stdout.readline()
         sub.kill()
         sub.communicate()
-        program = [installed / "python", "-I", Path(__file__).with_name("stranger.py"), control]
+        program = [installed / "python", "-I", Path(__file__).with_name("user_script.py"), control]
         done = subprocess.run(
             program, cwd=tmp_path, env=isolated(tmp_path), capture_output=True, text=True, timeout=TIMEOUT
         )

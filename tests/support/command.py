@@ -1,5 +1,4 @@
-"""The command as a person starts it, in a process of its own; and the same in this process, where nothing needs
-another."""
+"""Running the `roamcast` command in a subprocess, or in the test's own process."""
 
 from __future__ import annotations
 

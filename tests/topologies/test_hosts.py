@@ -181,7 +181,7 @@ def test_the_command_line_refuses_the_number_of_another_host_too(tmp_path, capsy
     ):
         hosts.host_of(tmp_path, "1")
     assert hosts.host_of(tmp_path, "0") == hosts.host_of(tmp_path, "pi1") == 0
-    assert 'this one belongs to host 1 ("pi2")' in hosts.whose(tmp_path / "captures" / "1.pcap")
+    assert 'this one belongs to host 1 ("pi2")' in hosts.describe_owner(tmp_path / "captures" / "1.pcap")
 
 
 def test_the_command_line_goes_by_the_same_rules_and_says_whom_a_number_means(tmp_path, capsys):
@@ -190,10 +190,10 @@ def test_the_command_line_goes_by_the_same_rules_and_says_whom_a_number_means(tm
     assert capsys.readouterr().err == 'roamcast: 1 is host 0 ("1"): names take precedence over ids\n'
     with pytest.raises(UserError, match='found "0", which is not a host; known: 1, 2, 5'):
         hosts.host_of(tmp_path, "0")
-    assert 'this one belongs to host 1 ("2")' in hosts.whose(tmp_path / "captures" / "1.pcap")
+    assert 'this one belongs to host 1 ("2")' in hosts.describe_owner(tmp_path / "captures" / "1.pcap")
     (tmp_path / "scenario.toml").write_text(scenario(tmp_path, "", 'names = ["a", "b", "c"]').to_toml())
     assert hosts.host_of(tmp_path, "1") == hosts.host_of(tmp_path, "b") == 1
-    assert hosts.whose(tmp_path / "captures" / "1.pcap") == capsys.readouterr().err == ""
+    assert hosts.describe_owner(tmp_path / "captures" / "1.pcap") == capsys.readouterr().err == ""
     for text in ("3", "d"):
         with pytest.raises(UserError):
             hosts.host_of(tmp_path, text)

@@ -17,7 +17,7 @@ from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.rundir import RunDirectory
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.workload.driver import Driver
-from roamcast.emulation.worlds.base import Progress, Report, Say, WorldError
+from roamcast.emulation.worlds.base import Notify, Progress, Report, WorldError
 from roamcast.emulation.worlds.sim.simulation import Simulation
 from roamcast.node import wire
 from roamcast.node.broker import Broker
@@ -195,7 +195,9 @@ class Sim:
     def check(self, scenario: Scenario) -> None:
         """Do nothing: the simulator has no prerequisites."""
 
-    def prepare(self, scenario: Scenario, movement: mobility.Movement, progress: Report | None, say: Say) -> SimRun:
+    def prepare(
+        self, scenario: Scenario, movement: mobility.Movement, progress: Report | None, notify: Notify
+    ) -> SimRun:
         return SimRun(scenario, movement, progress)
 
 

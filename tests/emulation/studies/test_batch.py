@@ -94,7 +94,7 @@ def test_a_batch_hands_the_notes_on_scenarios_on(tmp_path):
     found = {key: store.read(tmp_path / "out" / f"{key}.json") for key in ("quiet", "a", "b")}
     [note] = [note for note in found["a"]["notes"] if note.startswith("node.gossip_interval")]
     assert note in found["b"]["notes"] and note not in found["quiet"].get("notes", ())
-    assert done.returncode == 0 and done.stderr.count(f"roamcast: warning: {note} (first in ") == 1
+    assert done.returncode == 0 and done.stderr.count(f"warning: {note} (first in ") == 1
 
 
 def test_each_run_of_a_batch_says_what_was_wrong_with_it(tmp_path):
@@ -114,7 +114,7 @@ def test_each_run_of_a_batch_says_what_was_wrong_with_it(tmp_path):
     lines = sorted(done.stderr.splitlines())
     assert done.returncode == 1 and len(lines) == len(bad)
     for at, (_, said) in enumerate(bad):
-        assert lines[at].startswith(f"roamcast: warning: {at} failed: ") and said in lines[at]
+        assert lines[at].startswith(f"warning: {at} failed: ") and said in lines[at]
         assert said in store.read(tmp_path / "out" / f"{at}.json")["failed"]
 
 

@@ -78,7 +78,7 @@ def test_a_sweep_says_that_it_keeps_no_journal(park):
 
 @pytest.mark.parametrize(("seeds", "notes"), [((1, 1, 1), 1), ((1, 2, 3), 0)])
 def test_repetitions_of_a_batch_need_their_own_seeds(tmp_path, monkeypatch, seeds, notes):
-    monkeypatch.setattr(engine, "work", lambda *_: None)
+    monkeypatch.setattr(engine, "run_all", lambda *_, **__: None)
     lines = [json.dumps({"key": f"r{k}", "parameters": {"run.seed": seed}}) for k, seed in enumerate(seeds)]
     batch.batch(lines, tmp_path, "measure", (said := []).append)
     assert len(said) == notes and all(note.startswith("r1: has the same parameters as r0") for note in said)
@@ -86,7 +86,7 @@ def test_repetitions_of_a_batch_need_their_own_seeds(tmp_path, monkeypatch, seed
 
 @pytest.mark.parametrize("other", [{"run.name": "b"}, {"run": {"capture": False}}, {"run.seed": 1}])
 def test_a_name_or_a_default_makes_no_repetition(tmp_path, monkeypatch, other):
-    monkeypatch.setattr(engine, "work", lambda *_: None)
+    monkeypatch.setattr(engine, "run_all", lambda *_, **__: None)
     lines = [json.dumps({"key": f"r{k}", "parameters": values}) for k, values in enumerate(({}, other))]
     batch.batch(lines, tmp_path, "measure", (said := []).append)
     assert len(said) == 1 and "same numbers" in said[0]
@@ -94,6 +94,6 @@ def test_a_name_or_a_default_makes_no_repetition(tmp_path, monkeypatch, other):
 
 @pytest.mark.parametrize("values", [{"node.secret": "hush hush"}, {"node": {"secret": "hush hush"}}])
 def test_a_batch_refuses_a_secret_that_its_results_would_show(tmp_path, values):
-    with pytest.raises(batch.OverlayError, match="found a secret") as raised:
+    with pytest.raises(batch.BatchError, match="found a secret") as raised:
         batch.batch([json.dumps({"key": "r", "parameters": values})], tmp_path, "measure", print)
     assert "hush" not in str(raised.value)

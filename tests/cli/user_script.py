@@ -1,4 +1,4 @@
-"""A program as a stranger writes it against what is installed; test_install.py runs it and has mypy read it."""
+"""A user's script against the installed package. test_install.py runs it and checks it with mypy."""
 
 from __future__ import annotations
 
