@@ -10,7 +10,6 @@ from __future__ import annotations
 
 from ipaddress import IPv4Address, IPv6Address
 
-MAX_HOSTS = (1 << 24) - 2
 INTERFACE = "wlan0"
 INDEX = 77  # of the interface, in every namespace
 IPV4_PREFIX = 8

@@ -212,7 +212,7 @@ class Hosts:
         host.deferred = []
         if not host.up:
             return
-        self._notify(number, "nothing" if host.node is not None else "leave", "host_down", cause="stop")
+        self._notify(number, "nothing" if host.node is not None else "leave", "host_down", how="stop")
         host.send(signal.SIGTERM)
         host.send(signal.SIGCONT)
         host.node, host.stopping, host.command = None, host.node, None
@@ -228,7 +228,7 @@ class Hosts:
         host.send(signal.SIGKILL)
         host.node = host.stopping = host.command = None
         host.up = host.frozen = False
-        self._notify(number, "down", "host_down", cause="crash")
+        self._notify(number, "down", "host_down", how="crash")
 
     def freeze(self, number: int) -> None:
         """Suspend a host's programs until `thaw`. Its radio and network stack keep working."""
@@ -276,7 +276,7 @@ class Hosts:
                 f"was killed externally (signal {-code})" if code < 0 else f"ended (exit code {code}; see hosts.log)"
             )
             self.disturbances.append(f"host {host.number}'s node {cause} at {self._now():.1f} s")
-            self._notify(host.number, "down", "host_down", cause="died")
+            self._notify(host.number, "down", "host_down", how="died")
         else:
             host.command = None
             self._command_ended(host, code)

@@ -16,6 +16,7 @@ from hypothesis import strategies as st
 from roamcast.analysis.frames import capture, datagrams, layers, source, table
 from roamcast.node import schema, wire
 from tests.analysis import captures as made
+from tests.support.examples import examples
 
 BEATS = [made.hello(host, count, heard=(1 - host,)) for count in range(1, 6) for host in (0, 1)]
 
@@ -171,7 +172,9 @@ def test_parts_that_do_not_meet_say_so(tmp_path):
 
 
 @settings(
-    max_examples=150, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow]
+    max_examples=examples(150),
+    deadline=None,
+    suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow],
 )
 @given(
     st.sampled_from([made.pcap, made.pcapng]),

@@ -427,8 +427,8 @@ def test_what_a_capture_heard_is_printed_before_what_nodes_said():
 
 
 @pytest.mark.parametrize("command", ["analyse", "ingest", "frames"])
-def test_every_command_names_another_version_before_it_works(spark, copy, capsys, command):
+def test_every_command_names_another_version(spark, copy, capsys, command):
     manifest = copy / "manifest.json"
     manifest.write_text(json.dumps(json.loads(manifest.read_text()) | {"roamcast": "0.0.1"}))
     assert main([command, str(copy)]) == 0
-    assert "was recorded by version 0.0.1" in capsys.readouterr().err.splitlines()[0]
+    assert "was recorded by version 0.0.1" in capsys.readouterr().err

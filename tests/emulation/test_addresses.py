@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from roamcast.emulation import addresses
 
 
-@given(st.integers(0, addresses.MAX_HOSTS - 1))
+@given(st.integers(0, 2**24 - 3))
 def test_the_address_plan(host):
     assert addresses.ipv4(host) in ipaddress.ip_network("10.0.0.0/8")
     assert addresses.ipv4(host) not in (addresses.IPV4_BROADCAST, ipaddress.ip_address("10.0.0.0"))

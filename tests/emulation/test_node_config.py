@@ -20,7 +20,7 @@ from roamcast.node.filters import FilterError, parse
 from roamcast.node.schema import config
 from roamcast.topologies.schema.node import Node
 
-HELD = {  # how a number with a fraction may be written, and whether that is what the nearest double holds
+EXACT = {  # how a number with a fraction may be written, and whether that is what the nearest double holds
     "0.1": True,
     "2.500": True,
     "1e23": True,
@@ -43,28 +43,28 @@ HELD = {  # how a number with a fraction may be written, and whether that is wha
 }
 
 
-@pytest.mark.parametrize("text", HELD)
-def test_scenarios_filters_and_the_command_line_take_the_same_numbers(text, tmp_path):
-    """A number that would become another one is refused, wherever a person types it."""
+@pytest.mark.parametrize("text", EXACT)
+def test_decimal_literals(text, tmp_path):
+    """Filters and `pub` refuse digits that a double would lose. A scenario rounds them, as TOML specifies."""
     path = tmp_path / "x.toml"
     path.write_text(
         "[run]\nduration = 60\n[hosts]\ncount = 2\n[mobility]\narea = [9, 9]\n"
         f"[[workload.publish]]\nevent = {{ a = {text} }}\n"
     )
-    doors = [
+    parsers = [
         lambda: parse(f"a = {text}").constraints[0].values[0],
         lambda: parse_attributes([f"a:={text}"])["a"],
-        lambda: topologies.load(path).workload.publish[0].event["a"],
     ]
-    for door in doors:
-        if HELD[text]:
-            assert door() == float(text)
+    assert topologies.load(path).workload.publish[0].event["a"] == float(text)
+    for parser in parsers:
+        if EXACT[text]:
+            assert parser() == float(text)
             continue
         with pytest.raises(
-            (FilterError, UserError, topologies.ScenarioError),
+            (FilterError, UserError),
             match="more digits|cannot hold all these digits|too close to 0",
         ):
-            door()
+            parser()
 
 
 SCENARIO = '[run]\nduration = 60\n[mobility]\nmodel = "static"\npositions = [[0, 0]]\n'

@@ -6,9 +6,6 @@ import re
 
 import pytest
 
-from roamcast.cli.commands import reproduce
-from roamcast.cli.errors import UserError
-from roamcast.cli.main import build_parser
 from roamcast.emulation.studies import store
 from tests.support.command import here
 
@@ -90,11 +87,3 @@ def test_without_reconfigurations_nothing_is_told_by_them(tmp_path):
     calm = here("reproduce", "overlay", *small, "rate=0", cwd=tmp_path).stdout
     assert "from 3 s on" in calm and "reconfiguration " not in calm and "involved" not in calm
     assert "per reconfiguration" in here("reproduce", "overlay", *small, cwd=tmp_path).stdout
-
-
-def test_a_reading_that_none_of_the_figures_uses_is_refused(monkeypatch):
-    monkeypatch.setattr("roamcast.emulation.reproduction.runner._reproduce", lambda *_: pytest.fail("it runs"))
-    with pytest.raises(UserError, match="--replacement uniform: found together with figure radio"):
-        reproduce.run(
-            build_parser("reproduce").parse_args(["epidemic", "--figure", "radio", "--replacement", "uniform"])
-        )

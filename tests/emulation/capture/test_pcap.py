@@ -16,6 +16,7 @@ from roamcast.emulation import addresses, runner
 from roamcast.emulation.capture import pcap
 from roamcast.emulation.capture.pcap import read
 from tests.support.air import Air, line
+from tests.support.examples import examples
 
 EPOCH = 1_767_225_600.0
 PORT = 4710
@@ -53,7 +54,7 @@ def test_times_are_virtual_and_exact(captured):
     assert 0 < received - sent < 10**6
 
 
-@settings(max_examples=50, deadline=None)
+@settings(max_examples=examples(50), deadline=None)
 @given(st.binary(max_size=1200), st.integers(0, 2**24 - 3), st.none() | st.integers(0, 2**24 - 3))
 def test_checksums_are_those_that_scapy_computes(datagram, sender, destination):
     frame = Ether(pcap.ethernet_frame(sender, destination, PORT, datagram))

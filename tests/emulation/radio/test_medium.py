@@ -17,6 +17,7 @@ from roamcast.mobility import random_waypoint
 from roamcast.node.schema import air as standard
 from roamcast.topologies.schema.radio import LINK_EXISTS
 from tests.support.air import Air, line, standing
+from tests.support.examples import examples
 
 
 def test_a_broadcast_reaches_all_in_range_and_nobody_else():
@@ -193,7 +194,7 @@ def test_a_host_that_leaves_sends_what_it_has_queued_and_no_more():
     assert air.links() == {(0, 1), (1, 0)}
 
 
-@settings(max_examples=20, deadline=None)
+@settings(max_examples=examples(20), deadline=None)
 @given(st.integers(0, 2**32), st.integers(2, 12), st.floats(30.0, 200.0))
 def test_the_truth_of_the_unit_disk_is_the_contacts(seed, hosts, reach):
     """Checked against positions, apart from the instants at which a contact begins or ends."""

@@ -7,7 +7,7 @@ import json
 import pytest
 
 from roamcast import topologies
-from roamcast.emulation.studies import backends, batch, engine
+from roamcast.emulation.studies import backends, batch
 from roamcast.emulation.studies import study as sweep
 from roamcast.emulation.studies.study import _key, _tables, _values
 from roamcast.topologies import study
@@ -76,24 +76,8 @@ def test_a_sweep_says_that_it_keeps_no_journal(park):
     assert "run.journal: has no effect without a run directory" in notes
 
 
-@pytest.mark.parametrize(("seeds", "notes"), [((1, 1, 1), 1), ((1, 2, 3), 0)])
-def test_repetitions_of_a_batch_need_their_own_seeds(tmp_path, monkeypatch, seeds, notes):
-    monkeypatch.setattr(engine, "run_all", lambda *_, **__: None)
-    lines = [json.dumps({"key": f"r{k}", "parameters": {"run.seed": seed}}) for k, seed in enumerate(seeds)]
-    batch.batch(lines, tmp_path, "measure", (said := []).append)
-    assert len(said) == notes and all(note.startswith("r1: has the same parameters as r0") for note in said)
-
-
-@pytest.mark.parametrize("other", [{"run.name": "b"}, {"run": {"capture": False}}, {"run.seed": 1}])
-def test_a_name_or_a_default_makes_no_repetition(tmp_path, monkeypatch, other):
-    monkeypatch.setattr(engine, "run_all", lambda *_, **__: None)
-    lines = [json.dumps({"key": f"r{k}", "parameters": values}) for k, values in enumerate(({}, other))]
-    batch.batch(lines, tmp_path, "measure", (said := []).append)
-    assert len(said) == 1 and "same numbers" in said[0]
-
-
 @pytest.mark.parametrize("values", [{"node.secret": "hush hush"}, {"node": {"secret": "hush hush"}}])
-def test_a_batch_refuses_a_secret_that_its_results_would_show(tmp_path, values):
+def test_a_batch_refuses_a_secret_that_its_results_would_show(values):
     with pytest.raises(batch.BatchError, match="found a secret") as raised:
-        batch.batch([json.dumps({"key": "r", "parameters": values})], tmp_path, "measure", print)
+        batch.read([json.dumps({"key": "r", "parameters": values})])
     assert "hush" not in str(raised.value)

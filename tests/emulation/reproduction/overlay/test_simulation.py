@@ -22,6 +22,7 @@ from roamcast.node.broker import RECOVERIES
 from roamcast.node.ids import LinkId
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.wire import Event, Sub
+from tests.support.examples import examples
 
 SMALL = {"dispatchers": 20, "available": 20, "patterns": 3, "subscribers": 0.4}
 
@@ -50,7 +51,7 @@ def test_a_balanced_tree_is_as_flat_as_it_can_be():
     assert [list(depth.values()).count(level) for level in range(4)] == [1, 4, 12, 36]
 
 
-@settings(max_examples=40)
+@settings(max_examples=examples(40))
 @given(
     seed=st.integers(0, 10**6),
     rule=st.sampled_from(["uniform", "shared", "seeker"]),

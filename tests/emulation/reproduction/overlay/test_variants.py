@@ -14,6 +14,7 @@ from roamcast.emulation.reproduction.overlay import Parameters
 from roamcast.emulation.reproduction.overlay.graph import Graph, kruskal, labelled, scattered
 from roamcast.emulation.reproduction.overlay.schedule import Reconfiguration, Script, Subscription, write
 from roamcast.emulation.reproduction.overlay.simulation import Run
+from tests.support.examples import examples
 
 LINE = [(0, 1), (1, 2), (2, 3)]  # A, B, C, D; D subscribes, so C, B and A know it from the right
 SHARED = Reconfiguration(3.0, (1, 2), 3.1, (1, 3, 2), 0)  # B loses C and finds D
@@ -100,7 +101,7 @@ COMBINATIONS = [
 ]
 
 
-@settings(max_examples=60)
+@settings(max_examples=examples(60))
 @given(
     how=st.sampled_from(COMBINATIONS),
     seed=st.integers(0, 10**6),
@@ -145,7 +146,7 @@ def test_once_all_has_settled_every_event_is_delivered(protocol, reading, replac
 
 
 @given(seed=st.integers(0, 10**6), rate=st.sampled_from([3, 60, 300]), core=st.sampled_from([1.0, 0.5]))
-@settings(max_examples=15)
+@settings(max_examples=examples(15))
 def test_strawman_sends_the_same_with_memory_and_without(seed, rate, core):
     """It has nothing pending, so whoever is told anything was not told before."""
     told, literal = (
@@ -159,7 +160,7 @@ def test_strawman_sends_the_same_with_memory_and_without(seed, rate, core):
     )
 
 
-@settings(max_examples=40)
+@settings(max_examples=examples(40))
 @given(
     seed=st.integers(0, 10**6), rule=st.sampled_from(["any_two", "end_any"]), rate=st.sampled_from([3, 40, 150, 400])
 )

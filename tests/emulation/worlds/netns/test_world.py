@@ -530,8 +530,4 @@ def test_bad_input_is_a_sentence(tmp_path, monkeypatch):
     monkeypatch.setattr(kernel, "allow_files", lambda wanted: 70)
     with pytest.raises(WorldError, match="need 76 open files and this session may have 70, enough for 1 hosts"):
         runs.run(scenario, tmp_path / "b")
-    monkeypatch.undo()
-    monkeypatch.setattr(addresses, "MAX_HOSTS", 2)
-    with pytest.raises(WorldError, match="3 hosts: 10.0.0.0/8 has addresses for 2"):
-        runs.run(scenario, tmp_path / "c")
-    assert not any((tmp_path / name).exists() for name in "abc")
+    assert not any((tmp_path / name).exists() for name in "ab")
