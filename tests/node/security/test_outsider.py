@@ -39,7 +39,7 @@ def withhold(network, receiver, seconds):
     ("key", "reason"), [(None, "unauthenticated"), (Key(9, bytes(32)), "key"), (WRONG_KEY, "forged")]
 )
 def test_forged_datagram_is_rejected_and_changes_only_a_counter(key, reason, receiver):
-    (network, attacker), (control, _) = keyed_network(key), keyed_network(key)
+    (network, attacker), (control, _) = keyed_network(key=key), keyed_network(key=key)
     nonce = attacker.links[0, receiver].nonce
     for message in (wire.Reset(nonce), wire.Ack(receiver, nonce, 1000, 0), wire.Challenge(bytes(8)), hello(1000)):
         attacker.spoof(0, receiver, message)
