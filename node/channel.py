@@ -27,6 +27,7 @@ SEQUENCES = 2**32  # a channel that has used them up fails; at a thousand a seco
 GRANULARITY = 0.001  # s, G of RFC 6298
 BAD_LUCK = 2e-4  # a link that is alive may be given up this often when a message needs several tries
 FEWEST_TRIES, MOST_TRIES = 3, 10
+MAX_REORDERING = 10.0  # s by which an ACK can arrive after a later one
 ACK_AT = 8  # arrivals that are acknowledged without waiting for company
 
 
@@ -149,6 +150,7 @@ class Channel:
         self.expected = 0
         self.held: dict[int, wire.Fragment] = {}  # out of order, at most SPAN; encoded, to save memory
         self.gap_timer: Timer | None = None
+        self.idle_timer: Timer | None = None
         self.unacknowledged = 0  # arrivals that no ACK has told
         self.ack_now = False
         self.ack_timer: Timer | None = None
@@ -248,6 +250,10 @@ class Channel:
         """Whether this ACK has a number that was never sent."""
         return expected + (beyond and beyond.bit_length() + 1) > self.next_sequence
 
+    def is_reneged(self, expected: int, now: float) -> bool:
+        """Return whether a cumulative ACK on an idle channel lacks segments that were acknowledged long ago."""
+        return expected < self.next_sequence and not self.flights and now - self._progress_at > MAX_REORDERING
+
     def timed_out(self, now: float, room: int) -> bool:
         """The deadline has passed: back off and put the oldest flights that fit into `room` bytes in `lost`.
 
@@ -345,10 +351,10 @@ class Channel:
     def end(self) -> None:
         """Likewise, and the memory is given back."""
         self._phase, self.closed = changed(CHANGES, self._phase, Phase.ENDED), True
-        for timer in (self.timer, self.ack_timer, self.gap_timer):
+        for timer in (self.timer, self.ack_timer, self.gap_timer, self.idle_timer):
             if timer is not None:
                 timer.cancel()
-        self.timer = self.ack_timer = self.gap_timer = None
+        self.timer = self.ack_timer = self.gap_timer = self.idle_timer = None
         self.queue.clear()
         self.flights.clear()
         self._waiting.clear()

@@ -13,6 +13,7 @@ computing subscription changes while too many do (`accepts_control`).
 
 A forged DATA or ACK can leave the two ends with different sequence numbers. The link then fails as `out_of_sync`, and
 the tree replaces it: when a number is acknowledged that was never sent, or when the sender never fills a gap.
+An idle receiver repeats its ACK, so that the sender finds a difference before the next event depends on the link.
 """
 
 from __future__ import annotations
@@ -43,6 +44,7 @@ SHORT = 128  # segments in a queue that still `has_room`
 STEPS_PER_BYTE = 4  # in the work queue, for decoding and handling a message
 RESETS = 64  # RESETs remembered
 RESET_PAUSE = 0.2  # s between two RESETs for the same link
+IDLE_ACK_INTERVAL = 20.0  # s
 GAP_TIMEOUT = 20.0  # s beyond `channel_give_up` for which a missing message may block later ones
 
 Send = tuple[Channel, Flight]  # one transmission to one neighbor
@@ -89,6 +91,7 @@ class Links:
         channel = Channel(link, far, self._config)
         channel.feeder = feeder
         self._links[link] = self._channels[far, link.nonce] = channel
+        self._watch_idle(channel)
 
     def close(self, link: LinkId) -> None:
         """End a channel; events not acknowledged are recorded as dropped. Harmless when it is closed."""
@@ -448,15 +451,26 @@ class Links:
         else:
             self._watch_gap(channel)
 
+    def _watch_idle(self, channel: Channel) -> None:
+        channel.idle_timer = self._env.call_later(
+            IDLE_ACK_INTERVAL, partial(self._check_idle, channel, channel.expected)
+        )
+
+    def _check_idle(self, channel: Channel, expected_before: int) -> None:
+        if channel.expected == expected_before and not channel.held and not channel.closed:
+            self._station.unicast(channel.far, channel.acknowledgement())
+        self._watch_idle(channel)
+
     def _ack(self, sender: Peer, message: wire.Ack) -> None:
         if message.to != self._me:
             return  # rides in a broadcast, for another
         channel = self._channels.get((sender.node, message.nonce))
         if channel is None or channel.closed:
             return
-        if channel.names_unsent(message.expected, message.beyond):
+        now = self._env.now()
+        if channel.names_unsent(message.expected, message.beyond) or channel.is_reneged(message.expected, now):
             self._fail(channel, "out_of_sync")
-        elif channel.acknowledged(message.expected, message.beyond, self._env.now()):
+        elif channel.acknowledged(message.expected, message.beyond, now):
             if channel.lost or channel.queue:
                 self._wake(channel)
             else:

@@ -334,14 +334,15 @@ def test_gives_up_channel_give_up_after_the_last_progress_and_says_so_once():
     assert open_links(a) == set()
 
 
-def test_an_idle_link_sends_nothing():
+def test_an_idle_link_sends_only_an_ack_every_20_s():
     air = Air()
     a, b, link = pair(air)
     a.links.send([link], event(0))
     air.run(1.0)
     sent = len(a.sent) + len(b.sent)
     air.run(1000.0)
-    assert len(a.sent) + len(b.sent) == sent == 2
+    idle = [type(message) for _, _, messages in a.sent[1:] + b.sent[1:] for message in messages]
+    assert sent == 2 and idle == [wire.Ack] * 99
 
 
 # ---- queue ------------------------------------------------------------------------------------

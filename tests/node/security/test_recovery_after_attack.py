@@ -69,9 +69,9 @@ def reset(attacker, step):
         attacker.spoof(sender, victim, wire.Reset(attacker.links[sender, victim].nonce))
 
 
-def acknowledge_jammed_events(attacker, cumulative, selective):
+def acknowledge_jammed_events(attacker, directions, cumulative, selective):
     network = attacker.network
-    for sender, victim in DIRECTIONS[1::2] if selective else DIRECTIONS:
+    for sender, victim in directions:
         ((_, nonce, expected),) = attacker.next_segment(victim, sender)
         network.unlink(sender, victim)
         for _ in range(2):
@@ -83,12 +83,12 @@ def acknowledge_jammed_events(attacker, cumulative, selective):
 
 @attack()
 def false_ack(attacker, step):
-    acknowledge_jammed_events(attacker, cumulative=2, selective=0)
+    acknowledge_jammed_events(attacker, DIRECTIONS[::2], cumulative=2, selective=0)
 
 
 @attack()
 def false_selective_ack(attacker, step):
-    acknowledge_jammed_events(attacker, cumulative=0, selective=1)
+    acknowledge_jammed_events(attacker, DIRECTIONS[1::2], cumulative=0, selective=1)
 
 
 @attack()
