@@ -88,7 +88,7 @@ TESTS = {  # of each group, quick ones first: they run until one fails
         "replay",
         "once",
         "strategies",
-        "aimed_hidden",
+        "node/security/lasting_faults",
         "nouns",
         "reconcile_path",
         "figures",

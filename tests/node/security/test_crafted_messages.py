@@ -1,0 +1,198 @@
+"""Threat model, row 2: valid messages that once crashed a broker, most of them by growing when forwarded."""
+
+import pytest
+
+from roamcast.node import wire
+from roamcast.node.clients import ClientError
+from roamcast.node.exchange.course import Phase
+from roamcast.node.filters import parse
+from roamcast.node.ids import LinkId
+from tests.node.intruder import Intruder
+from tests.node.radio_world import RadioWorld, send_on_link, tree_of
+
+INVENTED_IDS = tuple(range(10**6, 10**6 + 200))
+
+
+def drops(world: RadioWorld, reason: str) -> int:
+    for broker in world.brokers.values():
+        broker.flush_records()
+    rows = (row for one in world.of_kind("traffic") for row in one["dropped"])
+    return sum(row["datagrams"] for row in rows if row["reason"] == reason)
+
+
+def largest_message(make) -> wire.Message:
+    """`make(filters)` with as many bytes as a channel carries. The filters are two, one of them many times."""
+    long = parse(" and ".join(f'{name} = "{"x" * 1000}"' for name in "ab"))
+
+    def padded(length: int) -> wire.Message:
+        return make((*[long] * 32, parse(f'a = "{"y" * length}"')))
+
+    return padded(300 + wire.MAX_MESSAGE - len(wire.encode_message(padded(300))))
+
+
+def event_of(size: int) -> wire.Event:
+    """An event of so many encoded bytes, whose count of hops takes one byte more on the next link."""
+    event = wire.Event(9, 1, 1, 0.0, 23, {f"a{n}": "x" * 1024 for n in range(32)}, bytes(300))
+    return event._replace(payload=bytes(300 + size - len(wire.encode_message(event))))
+
+
+def tree_with_subscriber(*edges, **config) -> tuple[RadioWorld, list]:
+    """Host 2 subscribes to everything."""
+    world, got = tree_of(*edges, **config), []
+    world.brokers[2].attach("c", got.append)
+    world.brokers[2].subscribe("c", "*")
+    world.run(1)
+    return world, got
+
+
+def unicast(world: RadioWorld, sender: int, to: int, *messages: wire.Message) -> None:
+    """One datagram of a host that runs a broker, too."""
+    world.brokers[sender].station.unicast(to, *messages)
+
+
+def datagram_filling(make) -> wire.Message:
+    """`make(padding)` with as many bytes as a datagram holds."""
+    return make(bytes(300 + wire.MAX_DATAGRAM - wire.overhead() - wire.encoded_size(make(bytes(300)))))
+
+
+def event(padding: bytes = b"") -> wire.Event:
+    return wire.Event(9, 1, 1, 0.0, 23, {}, padding)
+
+
+def test_oversized_event_fails_only_the_link_of_its_sender():
+    world, got = tree_with_subscriber((0, 1), (1, 2))
+    send_on_link(world, 0, 1, event_of(wire.MAX_MESSAGE))
+    world.run(2)
+    assert not got and {(one["neighbor"], one["reason"]) for one in world.of_kind("link_lost", 1)} == {(0, "malformed")}
+
+
+def test_largest_publishable_event_is_forwarded():
+    world, got = tree_with_subscriber((0, 1), (1, 2))
+    attributes, publisher = event_of(40000).attributes, world.brokers[0]
+    room = wire.MAX_EVENT - wire.event_bytes(attributes, b"")
+    publisher.attach("c", print)
+    with pytest.raises(ClientError, match="found 60001 bytes"):
+        publisher.publish("c", attributes, bytes(room + 1))
+    publisher.publish("c", attributes, bytes(room))
+    world.run(2)
+    assert len(got) == len(world.of_kind("published")) == 1
+
+
+def test_oversized_outgoing_message_is_counted():
+    world = tree_of((0, 1))
+    too_long = wire.Late(1, event_of(wire.MAX_MESSAGE))
+    send_on_link(world, 0, 1, too_long)
+    world.brokers[0].courier.send((0, 1), too_long)
+    assert [one["reason"] for one in world.of_kind("event_dropped")] == ["overflow"] and drops(world, "oversize") == 1
+
+
+def test_largest_sub_during_an_exchange():
+    world = tree_of((0, 1), (1, 2), (2, 3), make_before_break="on")
+    world.link(0, 3)
+    world.run(4)
+    world.brokers[2].exchange.received = lambda link, message, honest=world.brokers[2].exchange.received: (
+        type(message) is wire.Begin or honest(link, message)
+    )
+    world.brokers[0].exchange.exchange((0, 1, 2, 3), 1)
+    world.run(0.1)
+    assert world.brokers[1].exchange.course.phase is Phase.RELAYED
+    send_on_link(world, 2, 1, largest_message(lambda filters: wire.Sub(filters, None)))
+    world.run(10)
+    assert not world.brokers[1].exchange.busy and not world.of_kind("link_lost") and drops(world, "oversize") == 1
+
+
+def test_largest_discovery_request():
+    world = tree_of((0, 1), (1, 2), optimize="associativity")
+    world.brokers[2].attach("c", print)
+    world.brokers[2].subscribe("c", "*")
+    world.run(3)
+    send_on_link(world, 0, 1, largest_message(lambda filters: wire.Dreq(1, (0,), filters, (), 0.0, False)))
+    world.run(2)
+    assert not world.of_kind("link_lost") and drops(world, "bad_discovery") == 1
+
+
+def test_parent_lost_while_a_new_parent_is_activated():
+    """The new link to 2 supersedes one of a locked cycle. That aborts the exchange, which gives up the turned link."""
+    world = tree_of((0, 1), make_before_break="on")
+    victim, intruder = world.brokers[1], Intruder(world, 1)
+    intruder.meet(2)
+    intruder.join(2)
+    above = victim.tree.links[0]
+    lies = enumerate((wire.Lock(7, (9, 0, 1, 2), 0), wire.Turn(7)), victim.links.received_position(above))
+    intruder.say(
+        0,
+        *(wire.Data(((1, above.nonce, at),), lie) for at, lie in lies),
+        wire.Relay(1, wire.Activate(None, (), (0, 1, 2), 5, above.nonce)),
+    )
+    world.crash(0)
+    for number in victim.relay._flights.copy():
+        intruder.say(2, wire.RelayAck(number))
+    for _ in range(20):
+        world.run(0.1)
+        intruder.acknowledge(LinkId(1, 2, 5))
+    assert victim.tree.parent == 2
+    assert len(world.of_kind("repair_started", 1)) == len(world.of_kind("repair_ended", 1)) == 2
+
+
+OUTGROWN = {
+    "a full datagram to relay": lambda: datagram_filling(lambda pad: wire.Relay(1, wire.Routed((2, 1, 0), event(pad)))),
+    "the longest walk": lambda: wire.Relay(1, wire.Join(1, None, (), (7, INVENTED_IDS[0]), (*INVENTED_IDS[:127], 2))),
+    "the longest offer": lambda: wire.Relay(1, wire.Offer(8, 0, 7, (*INVENTED_IDS[:62], 1))),
+}
+
+
+@pytest.mark.parametrize("what", OUTGROWN)
+def test_relayed_message_that_outgrows_its_bounds(what):
+    world = tree_of((0, 1), (1, 2))
+    sender = 1 if "offer" in what else 2
+    unicast(world, sender, sender - 1, OUTGROWN[what]())
+    world.run(3)
+    assert drops(world, "oversize") == 1 and not world.of_kind("link_lost")
+
+
+def test_flooded_event_that_outgrows_its_datagram():
+    world = RadioWorld(2, tree="none", strategy="flood")
+    world.link(0, 1)
+    world.run(4)
+    unicast(world, 0, 1, datagram_filling(lambda pad: wire.Flood(event(pad))))
+    world.run(1)
+    assert drops(world, "oversize") == 1
+
+
+def test_gossip_with_the_longest_route():
+    world = tree_of((0, 1), recovery="push")
+    world.brokers[1].attach("c", print)
+    wanted = world.brokers[1].subscribe("c", "*")
+    send_on_link(world, 0, 1, wire.PushGossip((*INVENTED_IDS[:63], 0), wanted.hash, ((9, 1, (1,)),)))
+    world.run(1)
+    assert drops(world, "oversize") == 1
+
+
+@pytest.mark.parametrize("invented", [61, 62, 63])
+def test_stop_with_a_long_route(invented):
+    world = tree_of((0, 1), (1, 2), (2, 3))
+    holders = tuple((node, 1, 0) for node in (1, 2, 3))
+    send_on_link(world, 0, 1, wire.Stop(9, 1, 1, 1, bytes(16), holders, (*INVENTED_IDS[:invented], 0), ()))
+    world.run(3)
+    assert not world.of_kind("link_lost") and drops(world, "bad_route") == (invented == 63)
+
+
+def test_fragment_nested_too_deeply_to_forward():
+    """In a FRAGMENT it may be nested deeper than in the DATA that carries it on."""
+    world = tree_of((0, 1), (1, 2))
+    deep = event()
+    for _ in range(4):
+        deep = wire.Late(0, deep)
+    piece = wire.encode_message(wire.Handed(9, 1, "events", 0, True, (deep,), (0, 1, 2)))
+    link = world.brokers[0].tree.links[1]
+    unicast(world, 0, 1, wire.Fragment(((1, link.nonce, world.brokers[1].links.received_position(link)),), True, piece))
+    world.run(8)
+    assert not world.of_kind("link_lost", 2) and drops(world, "misplaced") == 1
+
+
+def test_rec_that_overtakes_its_reservation():
+    world = tree_of((0, 1), reconcile="path")
+    rid = 0, 7, 1
+    send_on_link(world, 0, 1, wire.Reserve(rid, (1, 7, 2), (0, 1, 7)), wire.Rec(rid, (parse("x = 1"),), ()))
+    world.run(10)
+    assert not world.of_kind("link_lost") and not len(world.brokers[1].routing.table)

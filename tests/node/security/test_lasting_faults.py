@@ -1,0 +1,260 @@
+"""Threat model, row 2: forged state that once outlived its attacker, and that a check of delivery alone misses."""
+
+from collections import Counter
+
+import pytest
+
+from roamcast.node import capacity, wire
+from roamcast.node.filters import parse
+from roamcast.node.ids import LinkId
+from roamcast.node.routing.duplicates import STALE, WINDOW, SeenEvents
+from tests.node.intruder import Intruder
+from tests.node.radio_world import RadioWorld, send_on_link, tree_of
+
+
+def delivers(world: RadioWorld, publisher: int, subscriber: int, wait: float = 0.5) -> bool:
+    """Whether a new subscription gets an event."""
+    got = []
+    world.brokers[subscriber].attach("c", got.append)
+    world.brokers[subscriber].subscribe("c", "x = 1")
+    world.brokers[publisher].attach("p", print)
+    world.run(wait)
+    world.brokers[publisher].publish("p", {"x": 1})
+    world.run(0.5)
+    return len(got) == 1
+
+
+def subscribe_to_all(world: RadioWorld, node: int) -> list[wire.Event]:
+    got = []
+    world.brokers[node].attach("c", got.append)
+    world.brokers[node].subscribe("c", "*")
+    world.run(1)
+    return got
+
+
+def test_cycle_from_forged_exchanges_is_removed():
+    """3 and 4 each pretend to have dropped the old link, so 1 and 2 take each other for a child."""
+    world = tree_of((0, 1), (0, 2), (1, 3), (2, 4), make_before_break="on")
+    world.link(1, 2)
+    world.run(4)
+    own, other = wire.Separator(7, False), wire.Separator(7, True)
+    for liar, near, far in ((3, 1, 2), (4, 2, 1)):
+        send_on_link(world, liar, near, wire.Lock(7, (far, liar, near), 0), wire.Relayed(7, own))
+        send_on_link(world, liar, near, own, wire.End(7, ()), other, wire.Unlock(7))
+    before = world.tree_links()
+    world.run(1)
+    assert [one["outcome"] for one in world.of_kind("exchange_ended")] == ["done", "done"]
+    assert 2 in world.brokers[1].tree.links
+    world.run(world.config.leader_interval * (world.config.leader_losses + 2))
+    assert world.tree_links() == before
+
+
+def test_refused_colored_joins_leave_no_links():
+    world = RadioWorld(2, tree="colored", strategy="colored", diameter=8)
+    root, seeker = world.brokers[0], world.brokers[1]
+
+    def tease(sender, message):
+        root.links.open(link := LinkId(0, 1, message.nonce))
+        root.links.send([link], wire.Recolored())
+        world.at(world.time + 0.005, lambda: root.relay.send(1, wire.Pointer(message.nonce, 0)))
+
+    root.relay.begin({**root.tree.relayed_messages, wire.AskPlace: tease})
+    world.link(0, 1)
+    world.run(8)
+    assert len(world.of_kind("link_gained", 1)) > 20 and len(seeker.routing.links) <= 1
+
+
+def by_a_session(intruder: Intruder) -> None:
+    """The link opens after its neighbor has gone. A device then takes the same channel, and closes it."""
+    intruder.meet(0)
+    link = intruder.ask(0)
+    intruder.part(0)
+    intruder.tell(link, wire.Resync(9))
+    intruder.attach(0, link.nonce)
+    intruder.say(0, wire.MoveOut(link.nonce, True))
+
+
+def by_an_exchange(intruder: Intruder) -> None:
+    """The channel is that of an exchange that has fallen back, and runs out."""
+    intruder.meet(0)
+    intruder.meet(9)
+    own, link = intruder.join(9), intruder.ask(0)
+    intruder.tell(own, wire.Lock(link.nonce, (0, 9, 1), 0), wire.Abort(link.nonce, "timeout", True))
+    intruder.activate(link)
+    intruder.say(0, wire.Reset(link.nonce))
+
+
+@pytest.mark.parametrize(("attack", "config"), [(by_a_session, {}), (by_an_exchange, {"make_before_break": "on"})])
+def test_tree_link_does_not_outlive_its_channel(attack, config):
+    """Nothing else would end it, and its broker would never merge with the host whose id it has."""
+    world = RadioWorld(2, **config)
+    attack(Intruder(world, 1))
+    assert 0 in world.brokers[1].tree.links
+    world.link(0, 1)
+    assert delivers(world, 0, 1, wait=10)
+
+
+def test_refused_join_opens_no_link():
+    """Until it is, its nonce is 0."""
+    world = RadioWorld(2)
+    world.link(0, 1)
+    world.run(5)
+    intruder = Intruder(world, 1)
+    intruder.meet(9)
+    intruder.relay(9, wire.Join(1, None, (), (0, 9, 1), ()))  # refused, because it would close a cycle
+    intruder.activate(LinkId(1, 9, 0))
+    assert 9 not in world.brokers[1].tree.links
+
+
+@pytest.mark.parametrize("keyed", [False, True])
+@pytest.mark.parametrize(
+    ("forged", "config"),
+    [
+        ("events", {"replay_window": 30.0}),
+        ("events", {"recovery": "push"}),
+        ("events", {"recovery": "combined"}),
+        ("counters", {"recovery": "combined"}),
+    ],
+)
+def test_forged_numbers_do_not_hide_later_backfill_or_recovery(forged, config, keyed):
+    world = RadioWorld(4, 3, **config, secret="emulated" * keyed)
+    world.link(0, 1, 2, 3)
+    world.run(10)
+    got, publisher, forger = subscribe_to_all(world, 2), world.brokers[0], world.brokers[3]
+    publisher.attach("p", print)
+    publisher.publish("p", {"n": -1})
+    world.run(5)
+    lies = {
+        "events": [wire.Event(*publisher.me, ahead, 0.0, 0, {"n": -1}, b"") for ahead in (4000, 8000)],
+        "counters": [wire.Counters(((parse("*").hash, ((*publisher.me, 250),)),))],
+    }
+    for lie in lies[forged]:
+        forger.links.send(list(forger.routing.links), lie)
+    world.run(1)
+    world.stop(3)
+    world.run(60)
+    if forged == "counters":
+        publisher.publish("p", {"n": -1})
+        world.run(1)
+    got.clear()
+    for n in range(3):
+        world.unlink(0, 1)
+        world.run(4)
+        publisher.publish("p", {"n": n})
+        world.run(15)
+        world.link(0, 1)
+        world.run(15)
+    assert sorted(event.attributes["n"] for event in got) == [0, 1, 2]
+
+
+def test_forged_window_does_not_hide_a_publisher_later():
+    """The true numbers go on in the window from before the jump, until they reach its end."""
+    now = 0.0
+    seen = SeenEvents(lambda: now)
+    for sequence in (1, 100 + WINDOW, 99 + 2 * WINDOW):
+        assert seen.first_time(9, 1, sequence, 0.0)
+    for sequence in range(2, 200):
+        now += STALE / 20
+        assert seen.first_time(9, 1, sequence, now) and not seen.first_time(9, 1, sequence, now)
+
+
+def flooding() -> RadioWorld:
+    """Host 0 is at the edge of a group of four, and host 5 behind it."""
+    world = RadioWorld(6, strategy="flood", tree="none")
+    world.link(0, 1, 2, 3, 4, 1, 3)
+    world.link(2, 4, 5)
+    world.run(3)
+    return world
+
+
+def flood(world: RadioWorld, source: int, epoch: int, sequence: int, hops: int = 0) -> None:
+    world.brokers[0].station.broadcast(wire.Flood(wire.Event(source, epoch, sequence, 0.0, hops, {}, b"")))
+
+
+@pytest.mark.parametrize("rivals", ["windows", "epochs"])
+def test_events_that_evict_each_other_do_not_circulate(rivals, monkeypatch):
+    world, got = flooding(), []
+    if rivals == "windows":
+        flood(world, 9, 1, 9 * WINDOW)
+        world.run(STALE + 1)
+        pair = (1, 3 * WINDOW), (1, 6 * WINDOW)
+    else:
+        monkeypatch.setattr(capacity, "SEEN_SOURCES", 8)
+        for source in range(10, 18):
+            flood(world, source, 1, 1)
+        world.run(1)
+        pair = (1, 1), (2, 1)
+    world.brokers[5].attach("c", got.append)
+    world.brokers[5].subscribe("c", "*")
+    for epoch, sequence in pair:
+        flood(world, 9, epoch, sequence)
+    world.run(3)
+    assert len(got) == 2
+
+
+EVENTS, SPACING, LIFETIME = 30, 10_000, 20.0
+
+
+ATTACKER, INVENTED_ID = 4, 99
+
+
+KEY = parse("t = 1").hash
+
+
+def plant_events(recovery: str, **config: object) -> tuple[RadioWorld, Counter]:
+    """A chain whose last host has offered the events and gone; and how often each was delivered at each host."""
+    world = RadioWorld(5, secret="emulated", recovery=recovery, cache_lifetime=LIFETIME, **config)
+    world.link(*range(5))
+    got: Counter = Counter()
+    for node, broker in world.brokers.items():
+        broker.attach("program", lambda event, node=node: got.update([(node, event.sequence)]))
+        broker.subscribe("program", "t = 1")
+    world.run(8.0)
+    member = world.brokers[ATTACKER]
+    member.recovery.cache._most = 1 << 20
+    for k in range(EVENTS):
+        event = wire.Event(INVENTED_ID, 1, 1 + k * SPACING, 1.0, 0, {"t": 1}, b"")
+        if recovery != "push":  # a low number is a new baseline, and a high one makes all lost again
+            counters = (KEY, 1001 + k), (KEY, 5), (KEY, 1000), (KEY, 1001 + EVENTS)
+            event = wire.TaggedEvent(*event[:7], counters, ())
+        member.recovery.cache.add(event, True)
+    for number in (1000, 1000 + EVENTS) if recovery != "push" else ():
+        member.links.send(list(member.routing.links), wire.Counters(((KEY, ((INVENTED_ID, 1, number),)),)))
+        world.run(2.0)
+    world.run(6.0)
+    world.crash(ATTACKER)
+    assert got
+    return world, got
+
+
+@pytest.mark.parametrize("recovery", ["push", "subscriber_pull"])
+def test_cached_forgeries_are_delivered_once(recovery):
+    world, got = plant_events(recovery)
+    world.run(2 * LIFETIME)
+    assert max(got.values()) == 1
+
+
+@pytest.mark.parametrize("recovery", ["push", "subscriber_pull"])
+def test_cached_forgeries_expire(recovery):
+    world, _ = plant_events(recovery, cache_bytes=3000)
+    world.run(LIFETIME - 5.0)
+    world.records.clear()
+    world.run(LIFETIME)
+    assert not world.of_kind("event_recovered")
+
+
+def test_repeated_proposals_do_not_accumulate_links():
+    """It proposes the same exchange in each period, and this broker is the upper end of the new link."""
+    world = RadioWorld(2, tree="colored", strategy="colored", diameter=4, lease=20.0, refresh=1.0)
+    world.link(0, 1)
+    world.run(5.0)
+    victim, intruder = world.brokers[1], Intruder(world, 1)
+    above = victim.tree.new.parent
+    victim.tree.proposals.allowed = True
+    intruder.meet(7)
+    for nonce in range(1, 9):
+        victim.link_message(above, wire.Propose(victim.tree.color, (7, 0, 1), 0, nonce, True))
+        victim.link_message(above, wire.Recolor((victim.tree.color + 1) % 3, 1, ((nonce, True),)))
+        for link in list(victim.tree.silent):
+            victim.link_message(link, wire.Recolored())
+    assert [link.far_end(1) for link in victim.routing.links] == [0, 7]
