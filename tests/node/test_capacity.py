@@ -67,6 +67,9 @@ class FullBroker:
     def fill_tables(self):
         broker, limit = self.broker, capacity.TABLE_FILTERS
         messages = [wire.Sub(part, None) for part in parts(islice(self.filters(limit), limit.entries + 1))]
+        wrapped = broker.config.strategy == "wrapped"
+        if wrapped:
+            messages = [wire.ForTable(number % 2, message) for number, message in enumerate(messages)]
         for link in self.links[: capacity.TABLE_ENTRIES // limit.entries]:
             for message in messages:
                 broker.link_message(link, message)
@@ -81,6 +84,8 @@ class FullBroker:
         wanted = islice(self.filters(capacity.DEVICE_FILTERS), capacity.DEVICE_FILTERS.entries + 1)
         for link, part in zip(cycle(self.device_links), parts(wanted)):
             broker.link_message(link, wire.Want(part))
+        if wrapped:
+            broker.routing.older.subscribe(broker.clients.subscriptions() + broker.sessions.subscriptions())
 
     def fill_event_buffers(self):
         for source in range(2000, 2001 + capacity.SEEN_SOURCES):
@@ -117,7 +122,7 @@ def main(config):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("strategy", ["subscription", "leased"])
+@pytest.mark.parametrize("strategy", ["subscription", "leased", "wrapped"])
 def test_a_broker_at_all_its_limits_fits_a_raspberry_pi(strategy):
     config = json.dumps({"strategy": strategy, "forwarding": "covering"})  # covering has the most indexes
     command = [sys.executable, "-m", "tests.node.test_capacity", config]

@@ -12,6 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcast.node.filters import Constraint, Filter, covers, merge, never, overlaps, parse
+from roamcast.node.filters.candidates import Candidates
 from roamcast.node.filters.covering import contradiction
 from roamcast.node.filters.language import ORDERINGS, PATTERNS
 from tests.node.filter_strategies import NAMES, VALUES, attributes, filters
@@ -226,3 +227,21 @@ def test_a_merger_keeps_the_bounds_of_a_filter():
         for letter in "ab"
     ]
     assert merge(*long) is None
+
+
+EDGES = [("<", ""), ("<=", ""), ("!=", True), (">=", 1.7976931348623157e308), ("=", 1.7976931348623157e308), (">", 0)]
+EDGES += [("<=", -1.7976931348623157e308), (">=", -1.7976931348623157e308), ("<", 1), ("=", ""), ("=", False)]
+EDGE_FILTERS = [Filter([Constraint("a", op, [value])]) for op, value in EDGES]
+
+
+@given(st.lists(filters(), max_size=12), st.integers(0, 3))
+def test_the_index_misses_no_cover(drawn, gone):
+    index, all_of = Candidates(), list(dict.fromkeys(drawn + EDGE_FILTERS))
+    for one in all_of:
+        index.add(one)
+    for one in all_of[:gone]:
+        index.discard(one)
+    there = all_of[gone:]
+    for one in all_of:
+        assert [f for f in index.wider(one)[0] if covers(f, one)] == [f for f in there if covers(f, one)]
+        assert [g for g in index.narrower(one)[0] if covers(one, g)] == [g for g in there if covers(one, g)]
