@@ -6,29 +6,22 @@ from tests.mutants import Mutant
 
 SUBSCRIPTIONS, ADVERTISEMENTS = "node/routing/advertised.py", "node/routing/advertisements.py"
 LOCAL, CLIENTS, FILTERS = "node/advertising.py", "node/clients.py", "node/filters/covering.py"
-COMPARING = "node/routing/comparing.py"
+ANNOUNCER = "node/routing/announcer.py"
 
 MUTANTS = [
     Mutant(
         "everywhere",
-        COMPARING,
-        "if not offered and not (yield from routing.is_offered(link, wanted)):",
-        "if False:",
+        ANNOUNCER,
+        "not (yield from self._is_advertised(subscription)) or ",
+        "",
         "subscriptions ignore advertisements",
     ),
     Mutant("no pull", ADVERTISEMENTS, "self._added(hop, wanted)", "pass", "a later advertisement pulls nothing"),
     Mutant(
-        "pull all",
-        SUBSCRIPTIONS,
-        "if overlaps(wanted, offered):\n                yield from",
-        "if True:\n                yield from",
-        "an advertisement pulls subscriptions that it does not overlap",
-    ),
-    Mutant(
         "pull back",
-        COMPARING,
-        "return self._routing.is_wanted(self._link, wanted.hash) and not",
-        "return not",
+        ANNOUNCER,
+        "demand.is_wanted(link, key) and not",
+        "bool(demand.table.hops_of(key)) and not",
         "a subscription is sent back to where it came from",
     ),
     Mutant(
@@ -40,8 +33,8 @@ MUTANTS = [
     ),
     Mutant(
         "no second request",
-        SUBSCRIPTIONS,
-        "state.ask(told.hash, since)",
+        ANNOUNCER,
+        "self._announced.ask(subscription.hash, since)",
         "pass",
         "a covering subscription hides the request for replay",
     ),
@@ -54,9 +47,9 @@ MUTANTS = [
     ),
     Mutant(
         "early retraction",
-        COMPARING,
-        "if routing.is_wanted(link, key) and (yield from routing.is_offered(link, gone)):",
-        "if False:",
+        ANNOUNCER,
+        "demand.is_wanted(self._link, key) and (yield from self._is_advertised(subscription))",
+        "False",
         "a subscription goes although another advertisement overlaps it",
     ),
     Mutant(
@@ -94,7 +87,7 @@ MUTANTS = [
         "else:",
         "the timer withdraws an advertisement that is in use again",
     ),
-    Mutant("no limit", LOCAL, "< MAX_ADVERTISEMENTS", ">= 0", "clients can fill the memory"),
+    Mutant("no limit", LOCAL, "self._quota.exceeded_by(offered)", "None", "clients can fill the memory"),
     Mutant(
         "unadvertised publisher",
         CLIENTS,

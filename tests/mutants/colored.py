@@ -76,13 +76,13 @@ _COLORED = {  # file -> (what is wrong, old text, new text)
             "for table in (self.current, self.new):",
             "for table in (self.new,):",
         ),
-        ("early messages are dropped", "if not in_a_tree and", "if False and"),
+        ("early messages are dropped", "if in_a_tree or", "if True or"),
         ("a join does not renew", "if turns == COLORS:", "if False:"),
         ("causal order holds nothing", "places = [None]", "pass"),
-        ("causal order holds in every period", '"causal" and (exchanged or rest)', '"causal"'),
+        ("causal order holds in every period", '"causal" and exchanged', '"causal"'),
         ("FIFO order holds nothing", "if link not in self.old.inner.links]", "if False]"),
         ("events wait for one crossing only", "self.drain = 2 * ", "self.drain = "),
     ],
-    "routing/waiting": [("events wait without a limit", "elif self._bytes > self._most:", "elif False:")],
+    "routing/waiting": [("events wait without a limit", "elif self._bytes > self._max_bytes:", "elif False:")],
 }
 MUTANTS = listed(_COLORED)

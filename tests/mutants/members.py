@@ -1,4 +1,4 @@
-"""Mutants of what bounds a member's filters: the umbrella, the slices, the index for covering, the devices' shares."""
+"""Mutants of the work queue, the capacity limits, the wildcard fallback and the covering index."""
 
 from __future__ import annotations
 
@@ -6,22 +6,19 @@ from tests.mutants import listed
 
 MUTANTS = listed(
     {
-        "routing/told": [
-            ("no place is reserved for the umbrella", "< MAX_FILTERS_PER_LINK - 1", "< MAX_FILTERS_PER_LINK"),
-            ("filters of any size are told", "<= MAX_TOLD_BYTES", ">= 0"),
-        ],
+        "capacity": [("filters of any size fit", "> quota.limit.encoded_bytes", "< 0")],
+        "util/workqueue": [("steps cost nothing", "self._spent += steps", "pass")],
         "routing/forwarding": [
-            ("a filter waits without the umbrella", "state))) and urgent:", "state))) and False:"),
+            ("a filter waits without the wildcard", "if self._late and not self._may_wait:", "if False:"),
+            ("FLUSH overtakes subscriptions", "self._barrier.run(action)", "action()"),
         ],
-        "routing/comparing": [
-            ("the umbrella goes too early", "if not state.backlog and not state.excess:", "if not state.backlog:"),
+        "routing/announcer": [
+            ("the wildcard goes too early", "if not self._announced.overflowed:", "if True:"),
+            ("no flow control", " or not self._has_room(self._link)", ""),
         ],
-        "routing/backlog": [("steps cost nothing", "self._left -= steps", "pass")],
-        "routing/table": [("a lost link attracts events", "if self.lost:", "if False:")],
         "filters/candidates": [
             ("unusual filters are shelved", "if any(map(is_unusual, one.constraints)):", "if False:")
         ],
-        "roaming/shares": [("a device has no share of its own", "OWN, POOL = 16, 2048", "OWN, POOL = 0, 2048")],
         "roaming/sessions": [
             ("the device is not told", "self._channels.send([link], wire.Denied(tuple(denied)))", "pass")
         ],

@@ -17,7 +17,7 @@ FILES = {
     "routing": "node/routing/*.py",
     "advertisements": "node/**/advertis*.py",
     "leases": "node/routing/lease*.py",
-    "members": "node/routing/comparing.py",
+    "members": "node/routing/announcer.py",
     "wrapper": "node/routing/wrapped.py",
     "forwardings": "node/filters/merging.py",
     "faults": "analysis/flaws.py",

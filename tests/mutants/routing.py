@@ -26,10 +26,10 @@ MUTANTS = [
         "who is left as the only subscriber is not unsubscribed",
     ),
     _in(
-        "forwarding",
+        "announcer",
         "kept is withdrawn",
-        " and not self.holding.keeps(key) or",
-        " or",
+        "not self._demand.is_kept(key) and ",
+        "",
         "what a reconciler keeps is withdrawn at once",
     ),
     _in(
@@ -40,10 +40,10 @@ MUTANTS = [
         "what is held back is told when it is wanted again",
     ),
     _in(
-        "comparing",
+        "announcer",
         "covered ones stay untold",
-        "if wanted.hash != key and dominates(gone, wanted):",
-        "if False:",
+        "yield from self._offer(narrower.hash, None)",
+        "pass",
         "what a withdrawn filter stood for is not told",
     ),
     _in(
@@ -54,17 +54,17 @@ MUTANTS = [
         "there is a gap between the withdrawal of a filter and what takes its place",
     ),
     _in(
-        "forwarding",
+        "announcer",
         "wanted ones let go",
-        "if not self.is_wanted(link, key):\n            self.less_wanted",
-        "if True:\n            self.less_wanted",
+        " and not self._demand.is_wanted(self._link, key):",
+        ":",
         "what others want is withdrawn with a lost link",
     ),
     _in(
-        "forwarding",
+        "table",
         "one filter too many",
-        "len(own) >= MAX_FILTERS_PER_LINK",
-        "len(own) > MAX_FILTERS_PER_LINK",
+        "self._entries >= self._max_entries",
+        "self._entries > self._max_entries",
         "the bound is off by one",
     ),
     _in(
@@ -134,8 +134,8 @@ MUTANTS = [
     _in(
         "table",
         "digest left",
-        "is not None:\n            self._digests.pop(hop, None)",
-        "is not None:\n            pass",
+        "self._digests.pop(hop, None)\n        self._entries -= 1",
+        "self._entries -= 1",
         "the digest keeps what was withdrawn",
     ),
     _in(
@@ -200,11 +200,11 @@ MUTANTS = [
     _in(
         "flooding",
         "repeated for ever",
-        "return  # every neighbor repeats it: no record",
+        "return  # every neighbor rebroadcasts it, so this needs no record",
         "pass",
         "each copy of an event is repeated",
     ),
-    _in("flooding", "hops not counted", "event.hops >= self._hop_limit", "False", "a flooded event's hops overflow"),
+    _in("flooding", "hops not counted", "event.hops < self._hop_limit", "True", "a flooded event's hops overflow"),
     _in("hierarchical", "not up", "links.append(up)", "pass", "events do not go to the parent"),
     _in(
         "hierarchical",
@@ -281,15 +281,15 @@ MUTANTS = [
     _in(
         "forwarding",
         "told ones not asked",
-        "if since is not None:\n            self._ask(hop, key, wanted, since)",
-        "if False:\n            pass",
+        "announcer.request_backfill(wanted.hash, since)",
+        "pass",
         "where the filter was told already nobody is asked",
     ),
     _in(
-        "forwarding",
+        "announcer",
         "held ones not asked for",
-        "if since is None and self.holds_back(link):",
-        "if False:",
+        "since is None and self._demand.holds_back(self._link)",
+        "False",
         "a filter told beside one that is held back does not ask for its events",
     ),
     _in(
@@ -327,13 +327,7 @@ MUTANTS = [
         "if False:\n                pass",
         "a filter taken back and told anew in one instant does not ask",
     ),
-    _in(
-        "told",
-        "the latest since",
-        "min(since, self.since)",
-        "max(since, self.since)",
-        "of two times the later is asked for",
-    ),
+    _in("told", "the latest since", "min(first, second)", "max(first, second)", "of two times the later is asked for"),
     _in(
         "strategy",
         "no age in LATE",
@@ -358,22 +352,16 @@ MUTANTS = [
     _in(
         "recent",
         "no bound on bytes",
-        "(self._bytes > MOST_BYTES or self._events[0].arrived < now - self._window)",
-        "self._events[0].arrived < now - self._window",
+        "self._bytes > capacity.BACKFILL_BYTES or ",
+        "",
         "recent events are bounded by age alone",
     ),
-    _in(
-        "recent",
-        "no bound on age",
-        "(self._bytes > MOST_BYTES or self._events[0].arrived < now - self._window)",
-        "self._bytes > MOST_BYTES",
-        "and by bytes alone",
-    ),
+    _in("recent", "no bound on age", " or self._events[0].arrived < now - self._window", "", "and by bytes alone"),
     _in(
         "recent",
         "replay of what has been there",
-        "if link in one.links:",
-        "if False:",
+        " and link not in one.links",
+        "",
         "what has gone over the link is sent again",
     ),
     _in("recent", "given out twice", "one.links.add(link)", "pass", "a second SUB brings the same events again"),
@@ -423,7 +411,7 @@ MUTANTS = [
         "return",
         "an event larger than a portion holds up all others",
     ),
-    _in("recent", "latest first", "found.reverse()", "pass", "events come in the wrong order"),
+    _in("recent", "latest first", "return found", "return found[::-1]", "events come in the wrong order"),
     # ---- the digest
     _in(
         "resync",

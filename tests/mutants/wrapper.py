@@ -28,7 +28,6 @@ _WRAPPER = {  # file -> (what is wrong, old text, new text)
         ("an early switch drops subscriptions", "            self._catch_up()", "            pass"),
         ("an early switch drops advertisements", "self.newer.advertise(offered)", "pass"),
         ("every switch copies the old table", "self._env.now() - self.newer.begun < self._config.refresh", "True"),
-        ("early switches cause unlimited work", "self._catch_ups.take(1, now)", "True"),
         ("an early switch revives subscriptions", "table.subscriptions.pop((client, key), None)", "pass"),
         ("an early switch revives advertisements", "table.advertisements.pop(key, None)", "pass"),
         ("tags are ignored", " if one.tags.get(link) == tagged.tag", ""),
@@ -41,7 +40,7 @@ _WRAPPER = {  # file -> (what is wrong, old text, new text)
         ),
         ("unsubscribing spares the older table", "table.inner.unsubscribe", "self.newer.inner.unsubscribe"),
         ("renewals go to the older table", "self.newer.subscribe(list(", "self.older.subscribe(list("),
-        ("a subscription waits for advertisements", 'self._config.advertisements == "on" or', "False or"),
+        ("a subscription waits for advertisements", 'self._config.advertisements == "on" else', "False else"),
         ("an advertisement waits for subscriptions", "self.tables:  # the sub", "[self.newer]:  # the sub"),
         ("advertisements are not withdrawn", "table.inner.unadvertise(key)", "pass"),
         ("a new link misses the older table", "self.older.add_link(link, OLDER)", "pass"),
@@ -54,7 +53,6 @@ _WRAPPER = {  # file -> (what is wrong, old text, new text)
         ("events are forwarded once per table", "{*links, *more_links}", "links + more_links"),
         ("events are delivered once per table", "{*clients, *more_clients}", "clients + more_clients"),
     ],
-    "allowance": [("SWITCH has no rate limit", ", wire.Switch", "")],
 }
 
 _FORWARDINGS = {

@@ -62,7 +62,6 @@ def check(tmp_path, capsys, monkeypatch):
         ("variant = 2", 0, "node.variant: has no effect"),
         ('digest = false\nreconcile = "strawman"', 0, "node.reconcile: has no effect"),
         ('forwarding = "flooding"\nreplay_window = 3', 0, "node.replay_window: has no effect"),
-        ("refresh = 0.05", 0, "exceed the rate limit of a link"),
         ("hop_delay_min = 0.25\nlease = 10.5", 0, "only if no hop ever takes less than 0.25 s"),
         ("diameter = 100\nhop_delay_max = 3600", 2, "no lease is long enough"),
         ('[[faults]]\nat = 30\naction = "corrupt"\nwhat = ["messages"]\nduration = 50', 0, "raise run.duration"),

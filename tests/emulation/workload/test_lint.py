@@ -6,7 +6,7 @@ from roamcast.emulation import runner
 from tests.support.scenarios import chain, codes, flow
 
 SUBSCRIBE, PUBLISH = "workload.subscribe[0]", "workload.publish[0]"
-FLOOD = {"node.tree": "none", "node.strategy": "flood"}
+FLOOD = {"node.tree": "none", "node.strategy": "flood", "node.flood_rate": 200}
 SMALL_CACHE = {"node.recovery": "push", "node.cache_bytes": 4000}
 WARNINGS = [
     ("unmatched-filter", SUBSCRIBE, flow(event={"a": "2"}), flow()),
@@ -20,9 +20,9 @@ WARNINGS = [
     ("simultaneous-events", "workload.publish", flow(hosts=None, every=None, at=20), flow(hosts=None, spread=0)),
     ("oversized-event", "node.channel_queue", flow(payload=5000) | {"node.channel_queue": 4096}, flow(payload=3000)),
     ("oversized-event", "node.cache_bytes", flow(payload=5000) | SMALL_CACHE, flow(payload=2000)),
-    ("overload", "node.strategy", FLOOD | flow(every=0.004, until=12), flow(every=0.005, until=12)),
+    ("overload", "node.flood_rate", FLOOD | flow(every=0.004, until=12), flow(every=0.005, until=12)),
     # With three publishers, a third of the 250 events per second are a node's own.
-    ("overload", "node.strategy", FLOOD | flow(every=0.001), flow(hosts=None, every=0.012, until=12)),
+    ("overload", "node.flood_rate", FLOOD | flow(every=0.001), flow(hosts=None, every=0.012, until=12)),
 ]
 
 
