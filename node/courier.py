@@ -34,10 +34,6 @@ class Courier:
         self.part_came_at = -math.inf  # s, the latest of a long message for this node
         self.relayed_messages: HopMessages = {wire.Routed: self._routed}
 
-    @property
-    def neighbors(self) -> int:
-        return self._relay.neighbors
-
     def send(self, route: Route, message: wire.Message) -> None:
         """From this node, the first of the route, to the last."""
         try:

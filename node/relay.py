@@ -96,10 +96,6 @@ class Relay:
         self._flights[self._number] = flight
         self._try(flight)
 
-    @property
-    def neighbors(self) -> int:
-        return len(self._neighbors.two_way)
-
     def waits_for(self, to: NodeId) -> bool:
         """Whether a message to this neighbor is in flight."""
         return any(flight.to == to for flight in self._flights.values())

@@ -115,20 +115,12 @@ class OneHop(Protocol):
 
 
 class PacedHop(OneHop, Protocol):
-    @property
-    def neighbors(self) -> int:
-        """How many a message can go to."""
-
     def waits_for(self, to: NodeId) -> bool:
         """Whether a message to this neighbor is in flight."""
 
 
 class OffTree(Protocol):
     part_came_at: float  # s: when the latest part of a long message came for this node
-
-    @property
-    def neighbors(self) -> int:
-        """How many others share the air with this node."""
 
     def send(self, route: Route, message: wire.Message) -> None:
         """Relay a message along these ids, from this node to the last; it may get lost (node/courier.py)."""

@@ -36,7 +36,8 @@ class Pull(Gossip):
         self._noticed, self._noticed_at = 0, 0.0
         self._covered = CoveredPatterns(around, self._covered_pattern_added, self.withdrawn)
         self._adverts = Adverts(self._station, self._channels, self._covered.links_for, self._latest)
-        self.link_messages |= {wire.Counters: self._counters_received, **self._covered.link_messages}
+        self.link_messages |= {wire.Counters: self._counters_received}
+        self.link_messages |= self._covered.link_messages
 
     def start(self) -> None:
         super().start()

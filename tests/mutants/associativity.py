@@ -49,7 +49,11 @@ _BY_FILE = {  # (what is wrong, the text, its replacement)
         ("AS' ignores the number of neighbors", " / whole / len(neighbors)", " / whole"),
         ("any threshold is believed", "and 0 <= message.threshold <= 1", ""),
         ("any associativity is believed", "and all(0 <= size <= 1 for size in message.shared)", ""),
-        ("requests have no rate limit", "if not self._links[link].take(1, self._env.now()):", "if False:"),
+        (
+            "requests have no rate limit",
+            'if not self._host.limiter.allow("discovery_requests", link.far_end(self._me)):',
+            "if False:",
+        ),
     ],
     "filters/zones": [
         ("a zone counts where the other does not", "left & in_x and left & in_y", "left & in_y"),

@@ -47,7 +47,7 @@ MUTANTS = listed(
             ("the worst spare wins", "max(search.spares)", "min(search.spares)"),
             ("depth is ignored", "HOP * (message.depth + old)", "0"),
             ("the weak link need not be on the cycle", " or cycle[: len(way)] != way", ""),
-            ("every scout is served", "if self._served.take(1, self._env.now()):", "if True:"),
+            ("every scout is served", 'if self._station.limiter.allow("scout_replies"):', "if True:"),
             ("every spare is kept", "len(search.spares) >= SPARES", "False"),
             ("anybody may start an exchange", "(route[0], message.request) not in self._passed", "False"),
         ],

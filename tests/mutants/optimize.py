@@ -44,7 +44,7 @@ MUTANTS = listed(
             ("negative costs", "if not 0 <= cost <= most:", "if not cost <= most:"),
             ("costs that are no numbers", "if not 0 <= cost <= most:", "if cost < 0 or cost > most:"),
             ("any own cost", "if cost is None or 0 <= cost <= DEAREST:", "if True:"),
-            ("any number of broadcasts", "not self._allowed.take(1, self._env.now())", "False"),
+            ("any number of broadcasts", 'not self._station.limiter.allow("cost_broadcasts")', "False"),
         ],
         "environment": [
             ("filters never expire", " and now - heard.at <= self._lifetime", ""),

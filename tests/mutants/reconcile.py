@@ -278,7 +278,7 @@ MUTANTS = [
     _in(
         "reservation",
         "busy takes part",
-        'elif self.course is not None:\n            self._channels.send([link], wire.Reserved(rid, "busy"))',
+        'elif self._routing.reconfiguring:\n            self._channels.send([link], wire.Reserved(rid, "busy"))',
         'elif False:\n            self._channels.send([link], wire.Reserved(rid, "busy"))',
         "a broker takes part in two reconfigurations at once",
     ),
@@ -324,14 +324,14 @@ MUTANTS = [
     _in(
         "path",
         "no snapshots after a break",
-        "self._send_snapshot(link)\n",
+        "self._routing.send_snapshot(link)\n",
         "pass\n",
         "links of a broken path are not compared",
     ),
     _in(
         "path",
         "REC astray without snapshot",
-        "self._send_snapshot(link, asked=True)",
+        "self._routing.send_snapshot(link, asked=True)",
         "pass",
         "a path given up here does not get its sender's table compared",
     ),

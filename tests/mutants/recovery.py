@@ -32,13 +32,13 @@ MUTANTS = [
         "born = self._env.now()",
         "a recovered event seems to be of now",
     ),
-    _in("gossip", "asked at will", "return count <= HANDLED", "return True", "a neighbor may ask without limit"),
+    _in("gossip", "asked at will", "return allowed", "return True", "a neighbor may ask without limit"),
     _in("gossip", "any digest", "if too_large(digest):", "if False:", "a digest of any size is looked through"),
     _in(
         "gossip",
         "back to where it was",
         "if type(hop) is LinkId and hop.far_end(self._me) not in route]",
-        "if type(hop) is LinkId]",
+        "]",
         "gossip goes back",
     ),
     _in(
@@ -91,7 +91,7 @@ MUTANTS = [
     _in(
         "pull",
         "of anybody's tags",
-        " or not self.subscribed(counter[0]):",
+        " or not self._table.is_local(counter[0]):",
         ":",
         "what no client here wants is missed",
     ),
@@ -247,7 +247,7 @@ MUTANTS = [
     _in(
         "answers",
         "unpaced",
-        "self._env.call_later(pause or PACE, self._send)",
+        "self._env.call_later(PACE, self._send)",
         "self._env.call_later(0.0, self._send)",
         "answers leave all at once",
     ),
@@ -264,8 +264,8 @@ MUTANTS = [
     _in(
         "adverts",
         "told to their teller",
-        "if type(hop) is LinkId and hop != arrival]",
-        "if type(hop) is LinkId]",
+        " if link != arrival]",
+        "]",
         "counters go back to who told them",
     ),
     _in(

@@ -303,19 +303,21 @@ def test_a_long_replay_towards_the_old_link_continues_over_the_new_link(publishe
     assert sorted(world.got[7]) == list(range(60))
 
 
-@pytest.mark.parametrize("delay", [0.04, 0.06, 0.08, 0.1])
-def test_a_replay_requested_during_an_exchange_includes_the_black_events_under_way(delay):
+def test_a_replay_requested_during_an_exchange_includes_the_black_events_under_way():
     world = Line(replay_window=10, reconcile="strawman")
     world.cores[0].clients.attach("in", lambda event: None)
     world.cores[0].clients.subscribe("in", "to = 7")  # attracts black events to the new end
     world.cut(4, 7)
     world.run(1)
-    expected = world.stream(events=100, gap=0.003)
     outcome = world.exchange(CYCLE, OLD)
-    world.run(delay)
-    world.script.join(3, 7)
+    world.until(lambda: world.cores[1].exchange.course and world.cores[1].exchange.course.phase.name == "RELAYED")
+    world.script.join(5, 7)
+    world.ways[world.link(0, 1), 0][1] = world.time + 0.5  # this side stays black while the other gets ready
+    world.run(0.4)
+    world.ways[world.link(0, 1), 1][1] = world.time + 1  # the event is overtaken by the request over the new link
+    world.cores[6].clients.publish("out", {"x": 0, "to": 7})
     world.settle()
-    assert outcome == ["done"] and sorted(world.got[7]) == expected[7]
+    assert outcome == ["done"] and world.got[7] == [0]
 
 
 def test_the_deepest_relayed_message_fits_the_wire():

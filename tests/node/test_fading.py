@@ -12,12 +12,13 @@ import numpy as np
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.fading import SERVED, SPARES
+from roamcast.node.fading import SPARES
 from roamcast.node.ids import Peer
 from roamcast.node.journal import JournaledBroker, JournalError, open_journal, replay
 from roamcast.node.quality import Trend
 from roamcast.node.shell import signals
 from roamcast.node.shell.netlink import attribute
+from roamcast.node.util.ratelimit import LIMITS
 from tests.node.test_turn import World
 
 GONE = -91  # dBm below which nothing arrives
@@ -265,7 +266,10 @@ def test_a_flood_of_scouts_gets_few_answers():
     for request in range(200):
         world.brokers[0].fading.hop_messages[wire.Scout](Peer(2, 1), wire.Scout(request, (2, 1, 0), 0, 0, 255))
     world.run(1)
-    assert world.dropped(2)["late"] == SERVED and world.dropped(0)["many_scouts"] == 200 - SERVED
+    assert (
+        world.dropped(2)["late"] == LIMITS["scout_replies"].total.burst
+        and world.dropped(0)["many_scouts"] == 200 - LIMITS["scout_replies"].total.burst
+    )
 
 
 def test_a_search_keeps_few_answers_and_only_those_whose_cycle_has_the_weak_link():

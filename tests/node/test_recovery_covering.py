@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+from itertools import pairwise
 
 import pytest
 
@@ -113,6 +114,11 @@ def random_steps(seed):
         yield (name, chance.uniform(0.1, 4)) if name == "wait" else (name, chance.randrange(10), chance.choice(KINDS))
 
 
+def has_route(world, node, publisher):
+    route = world.brokers[node].recovery._routes.get(publisher)
+    return route is not None and all(b in world.hears[a] for a, b in pairwise(route))
+
+
 def check_history(recovery, seed, **config):
     """Run one history against the oracle, and return the number of recovered events."""
     world = NestedRangesWorld(5, recovery, seed=seed, loss=0.05, retransmission=bool(seed % 2), **config)
@@ -123,9 +129,8 @@ def check_history(recovery, seed, **config):
         subscribers = {node for (node, _), spans in world.held.items() if spans and spans[-1][1] is None}
         available = {event[:3] for _, node, event in world.got if node in subscribers}
         owed = [(name, node) for name, node in owed if name in available]
-    if recovery == "publisher_pull":  # it needs a route, which only an event of that publisher brings
-        known = {(event.source, node) for _, node, event in world.got}
-        owed = [(name, node) for name, node in owed if (name.source, node) in known]
+    if recovery == "publisher_pull":  # it needs the route of that publisher's last event to be intact
+        owed = [(name, node) for name, node in owed if has_route(world, node, name.source)]
     assert owed == [], f"seed {seed}"
     return len(world.of_kind("event_recovered"))
 

@@ -64,7 +64,6 @@ class Env:
 
 class Courier:
     part_came_at = float("-inf")
-    neighbors = 0
 
     def __init__(self, send):
         self.send = send  # send(route, message)

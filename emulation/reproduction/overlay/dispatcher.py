@@ -76,7 +76,6 @@ class OutOfBand:
     """Delivers out-of-band messages in one hop, regardless of the tree."""
 
     part_came_at = float("-inf")  # messages travel whole
-    neighbors = 0  # and take no air
 
     def __init__(self, network: Network, peers: list[Dispatcher]) -> None:
         self._network, self._peers = network, peers
