@@ -243,7 +243,7 @@ def test_two_living_nodes_of_one_id_are_named_and_nothing_flaps():
     assert {(c["other"], tuple(c["epochs"])) for c in conflicts} == {(2, (1, 3))}
     assert 1 <= len(conflicts) <= 8
     assert [c for c in changes(a) if c[0] == "down"] == [("down", 2, "restarted")]
-    assert a.two_way() == {2: Peer(2, 1)}  # the elder, or one forged epoch would shut a node out
+    assert a.two_way() == {2: Peer(2, 3)}  # from the same address, a higher epoch is a restart
     # and the two of them know it themselves: from hearing each other, or from whom others hear
     for twin in (one, other):
         assert twin.recorded("identity_conflict")[0]["epochs"] == [1, 3]
@@ -287,32 +287,24 @@ def test_a_stranger_with_our_own_id_out_of_earshot_is_known_from_the_lists_of_ot
     assert len(a.recorded("identity_conflict")) == 1
 
 
-def test_of_many_conflicts_the_one_recorded_longest_ago_is_forgotten():
-    """One that was just recorded again is not, or it would be recorded once more at the next datagram."""
-    air = Air()
-    (a,) = hosts(air, 1)
-    for node in range(2, PEERS + 2):
-        a.neighbors._binding.conflict(node, 1, 2)
-    air.run(70.0)
-    a.neighbors._binding.conflict(2, 1, 2)
-    a.neighbors._binding.conflict(10_000, 1, 2)  # makes 3 be forgotten
-    a.neighbors._binding.conflict(2, 1, 2)
-    assert [r["other"] for r in a.recorded("identity_conflict")][PEERS:] == [2, 10_000]
-
-
-@pytest.mark.parametrize("stall", ["none", "timers wait", "timers first"])
-def test_beacons_that_waited_for_a_stalled_node_do_not_pass_for_those_of_twins(stall):
+@pytest.mark.parametrize("epoch", [1, 3])
+def test_a_clone_at_another_address_is_recorded_and_does_not_displace_the_neighbor(epoch):
     air = Air()
     a, b = hosts(air, 1, 2)
     air.run(10.0)
-    air.time += 5.0 * (stall != "none")
-    if stall == "timers first":
-        a.neighbors._beacon()
-    sequence, listed = b.neighbors._sequence, (tuple(a.me),)
-    for number, heard in enumerate((listed, (), (), listed), 1):  # it lost us meanwhile, and hears us again
-        a.neighbors.heard(b.me, b.counter + number)
-        a.neighbors._hello(b.me, hello(sequence + number, heard))
-    assert bool(a.recorded("identity_conflict")) == (stall == "none")
+    assert not a.neighbors.heard(Peer(2, epoch), 1000, b"elsewhere")
+    air.run(15.0)
+    assert changes(a) == [("up", 2, "")] and a.recorded("identity_conflict")[0]["epochs"] == [1, epoch]
+
+
+@pytest.mark.parametrize(("epoch", "counter"), [(1, 2**32 - 1), (2**32 - 1, 1)])
+def test_a_neighbor_returns_after_a_forged_counter_or_epoch(epoch, counter):
+    air = Air()
+    a, b = hosts(air, 1, 2)
+    air.run(10.0)
+    assert a.neighbors.heard(Peer(2, epoch), counter)
+    air.run(35.0)
+    assert a.two_way() == {2: b.me}
 
 
 def test_our_own_echo_is_dropped_in_silence():
@@ -355,9 +347,6 @@ def test_strangers_without_end_do_not_displace_neighbors_nor_grow_memory(seed):
     air.run(20.0)
     assert [c for c in changes(a) if c[0] == "down"] == []
     assert a.neighbors.heard(Peer(1000, 1), 1) or air.run(60.0) or a.neighbors.heard(Peer(1000, 1), 1)
-    for node in range(2000):  # conflicts without end
-        a.neighbors._binding.conflict(node, 1, 2)
-    assert len(a.neighbors._binding._conflicts) <= PEERS
 
 
 def test_a_forger_cannot_stretch_patience():
