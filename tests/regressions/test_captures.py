@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gzip
+import re
 from pathlib import Path
 
 import pytest
@@ -11,6 +12,7 @@ from roamcast.analysis import run as runs
 from roamcast.analysis import signals
 from roamcast.analysis.frames import show
 from roamcast.analysis.local import Local
+from roamcast.node import schema
 from tests.analysis.rundirs import Log
 from tests.analysis.test_signals import FRAMES, ROWS, capture, heard, pcapng
 from tests.support.command import here
@@ -32,9 +34,13 @@ def test_case_20_the_format_is_detected_from_the_content(tmp_path, form, compres
 
 
 def test_round2_case_09_a_capture_of_all_interfaces_is_read(tmp_path):
-    tables, counts, notes = show.of_captures(Local(), [CASES / "any.pcap"], (6e6, 24e6), None)
-    assert (counts["frames"], counts["ours"], counts["malformed"], notes) == (40, 40, 0, [])
+    # The capture has wire version 5. Substitute the current version, and clear the UDP checksum before it.
+    path, prefix = tmp_path / "any.pcap", b"\0\0Rc" + bytes([schema.header().version])
+    path.write_bytes(re.sub(rb"(?s)..Rc\x05", prefix, (CASES / "any.pcap").read_bytes()))
+    tables, counts, notes = show.of_captures(Local(), [path], (6e6, 24e6), None)
+    assert (counts["frames"], counts["ours"], counts["malformed"]) == (40, 40, 0)
+    assert ["only short beacons" in note for note in notes] == [True]  # the capture has no HELLO
     received = {row["sender"]: row["frames"] for row in tables["hearing"].to_pylist() if row["receiver"] == "any"}
     assert received == {0: 13, 2: 12}  # the other 15 frames are node 1's own
-    result = here("dissect", CASES / "any.pcap", cwd=tmp_path)
+    result = here("dissect", path, cwd=tmp_path)
     assert result.returncode == 0 and result.stdout.count(" Roamcast ") == 40 and "malformed" not in result.stdout
