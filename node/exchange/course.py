@@ -20,6 +20,9 @@ towards the old link loses its remaining portions in step 3; its broker reports 
 that reaches the new end misses the black events still on their way there. In both cases, the new end replays its
 side's recent events over the new link when it commits.
 
+Recovery's gossip cannot overtake gray events: it follows filters, which the old link loses as its end turns gray, and
+over the new link it waits for the commit.
+
 The fallback is ours. A broker that loses a link of the cycle, or waits too long, sends ABORT both ways. Waiting events
 are released, the new link is closed, and the ends of the old link tell each other all filters again and ask for a
 replay. If an old end has committed already, neither link is left, and the tree repairs the break.
@@ -27,7 +30,6 @@ replay. If an old end has committed already, neither link is left, and the tree 
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Callable, Sequence
 from enum import auto
 
@@ -43,8 +45,6 @@ from roamcast.node.trees import Plan
 FILTERS = frozenset({wire.Sub, wire.Unsub, wire.Snapshot, wire.Owned})  # what changes the table of a link
 REPLAY = wire.Sub((), 0)  # relayed to a new end: ask for a replay over the new link
 RESUME_REPLAY = wire.Sub((), LONGEST_AGO)  # relayed to a new end: send a replay over the new link
-# Recovery's announcements of events. Over the old link, they would overtake gray events and have them recovered early.
-EVENT_DIGESTS = frozenset({wire.PushGossip, wire.Counters})
 FALLBACKS = ("link_lost", "timeout", "overflow")
 REFUSALS = ("busy", "no_path", "refused")
 LONGEST_RELAYED = 16384  # bytes; brokers send filters in far smaller parts
@@ -102,7 +102,6 @@ class Course:
         self._replay_withheld = False
         self._replay_owed = False  # to the far end of the new link
         self._early: list[wire.Message] = []
-        self._deferred_digests: deque[wire.Message] = deque(maxlen=MOST_EARLY)  # needed only after a fallback
         self._locked_at = self._env.now()
         self._timer = self._env.call_later(self._station.config.exchange_wait, self._timed_out)
         self._gate.diverted = self._send
@@ -161,11 +160,7 @@ class Course:
         elif link == place.new:
             self._replay_owed |= _requests_replay(message)
             return self._came_early(message)
-        elif not self._is_shut(link):
-            return False
-        elif type(message) in EVENT_DIGESTS:
-            self._deferred_digests.append(message)
-        elif type(message) not in FILTERS | {wire.Stop}:
+        elif not self._is_shut(link) or type(message) not in FILTERS | {wire.Stop}:
             return False
         elif type(message) in FILTERS and not self._relaying_ended:
             self._pass_filters(message)
@@ -394,9 +389,6 @@ class Course:
             routing.retell(place.inward, (), missed=True)
             routing.send_snapshot(place.inward)
         self._finish(reason)
-        if place.inward in routing.links:
-            for message in self._deferred_digests:
-                self._notices.link_message(place.inward, message)
 
     def _leave(self) -> None:
         self._enter(Phase.OVER)

@@ -49,7 +49,6 @@ _FILES = {  # file -> (what is wrong, old text, new text)
             "place = self.plan, self.place\n        self._routing.redirected = id\n        (",
         ),
         ("a long replay ends with the old link", "self._relay(RESUME_REPLAY)", "pass"),
-        ("gossip overtakes gray events", "self._deferred_digests.append(message)", "return False"),
         ("the new end owes no replay", "if self._replay_owed:", "if False:"),
         ("no timer", 'self.abort("timeout", begun=True)', "pass"),
         ("the fallback asks for no replay", "routing.retell(place.inward, (), missed=True)", "pass"),
