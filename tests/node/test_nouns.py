@@ -109,7 +109,7 @@ def test_both_kinds_of_event_have_one_id_and_one_plain_form():
 def tables() -> dict[str, dict[State, set[State]]]:
     """All tables of changes in the node, by the name of their module."""
     found = {}
-    for module in pkgutil.walk_packages(node.__path__, "node."):
+    for module in pkgutil.walk_packages(node.__path__, "roamcast.node."):
         table = getattr(importlib.import_module(module.name), "CHANGES", None)
         if isinstance(table, dict) and all(isinstance(state, State) for state in table):
             found[module.name] = table
@@ -118,13 +118,13 @@ def tables() -> dict[str, dict[State, set[State]]]:
 
 def test_every_state_stands_in_its_table_and_can_be_reached():
     assert {
-        "node.channel",
-        "node.roaming.device",
-        "node.roaming.question",
-        "node.roaming.session",
-        "node.trees.merge",
-        "node.trees.position",
-        "node.trees.search",
+        "roamcast.node.channel",
+        "roamcast.node.roaming.device",
+        "roamcast.node.roaming.question",
+        "roamcast.node.roaming.session",
+        "roamcast.node.trees.merge",
+        "roamcast.node.trees.position",
+        "roamcast.node.trees.search",
     } <= set(tables())
     for name, table in tables().items():
         states = list(type(next(iter(table))))
@@ -165,6 +165,6 @@ def test_trees_that_break_and_meet_make_every_change_in_their_tables(monkeypatch
         world.run(60.0)
     pause_before_merge(200, 1)  # only in a crowd
     for part in parts:
-        table = tables()[f"node.trees.{part}"]
+        table = tables()[f"roamcast.node.trees.{part}"]
         due = {(before, after) for before, may in table.items() for after in may}
         assert made[part] == due - {(merge.Phase.GATHERING, merge.Phase.IDLE), (merge.Phase.PAUSING, merge.Phase.IDLE)}
