@@ -86,7 +86,9 @@ class AdvertisedHistory(History):
         for core in self.world.cores:
             node, layer = core.me.node, core.routing.advertisements
             assert set(layer.links) == set(core.routing.links), f"links of {node}"
-            assert not any(vars(layer.holding).values()), f"advertisements left over at {node}"
+            assert not (layer.holding.back or layer.holding.kept or layer.holding.assumed), (
+                f"advertisements left over at {node}"
+            )
             for other, link in self.world.script.neighbors[node].items():
                 held, due = layer.table.filters_of(link), self.advertised(other, node, core.config.forwarding)
                 assert held == due, f"{node} holds advertisements {in_words(held)} of {other}, not {in_words(due)}"
