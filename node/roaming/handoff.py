@@ -140,7 +140,7 @@ class Handoffs:
         """From this broker, at this place of its way, to the next one; False where there is no link to it."""
         link = self._next(message.way[at + 1])
         if link is not None:
-            (self._relay if at else self._channels.send)([link], message)
+            self._relay([link], message)
         return link is not None
 
     def _again(self, handoff: Handoff) -> None:

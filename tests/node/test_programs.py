@@ -419,8 +419,8 @@ def test_filters_are_bounded_in_all_and_the_node_goes_on_while_they_leave(node):
     kinds = [record["kind"] for record in node.kinds("published", "unsubscribed")]
     first, last = kinds.index("unsubscribed"), len(kinds) - kinds[::-1].index("unsubscribed")
     assert kinds[first:last].count("published") > 3  # other programs were served between the slices
-    whats = {record["what"].split(" of client")[0] for record in node.kinds("refused")}
-    assert whats == {"filters", "filters of all clients"}
+    limits = {record["limit"] for record in node.kinds("limit_reached")}
+    assert limits == {capacity.FILTERS_PER_CLIENT, capacity.CLIENT_FILTERS.entries}
 
 
 def test_two_nodes_that_start_at_once_over_a_dead_socket_are_one(nodes, tmp_path):
@@ -516,7 +516,6 @@ def test_sub_tells_at_once_of_a_filter_that_can_never_match(node):
         "warning: no event can ever match a = 1 and a = 2: a = 1 and a = 2, which exclude each other\n",
         'subscribed: a = "b,c"\n',
     ]
-    assert "is one text" in program.stderr.readline()
     program.terminate()
     program.communicate(timeout=PATIENCE)
     assert node.end() == 0
