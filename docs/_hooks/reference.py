@@ -17,7 +17,7 @@ from roamcast.mobility.models import MODELS
 from roamcast.node import schema
 from roamcast.node.schema import codes, config
 from roamcast.topologies.schema import faults, groups, obstacles, radio, run, workload, worlds
-from roamcast.topologies.schema.mobility import Outside, Static, Trace
+from roamcast.topologies.schema.mobility import PluginModel, Static, Trace
 
 MARKER = re.compile(r"<!-- generated: ([\w-]+) -->")
 SCENARIO_TABLES: dict[str, type[BaseModel]] = {
@@ -27,7 +27,7 @@ SCENARIO_TABLES: dict[str, type[BaseModel]] = {
     "[hosts.N]": run.HostSettings,
     "[groups.NAME]": groups.Group,
     **{f"[mobility] with {name}": model for name, model in (MODELS | {"static": Static}).items()},
-    "[mobility] with a plug-in": Outside,
+    "[mobility] with a plug-in": PluginModel,
     "[mobility] with a trace": Trace,
     "[radio] with unit_disk": radio.UnitDiskRadio,
     "[radio] with log_distance": radio.LogDistanceRadio,
