@@ -80,6 +80,11 @@ class Arguments(argparse.Namespace):
     parameters: list[str]
     json: bool
     batch: str | None
+    replacement: str | None
+    memory: str | None
+    events: str | None
+    quiet: bool
+    verbose: bool
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

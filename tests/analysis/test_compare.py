@@ -324,7 +324,7 @@ def test_how_namespaces_are_set_up_does_not_part_simulations(tmp_path):
 def test_an_invalid_run_is_told_and_the_exit_code_says_so(tmp_path, capsys):
     paths = [made(tmp_path / "a"), made(tmp_path / "b", run__world="netns", invalid="the medium was 90 ms late")]
     assert main(["compare", *map(str, paths)]) == 3
-    assert "IS NOT VALID" in (out := capsys.readouterr().out) and "the medium was 90 ms late" in out
+    assert "IS NOT VALID" in (err := capsys.readouterr().err) and "the medium was 90 ms late" in err
 
 
 def test_runs_of_different_versions_are_named_and_compared(tmp_path):

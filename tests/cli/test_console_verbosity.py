@@ -53,7 +53,7 @@ COMMANDS = {
     "collect": (
         ["collect", "kept/nodes"],
         "",
-        {"survey the records", "align the clocks", "write the records in the run's time"},
+        {"scan the records", "align the clocks", "write the records in the run's time"},
     ),
 }
 

@@ -144,7 +144,7 @@ def test_the_file_size_limit_ends_the_run_in_the_same_way(tmp_path):
     assert json.loads((tmp_path / "run" / "manifest.json").read_text())["outcome"] == "disk_full"
 
 
-@pytest.mark.parametrize("limit", [1_000, 16_384])
+@pytest.mark.parametrize("limit", [1_000, 20_000])
 @pytest.mark.usefixtures("no_bytecode")
 def test_no_room_for_the_run_directory_leaves_nothing(tmp_path, limit):
     import resource
