@@ -15,7 +15,7 @@ from roamcast.diagnostics import Diagnostic
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.scheduler import Clock
 from roamcast.node.broker import Broker
-from roamcast.node.injection import Injection, Saved, save
+from roamcast.node.faults import Injection, Saved, save
 from roamcast.topologies import Scenario
 from roamcast.topologies.churn import is_down
 from roamcast.topologies.schema.faults import Corruption, HostFault, damaging

@@ -9,8 +9,8 @@ from roamcast.node import wire
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment
+from roamcast.node.link.endpoint import Decode
 from roamcast.node.roaming.device import Device
-from roamcast.node.station import Decode
 
 
 def device_key(seed: int, host: int) -> bytes:

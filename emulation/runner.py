@@ -25,7 +25,7 @@ from roamcast.emulation.workload import validation
 from roamcast.emulation.worlds.base import Notify, Refusal, Report, Run, World, WorldError
 from roamcast.mobility import plugins
 from roamcast.mobility.io.trace import CONTACTS, MOVEMENTS
-from roamcast.node import trial
+from roamcast.node import plugins as trial
 from roamcast.node.config import NodeConfig
 from roamcast.node.schema import config
 from roamcast.topologies import Scenario, lint

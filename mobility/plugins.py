@@ -1,11 +1,11 @@
 """Plug-in mobility models and metrics.
 
-node/schema/outside.py finds them by entry point or by file, just as it finds node parts.
+node/schema/plugins.py finds them by entry point or by file, just as it finds node parts.
 """
 
 from __future__ import annotations
 
-from roamcast.node.schema.outside import Kind, OutsideError, Part, code, loaded, parts
+from roamcast.node.schema.plugins import Kind, OutsideError, Part, code, loaded, parts
 
 __all__ = ["METRICS", "MODELS", "OutsideError", "Part", "code", "loaded", "models", "parts"]
 

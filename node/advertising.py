@@ -12,7 +12,7 @@ from collections.abc import Collection
 
 from roamcast.node import capacity
 from roamcast.node.filters import Filter
-from roamcast.node.seams import PUBLISHERS, Advertiser, Host, Watcher
+from roamcast.node.interfaces import PUBLISHERS, Advertiser, Host, Watcher
 
 
 class Advertising:

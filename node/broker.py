@@ -13,30 +13,33 @@ from dataclasses import asdict
 from functools import partial
 from typing import cast
 
-from roamcast.node import exchange, fading, optimize, reconcile, recovery, trees, wire
-from roamcast.node.agreement import Agreement
-from roamcast.node.clients import Clients, Deliver
+from roamcast.node import exchange, optimize, overlay, reconcile, recovery, wire
+from roamcast.node.auth.keys import Keyring
+from roamcast.node.auth.signatures import Signatures
+from roamcast.node.auth.signing import Signing
 from roamcast.node.config import NodeConfig, parts
-from roamcast.node.courier import Courier
 from roamcast.node.environment import Environment
 from roamcast.node.event import AnyEvent, id_of, plain
-from roamcast.node.exchange.coordinated import Exchange
+from roamcast.node.exchange import make_before_break
+from roamcast.node.exchange.coordinator import Exchange
 from roamcast.node.exchange.gate import Gate
+from roamcast.node.faults import Injection, Injector
 from roamcast.node.filters import Filter
-from roamcast.node.ids import Epoch, EventId, LinkId, NodeId, Peer
-from roamcast.node.injection import Injection, Injector
-from roamcast.node.keyring import Keyring
-from roamcast.node.links import Links
-from roamcast.node.neighbors import Neighbors
+from roamcast.node.interfaces import Digest, FencedRouter, HopMessages, TreeStatus
+from roamcast.node.link.channels import Links
+from roamcast.node.link.endpoint import Decode, Station
+from roamcast.node.link.neighbors import Neighbors
+from roamcast.node.link.quality import Qualities
+from roamcast.node.link.relay import Relay
+from roamcast.node.link.source_route import Courier
+from roamcast.node.local_clients import Clients, Deliver
 from roamcast.node.optimize import Optimizer
 from roamcast.node.optimize.radio import RadioCosts
 from roamcast.node.optimize.tap import Tap
-from roamcast.node.quality import Qualities
+from roamcast.node.overlay import Tree
 from roamcast.node.reconcile import Reconciler, Routing
 from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.recovery import Recovery
-from roamcast.node.relay import Relay
-from roamcast.node.rhythm import Periodic
 from roamcast.node.roaming.sessions import Sessions
 from roamcast.node.routes import Route
 from roamcast.node.routing.advertised import AdvertisedForwarding
@@ -45,14 +48,12 @@ from roamcast.node.routing.strategy import Strategy, Surroundings
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.schema.config import keys as config_keys
 from roamcast.node.schema.config import supplied
-from roamcast.node.seams import Digest, FencedRouter, HopMessages, TreeStatus
-from roamcast.node.signatures import Signatures
-from roamcast.node.signing import Signing
-from roamcast.node.station import Decode, Station
-from roamcast.node.trees import Tree
+from roamcast.node.settings_check import Agreement
+from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer
+from roamcast.node.util.timers import Periodic
 
 # By the names that a configuration has for them (schema/config.toml).
-TREES: dict[str, Callable[[trees.Surroundings], Tree]] = parts("tree")
+TREES: dict[str, Callable[[overlay.Surroundings], Tree]] = parts("tree")
 STRATEGIES: dict[str, Callable[[Surroundings], Strategy]] = parts("strategy")
 RECONCILERS: dict[str, Callable[[reconcile.Surroundings[Routing]], Reconciler]] = parts("reconcile")
 RECOVERIES: dict[str, Callable[[recovery.Surroundings], Recovery]] = parts("recovery")  # besides "none"
@@ -94,7 +95,7 @@ class Broker:
         self.courier = Courier(self.station, self.relay, self)
         self.links = self.channels(self.station, self.neighbors, self)
         self.tree: Tree = TREES[config.tree](
-            trees.Surroundings(self.station, self.neighbors, self.relay, self.links, self)
+            overlay.Surroundings(self.station, self.neighbors, self.relay, self.links, self)
         )
         self.relay.begin({**self.tree.relayed_messages, **self.courier.relayed_messages}, self._misplaced)
         table, seen = SubscriptionTable(), SeenEvents(env.now, config.signatures, self.station.limiter)
@@ -168,7 +169,7 @@ class Broker:
 
     def _exchange(self, gate: Gate) -> Exchange:
         """config.toml lets a choice exchange links only with a tree and a strategy that can."""
-        tree, routing = cast(trees.Exchanging, self.tree), cast(exchange.Routing, self.routing)
+        tree, routing = cast(overlay.Exchanging, self.tree), cast(exchange.Routing, self.routing)
         return Exchange(exchange.Surroundings(self.station, self.links, gate, tree, routing, self.routing.table, self))
 
     def _optimizer(self) -> Optimizer | None:
@@ -178,11 +179,11 @@ class Broker:
         around = optimize.Surroundings(self.station, self.links, routing.links, self.exchange, costs, routing.table)
         return OPTIMIZERS[self.config.optimize](around)
 
-    def _fading(self) -> fading.Fading | None:
+    def _fading(self) -> make_before_break.Fading | None:
         if self.exchange is None or self.config.make_before_break == "off":
             return None
-        tree = cast(fading.Tree, self.tree)
-        return fading.Fading(self.station, self.neighbors, self.courier, tree, self.qualities, self.exchange)
+        tree = cast(make_before_break.Tree, self.tree)
+        return make_before_break.Fading(self.station, self.neighbors, self.courier, tree, self.qualities, self.exchange)
 
     def _reconciler(self) -> Reconciler:
         """Only a strategy with tables, such as subscription forwarding, tells its neighbors what there is to

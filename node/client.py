@@ -19,7 +19,7 @@ from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple, Self
 
-from roamcast.node import lines
+from roamcast.node.host import control_protocol
 
 RETRY = 0.02  # s
 LOOK = 1.0  # s that a wait lasts at most before it begins anew: what a signal calls is called in between
@@ -87,7 +87,7 @@ class Client:
             greeting = self._line(time.monotonic() + timeout)
             if greeting.get("ok") is False:
                 raise ClientError(f"{path}: {greeting.get('error', 'refused')}")
-            if greeting.get("roamcast") != lines.PROTOCOL:
+            if greeting.get("roamcast") != control_protocol.PROTOCOL:
                 raise ClientError(
                     f"{path}: not the control socket of a node of this version; use one version for node and client"
                 )
@@ -169,9 +169,9 @@ class Client:
         """
         for name in (name for name in attributes if not isinstance(name, str)):
             raise ClientError(f"attribute's name: found {name!r}; expected text")
-        request: dict[str, object] = {"do": "publish", "attributes": lines.attributes_out(attributes)}
+        request: dict[str, object] = {"do": "publish", "attributes": control_protocol.attributes_out(attributes)}
         if payload := as_payload(payload):
-            request["payload"] = lines.binary_out(payload)
+            request["payload"] = control_protocol.binary_out(payload)
         if synced:
             request["synced"] = True
         answer = self._ask(request)
@@ -201,13 +201,13 @@ class Client:
     def _ask(self, request: Mapping[str, object], longer: float = 0.0) -> dict[str, Any]:
         deadline = time.monotonic() + self._timeout + longer
         try:
-            raw = lines.encode(request)
+            raw = control_protocol.encode(request)
         except TypeError as error:
             raise ClientError(
                 f"found an attribute of another type ({error}); give text, int, float, bool or bytes"
             ) from None
-        if len(raw) > lines.LONGEST:
-            raise ClientError(f"found a request of {len(raw)} bytes; expected at most {lines.LONGEST}")
+        if len(raw) > control_protocol.LONGEST:
+            raise ClientError(f"found a request of {len(raw)} bytes; expected at most {control_protocol.LONGEST}")
         try:
             self._send(raw)
             while True:
@@ -246,8 +246,8 @@ class Client:
             self._events.append(
                 Received(
                     line["event"],
-                    lines.attributes_in(line["attributes"]),
-                    lines.binary_in("payload", line["payload"]),
+                    control_protocol.attributes_in(line["attributes"]),
+                    control_protocol.binary_in("payload", line["payload"]),
                     line["hops"],
                     line["published"],
                     line.get("recovered", False),
@@ -266,7 +266,7 @@ class Client:
     def _line(self, deadline: float | None) -> dict[str, Any]:
         """The next line. Raises TimeoutError at `deadline` and ClientError when the node closed or babbles."""
         while (end := self._buffer.find(b"\n")) < 0:
-            if len(self._buffer) > lines.LONGEST:
+            if len(self._buffer) > control_protocol.LONGEST:
                 raise ClientError(f"{self._path}: found a program that is not a node; give a node's control socket")
             left = LOOK if deadline is None else deadline - time.monotonic()
             self._socket.settimeout(min(max(left, 0.0), LOOK))
@@ -284,8 +284,8 @@ class Client:
         raw = bytes(self._buffer[:end])
         del self._buffer[: end + 1]
         try:
-            return lines.decode(raw)
-        except lines.BadLine:
+            return control_protocol.decode(raw)
+        except control_protocol.BadLine:
             raise ClientError(
                 f"{self._path}: found a program that is not a node; give a node's control socket"
             ) from None

@@ -11,9 +11,10 @@ from dataclasses import asdict, dataclass
 from importlib import import_module
 from typing import Any
 
-from roamcast.node.schema import config, doubts, stabilization
+from roamcast.node.schema import config, stabilization
+from roamcast.node.schema import config_warnings as doubts
 from roamcast.node.schema.config import Finding
-from roamcast.node.schema.keys import Keys
+from roamcast.node.schema.config_types import Keys
 
 
 @dataclass(frozen=True, slots=True)

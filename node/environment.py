@@ -11,7 +11,7 @@ import random
 from collections.abc import Callable
 from typing import Protocol
 
-from roamcast.node.ids import NodeId
+from roamcast.node.types import NodeId
 
 
 class Timer(Protocol):

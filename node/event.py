@@ -6,7 +6,7 @@ import struct
 from typing import NamedTuple, TypeAlias
 
 from roamcast.node import wire
-from roamcast.node.ids import EventId
+from roamcast.node.types import EventId
 
 ENTRY = 200  # bytes that what holds an event takes for it, counted in
 OLDEST = (1 << 32) - 1  # ms

@@ -5,7 +5,7 @@ Ids come from the air, and a list of them may hold anything: a circle, a node tw
 
 from __future__ import annotations
 
-from roamcast.node.ids import NodeId
+from roamcast.node.types import NodeId
 
 Route = tuple[NodeId, ...]
 

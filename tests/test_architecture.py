@@ -13,24 +13,24 @@ from pathlib import Path
 
 import pytest
 
-from roamcast.node.schema import typed
+from roamcast.node.schema import generate
 from tests.support.checkout import PACKAGES, ROOT, relative, tracked_files
 
 NODE_LIBRARIES = {"cbor2"}
 # the shell: trio, sockets and the clock
 NODE_EDGES = {
-    "node/daemon.py",
-    "node/control.py",
+    "node/host/daemon.py",
+    "node/host/control.py",
     "node/client.py",
     "node/roaming/client.py",
     *(f"node/shell/{name}.py" for name in ("epoch", "interface", "keyfile", "logs", "thinning", "radio", "signals")),
-    "node/shell/files.py",
+    "node/host/files.py",
     "node/shell/outcomes.py",
-    "node/shell/room.py",
-    "node/shell/roster.py",
+    "node/host/send_buffer.py",
+    "node/host/roster.py",
 }
 # Within the node: its parts, and what a part may import besides its own package. The cores, which know the parts, are
-# node/broker.py and node/roaming/device.py. See node/seams.py.
+# node/broker.py and node/roaming/device.py. See node/interfaces.py.
 PARTS = (
     "clients",
     "courier",
@@ -100,9 +100,9 @@ OUTSIDE_WORLD = {
 SEALED = (
     "node/reconcile/*.py",
     "emulation/reproduction/**/*.py",
-    "tests/node/histories.py",
-    "tests/node/test_mutations.py",
-    "tests/node/test_oracle.py",
+    "tests/node/support/histories.py",
+    "tests/node/reconcile/test_mutations.py",
+    "tests/node/reconcile/test_oracle.py",
     "tests/node/test_reconcile*.py",
 )
 ACYCLIC = ("cli", "emulation", "mobility", "topologies")
@@ -179,7 +179,9 @@ def test_a_node_installs_with_two_libraries():
         for line, name in imports(parsed(path)):
             library = name.partition(".")[0]
             if library not in sys.stdlib_module_names | NODE_LIBRARIES | {"node", "__future__"}:
-                if relative(path) not in {"trio": NODE_EDGES, "cryptography": {"node/signing.py"}}.get(library, ()):
+                if relative(path) not in {"trio": NODE_EDGES, "cryptography": {"node/auth/signing.py"}}.get(
+                    library, ()
+                ):
                     wrong.append(f"{relative(path)}:{line} imports {name}")
     assert not wrong
 
@@ -369,8 +371,8 @@ def test_the_set_up_needs_only_the_standard_library():
 
 
 def test_generated_files_are_current():
-    stale = [path.name for path, text in typed.files().items() if path.read_text(encoding="utf-8") != text]
-    assert not stale, "run `python -m roamcast.node.schema.typed`"
+    stale = [path.name for path, text in generate.files().items() if path.read_text(encoding="utf-8") != text]
+    assert not stale, "run `python -m roamcast.node.schema.generate`"
 
 
 def test_no_file_names_a_machine_or_a_registry():

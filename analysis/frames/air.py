@@ -12,7 +12,16 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from roamcast.analysis.frames.layers import LOOPBACK, MONITOR, TO_GROUP
-from roamcast.node.schema.air import AROUND, DSSS, DSSS_PREAMBLE, HT_PREAMBLE, OFDM, PREAMBLE, SERVICE_AND_TAIL, SYMBOL
+from roamcast.node.schema.ieee80211 import (
+    AROUND,
+    DSSS,
+    DSSS_PREAMBLE,
+    HT_PREAMBLE,
+    OFDM,
+    PREAMBLE,
+    SERVICE_AND_TAIL,
+    SYMBOL,
+)
 
 BASE_RATE, DATA_RATE = 6e6, 24e6  # bit/s, of broadcasts and unicasts where neither the capture nor a scenario tells
 

@@ -9,7 +9,7 @@ import math
 from functools import lru_cache
 from typing import NamedTuple
 
-from roamcast.node.schema import air
+from roamcast.node.schema import ieee80211
 
 DELIMITER = 4  # bytes before each frame of an aggregate, which is also padded to a multiple of 4
 _SHORT_PREAMBLE, _BSD_SHORT_GUARD = 0x02, 0x80  # of the field Flags
@@ -32,7 +32,7 @@ class Modulation(NamedTuple):
         """On the air, of so many bytes with their preamble."""
         if not self.block:
             return self.preamble + 8 * size / self.rate
-        blocks = math.ceil((air.SERVICE_AND_TAIL + 8 * size) / (self.rate * self.block) - 1e-9)
+        blocks = math.ceil((ieee80211.SERVICE_AND_TAIL + 8 * size) / (self.rate * self.block) - 1e-9)
         return self.preamble + blocks * self.block
 
 
@@ -49,12 +49,12 @@ def of(flags: int, rate: int, channel: int, mcs: bytes) -> Modulation | None:
     if not rate or channel & _OTHER_TIMING:
         return None
     speed = 2.25e6 if slower == 4 and rate in (4, 5) else rate * 500_000.0  # the field has to round 2.25 Mbit/s
-    if slower * speed in air.OFDM:
-        return Modulation(speed, slower * air.PREAMBLE, slower * air.SYMBOL)
-    if slower > 1 or speed not in air.DSSS:
+    if slower * speed in ieee80211.OFDM:
+        return Modulation(speed, slower * ieee80211.PREAMBLE, slower * ieee80211.SYMBOL)
+    if slower > 1 or speed not in ieee80211.DSSS:
         return None
-    short = flags & _SHORT_PREAMBLE and speed > min(air.DSSS)
-    return Modulation(speed, air.SHORT_PREAMBLE if short else air.DSSS_PREAMBLE)
+    short = flags & _SHORT_PREAMBLE and speed > min(ieee80211.DSSS)
+    return Modulation(speed, ieee80211.SHORT_PREAMBLE if short else ieee80211.DSSS_PREAMBLE)
 
 
 def _ht(index: int, flags: int, slower: int) -> Modulation | None:
@@ -62,7 +62,9 @@ def _ht(index: int, flags: int, slower: int) -> Modulation | None:
         return None
     streams, redundant = index // 8 + 1, (flags & _STBC) >> 5
     bits = _HT_BITS[index % 8] * streams * (108 if flags & _WIDTH == _WIDE else 52) // 52
-    symbol = slower * (air.SHORT_SYMBOL if flags & _SHORT_GUARD else air.SYMBOL)
+    symbol = slower * (ieee80211.SHORT_SYMBOL if flags & _SHORT_GUARD else ieee80211.SYMBOL)
     training = streams + redundant if streams + redundant < 3 else 4
-    preamble = (air.GREENFIELD_PREAMBLE if flags & _GREENFIELD else air.HT_PREAMBLE) + (training - 1) * air.SYMBOL
+    preamble = (ieee80211.GREENFIELD_PREAMBLE if flags & _GREENFIELD else ieee80211.HT_PREAMBLE) + (
+        training - 1
+    ) * ieee80211.SYMBOL
     return Modulation(float(round(bits / symbol)), slower * preamble, symbol * (2 if redundant else 1), True)

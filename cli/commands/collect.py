@@ -54,8 +54,8 @@ def run(args: Arguments) -> int:
     from roamcast.emulation.field.collect import CollectError, collect
     from roamcast.emulation.records import DiskFull
     from roamcast.emulation.rundir import RunDirError
+    from roamcast.node.host.settings import SettingsError, read
     from roamcast.node.schema.secret import STAND_IN
-    from roamcast.node.settings import SettingsError, read
 
     try:
         file = None if args.config is None else read(args.config)

@@ -31,7 +31,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    from roamcast.node.shell import keyfile
+    from roamcast.node.host import keyfile
 
     try:
         (_create_group_key if args.verb == "new" else _create_signing_key)(args)
@@ -41,8 +41,8 @@ def run(args: Arguments) -> int:
 
 
 def _create_signing_key(args: Arguments) -> None:
-    from roamcast.node.settings import fault
-    from roamcast.node.shell import roster
+    from roamcast.node.host import roster
+    from roamcast.node.host.settings import fault
 
     if (problem := fault({"id": args.id})) is not None:
         raise UserError(f"--id {problem[1]}: it takes {problem[2]}")
@@ -62,7 +62,7 @@ def _create_signing_key(args: Arguments) -> None:
 
 
 def _create_group_key(args: Arguments) -> None:
-    from roamcast.node.shell import keyfile
+    from roamcast.node.host import keyfile
 
     number, keys = keyfile.add(args.file)
     if number == keys.sending:

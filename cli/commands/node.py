@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Any
 from roamcast.cli.errors import UserError
 
 if TYPE_CHECKING:
-    from roamcast.node.keyring import Keyring
-    from roamcast.node.settings import File, Settings
-    from roamcast.node.signing import Signing
+    from roamcast.node.auth.keys import Keyring
+    from roamcast.node.auth.signing import Signing
+    from roamcast.node.host.settings import File, Settings
 
 HELP = "run the node of this host on a real interface"
 STATE, RUNTIME = Path("/var/lib/roamcast"), Path("/run/roamcast")  # created by systemd
@@ -94,7 +94,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    from roamcast.node.settings import SettingsError, read
+    from roamcast.node.host.settings import SettingsError, read
 
     try:
         file = None if args.config is None else read(args.config)
@@ -104,8 +104,7 @@ def run(args: Arguments) -> int:
         settings = _merge_settings(args, file)
     except SettingsError as error:
         raise UserError(str(error)) from None
-    from roamcast.node import daemon
-    from roamcast.node.shell import DaemonError, say
+    from roamcast.node.host import DaemonError, daemon, say
 
     for key, message in settings.config.doubts(file.given if file else ()):
         say(f"node.{key}: {message}")
@@ -118,9 +117,9 @@ def run(args: Arguments) -> int:
 
 def _merge_settings(args: Arguments, file: File | None) -> Settings:
     """Return the file's settings, overridden by the flags."""
+    from roamcast.node.host import say
+    from roamcast.node.host.settings import PATHS, Settings, clash, fault
     from roamcast.node.schema.bounds import LIFE
-    from roamcast.node.settings import PATHS, Settings, clash, fault
-    from roamcast.node.shell import say
 
     flags = {"node": args.id, "address": args.bind} | {
         key: getattr(args, key)
@@ -175,7 +174,7 @@ def _merge_settings(args: Arguments, file: File | None) -> Settings:
 
 def _load_signing(settings: Settings, source: Path | str) -> Signing | None:
     """Return the signing key and roster, or None if events are not signed."""
-    from roamcast.node.shell import keyfile, roster
+    from roamcast.node.host import keyfile, roster
 
     keyed = settings.keyed or settings.key_file is not None
     if problem := roster.fault(settings.config.signatures, keyed, settings.signing_key, settings.roster):
@@ -190,9 +189,9 @@ def _load_signing(settings: Settings, source: Path | str) -> Signing | None:
 
 def _load_keys(settings: Settings, config: Path | None) -> Keyring | None:
     """Return the group keys from the key file or the passphrase."""
-    from roamcast.node.keyring import Keyring
+    from roamcast.node.auth.keys import Keyring
+    from roamcast.node.host import keyfile, say
     from roamcast.node.schema.secret import STAND_IN
-    from roamcast.node.shell import keyfile, say
 
     secret = settings.config.secret
     if secret and settings.key_file is not None:
@@ -222,13 +221,13 @@ def _print_unit(config: Path | None, file: File | None) -> int:
     from importlib import resources
 
     from roamcast import node
-    from roamcast.node.settings import WRITTEN
+    from roamcast.node.host.settings import WRITTEN
 
     if config is None or file is None:
         raise UserError(
             "--unit: a unit needs the node's file; give it, as in roamcast node --config /etc/roamcast/node.toml --unit"
         )
-    unit = Template(resources.files(node).joinpath("roamcast.service").read_text(encoding="utf-8"))
+    unit = Template(resources.files(node).joinpath("host/roamcast.service").read_text(encoding="utf-8"))
     installed, checkout = Path(sys.executable).parent / "roamcast", Path(__file__).resolve().parents[2] / "roamcast"
     command = installed if installed.is_file() else checkout
     written = [file.keys[key] for key in WRITTEN if key in file.keys]

@@ -1,6 +1,6 @@
 """`roamcast radio`: put an 802.11 interface into ad hoc or mesh mode, or restore it.
 
-node/wireless.py plans the calls of `ip`, `iw`, `tc` and `sysctl`. This module prints and runs them.
+node/host/wifi_setup.py plans the calls of `ip`, `iw`, `tc` and `sysctl`. This module prints and runs them.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ from typing import TYPE_CHECKING, Any
 from roamcast.cli.errors import UserError
 
 if TYPE_CHECKING:
-    from roamcast.node.settings import File
-    from roamcast.node.wireless import Interface, Network, Step
+    from roamcast.node.host.settings import File
+    from roamcast.node.host.wifi_setup import Interface, Network, Step
 
 from roamcast.cli.arguments import integer, number
 
@@ -78,7 +78,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: Arguments) -> int:
-    from roamcast.node.wireless import WirelessError
+    from roamcast.node.host.wifi_setup import WirelessError
 
     try:
         name, network = _resolve_network(args)
@@ -94,7 +94,7 @@ def run(args: Arguments) -> int:
 
 def _resolve_network(args: Arguments) -> tuple[str, Network | None]:
     """Return the interface's name and the network, if the flags or the file give one."""
-    from roamcast.node import wireless
+    from roamcast.node.host import wifi_setup
 
     file = None if args.config is None else _read_config(args.config)
     name = args.interface or (str(file.keys.get("interface", "")) if file else "")
@@ -116,7 +116,7 @@ def _resolve_network(args: Arguments) -> tuple[str, Network | None]:
         if mode is not None:
             given |= {"mode": mode, "name": getattr(args, mode)}
         network = replace(file.network, **given)
-        wireless.check(network)
+        wifi_setup.check(network)
         return name, network
     if mode is None:
         if args.action == "up":
@@ -126,13 +126,13 @@ def _resolve_network(args: Arguments) -> tuple[str, Network | None]:
         return name, None
     if args.channel is None:
         raise UserError("which channel? give --channel, the same at every node, such as 1")
-    network = wireless.Network(mode, getattr(args, mode), args.channel, tuple(args.address), args.bssid, args.country)
-    wireless.check(network)
+    network = wifi_setup.Network(mode, getattr(args, mode), args.channel, tuple(args.address), args.bssid, args.country)
+    wifi_setup.check(network)
     return name, network
 
 
 def _read_config(path: Path) -> File:
-    from roamcast.node import settings
+    from roamcast.node.host import settings
 
     try:
         return settings.read(path)
@@ -141,17 +141,17 @@ def _read_config(path: Path) -> File:
 
 
 def _up(args: Arguments, name: str, network: Network) -> int:
-    from roamcast.node import wireless
+    from roamcast.node.host import wifi_setup as wireless
 
     interface = _check_interface(args, name)
-    country = wireless.country_steps(network)
+    country = wifi_setup.country_steps(network)
     _print_steps(country)
     if not args.dry_run:
         _run_steps(country)
     _, radio = _run_command("iw", "phy", f"phy{interface.phy}", "info")
     domain = _run_command("iw", "reg", "get")[1]
-    megahertz = wireless.frequency(network, wireless.phy(radio), wireless.country(domain))
-    steps = wireless.up(interface, network, megahertz)
+    megahertz = wifi_setup.frequency(network, wifi_setup.phy(radio), wifi_setup.country(domain))
+    steps = wifi_setup.up(interface, network, megahertz)
     _print_steps(steps)
     if args.dry_run:
         return 0
@@ -161,9 +161,9 @@ def _up(args: Arguments, name: str, network: Network) -> int:
 
 
 def _down(args: Arguments, name: str) -> int:
-    from roamcast.node import wireless
+    from roamcast.node.host import wifi_setup as wireless
 
-    steps = wireless.down(_check_interface(args, name))
+    steps = wifi_setup.down(_check_interface(args, name))
     _print_steps(steps)
     if not args.dry_run:
         _run_steps(steps)
@@ -176,16 +176,16 @@ def _down(args: Arguments, name: str) -> int:
 
 def _check_interface(args: Arguments, name: str) -> Interface:
     """Return the interface. Raises UserError or WirelessError if it cannot be configured."""
-    from roamcast.node import wireless
+    from roamcast.node.host import wifi_setup as wireless
 
     for program in ("iw", "ip"):
         if shutil.which(program) is None:
             raise UserError(
                 f"{program} is not installed here; `apt install {'iw' if program == 'iw' else 'iproute2'}` installs it"
             )
-    interfaces = wireless.interfaces(_run_command("iw", "dev")[1])
-    interface = wireless.choose(interfaces, name, [other for _, other in socket.if_nameindex()])
-    conflict = wireless.manager(interface, interfaces, *_find_managers())
+    interfaces = wifi_setup.interfaces(_run_command("iw", "dev")[1])
+    interface = wifi_setup.choose(interfaces, name, [other for _, other in socket.if_nameindex()])
+    conflict = wifi_setup.manager(interface, interfaces, *_find_managers())
     if conflict is not None and args.action == "up":
         raise UserError(conflict)
     if os.geteuid() != 0 and not args.dry_run:
@@ -219,22 +219,24 @@ def _print_steps(steps: Sequence[Step]) -> None:
 
 
 def _run_steps(steps: Sequence[Step]) -> None:
-    from roamcast.node import wireless
+    from roamcast.node.host import wifi_setup as wireless
 
     for step in steps:
         code, output = _run_command(*step.command)
         if code and step.optional:
             print(f"  ({' '.join(step.command)}: {' '.join(output.split())}; done without)")
         elif code:
-            raise UserError(wireless.explain(step, output))
+            raise UserError(wifi_setup.explain(step, output))
 
 
 def _wait_until_joined(name: str, network: Network, wait: float) -> None:
     """Wait until the radio is in its network. Raises UserError."""
-    from roamcast.node import wireless
+    from roamcast.node.host import wifi_setup as wireless
 
     deadline = time.monotonic() + wait
-    while not wireless.joined(network.mode, *(_run_command("iw", "dev", name, query)[1] for query in ("link", "info"))):
+    while not wifi_setup.joined(
+        network.mode, *(_run_command("iw", "dev", name, query)[1] for query in ("link", "info"))
+    ):
         if time.monotonic() >= deadline:
             raise UserError(
                 f"{name} has not joined {network.name} on channel {network.channel} in {wait:g} s; check the kernel "

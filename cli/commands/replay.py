@@ -16,7 +16,7 @@ from roamcast.cli.errors import UserError
 from roamcast.cli.hosts import describe_owner
 
 if TYPE_CHECKING:
-    from roamcast.node.keyring import Keyring
+    from roamcast.node.auth.keys import Keyring
 
 Record = Mapping[str, Any]
 HELP = "run one node again from its journal"
@@ -54,8 +54,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     """Return 1 if --check finds a difference, otherwise 0."""
-    from roamcast.node.journal import JournalError, NoJournal, replay
-    from roamcast.node.shell.logs import pieces
+    from roamcast.node.host.journal import JournalError, NoJournal, replay
+    from roamcast.node.host.logs import pieces
 
     if owner := describe_owner(args.journal):
         info(owner)
@@ -85,9 +85,8 @@ def run(args: Arguments) -> int:
 
 
 def _load_keys(path: Path) -> Keyring:
-    from roamcast.node import settings
-    from roamcast.node.keyring import Keyring
-    from roamcast.node.shell import keyfile
+    from roamcast.node.auth.keys import Keyring
+    from roamcast.node.host import keyfile, settings
 
     try:
         return keyfile.read(path)
@@ -100,7 +99,7 @@ def _load_keys(path: Path) -> Keyring:
 
 def _find_skipped_restart(journal: Path, until: float) -> str | None:
     """Return the position of the first restart that resets the clock to before `until`, as field nodes do."""
-    from roamcast.node.journal import JournalError, read_lines
+    from roamcast.node.host.journal import JournalError, read_lines
 
     header, past = None, False
     with contextlib.suppress(JournalError):  # the replay reports the error
@@ -130,8 +129,8 @@ class _RecordFile:
         self.records = self._read()
 
     def _read(self) -> Iterator[Record]:
-        from roamcast.node.journal import JournalError, read_lines
-        from roamcast.node.shell.kinds import of_the_shell
+        from roamcast.node.host.journal import JournalError, read_lines
+        from roamcast.node.host.kinds import of_the_shell
 
         for self.position, record in read_lines(self.path, "a record", info):
             if not isinstance(record.get("t"), int | float):
@@ -143,7 +142,7 @@ class _RecordFile:
 
 
 def _compare(replayed: Iterator[Record], originals: _RecordFile, until: float) -> int:
-    from roamcast.node.journal import JournalError
+    from roamcast.node.host.journal import JournalError
 
     count = 0
     for record, original in zip_longest(replayed, _until(originals.records, until)):

@@ -100,7 +100,7 @@ def _count_unread(client: Client, filters: list[str]) -> int:
 
 
 def _format_event(event: Received) -> str:
-    from roamcast.node.lines import attributes_out
+    from roamcast.node.host.control_protocol import attributes_out
 
     return json.dumps(
         {

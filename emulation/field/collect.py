@@ -26,10 +26,10 @@ from roamcast.emulation.field.logs import NodeLog, Record
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.rundir import COMPLETE, RunDirectory
 from roamcast.node.config import NodeConfig
-from roamcast.node.ids import NodeId
+from roamcast.node.host.logs import pieces
 from roamcast.node.schema.copies import OF_THE_SHELL
 from roamcast.node.schema.secret import STAND_IN
-from roamcast.node.shell.logs import pieces
+from roamcast.node.types import NodeId
 from roamcast.topologies.schema.run import Run
 from roamcast.util.stages import stage
 

@@ -13,10 +13,10 @@ from roamcast.emulation.field.clocks.bounds import IncarnationId
 from roamcast.emulation.field.clocks.suspend import Suspensions
 from roamcast.emulation.field.logs import NodeLog
 from roamcast.node.config import NodeConfig
-from roamcast.node.ids import NodeId
+from roamcast.node.host.locks import LOCK
+from roamcast.node.host.logs import pieces
 from roamcast.node.schema.config import as_text, keys
-from roamcast.node.shell.locks import LOCK
-from roamcast.node.shell.logs import pieces
+from roamcast.node.types import NodeId
 
 MAX_LISTED = 6  # items in one warning
 

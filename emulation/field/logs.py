@@ -20,13 +20,13 @@ from typing import Any, NamedTuple
 
 from roamcast.emulation.field.clocks.bounds import IncarnationId
 from roamcast.node import schema
-from roamcast.node.ids import NodeId
+from roamcast.node.host.log_compaction import PRECIOUS
+from roamcast.node.host.logs import STANDING, pieces
 from roamcast.node.schema import checksum
 from roamcast.node.schema.bounds import EPOCH, FORMS, ID, LIFE, LINK, OF_THE_WORLD, TOLD, bounds
 from roamcast.node.schema.copies import OF_THE_SHELL, Copies
 from roamcast.node.schema.once import once
-from roamcast.node.shell.logs import STANDING, pieces
-from roamcast.node.shell.thinning import PRECIOUS
+from roamcast.node.types import NodeId
 
 MAX_LINE_BYTES = 1 << 20
 MAX_GAP = 3600.0  # s between records; a running node records its clock every minute

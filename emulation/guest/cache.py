@@ -20,7 +20,7 @@ from typing import Protocol
 from roamcast.emulation.guest import GuestError, packages, qemu, uml
 from roamcast.emulation.guest.packages import Package, Step
 from roamcast.emulation.linux import programs
-from roamcast.node.shell import users_folder
+from roamcast.node.host import users_folder
 
 KIND_VARIABLE = "ROAMCAST_GUEST"  # environment variable: the kind to use if both are built
 CACHE_HINT = "set XDG_CACHE_HOME to another folder"

@@ -1,14 +1,14 @@
 """How long a frame occupies the air: IEEE 802.11 OFDM (clause 17, 20 MHz, 5 GHz timing).
 
 A datagram costs more than its bytes: headers, the preamble, the gap before, the acknowledgement
-after. The standard's constants are in node/schema/air.py; the back-off is drawn per frame by the medium.
+after. The standard's constants are in node/schema/ieee80211.py; the back-off is drawn per frame by the medium.
 """
 
 from __future__ import annotations
 
 import math
 
-from roamcast.node.schema.air import ACK_BYTES, CW_MAX, CW_MIN, PREAMBLE, SERVICE_AND_TAIL, SIFS, SYMBOL
+from roamcast.node.schema.ieee80211 import ACK_BYTES, CW_MAX, CW_MIN, PREAMBLE, SERVICE_AND_TAIL, SIFS, SYMBOL
 
 
 def frame_time(size: int, rate: float) -> float:

@@ -22,7 +22,7 @@ from roamcast.emulation.radio.neighborhood import Neighborhood
 from roamcast.emulation.radio.propagation import Locator, LogDistance, UnitDisk
 from roamcast.emulation.scheduler import Scheduler
 from roamcast.mobility import Movement
-from roamcast.node.schema.air import DIFS, OVERHEAD_BYTES, SLOT
+from roamcast.node.schema.ieee80211 import DIFS, OVERHEAD_BYTES, SLOT
 from roamcast.topologies.schema.radio import LogDistanceRadio, UnitDiskRadio
 
 ROUNDING = 1e-8  # s: sums of slots that differ by less are the same instant, in runs of up to 100 days

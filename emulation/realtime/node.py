@@ -36,14 +36,14 @@ from roamcast.emulation.realtime.live import control_socket
 from roamcast.emulation.realtime.plan import Plan
 from roamcast.emulation.scheduler import Clock
 from roamcast.emulation.workload.driver import Driver
-from roamcast.node import daemon
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
-from roamcast.node.control import Control
+from roamcast.node.host import daemon
+from roamcast.node.host.control import Control
+from roamcast.node.host.logs import Journal, Records
+from roamcast.node.host.settings import Settings
+from roamcast.node.host.udp import Radio
 from roamcast.node.roaming.device import Device
-from roamcast.node.settings import Settings
-from roamcast.node.shell.logs import Journal, Records
-from roamcast.node.shell.radio import Radio
 
 END_SIGNAL = signal.SIGUSR1  # tells a node that the run is over
 COUNTER_INTERVAL = 0.5  # s between updates of the shared counters

@@ -10,10 +10,10 @@ from typing import NamedTuple
 from roamcast.diagnostics import Diagnostic
 from roamcast.emulation.workload import plan, schedule
 from roamcast.node import wire
+from roamcast.node.auth.signatures import SIGNATURE_BYTES
 from roamcast.node.event import size_of
 from roamcast.node.filters import never, parse
 from roamcast.node.routing.flooding import MAX_EVENT, rebroadcast_rate
-from roamcast.node.signatures import SIGNATURE_BYTES
 from roamcast.node.util.ratelimit import TokenBucket
 from roamcast.topologies.churn import Spans, is_down
 from roamcast.topologies.scenario import Scenario

@@ -18,14 +18,14 @@ from roamcast.node import wire
 from roamcast.node.event import AnyEvent
 from roamcast.node.exchange.gate import Gate
 from roamcast.node.filters import Filter
-from roamcast.node.ids import LinkId
+from roamcast.node.interfaces import ExchangeNotices, Host, LinkMessages, OpeningChannels
+from roamcast.node.overlay import Exchanging
 from roamcast.node.routing.table import FilterHash, SubscriptionTable
-from roamcast.node.seams import ExchangeNotices, Host, LinkMessages, OpeningChannels
-from roamcast.node.trees import Exchanging
+from roamcast.node.types import LinkId
 
 
 class Routing(Protocol):
-    """What an exchange asks of subscription forwarding; see node/routing/forwarding.py."""
+    """What an exchange asks of subscription forwarding; see node/routing/subscription.py."""
 
     barred: LinkId | None
     reconfiguring: bool

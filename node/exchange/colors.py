@@ -18,7 +18,7 @@ from typing import NamedTuple
 from roamcast.node import wire
 from roamcast.node.event import AnyEvent, size_of
 from roamcast.node.exchange import Surroundings
-from roamcast.node.ids import LinkId
+from roamcast.node.types import LinkId
 
 
 class Place(NamedTuple):

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from roamcast.node import wire
-from roamcast.node.ids import LinkId
-from roamcast.node.seams import AcknowledgedChannels
+from roamcast.node.interfaces import AcknowledgedChannels
+from roamcast.node.types import LinkId
 
 Send = Callable[[Sequence[LinkId], wire.Message], None]
 

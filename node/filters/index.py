@@ -5,14 +5,14 @@ publish/subscribe systems", SIGMOD 2001): each stands in the cluster of one of i
 event only the clusters of its values are looked at, found by hashing; a selective filter that does not match
 costs nothing. Filters without an equality share one cluster. In a cluster few filters are tested one by one;
 many are sorted by the attributes that they are about, and those about the same are matched together
-(node/filters/bits.py).
+(node/filters/bitmap.py).
 """
 
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable
 
-from roamcast.node.filters.bits import MOST, Block, Entry, key_of
+from roamcast.node.filters.bitmap import MOST, Block, Entry, key_of
 from roamcast.node.filters.language import Attributes, Constraint, Filter
 
 _FEW = 8  # filters up to which each is tested by itself, for speed and memory

@@ -17,7 +17,7 @@ from __future__ import annotations
 import re
 from typing import NamedTuple, NoReturn
 
-from roamcast.node.filters import dialects
+from roamcast.node.filters import hints
 from roamcast.node.filters.language import (
     ESCAPES,
     OPERATORS,
@@ -74,7 +74,7 @@ def parse(text: str) -> Filter:
     try:
         return _Parser(_tokens(text)).filter()
     except _Unread as error:
-        if (cure := dialects.cure(text)) is None:
+        if (cure := hints.cure(text)) is None:
             raise FilterError(f"{error.found}; {error.cure}") from None
         raise FilterError(f"{error.found}; {cure}") from None
 

@@ -12,9 +12,9 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import NamedTuple, Protocol
 
-from roamcast.node.ids import EventId, LinkId, NodeId
+from roamcast.node.interfaces import Channels, Exchanger, Host, LinkMessages
 from roamcast.node.routing.table import SubscriptionTable
-from roamcast.node.seams import Channels, Exchanger, Host, LinkMessages
+from roamcast.node.types import EventId, LinkId, NodeId
 
 
 class Costs(Protocol):

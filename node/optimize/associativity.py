@@ -26,13 +26,13 @@ from typing import Any, NamedTuple
 from roamcast.node import wire
 from roamcast.node.filters import Filter
 from roamcast.node.filters.zones import NOWHERE, Size, Zone, ZoneError, measuring, overlapping
-from roamcast.node.ids import EventId, LinkId, NodeId
-from roamcast.node.memory import Memory
+from roamcast.node.interfaces import LinkMessages
 from roamcast.node.optimize import Surroundings
-from roamcast.node.rhythm import Periodic
 from roamcast.node.routes import Route
 from roamcast.node.routing.table import digest_of
-from roamcast.node.seams import LinkMessages
+from roamcast.node.types import EventId, LinkId, NodeId
+from roamcast.node.util.containers import Memory
+from roamcast.node.util.timers import Periodic
 from roamcast.node.util.workqueue import Job, Lane
 
 MAX_ZONE = 64  # filters of a zone in a message (schema/messages.toml)

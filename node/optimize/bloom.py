@@ -14,7 +14,7 @@ from functools import lru_cache
 from hashlib import blake2s
 from itertools import islice
 
-from roamcast.node.ids import EventId
+from roamcast.node.types import EventId
 
 HASHES = 7
 TABLE = 256  # bytes that `bytes.translate` can address

@@ -15,15 +15,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from roamcast.node import wire
-from roamcast.node.ids import EventId, LinkId, NodeId
+from roamcast.node.interfaces import LinkMessages
 from roamcast.node.optimize import Surroundings
 from roamcast.node.optimize.bloom import Cache, Sample
 from roamcast.node.optimize.cycle import Cycle, Heuristic
 from roamcast.node.optimize.environment import BROKERS, Environment
-from roamcast.node.rhythm import Periodic
 from roamcast.node.routes import Route, has_come, place
-from roamcast.node.seams import LinkMessages
+from roamcast.node.types import EventId, LinkId, NodeId
 from roamcast.node.util.ratelimit import Limit, Rate
+from roamcast.node.util.timers import Periodic
 
 DEAREST = 1e12  # of a link or a broker, so that no sum overflows
 DEAREST_ESTIMATE = 1e30

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import NamedTuple, Protocol
 
-from roamcast.node.ids import NodeId
 from roamcast.node.routes import Route
+from roamcast.node.types import NodeId
 
 
 class Cycle(NamedTuple):

@@ -6,9 +6,9 @@ the messages, so that all brokers of a cycle judge by the same numbers.
 
 from __future__ import annotations
 
-from roamcast.node.ids import NodeId
-from roamcast.node.memory import Memory
 from roamcast.node.optimize.bloom import Sample
+from roamcast.node.types import NodeId
+from roamcast.node.util.containers import Memory
 
 BROKERS = 512  # the most that are remembered
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from roamcast.node import airtime
-from roamcast.node.ids import NodeId
-from roamcast.node.quality import Qualities
-from roamcast.node.seams import Host, LossyNeighborhood
+from roamcast.node.interfaces import Host, LossyNeighborhood
+from roamcast.node.link import airtime
+from roamcast.node.link.quality import Qualities
+from roamcast.node.types import NodeId
 
 TYPICAL = 200  # bytes of a datagram with an event
 WORST_LOSS = 0.9

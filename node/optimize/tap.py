@@ -7,9 +7,9 @@ from collections.abc import Callable, Sequence
 from roamcast.node import wire
 from roamcast.node.event import id_of
 from roamcast.node.filters import Filter
-from roamcast.node.ids import LinkId
+from roamcast.node.interfaces import FencedRouter
 from roamcast.node.optimize import Optimizer
-from roamcast.node.seams import FencedRouter
+from roamcast.node.types import LinkId
 
 
 class Tap:

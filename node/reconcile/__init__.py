@@ -27,9 +27,9 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Generic, NamedTuple, Protocol, TypeVar
 
 from roamcast.node.filters import Filter
-from roamcast.node.ids import LinkId, NodeId
+from roamcast.node.interfaces import Channels, Host, LinkMessages, OffTree, RoutedMessages
 from roamcast.node.routing.table import FilterHash, SubscriptionTable
-from roamcast.node.seams import Channels, Host, LinkMessages, OffTree, RoutedMessages
+from roamcast.node.types import LinkId, NodeId
 
 # reconfiguration path: near old end, ..., near new end, far new end, ..., far old end
 Path = tuple[NodeId, ...]
@@ -73,7 +73,7 @@ class Links(Protocol):
 
 
 class Routing(Links, Protocol):
-    """Further operations that subscription forwarding offers reconcilers; see node/routing/forwarding.py."""
+    """Further operations that subscription forwarding offers reconcilers; see node/routing/subscription.py."""
 
     reconfiguring: bool
 

@@ -16,10 +16,10 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 
 from roamcast.node import wire
-from roamcast.node.ids import LinkId
-from roamcast.node.memory import Once
+from roamcast.node.interfaces import LinkMessages
 from roamcast.node.reconcile import Path, Replacement, Routing, Surroundings, crossing
-from roamcast.node.seams import LinkMessages
+from roamcast.node.types import LinkId
+from roamcast.node.util.containers import Once
 
 REMEMBERED = 256  # reconfigurations whose FLUSH was here
 

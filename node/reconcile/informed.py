@@ -15,13 +15,13 @@ recorded.
 
 from __future__ import annotations
 
-from roamcast.node.ids import LinkId
-from roamcast.node.memory import Memory
 from roamcast.node.reconcile import ANNOUNCED, NEW_ENDS, OLD_ENDS, OTHERS, Path, Replacement, Routing, Surroundings
 from roamcast.node.reconcile.flush import Flush
 from roamcast.node.reconcile.new_end import NewEnd
 from roamcast.node.reconcile.old_end import OldEnd
 from roamcast.node.reconcile.pending import Pending
+from roamcast.node.types import LinkId
+from roamcast.node.util.containers import Memory
 
 
 class Informed:

@@ -17,12 +17,12 @@ from typing import NamedTuple
 
 from roamcast.node import wire
 from roamcast.node.environment import Timer
-from roamcast.node.ids import LinkId
+from roamcast.node.interfaces import RoutedMessages
 from roamcast.node.reconcile import EVERYTHING, Everything, Path, Replacement, Routing, Surroundings
 from roamcast.node.reconcile.flush import Flush
 from roamcast.node.reconcile.words import Words
 from roamcast.node.routing.table import FilterHash
-from roamcast.node.seams import RoutedMessages
+from roamcast.node.types import LinkId
 
 
 class Waiting(NamedTuple):

@@ -8,12 +8,12 @@ receives it, or else [1] the timer T_u, processes `pending[rId]`.
 
 from __future__ import annotations
 
-from roamcast.node.ids import LinkId
-from roamcast.node.memory import Memory
+from roamcast.node.interfaces import RoutedMessages
 from roamcast.node.reconcile import ANNOUNCED, NEW_ENDS, Path, Replacement, Routing, Surroundings
 from roamcast.node.reconcile.flush import Flush
 from roamcast.node.reconcile.pending import Pending
-from roamcast.node.seams import RoutedMessages
+from roamcast.node.types import LinkId
+from roamcast.node.util.containers import Memory
 
 
 class Notified:

@@ -7,10 +7,10 @@ towards the lost neighbor only.
 from __future__ import annotations
 
 from roamcast.node import wire
-from roamcast.node.ids import LinkId
-from roamcast.node.memory import Memory
 from roamcast.node.reconcile import Path, Routing, Surroundings, crossing
 from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
+from roamcast.node.types import LinkId
+from roamcast.node.util.containers import Memory
 
 OVERTAKEN = 64  # reconfigurations
 ROOM = 1080  # bytes of a datagram for the route and the hashes of an ACTIVATE

@@ -29,8 +29,7 @@ from typing import NamedTuple
 from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter
-from roamcast.node.ids import LinkId
-from roamcast.node.memory import Memory
+from roamcast.node.interfaces import LinkMessages, RoutedMessages
 from roamcast.node.reconcile import ANNOUNCED, NEW_ENDS, Path, Replacement, Routing, Surroundings, crossing
 from roamcast.node.reconcile.flush import Flush
 from roamcast.node.reconcile.new_end import NewEnd
@@ -38,7 +37,8 @@ from roamcast.node.reconcile.old_end import OldEnd
 from roamcast.node.reconcile.pending import Pending
 from roamcast.node.reconcile.reservation import Course, Reservation
 from roamcast.node.routing.table import FilterHash
-from roamcast.node.seams import LinkMessages, RoutedMessages
+from roamcast.node.types import LinkId
+from roamcast.node.util.containers import Memory
 
 MAX_REMOVE = 1024  # hashes in a REC (schema/messages.toml)
 MAX_BYTES = 40000  # of its filters, so that REC is one message of a channel

@@ -12,8 +12,8 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from roamcast.node.environment import Timer
-from roamcast.node.ids import LinkId
 from roamcast.node.reconcile import Routing, Surroundings
+from roamcast.node.types import LinkId
 
 MAX_PENDING = 64  # lost links that wait; beyond them the oldest is processed
 

@@ -14,11 +14,11 @@ from collections.abc import Callable
 
 from roamcast.node import wire
 from roamcast.node.environment import Timer
-from roamcast.node.ids import LinkId
+from roamcast.node.interfaces import LinkMessages
 from roamcast.node.reconcile import Path, Routing, Surroundings, crossing
 from roamcast.node.reconcile.new_end import NewEnd
 from roamcast.node.routes import place
-from roamcast.node.seams import LinkMessages
+from roamcast.node.types import LinkId
 
 
 class Course:

@@ -7,9 +7,9 @@ lost and a new link belong together.
 
 from __future__ import annotations
 
-from roamcast.node.ids import LinkId
+from roamcast.node.interfaces import LinkMessages, RoutedMessages
 from roamcast.node.reconcile import Links, Path, Surroundings
-from roamcast.node.seams import LinkMessages, RoutedMessages
+from roamcast.node.types import LinkId
 
 
 class Strawman:

@@ -7,10 +7,10 @@ Needs nothing of the tree but the two ends' own notices. What waits is `pending`
 
 from __future__ import annotations
 
-from roamcast.node.ids import LinkId
+from roamcast.node.interfaces import LinkMessages, RoutedMessages
 from roamcast.node.reconcile import Path, Routing, Surroundings
 from roamcast.node.reconcile.pending import Pending
-from roamcast.node.seams import LinkMessages, RoutedMessages
+from roamcast.node.types import LinkId
 
 
 class Timed:

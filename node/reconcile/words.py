@@ -6,9 +6,9 @@ cugola-frey-murphy-picco-dynamic-topology, section IV-B. The set P of an ACTIVAT
 from __future__ import annotations
 
 from roamcast.node import wire
-from roamcast.node.ids import LinkId
-from roamcast.node.memory import Memory
 from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
+from roamcast.node.types import LinkId
+from roamcast.node.util.containers import Memory
 
 WORDS = 64  # reconfigurations whose ACTIVATE is here; of more the one heard of longest ago is forgotten
 COMPLETE = -1  # beside the numbers of parts

@@ -21,10 +21,10 @@ from typing import NamedTuple, Protocol
 
 from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter
-from roamcast.node.ids import LinkId
+from roamcast.node.interfaces import Channels, Host, LateDelivery, LinkMessages, OffTree, RoutedMessages
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import SubscriptionTable
-from roamcast.node.seams import Channels, Host, LateDelivery, LinkMessages, OffTree, RoutedMessages
+from roamcast.node.types import LinkId
 
 
 class Surroundings(NamedTuple):

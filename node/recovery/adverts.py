@@ -13,9 +13,9 @@ from collections.abc import Callable
 
 from roamcast.node import wire
 from roamcast.node.environment import Timer
-from roamcast.node.ids import Epoch, LinkId, NodeId
+from roamcast.node.interfaces import Channels, Host
 from roamcast.node.recovery.counters import Counter, Numbers
-from roamcast.node.seams import Channels, Host
+from roamcast.node.types import Epoch, LinkId, NodeId
 
 SOON = 0.25  # gossip intervals until what a link does not know is told
 FILTERS, SOURCES = 32, 64  # in one message (schema/messages.toml)

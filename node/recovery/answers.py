@@ -11,9 +11,9 @@ from collections import deque
 
 from roamcast.node import wire
 from roamcast.node.event import AnyEvent, Key, age_of, key_of, size_of
-from roamcast.node.ids import NodeId
-from roamcast.node.memory import Memory
-from roamcast.node.seams import Host, OffTree
+from roamcast.node.interfaces import Host, OffTree
+from roamcast.node.types import NodeId
+from roamcast.node.util.containers import Memory
 
 WAITING = 512  # answers that wait
 AT_ONCE, BYTES = 8, 16384  # that leave together, and their bytes ...

@@ -19,8 +19,8 @@ from typing import NamedTuple
 from roamcast.node import wire
 from roamcast.node.event import AnyEvent, Key, id_of, key_of, size_of
 from roamcast.node.filters import Filter
-from roamcast.node.ids import Epoch, EventId, NodeId
-from roamcast.node.memory import Memory
+from roamcast.node.types import Epoch, EventId, NodeId
+from roamcast.node.util.containers import Memory
 
 SCANS = 1024  # filters whose events are remembered
 FOUND = 1 << 16  # events of all of them together; a member can have each filter match the whole cache

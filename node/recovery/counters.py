@@ -15,9 +15,9 @@ from collections import OrderedDict
 from collections.abc import Callable, Mapping
 
 from roamcast.node.filters import Attributes, Filter
-from roamcast.node.ids import Epoch, NodeId
-from roamcast.node.memory import Memory
 from roamcast.node.routing.duplicates import STALE
+from roamcast.node.types import Epoch, NodeId
+from roamcast.node.util.containers import Memory
 
 ATTACHED = 16  # numbers of one event (schema/messages.toml)
 COUNTED = 8192  # filters that a source counts

@@ -19,11 +19,11 @@ from typing import NamedTuple, cast
 from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Attributes, Filter, Index, covers
-from roamcast.node.filters.candidates import Candidates
-from roamcast.node.ids import LinkId
+from roamcast.node.filters.cover_index import Candidates
+from roamcast.node.interfaces import LinkMessages
 from roamcast.node.recovery import Surroundings
 from roamcast.node.routing.table import FilterHash, digest_of, parts
-from roamcast.node.seams import LinkMessages
+from roamcast.node.types import LinkId
 
 LEASE = 300  # s
 RENEWAL_INTERVAL = LEASE / 3  # s; a lease survives one missed renewal

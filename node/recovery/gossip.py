@@ -12,7 +12,7 @@ from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.event import AnyEvent, id_of, named
 from roamcast.node.filters import Filter, covers
-from roamcast.node.ids import EventId, LinkId, NodeId
+from roamcast.node.interfaces import LinkMessages, RoutedMessages
 from roamcast.node.recovery import Surroundings
 from roamcast.node.recovery.answers import Answers
 from roamcast.node.recovery.cache import Cache
@@ -20,7 +20,7 @@ from roamcast.node.recovery.digest import Digest, too_large
 from roamcast.node.recovery.interval import Interval
 from roamcast.node.routes import Route, has_come
 from roamcast.node.routing.duplicates import RecoveredEvents, SeenEvents
-from roamcast.node.seams import LinkMessages, RoutedMessages
+from roamcast.node.types import EventId, LinkId, NodeId
 from roamcast.node.util.ratelimit import Limit, Rate
 
 FARTHEST = 64  # ids in a route (schema/messages.toml)

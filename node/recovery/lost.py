@@ -11,8 +11,8 @@ from collections import OrderedDict
 from collections.abc import Callable, Iterable
 
 from roamcast.node.event import Key
-from roamcast.node.ids import Epoch, NodeId
 from roamcast.node.recovery.cache import Number, key_of_number
+from roamcast.node.types import Epoch, NodeId
 
 MOST = 4096  # entries
 

@@ -8,12 +8,12 @@ digest, as the paper's text has it ("by the first dispatcher holding the desired
 from __future__ import annotations
 
 from roamcast.node import wire
-from roamcast.node.ids import NodeId
-from roamcast.node.memory import Memory
 from roamcast.node.recovery import Surroundings
 from roamcast.node.recovery.digest import grouped, items
 from roamcast.node.recovery.pull import Pull
 from roamcast.node.routes import place
+from roamcast.node.types import NodeId
+from roamcast.node.util.containers import Memory
 
 SOURCES = 1024  # to which a route is known
 

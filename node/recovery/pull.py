@@ -10,7 +10,6 @@ from __future__ import annotations
 from roamcast.node import wire
 from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter
-from roamcast.node.ids import LinkId
 from roamcast.node.recovery import Surroundings
 from roamcast.node.recovery.adverts import Adverts
 from roamcast.node.recovery.cache import Number
@@ -19,6 +18,7 @@ from roamcast.node.recovery.covered import CoveredPatterns
 from roamcast.node.recovery.gossip import FARTHEST, Gossip
 from roamcast.node.recovery.lost import Lost
 from roamcast.node.routes import has_come
+from roamcast.node.types import LinkId
 
 NOTICED = 1024  # losses in one input, and those of one counter more
 

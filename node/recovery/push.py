@@ -11,11 +11,11 @@ from collections import OrderedDict
 
 from roamcast.node import wire
 from roamcast.node.event import AnyEvent, id_of
-from roamcast.node.ids import EventId, LinkId
 from roamcast.node.recovery import Surroundings
 from roamcast.node.recovery.digest import chosen, grouped, items
 from roamcast.node.recovery.gossip import Gossip
 from roamcast.node.routes import Route
+from roamcast.node.types import EventId, LinkId
 
 DRAWS = 8  # patterns tried in a round until one has cached events and a subscriber elsewhere
 REMEMBERED = 4096  # events asked for

@@ -7,10 +7,10 @@ passes the gossip on; the figure passes it on whole, and every cache on the way 
 from __future__ import annotations
 
 from roamcast.node import wire
-from roamcast.node.ids import LinkId
 from roamcast.node.recovery import Surroundings
 from roamcast.node.recovery.digest import grouped, items
 from roamcast.node.recovery.pull import Pull
+from roamcast.node.types import LinkId
 
 
 class SubscriberPull(Pull):

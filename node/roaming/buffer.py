@@ -14,7 +14,7 @@ from operator import attrgetter
 from roamcast.node import wire
 from roamcast.node.environment import Runtime
 from roamcast.node.event import Held, named, version_of
-from roamcast.node.ids import NodeId
+from roamcast.node.types import NodeId
 
 ON_THE_AIR = 16384  # bytes handed to a channel and not acknowledged, before more are
 ROOM = 1024  # bytes that whatever carries an event may add to it

@@ -28,24 +28,24 @@ from typing import Self, TypeVar
 
 import trio
 
-from roamcast.node import daemon, wire
+from roamcast.node import wire
+from roamcast.node.auth.signing import Signing
 from roamcast.node.client import LOOK, WAITING, ClientError, Received, as_payload, note_denied
-from roamcast.node.clients import ClientError as Refused
 from roamcast.node.config import NodeConfig
 from roamcast.node.event import id_of
 from roamcast.node.filters import FilterError
-from roamcast.node.ids import NodeId
+from roamcast.node.host import DaemonError, daemon, keyfile
+from roamcast.node.host import roster as rosters
+from roamcast.node.host.epoch import next_epoch, random_epoch
+from roamcast.node.host.locks import Lock
+from roamcast.node.host.logs import FieldRecords
+from roamcast.node.host.settings import Settings, clash, fault
+from roamcast.node.host.udp import Radio
+from roamcast.node.local_clients import ClientError as Refused
 from roamcast.node.roaming.device import TOKEN_BYTES, Device
-from roamcast.node.schema.doubts import doubts
-from roamcast.node.schema.outside import OutsideError
-from roamcast.node.settings import Settings, clash, fault
-from roamcast.node.shell import DaemonError, keyfile
-from roamcast.node.shell import roster as rosters
-from roamcast.node.shell.epoch import next_epoch, random_epoch
-from roamcast.node.shell.locks import Lock
-from roamcast.node.shell.logs import FieldRecords
-from roamcast.node.shell.radio import Radio
-from roamcast.node.signing import Signing
+from roamcast.node.schema.config_warnings import doubts
+from roamcast.node.schema.plugins import OutsideError
+from roamcast.node.types import NodeId
 
 T = TypeVar("T")
 NAME = "app"  # of the one client of this device, in its records

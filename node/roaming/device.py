@@ -14,23 +14,23 @@ from enum import auto
 from typing import Any
 
 from roamcast.node import wire
-from roamcast.node.clients import Clients, Deliver
+from roamcast.node.auth.keys import Keyring
+from roamcast.node.auth.signatures import Signatures
+from roamcast.node.auth.signing import Signing
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment
 from roamcast.node.event import held, named
 from roamcast.node.filters import Attributes, Filter
-from roamcast.node.ids import Epoch, EventId, LinkId, NodeId, Peer
-from roamcast.node.keyring import Keyring
-from roamcast.node.links import Links
-from roamcast.node.roaming.beacons import Beacons
-from roamcast.node.roaming.question import Question
+from roamcast.node.interfaces import HopMessages
+from roamcast.node.link.channels import Links
+from roamcast.node.link.endpoint import Decode, Station
+from roamcast.node.local_clients import Clients, Deliver
+from roamcast.node.roaming.broker_selection import Beacons
+from roamcast.node.roaming.keepalive import Question
 from roamcast.node.roaming.uplink import Uplink
 from roamcast.node.routes import Route
-from roamcast.node.seams import HopMessages
-from roamcast.node.signatures import Signatures
-from roamcast.node.signing import Signing
-from roamcast.node.state import Changes, State, changed
-from roamcast.node.station import Decode, Station
+from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer
+from roamcast.node.util.fsm import Changes, State, changed
 
 TOKEN_BYTES = 16
 HOLDERS = 8  # brokers that may hold events for this device

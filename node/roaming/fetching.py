@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from roamcast.node import wire
-from roamcast.node.ids import NodeId
 from roamcast.node.roaming.buffer import Entry
 from roamcast.node.roaming.session import Session
+from roamcast.node.types import NodeId
 
 
 class Holder:

@@ -19,13 +19,13 @@ from typing import Protocol
 
 from roamcast.node import wire
 from roamcast.node.event import held
-from roamcast.node.ids import LinkId, NodeId, Peer
-from roamcast.node.memory import Memory, Once
+from roamcast.node.interfaces import DeviceChannels, FencedRouter, LinkMessages, Placed, Radio, Verifier
 from roamcast.node.roaming.buffer import Entry, record_dropped
 from roamcast.node.roaming.fetching import Handoff, Holder
 from roamcast.node.roaming.session import Session
 from roamcast.node.routes import Route, between, has_come, place
-from roamcast.node.seams import DeviceChannels, FencedRouter, LinkMessages, Placed, Radio, Verifier
+from roamcast.node.types import LinkId, NodeId, Peer
+from roamcast.node.util.containers import Memory, Once
 
 PART_BYTES, PART_EVENTS = 16384, 64  # of events in one HANDED; a larger event goes alone
 LONGEST_ROUTE = 64  # brokers, schema/messages.toml

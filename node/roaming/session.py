@@ -12,13 +12,13 @@ from functools import partial
 from roamcast.node import wire
 from roamcast.node.event import Held, Version, version_of
 from roamcast.node.filters import Filter
-from roamcast.node.ids import PREFIX, Epoch, LinkId, NodeId
-from roamcast.node.memory import Once
+from roamcast.node.interfaces import DeviceChannels, Host
 from roamcast.node.roaming.audit import Audit
 from roamcast.node.roaming.buffer import Buffer, Entry, record_dropped
 from roamcast.node.routes import Route
-from roamcast.node.seams import DeviceChannels, Host
-from roamcast.node.state import Changes, State, changed
+from roamcast.node.types import PREFIX, Epoch, LinkId, NodeId
+from roamcast.node.util.containers import Once
+from roamcast.node.util.fsm import Changes, State, changed
 
 # events that went into a session and are remembered, so that a holder's copies are known for what they are
 RECENT = 1024

@@ -9,15 +9,7 @@ from __future__ import annotations
 
 from roamcast.node import capacity, wire
 from roamcast.node.filters import Filter
-from roamcast.node.ids import LinkId, NodeId, Peer
-from roamcast.node.neighbor import ROLE_LAPSES
-from roamcast.node.roaming import audit
-from roamcast.node.roaming.buffer import Entry, record_dropped
-from roamcast.node.roaming.handoff import Handoffs
-from roamcast.node.roaming.question import ALIVE_BEACONS
-from roamcast.node.roaming.session import Phase, Session
-from roamcast.node.routes import Route
-from roamcast.node.seams import (
+from roamcast.node.interfaces import (
     DeviceChannels,
     FencedRouter,
     HopMessages,
@@ -28,6 +20,14 @@ from roamcast.node.seams import (
     Verifier,
     Watcher,
 )
+from roamcast.node.link.neighbor import ROLE_LAPSES
+from roamcast.node.roaming import audit
+from roamcast.node.roaming.buffer import Entry, record_dropped
+from roamcast.node.roaming.handoff import Handoffs
+from roamcast.node.roaming.keepalive import ALIVE_BEACONS
+from roamcast.node.roaming.session import Phase, Session
+from roamcast.node.routes import Route
+from roamcast.node.types import LinkId, NodeId, Peer
 
 PATH = 16  # brokers of a path that a device is told (schema/messages.toml)
 SILENT_ALIVES = 3.25  # ALIVEs missed, and jitter, until a device is away

@@ -15,12 +15,12 @@ from typing import Protocol
 from roamcast.node import capacity, wire
 from roamcast.node.event import Held, id_of
 from roamcast.node.filters import Attributes, Filter
-from roamcast.node.ids import LinkId
+from roamcast.node.interfaces import DeviceChannels, Host
 from roamcast.node.roaming import audit
 from roamcast.node.roaming.buffer import Buffer, Entry
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import SubscriptionTable, parts
-from roamcast.node.seams import DeviceChannels, Host
+from roamcast.node.types import LinkId
 
 FRAMING = 8  # bytes at most that a WANT adds to each of its filters
 RETRY = 10  # beacon intervals between two messages that ask for denied filters again

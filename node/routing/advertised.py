@@ -14,15 +14,15 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter
-from roamcast.node.ids import LinkId, NodeId
+from roamcast.node.interfaces import PUBLISHERS, Digest
 from roamcast.node.reconcile import Everything
 from roamcast.node.routing.advertisements import AdvertisementForwarding
 from roamcast.node.routing.damage import Damage, Entries
-from roamcast.node.routing.forwarding import SubscriptionForwarding
 from roamcast.node.routing.resync import MAX_DIGESTS
 from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import FilterHash
-from roamcast.node.seams import PUBLISHERS, Digest
+from roamcast.node.types import LinkId, NodeId
 
 
 class AdvertisedForwarding(SubscriptionForwarding):

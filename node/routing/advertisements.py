@@ -11,12 +11,12 @@ from dataclasses import replace
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter
-from roamcast.node.ids import LinkId, NodeId
-from roamcast.node.routing.forwarding import SubscriptionForwarding
+from roamcast.node.interfaces import Digest
 from roamcast.node.routing.rewriting import Rewriting
 from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
-from roamcast.node.seams import Digest
+from roamcast.node.types import LinkId, NodeId
 
 Notice = Callable[[LinkId, Filter], None]
 

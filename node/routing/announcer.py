@@ -13,10 +13,10 @@ from typing import Protocol
 
 from roamcast.node import capacity
 from roamcast.node.filters import Filter, cost, overlaps, weight
-from roamcast.node.ids import LinkId
+from roamcast.node.interfaces import Host
+from roamcast.node.routing.announced import Told, earliest
 from roamcast.node.routing.table import FilterHash, SubscriptionTable
-from roamcast.node.routing.told import Told, earliest
-from roamcast.node.seams import Host
+from roamcast.node.types import LinkId
 from roamcast.node.util.workqueue import Job, Lane
 
 

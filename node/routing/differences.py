@@ -6,10 +6,10 @@ from collections.abc import Callable, Iterator, Mapping
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter
-from roamcast.node.ids import LinkId
+from roamcast.node.interfaces import Channels
+from roamcast.node.routing.announced import Told
 from roamcast.node.routing.table import FilterHash, parts
-from roamcast.node.routing.told import Told
-from roamcast.node.seams import Channels
+from roamcast.node.types import LinkId
 
 MAX_UNSUB = 56  # hashes in one UNSUB, which then fits a datagram
 

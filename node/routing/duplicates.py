@@ -24,10 +24,10 @@ from collections import OrderedDict
 from collections.abc import Callable
 
 from roamcast.node import capacity
-from roamcast.node.ids import Epoch, NodeId
-from roamcast.node.memory import Once
+from roamcast.node.types import Epoch, NodeId
+from roamcast.node.util.containers import Once
 from roamcast.node.util.ratelimit import RateLimiter
-from roamcast.node.window import slid
+from roamcast.node.util.window import slid
 
 WINDOW = 4096  # sequence numbers remembered per (source, epoch)
 MASK = (1 << WINDOW) - 1
@@ -46,7 +46,7 @@ def _version(life: int, sequence: int, published: float) -> bytes:
 
 
 class _Window:
-    """The latest sequence numbers that have come, as in node/window.py, and their marks."""
+    """The latest sequence numbers that have come, as in node/util/window.py, and their marks."""
 
     __slots__ = ("bits", "highest", "marks")
 

@@ -11,10 +11,10 @@ from __future__ import annotations
 
 from roamcast.node import wire
 from roamcast.node.event import AnyEvent, Version, id_of, named, version_of
-from roamcast.node.ids import LinkId, Peer
-from roamcast.node.memory import Once
 from roamcast.node.routing.strategy import MAX_HOPS, Strategy, Surroundings
 from roamcast.node.schema.words import FLOOD_RATE
+from roamcast.node.types import LinkId, Peer
+from roamcast.node.util.containers import Once
 from roamcast.node.util.ratelimit import Limit, Rate
 
 MAX_EVENT = 1150  # bytes; broadcasts are not fragmented

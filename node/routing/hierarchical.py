@@ -12,12 +12,12 @@ from collections.abc import Iterable
 
 from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter, parse
-from roamcast.node.ids import LinkId
 from roamcast.node.reconcile import Everything
-from roamcast.node.routing.forwarding import SubscriptionForwarding
+from roamcast.node.routing.announced import Told
 from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import FilterHash
-from roamcast.node.routing.told import Told
+from roamcast.node.types import LinkId
 
 EVERYTHING = parse("*")
 

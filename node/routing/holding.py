@@ -11,9 +11,9 @@ from collections.abc import Iterable, Mapping
 
 from roamcast.node.capacity import FilterQuota
 from roamcast.node.filters import Filter
-from roamcast.node.ids import LinkId
 from roamcast.node.reconcile import Everything
 from roamcast.node.routing.table import FilterHash
+from roamcast.node.types import LinkId
 
 
 class Holding:

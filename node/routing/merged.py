@@ -12,8 +12,8 @@ from collections.abc import Callable, Mapping
 from roamcast.node.capacity import FilterQuota
 from roamcast.node.filters import Filter
 from roamcast.node.filters.merging import Group, Known, merging
+from roamcast.node.routing.announced import Told
 from roamcast.node.routing.table import FilterHash
-from roamcast.node.routing.told import Told
 from roamcast.node.util.workqueue import Job, Lane, WorkQueue
 
 MAX_WITHDRAWN = 512  # filter values withdrawn during one merge, which keeps them in memory; further changes wait

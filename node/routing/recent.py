@@ -18,7 +18,7 @@ from collections.abc import Collection
 from roamcast.node import capacity
 from roamcast.node.event import AnyEvent, size_of
 from roamcast.node.filters import Filter, Index
-from roamcast.node.ids import LinkId
+from roamcast.node.types import LinkId
 from roamcast.node.util.ratelimit import RateLimiter
 
 

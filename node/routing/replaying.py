@@ -7,12 +7,12 @@ from collections.abc import Collection
 
 from roamcast.node import capacity
 from roamcast.node.filters import Filter
-from roamcast.node.ids import LinkId
-from roamcast.node.memory import Once
+from roamcast.node.routing.announced import UMBRELLA
+from roamcast.node.routing.backfill import Replay
 from roamcast.node.routing.recent import Recent
-from roamcast.node.routing.replay import Replay
 from roamcast.node.routing.strategy import Strategy, Surroundings
-from roamcast.node.routing.told import UMBRELLA
+from roamcast.node.types import LinkId
+from roamcast.node.util.containers import Once
 
 TABLES = {"wrapped": 2, "colored": 3}  # strategies with more than one subscription table
 MAX_REPAIRS = 64  # links known to replace others

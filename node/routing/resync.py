@@ -19,10 +19,10 @@ from typing import Protocol
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter
-from roamcast.node.ids import LinkId, NodeId
+from roamcast.node.interfaces import AcknowledgedChannels, Digest, Host
+from roamcast.node.routing.announced import UMBRELLA, Told
 from roamcast.node.routing.table import FilterHash, SubscriptionTable, parts
-from roamcast.node.routing.told import UMBRELLA, Told
-from roamcast.node.seams import AcknowledgedChannels, Digest, Host
+from roamcast.node.types import LinkId, NodeId
 
 MAX_DIGESTS = 16  # in a HELLO
 FIRST_PAUSE = 5.0  # s between two requests over a link, doubling ...

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from roamcast.node.seams import AcknowledgedChannels
+from roamcast.node.interfaces import AcknowledgedChannels
 
 
 class Rewriting:

@@ -12,10 +12,10 @@ from hashlib import blake2s
 from roamcast.node import wire
 from roamcast.node.filters import Filter
 from roamcast.node.filters.language import HASH_BYTES
-from roamcast.node.ids import LinkId
+from roamcast.node.interfaces import AcknowledgedChannels, Host, LinkMessages
 from roamcast.node.routing.rewriting import Rewriting
 from roamcast.node.routing.table import FilterHash
-from roamcast.node.seams import AcknowledgedChannels, Host, LinkMessages
+from roamcast.node.types import LinkId
 
 OWNER_BYTES = 8  # enough, because equal owners only join subscriptions to the same filter
 

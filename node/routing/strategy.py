@@ -13,15 +13,7 @@ from typing import NamedTuple
 from roamcast.node import wire
 from roamcast.node.event import AnyEvent, age_of, id_of, named
 from roamcast.node.filters import Filter
-from roamcast.node.ids import LinkId, NodeId
-from roamcast.node.reconcile import Everything
-from roamcast.node.recovery import Recovery
-from roamcast.node.routing.damage import Damage, Entries
-from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.recent import Recent
-from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
-from roamcast.node.routing.told import Told
-from roamcast.node.seams import (
+from roamcast.node.interfaces import (
     AcknowledgedChannels,
     Delivery,
     Digest,
@@ -31,6 +23,14 @@ from roamcast.node.seams import (
     Rooted,
     Sender,
 )
+from roamcast.node.reconcile import Everything
+from roamcast.node.recovery import Recovery
+from roamcast.node.routing.announced import Told
+from roamcast.node.routing.damage import Damage, Entries
+from roamcast.node.routing.duplicates import SeenEvents
+from roamcast.node.routing.recent import Recent
+from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
+from roamcast.node.types import LinkId, NodeId
 
 MAX_HOPS = 255  # an event's hop count is a u8
 

@@ -14,9 +14,9 @@ from typing import cast
 
 from roamcast.node import capacity
 from roamcast.node.filters import Attributes, Filter, Index
-from roamcast.node.filters.candidates import Candidates
+from roamcast.node.filters.cover_index import Candidates
 from roamcast.node.filters.language import HASH_BYTES
-from roamcast.node.ids import LinkId
+from roamcast.node.types import LinkId
 
 Hop = LinkId | str
 FilterHash = bytes  # Filter.hash

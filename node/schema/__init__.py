@@ -1,6 +1,6 @@
 """The contracts as data: what a datagram, a message and a record look like, read from the TOML files here.
 
-The design, "contracts are data": node/wire.py builds its messages from this, the analysis its tables, the
+The design, "contracts are data": node/wire/__init__.py builds its messages from this, the analysis its tables, the
 scapy layer and the Wireshark dissector their fields. This is the only part of node that the analysis reads,
 so it needs the standard library only and imports nothing of ours.
 

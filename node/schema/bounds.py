@@ -11,7 +11,7 @@ import sys
 
 LIFE = 1e8  # s, three years: longer than the datagrams of one life last, so no record of a life is of a later time
 TABLE_POLL = 0.1  # s between two looks at a watched table, so a `table_changed` may be this late
-ID, EPOCH = (0, 2**32 - 1), (1, 2**32 - 1)  # of a node, and of one of its lives; node/ids.py
+ID, EPOCH = (0, 2**32 - 1), (1, 2**32 - 1)  # of a node, and of one of its lives; node/types.py
 # of whole numbers that no range is for, as beyond 2**53 JSON's may be another's; of others
 COUNT, NUMBER = (0, 2**53), (-1e15, 1e15)
 OF_THE_WORLD = ("radio_", "host_")  # how the kinds begin that no node writes
@@ -31,7 +31,7 @@ RANGES: dict[str, tuple[float, float]] = {
     **dict.fromkeys(("n", "published", "cost", "expected"), (-sys.float_info.max, sys.float_info.max)),
 }
 
-# The text forms of node/ids.py, as far as a pattern tells; whole texts match. Of a node's own link the ids are in order
+# The text forms of node/types.py, as far as a pattern tells; whole texts match. Of a node's own link the ids are in order
 # besides; the links of TOLD are as a message named them.
 _ID = r"(0|[1-9][0-9]{0,9})"
 EVENT = rf"{_ID}\.([1-9][0-9]{{0,9}})\.(0|[1-9][0-9]{{0,15}})"

@@ -1,6 +1,6 @@
 """What the codes in records mean that the report shows: why tree links closed, why nodes dropped messages.
 
-The nodes' own words (node/trees, node/neighbors.py, node/links.py, node/wire.py); docs/concepts/delivery.md
+The nodes' own words (node/trees, node/link/neighbors.py, node/link/channels.py, node/wire/__init__.py); docs/concepts/delivery.md
 has the same list, and a test holds all three together.
 """
 

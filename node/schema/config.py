@@ -12,8 +12,9 @@ from collections.abc import Collection, Iterator, Mapping
 from functools import cache
 from typing import Any, NamedTuple
 
-from roamcast.node.schema import SchemaError, outside, read
-from roamcast.node.schema.outside import OutsideError, Part
+from roamcast.node.schema import SchemaError, read
+from roamcast.node.schema import plugins as outside
+from roamcast.node.schema.plugins import OutsideError, Part
 
 Finding = tuple[str, str, str]
 

@@ -11,8 +11,8 @@ from collections.abc import Hashable, Mapping
 from typing import NamedTuple
 
 from roamcast.node.environment import Runtime
-from roamcast.node.ids import NodeId
-from roamcast.node.memory import Memory
+from roamcast.node.types import NodeId
+from roamcast.node.util.containers import Memory
 
 LOG_INTERVAL = 60.0  # s between two records with the same key
 MAX_TRACKED = 1024  # per-neighbor buckets, and log keys; the least recently used are evicted

@@ -10,9 +10,9 @@ import pytest
 from roamcast import topologies
 from roamcast.analysis.losses import REASONS
 from roamcast.emulation import runner
+from roamcast.node.auth.signatures import Signatures
+from roamcast.node.auth.signing import Signing
 from roamcast.node.routing import strategy
-from roamcast.node.signatures import Signatures
-from roamcast.node.signing import Signing
 from tests.analysis.injections import INJECTIONS, Injection
 
 NAMED = 0.99  # of the losses of an injection, at least

@@ -10,10 +10,10 @@ from roamcast.analysis.frames import datagrams, show, walk
 from roamcast.analysis.local import Local
 from roamcast.emulation import runner
 from roamcast.node import wire
-from roamcast.node.ids import Peer
+from roamcast.node.types import Peer
 from tests.analysis import captures as made
 from tests.analysis.test_sniffed import ASKED, told
-from tests.node.sealed import SEAL
+from tests.node.support.sealed import SEAL
 
 
 @pytest.mark.parametrize("to", [None, 5])

@@ -15,10 +15,11 @@ from roamcast.analysis import signals
 from roamcast.analysis.frames import capture, datagrams, job, show, walk
 from roamcast.analysis.frames.flat import Asked
 from roamcast.analysis.local import Local
-from roamcast.node import schema, traffic, wire
-from roamcast.node.ids import Peer
+from roamcast.node import schema, wire
+from roamcast.node.link import traffic
+from roamcast.node.types import Peer
 from tests.analysis import captures as made
-from tests.node.sealed import SEAL
+from tests.node.support.sealed import SEAL
 
 ASKED = Asked(("a",), (None,), False, (6e6, 24e6), 0)
 HELLO = made.hello(1, 1)

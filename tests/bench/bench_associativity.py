@@ -14,8 +14,8 @@ from pathlib import Path
 
 from roamcast.analysis.statistics import estimate
 from tests.bench import measured
-from tests.node.optimize_world import paths_from
-from tests.node.test_associativity import VARIANTS, Network
+from tests.node.optimize.test_associativity import VARIANTS, Network
+from tests.node.support.optimize_world import paths_from
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE, COMMAND = ROOT / "docs/results/exchange.md", "tests/bench/bench_associativity.py --write"

@@ -19,7 +19,7 @@ from pathlib import Path
 from unittest import mock
 
 from tests.bench import measured
-from tests.node.radio_world import RadioWorld
+from tests.node.support.radio_world import RadioWorld
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE, COMMAND = ROOT / "docs/results/exchange.md", "tests/bench/bench_exchange_idle.py --write"

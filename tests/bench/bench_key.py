@@ -19,7 +19,7 @@ from typing import Any
 
 from roamcast.emulation.reproduction import simulators
 from roamcast.node import wire
-from roamcast.node.station import Station
+from roamcast.node.link.endpoint import Station
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -12,7 +12,7 @@ import sys
 import time
 
 from tests.bench import measured
-from tests.node.optimize_world import World, random_problem
+from tests.node.support.optimize_world import World, random_problem
 
 COMMAND = "tests/bench/bench_optimize.py --write"
 SEEDS, PERIODS, EVENTS = 5, 30, 50  # events of a job in a period

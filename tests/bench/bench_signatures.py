@@ -16,7 +16,7 @@ from pathlib import Path
 from roamcast.node import wire
 from tests.bench import measured
 from tests.bench.bench_key import BYTES, numbers
-from tests.node.radio_world import RadioWorld
+from tests.node.support.radio_world import RadioWorld
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE, COMMAND = ROOT / "docs" / "security.md", "tests/bench/bench_signatures.py --write"

@@ -10,8 +10,8 @@ import timeit
 from collections.abc import Callable
 
 from roamcast.node import filters, wire
-from roamcast.node.ids import Peer
-from tests.node.sealed import SEAL, opened
+from roamcast.node.types import Peer
+from tests.node.support.sealed import SEAL, opened
 
 ME = Peer(17, 1764288000)
 ATTRIBUTES = {

@@ -13,9 +13,9 @@ from roamcast.analysis.metrics import METRICS
 from roamcast.analysis.summary import Summary
 from roamcast.cli.console import escape, raw, safe_stdout
 from roamcast.node import wire
-from roamcast.node.ids import Peer
+from roamcast.node.types import Peer
 from tests.emulation.capture.test_dissect import frame
-from tests.node.field_hosts import PATIENCE, own_port, serves, until
+from tests.node.support.field_hosts import PATIENCE, own_port, serves, until
 from tests.support.command import ROOT, here, roamcast, start
 
 PARK = (ROOT / "topologies" / "park-12.toml").read_text()

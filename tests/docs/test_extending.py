@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.node.field_hosts import own_port
+from tests.node.support.field_hosts import own_port
 from tests.support import command, pages
 from tests.support.checkout import ROOT, copy_checkout
 
@@ -39,7 +39,7 @@ def test_the_recipes_hold(tmp_path):
         "PYTHONPATH": str(tmp_path / "src"),
     }
     written = subprocess.run(
-        [sys.executable, "-m", "roamcast.node.schema.typed"], cwd=tmp_path, env=own, capture_output=True, text=True
+        [sys.executable, "-m", "roamcast.node.schema.generate"], cwd=tmp_path, env=own, capture_output=True, text=True
     )
     names = ["keys.py", "messages.pyi"]
     assert sorted(Path(name).name for name in written.stdout.split()) == names, written.stderr
@@ -209,8 +209,8 @@ def test_parts_from_outside_run_and_run_again_from_the_very_same_text(folder):
         ),
         (
             (
-                "from roamcast.node.routing.forwarding",
-                "from roamcast.node.broker import Broker\nfrom roamcast.node.routing.forwarding",
+                "from roamcast.node.routing.subscription",
+                "from roamcast.node.broker import Broker\nfrom roamcast.node.routing.subscription",
             ),
             "near.py",
             "imports a module that is itself built from the parts",
@@ -301,7 +301,7 @@ REPLAYS = """
 import pathlib
 from roamcast.node import journal
 from roamcast.node.schema import outside
-from tests.node.radio_world import RadioWorld
+from tests.node.support.radio_world import RadioWorld
 file = journal.open_journal("0.journal")
 RadioWorld(1, strategy="near", make=lambda *given: journal.JournaledBroker(file, *given)).stop(0)
 list(journal.replay("0.journal", print))

@@ -13,10 +13,11 @@ import pytest
 from roamcast import topologies
 from roamcast.cli.commands.pub import parse_attributes
 from roamcast.cli.errors import UserError
-from roamcast.node import schema, settings
+from roamcast.node import schema
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import FilterError, parse
+from roamcast.node.host import settings
 from roamcast.node.schema import config
 from roamcast.topologies.schema.node import Node
 

@@ -20,7 +20,7 @@ from roamcast.analysis.seeds import samples
 from roamcast.emulation import runner
 from roamcast.emulation.studies import study
 from roamcast.mobility import plugins
-from roamcast.node.schema import outside
+from roamcast.node.schema import plugins as outside
 from tests.support.scenarios import codes
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from tests.mutants import Mutant
 
 SUBSCRIPTIONS, ADVERTISEMENTS = "node/routing/advertised.py", "node/routing/advertisements.py"
-LOCAL, CLIENTS, FILTERS = "node/advertising.py", "node/clients.py", "node/filters/covering.py"
+LOCAL, CLIENTS, FILTERS = "node/advertising.py", "node/local_clients.py", "node/filters/covering.py"
 ANNOUNCER = "node/routing/announcer.py"
 
 MUTANTS = [

@@ -1,4 +1,4 @@
-"""Mutants of node/links.py and node/channel.py."""
+"""Mutants of node/link/channels.py and node/link/channel.py."""
 
 from __future__ import annotations
 

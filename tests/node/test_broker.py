@@ -9,10 +9,10 @@ from collections import Counter
 import pytest
 
 from roamcast.node import schema, wire
+from roamcast.node.auth.keys import Key
 from roamcast.node.filters import covers, parse
-from roamcast.node.ids import Peer
-from roamcast.node.keyring import Key
-from tests.node.radio_world import RadioWorld
+from roamcast.node.types import Peer
+from tests.node.support.radio_world import RadioWorld
 
 
 def chain(nodes, **options):

@@ -13,12 +13,12 @@ from pathlib import Path
 import pytest
 
 from roamcast.node import capacity, wire
-from roamcast.node.channel import PIECE, SPAN
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import Constraint, Filter, parse
-from roamcast.node.ids import LinkId, Peer
+from roamcast.node.link.channel import PIECE, SPAN
 from roamcast.node.routing.table import parts
-from tests.node.radio_world import RadioWorld
+from roamcast.node.types import LinkId, Peer
+from tests.node.support.radio_world import RadioWorld
 
 AVAILABLE = 384 << 20  # bytes; the rest of 512 MB is for the operating system
 
@@ -112,7 +112,7 @@ def peak_memory():
 
 
 def main(config):
-    import_module("roamcast.node.daemon")  # a real node's code counts too
+    import_module("roamcast.node.host.daemon")  # a real node's code counts too
     full, peaks = FullBroker(config), []
     for fill in (full.fill_tables, full.fill_event_buffers, full.fill_channels):
         fill()

@@ -13,7 +13,7 @@ from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import covers, overlaps, parse
 from roamcast.node.schema import config
-from tests.node.radio_world import RadioWorld
+from tests.node.support.radio_world import RadioWorld
 
 CHOICES = {key: list(config.keys()[key].choices) for key in ("strategy", "forwarding", "advertisements", "reconcile")}
 CHOICES |= {"variant": [1, 2], "hierarchical": [False, True]}

@@ -12,14 +12,14 @@ from hypothesis import strategies as st
 from roamcast import node
 from roamcast.node import wire
 from roamcast.node.event import id_of, plain
-from roamcast.node.ids import EventId
-from roamcast.node.memory import Memory, Once
+from roamcast.node.overlay.maodv import merge
 from roamcast.node.routes import has_come, place
-from roamcast.node.state import State, changed
-from roamcast.node.trees import merge
-from roamcast.node.window import slid
-from tests.node.maodv_world import Walkers, World
-from tests.node.test_crowd_searches import pause_before_merge
+from roamcast.node.types import EventId
+from roamcast.node.util.containers import Memory, Once
+from roamcast.node.util.fsm import State, changed
+from roamcast.node.util.window import slid
+from tests.node.overlay.test_crowd_searches import pause_before_merge
+from tests.node.support.maodv_world import Walkers, World
 
 ME = 5
 
@@ -118,13 +118,13 @@ def tables() -> dict[str, dict[State, set[State]]]:
 
 def test_every_state_stands_in_its_table_and_can_be_reached():
     assert {
-        "roamcast.node.channel",
+        "roamcast.node.link.channel",
         "roamcast.node.roaming.device",
-        "roamcast.node.roaming.question",
+        "roamcast.node.roaming.keepalive",
         "roamcast.node.roaming.session",
-        "roamcast.node.trees.merge",
-        "roamcast.node.trees.position",
-        "roamcast.node.trees.search",
+        "roamcast.node.overlay.maodv.merge",
+        "roamcast.node.overlay.maodv.position",
+        "roamcast.node.overlay.maodv.repair",
     } <= set(tables())
     for name, table in tables().items():
         states = list(type(next(iter(table))))
@@ -158,13 +158,13 @@ def test_trees_that_break_and_meet_make_every_change_in_their_tables(monkeypatch
                 made[part].add((before, after))
             return changed(table, before, after)
 
-        monkeypatch.setattr(f"roamcast.node.trees.{module}.changed", noting)
+        monkeypatch.setattr(f"roamcast.node.overlay.{module}.changed", noting)
     for seed in range(6):
         world = World(14, seed, loss=0.15)
         Walkers(world, 100.0, 32.0, (4.0, 12.0), seed)
         world.run(60.0)
     pause_before_merge(200, 1)  # only in a crowd
     for part in parts:
-        table = tables()[f"roamcast.node.trees.{part}"]
+        table = tables()[f"roamcast.node.overlay.{part}"]
         due = {(before, after) for before, may in table.items() for after in may}
         assert made[part] == due - {(merge.Phase.GATHERING, merge.Phase.IDLE), (merge.Phase.PAUSING, merge.Phase.IDLE)}

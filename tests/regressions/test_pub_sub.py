@@ -10,10 +10,11 @@ import threading
 
 import pytest
 
-from roamcast.node import filters, lines
+from roamcast.node import filters
 from roamcast.node.client import Client
-from tests.node.field_hosts import PATIENCE, as_root, environment, hosts, joined, three, until
-from tests.node.test_programs import node, nodes, roamcast
+from roamcast.node.host import control_protocol
+from tests.node.host.test_programs import node, nodes, roamcast
+from tests.node.support.field_hosts import PATIENCE, as_root, environment, hosts, joined, three, until
 
 __all__ = ["hosts", "node", "nodes", "three"]  # fixtures
 
@@ -94,7 +95,7 @@ def test_case_18_settle_waits_until_neighbors_have_the_subscription(three):
     with Client(a.socket) as one, Client(b.socket) as two:
         for turn in range(20):
             one.subscribe(f'kind = "{turn}"')
-            assert one.settle(lines.LONGEST_WAIT) is True
+            assert one.settle(control_protocol.LONGEST_WAIT) is True
             two.publish({"kind": f"{turn}"})  # once, and it comes
             assert one.receive(PATIENCE).attributes == {"kind": f"{turn}"}
         b.process.send_signal(signal.SIGSTOP)

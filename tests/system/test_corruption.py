@@ -16,9 +16,9 @@ from roamcast.analysis.local import Local
 from roamcast.analysis.routing import Place, Routing
 from roamcast.analysis.summary import Summary
 from roamcast.emulation import records, runner
-from roamcast.node import journal
+from roamcast.node.host import journal
+from roamcast.node.host.kinds import of_the_shell
 from roamcast.node.schema import config
-from roamcast.node.shell.kinds import of_the_shell
 from roamcast.topologies.validation.stabilization import corruptible_state
 from tests.analysis.test_causes import LIMITS
 from tests.support import runs

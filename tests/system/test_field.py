@@ -20,8 +20,8 @@ from roamcast.emulation.field.clocks.alignment import DATAGRAMS, MACHINE, REFERE
 from roamcast.emulation.field.collect import collect
 from roamcast.node.client import Client
 from roamcast.node.config import NodeConfig
-from roamcast.node.shell.logs import pieces
-from tests.node.field_hosts import Host, as_root, environment, hosts, received
+from roamcast.node.host.logs import pieces
+from tests.node.support.field_hosts import Host, as_root, environment, hosts, received
 from tests.support.field_logs import lines
 
 __all__ = ["hosts"]  # a fixture

@@ -10,7 +10,7 @@ import numpy as np
 from roamcast.diagnostics import Diagnostic
 from roamcast.mobility.models import Model
 from roamcast.node.schema import config
-from roamcast.node.schema.air import DSSS, OFDM
+from roamcast.node.schema.ieee80211 import DSSS, OFDM
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.mobility import Static
 from roamcast.topologies.schema.radio import LINK_EXISTS, TAIL, LogDistanceRadio, UnitDiskRadio, link_exists

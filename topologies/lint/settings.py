@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from roamcast.diagnostics import Diagnostic
-from roamcast.node.schema import doubts, stabilization
+from roamcast.node.schema import config_warnings, stabilization
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.radio import LogDistanceRadio
 
@@ -15,7 +15,7 @@ def check(scenario: Scenario) -> Iterator[Diagnostic]:
     yield from _check_window(scenario)
     values = scenario.node.model_dump()
     for key, message in (
-        *doubts.doubts(values, roaming=bool(scenario.workload.roam)),
+        *config_warnings.doubts(values, roaming=bool(scenario.workload.roam)),
         *stabilization.doubts(values, len(scenario.brokers)),
     ):
         yield Diagnostic("node-setting", f"node.{key}", message)

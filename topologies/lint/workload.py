@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from roamcast.diagnostics import Diagnostic
-from roamcast.node.schema.air import FRAME
+from roamcast.node.schema.ieee80211 import FRAME
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.distributions import mean
 from roamcast.topologies.schema.workload import Publish, Workload

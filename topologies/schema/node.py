@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Literal
 from pydantic import Field, create_model
 
 from roamcast.node.schema import config
-from roamcast.node.schema.keys import Keys
+from roamcast.node.schema.config_types import Keys
 from roamcast.topologies.schema.base import Section
 
 

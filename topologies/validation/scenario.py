@@ -9,7 +9,7 @@ from pathlib import Path
 from roamcast.mobility import Movement, TraceError
 from roamcast.mobility.models import Model
 from roamcast.node.schema import config
-from roamcast.node.schema.outside import PARTS
+from roamcast.node.schema.plugins import PARTS
 from roamcast.topologies.errors import Finding, format_problem, show
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.mobility import PluginModel, Trace

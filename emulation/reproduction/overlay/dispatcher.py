@@ -21,15 +21,15 @@ from roamcast.node import reconcile, recovery, wire
 from roamcast.node.broker import RECONCILERS, RECOVERIES, STRATEGIES
 from roamcast.node.config import NodeConfig
 from roamcast.node.event import AnyEvent
-from roamcast.node.ids import LinkId, NodeId, Peer
+from roamcast.node.interfaces import LinkMessages, RoutedMessages, TreeStatus
 from roamcast.node.reconcile import Reconciler, Routing
 from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.recovery import Recovery
 from roamcast.node.routes import Route
 from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.forwarding import SubscriptionForwarding
 from roamcast.node.routing.strategy import Surroundings
-from roamcast.node.seams import LinkMessages, RoutedMessages, TreeStatus
+from roamcast.node.routing.subscription import SubscriptionForwarding
+from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
 

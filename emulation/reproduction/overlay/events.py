@@ -11,8 +11,8 @@ import random
 from functools import cache
 
 from roamcast.node.filters import Attributes, Constraint, Filter, Index
-from roamcast.node.ids import LinkId
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
+from roamcast.node.types import LinkId
 
 NAME = "text"
 CLIENT = "client"  # the one local client of a dispatcher that subscribes

@@ -18,14 +18,14 @@ from collections.abc import Iterable, Sequence
 from roamcast.node import reconcile, wire
 from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter
-from roamcast.node.ids import LinkId
+from roamcast.node.interfaces import Channels
 from roamcast.node.reconcile import Everything, Routing
 from roamcast.node.reconcile.informed import Informed
-from roamcast.node.routing.forwarding import SubscriptionForwarding
+from roamcast.node.routing.announced import Told
 from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import FilterHash, Hop
-from roamcast.node.routing.told import Told
-from roamcast.node.seams import Channels
+from roamcast.node.types import LinkId
 
 
 class Literal(SubscriptionForwarding):

@@ -17,8 +17,8 @@ from typing import Any
 
 from roamcast.emulation.reproduction.overlay.sizes import SINGLE, numbers, patterns
 from roamcast.node import wire
-from roamcast.node.ids import LinkId
-from roamcast.node.seams import LinkMessages
+from roamcast.node.interfaces import LinkMessages
+from roamcast.node.types import LinkId
 
 MAX_ACTIONS = 50_000_000  # per run
 INVOLVING = (wire.Sub, wire.Unsub, wire.SubFlush, wire.Rec, wire.Snapshot)  # section V-C.5

@@ -13,7 +13,7 @@ from difflib import get_close_matches
 from typing import Any
 
 from roamcast.node.schema import config
-from roamcast.node.schema.keys import Keys
+from roamcast.node.schema.config_types import Keys
 
 NODE = Keys()  # with its defaults
 PROTOCOLS = tuple(config.keys()["reconcile"].choices)

@@ -10,10 +10,10 @@ from collections.abc import Callable, Iterable, Iterator
 from itertools import pairwise
 from typing import Any
 
-from roamcast.node.ids import LinkId, NodeId
-from roamcast.node.seams import TreeNotices, TreeStatus
-from roamcast.node.trees import Plan
-from roamcast.node.trees.still import Still
+from roamcast.node.interfaces import TreeNotices, TreeStatus
+from roamcast.node.overlay import Plan
+from roamcast.node.overlay.static import Still
+from roamcast.node.types import LinkId, NodeId
 
 Edge = tuple[NodeId, NodeId]
 Notify = Callable[[NodeId, str, tuple[Any, ...]], None]  # node, notice of the core, its arguments

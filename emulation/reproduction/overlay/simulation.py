@@ -22,7 +22,7 @@ from roamcast.emulation.reproduction.overlay.parameters import BIN, RECOVERY, Pa
 from roamcast.emulation.reproduction.overlay.schedule import Reconfiguration, Script, Subscription, stream, write
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.ids import LinkId
+from roamcast.node.types import LinkId
 
 _NONE: frozenset[bytes] = frozenset()
 Counts = Mapping[str, Sequence[float]]  # message type -> (messages, patterns or bits)

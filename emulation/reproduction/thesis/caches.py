@@ -15,8 +15,8 @@ from numpy.typing import NDArray
 
 from roamcast.emulation.reproduction.thesis.costs import Groups
 from roamcast.emulation.reproduction.thesis.jobs import Workload
-from roamcast.node.ids import EventId
 from roamcast.node.optimize.bloom import HASHES, Cache, Sample, digest, layout
+from roamcast.node.types import EventId
 
 Positions = NDArray[np.uint32]  # (events, HASHES): the bits of each id in a filter
 _BATCH = 10_000  # events that are hashed together

@@ -17,17 +17,17 @@ from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter
-from roamcast.node.ids import LinkId, NodeId, Peer
-from roamcast.node.rhythm import Periodic
+from roamcast.node.interfaces import COLORS
+from roamcast.node.overlay import Surroundings as TreeSurroundings
+from roamcast.node.overlay.colored.tree import ColoredTree
 from roamcast.node.routes import Route, between
-from roamcast.node.routing.colored import ColoredRouting
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.strategy import Surroundings
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
-from roamcast.node.seams import COLORS
-from roamcast.node.trees import Surroundings as TreeSurroundings
-from roamcast.node.trees.colored import ColoredTree
+from roamcast.node.stabilizing.colored import ColoredRouting
+from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
+from roamcast.node.util.timers import Periodic
 from roamcast.node.util.workqueue import WorkQueue
 
 CLIENT = "c"  # each broker has one

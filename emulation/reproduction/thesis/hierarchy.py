@@ -21,13 +21,13 @@ from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter
-from roamcast.node.ids import LinkId, Peer
-from roamcast.node.rhythm import Periodic
+from roamcast.node.interfaces import TreeStatus
 from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.leased import Leased
 from roamcast.node.routing.strategy import Surroundings
-from roamcast.node.seams import TreeStatus
+from roamcast.node.stabilizing.leased import Leased
+from roamcast.node.types import LinkId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
+from roamcast.node.util.timers import Periodic
 from roamcast.node.util.workqueue import WorkQueue
 
 TREE = CompleteTree(0)

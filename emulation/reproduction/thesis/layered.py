@@ -13,10 +13,10 @@ from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.event import AnyEvent, id_of
 from roamcast.node.filters import parse
-from roamcast.node.ids import LinkId, NodeId
+from roamcast.node.interfaces import COLORS
 from roamcast.node.routing.damage import Damage
 from roamcast.node.schema import stabilization
-from roamcast.node.seams import COLORS
+from roamcast.node.types import LinkId, NodeId
 
 FILTERS = [parse(f"x = {x}") for x in range(6)]
 SHORTEST, LONGEST = 0.01, 0.1  # s per hop; the longest is that of section 4.4.3

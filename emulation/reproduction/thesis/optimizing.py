@@ -21,12 +21,12 @@ from roamcast.node import optimize, wire
 from roamcast.node.broker import OPTIMIZERS
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import Constraint, Filter
-from roamcast.node.ids import NodeId
 from roamcast.node.optimize.ci import CostAndInterest
 from roamcast.node.optimize.consensus import Consensus
 from roamcast.node.optimize.cycle import Heuristic
 from roamcast.node.optimize.mit import MaximumInterestTree
 from roamcast.node.routing.table import SubscriptionTable
+from roamcast.node.types import NodeId
 
 SEED = "optimizing.seed"
 TICK = 0.01  # s, as in section 4.4.3

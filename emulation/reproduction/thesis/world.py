@@ -19,15 +19,15 @@ from roamcast.emulation.scheduler import Clock, Timer
 from roamcast.node import exchange, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.event import AnyEvent
-from roamcast.node.exchange.coordinated import Exchange
+from roamcast.node.exchange.coordinator import Exchange
 from roamcast.node.exchange.gate import Gate
-from roamcast.node.ids import Epoch, LinkId, NodeId, Peer
+from roamcast.node.interfaces import LinkMessages
 from roamcast.node.routes import Route
 from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.forwarding import SubscriptionForwarding
 from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import SubscriptionTable
-from roamcast.node.seams import LinkMessages
+from roamcast.node.types import Epoch, LinkId, NodeId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
 

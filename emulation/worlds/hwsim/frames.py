@@ -10,8 +10,8 @@ import sys
 from typing import NamedTuple
 
 from roamcast.emulation.linux.genetlink import HEADERS_BYTES, attributes, message
-from roamcast.node.schema.air import OFDM
-from roamcast.node.shell.netlink import HEADER, NLMSG_ERROR, attribute
+from roamcast.node.host.netlink import HEADER, NLMSG_ERROR, attribute
+from roamcast.node.schema.ieee80211 import OFDM
 
 FRAME, TX_INFO_FRAME = 2, 3
 RECEIVER, TRANSMITTER, DATA, FLAGS, RX_RATE, SIGNAL, TX_INFO, COOKIE = 1, 2, 3, 4, 5, 6, 7, 8

@@ -12,7 +12,7 @@ import numpy as np
 
 from roamcast.emulation.realtime.probe import places
 from roamcast.mobility import Movement
-from roamcast.node.schema.air import DSSS, OFDM
+from roamcast.node.schema.ieee80211 import DSSS, OFDM
 
 MIN_STEP = 0.01  # m; smaller movements are not sent
 GRID = 0.1  # m; Mininet-WiFi rounds initial positions to this

@@ -12,7 +12,7 @@ from roamcast.emulation.realtime.carrier import Power, RadioModel, device_drops
 from roamcast.emulation.realtime.fidelity import BROADCASTS_READ, INTERFACE_RECEIVED
 from roamcast.emulation.realtime.plan import CarrierContext
 from roamcast.node import wire
-from roamcast.node.schema.air import AROUND
+from roamcast.node.schema.ieee80211 import AROUND
 
 ETHER_TYPES = {b"\x08\x00", b"\x08\x06", b"\x86\xdd"}  # IPv4, ARP, IPv6
 _NODE_PORT, _UDP = wire.PORT.to_bytes(2), 17

@@ -13,9 +13,9 @@ from roamcast.node import wire
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment, Timer
-from roamcast.node.ids import LinkId, NodeId
-from roamcast.node.links import Links
-from roamcast.node.station import Decode
+from roamcast.node.link.channels import Links
+from roamcast.node.link.endpoint import Decode
+from roamcast.node.types import LinkId, NodeId
 
 ROUTING_MESSAGES = (
     wire.Sub,

@@ -15,9 +15,8 @@ from roamcast.cli.commands import node as node_command
 from roamcast.cli.main import main
 from roamcast.emulation import runner
 from roamcast.emulation.guest import cache
-from roamcast.node import daemon, settings
 from roamcast.node.config import NodeConfig
-from roamcast.node.shell import epoch
+from roamcast.node.host import daemon, epoch, settings
 
 PARK = "[run]\nduration = 9000\n[hosts]\ncount = 3\n[mobility]\narea = [300, 200]\n"
 

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcast.node.filters import FilterError, never, parse
-from tests.node.test_programs import Node
+from tests.node.host.test_programs import Node
 from tests.support.command import here
 
 

@@ -16,9 +16,9 @@ from roamcast.cli.commands.dissect import lines as dissect_lines
 from roamcast.emulation.capture import dissect
 from roamcast.emulation.capture.pcap import ETHERNET, file_header
 from roamcast.node import filters, schema, wire
-from roamcast.node.ids import Peer
+from roamcast.node.types import Peer
 from tests.analysis import captures
-from tests.node.sealed import SEAL
+from tests.node.support.sealed import SEAL
 
 PAGE = Path(__file__).resolve().parents[3] / "docs/how-to/captures.md"
 VERSION = schema.header().version

@@ -15,7 +15,7 @@ import pytest
 
 from roamcast.emulation.field.collect import CollectError, collect
 from roamcast.node.config import NodeConfig
-from tests.node.field_hosts import environment
+from tests.node.support.field_hosts import environment
 from tests.support.command import here
 from tests.support.field_logs import (
     WALK,

@@ -16,10 +16,10 @@ from roamcast.emulation.field.collect import collect
 from roamcast.emulation.field.logs import scan
 from roamcast.node import schema
 from roamcast.node.config import NodeConfig
-from roamcast.node.exchange.course import FALLBACKS, REFUSALS
+from roamcast.node.exchange.participant import FALLBACKS, REFUSALS
+from roamcast.node.host.logs import FieldRecords, pieces
 from roamcast.node.schema.copies import FAULTY, ONCE
 from roamcast.node.schema.words import words
-from roamcast.node.shell.logs import FieldRecords, pieces
 from tests.support.field_logs import (
     WALK,
     delivery,

@@ -7,7 +7,7 @@ import random
 import pytest
 
 from roamcast.emulation.radio.airtime import frame_time
-from roamcast.node.schema.air import DIFS, OVERHEAD_BYTES, SLOT
+from roamcast.node.schema.ieee80211 import DIFS, OVERHEAD_BYTES, SLOT
 from tests.support.air import Air, line
 from tests.support.contention import in_the_standard, on_the_medium
 

@@ -14,7 +14,7 @@ from roamcast import mobility
 from roamcast.emulation.radio import airtime, keyed_random
 from roamcast.emulation.radio.neighborhood import contact_changes
 from roamcast.mobility import random_waypoint
-from roamcast.node.schema import air as standard
+from roamcast.node.schema import ieee80211 as standard
 from roamcast.topologies.schema.radio import LINK_EXISTS
 from tests.support.air import Air, line, standing
 from tests.support.examples import examples

@@ -16,9 +16,8 @@ from typing import Any, NamedTuple
 from roamcast.node import schema, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import parse
-from roamcast.node.ids import Peer
 from roamcast.node.schema import config
-from tests.node import memory
+from roamcast.node.types import Peer
 from tests.node.security.network import (
     ATTACKER_ADDRESS,
     GROUP_KEY,
@@ -31,6 +30,7 @@ from tests.node.security.network import (
     Frame,
     Network,
 )
+from tests.node.support import memory
 
 ROLES = ("no key", "outsider", "key holder")
 BROKERS, DEVICES = 5, 2

@@ -10,11 +10,11 @@ from itertools import product
 from typing import Any, NamedTuple
 
 from roamcast.node import wire
+from roamcast.node.auth.keys import Key, Keyring
 from roamcast.node.broker import Broker
-from roamcast.node.ids import LinkId, Peer
-from roamcast.node.keyring import Key, Keyring
 from roamcast.node.roaming.device import Device
-from tests.node.radio_world import RadioWorld
+from roamcast.node.types import LinkId, Peer
+from tests.node.support.radio_world import RadioWorld
 
 SECRET = "emulated"
 GROUP_KEY = Keyring.of_text(SECRET).sender

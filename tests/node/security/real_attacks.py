@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from roamcast.node import wire
-from roamcast.node.ids import Peer
+from roamcast.node.types import Peer
 from tests.node.security.real_chain import MIDDLE, NODES, PUBLISHER, SUBSCRIBER, Chain, start_session
 
 DURATION = 3.0  # s

@@ -28,12 +28,12 @@ from typing import NamedTuple
 
 from roamcast.cli import main as command
 from roamcast.emulation.linux import kernel
-from roamcast.node import daemon, wire
+from roamcast.node import wire
+from roamcast.node.auth.keys import KEY_BYTES, Key
 from roamcast.node.client import Client, ClientError
-from roamcast.node.ids import Peer
-from roamcast.node.keyring import KEY_BYTES, Key
-from roamcast.node.shell import keyfile, radio
-from roamcast.node.shell.logs import pieces
+from roamcast.node.host import daemon, keyfile, udp
+from roamcast.node.host.logs import pieces
+from roamcast.node.types import Peer
 
 SUBSCRIBER, MIDDLE, PUBLISHER, ATTACKER = 1, 2, 3, 66  # ids, and the last bytes of their addresses
 NODES = (SUBSCRIBER, MIDDLE, PUBLISHER)
@@ -297,5 +297,5 @@ class Chain:
 
     def forge(self, to: int, sender: Peer, counter: int, *messages: wire.Message, source: int = ATTACKER) -> None:
         """Against nodes with a key, the datagram has a MAC by a wrong key with the right number."""
-        seal = wire.Seal(Key(0, bytes(KEY_BYTES)), radio.source(address(source), wire.PORT, wire.PORT))
+        seal = wire.Seal(Key(0, bytes(KEY_BYTES)), udp.source(address(source), wire.PORT, wire.PORT))
         self.send(to, wire.encode(sender, counter, messages, seal if self.keyed else None), source)

@@ -6,10 +6,10 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.filters import parse
-from roamcast.node.ids import Peer
-from tests.node import memory
-from tests.node.radio_world import send_on_link
+from roamcast.node.types import Peer
 from tests.node.security.network import RECOVERY_TIME, SECRET, hello, scatter, warmed_up
+from tests.node.support import memory
+from tests.node.support.radio_world import send_on_link
 
 BATCH = 2000  # messages
 MAX_BATCHES = 12

@@ -3,12 +3,12 @@
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.clients import ClientError
-from roamcast.node.exchange.course import Phase
+from roamcast.node.exchange.participant import Phase
 from roamcast.node.filters import parse
-from roamcast.node.ids import LinkId
-from tests.node.intruder import Intruder
-from tests.node.radio_world import RadioWorld, send_on_link, tree_of
+from roamcast.node.local_clients import ClientError
+from roamcast.node.types import LinkId
+from tests.node.support.intruder import Intruder
+from tests.node.support.radio_world import RadioWorld, send_on_link, tree_of
 
 INVENTED_IDS = tuple(range(10**6, 10**6 + 200))
 

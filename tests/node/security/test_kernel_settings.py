@@ -15,12 +15,13 @@ from pathlib import Path
 import pytest
 
 from roamcast.emulation.linux import kernel
-from roamcast.node import wire, wireless
-from roamcast.node.ids import Peer
-from roamcast.node.settings import Settings
-from roamcast.node.shell.radio import Radio
-from tests.node.field_hosts import PATIENCE, as_root, ip
+from roamcast.node import wire
+from roamcast.node.host import wifi_setup
+from roamcast.node.host.settings import Settings
+from roamcast.node.host.udp import Radio
+from roamcast.node.types import Peer
 from tests.node.security.real_chain import ETH_P_IP, FORK
+from tests.node.support.field_hosts import PATIENCE, as_root, ip
 
 pytestmark = as_root
 
@@ -84,8 +85,8 @@ def test_no_forged_icmp_error_makes_a_node_send_fragments():
 
 
 def _radio_up(*programs: str) -> None:
-    interface = wireless.Interface("radio", 0, MAC, "managed", "", 0)
-    for step in wireless.up(interface, wireless.Network("ibss", "manet", 1, (f"{OWN}/24",)), 2412):
+    interface = wifi_setup.Interface("radio", 0, MAC, "managed", "", 0)
+    for step in wifi_setup.up(interface, wifi_setup.Network("ibss", "manet", 1, (f"{OWN}/24",)), 2412):
         if step.command[0] in programs:
             subprocess.run(step.command, check=step.command[0] == "tc" or not step.optional, capture_output=True)
 
@@ -161,4 +162,4 @@ def _answers_after_radio_up(family: str) -> tuple[Counter[str], float]:
 def test_radio_up_limits_the_kernels_replies_but_not_the_node(family):
     sent, seconds = in_namespace(partial(_answers_after_radio_up, family))
     assert sent["node"] == 2 * ASKED
-    assert 0 < sent["kernel"] <= (wireless.LOOKUPS + wireless.OTHERS) * seconds + 2 * wireless.AT_ONCE + 2
+    assert 0 < sent["kernel"] <= (wifi_setup.LOOKUPS + wifi_setup.OTHERS) * seconds + 2 * wifi_setup.AT_ONCE + 2

@@ -6,10 +6,10 @@ import pytest
 
 from roamcast.node import capacity, wire
 from roamcast.node.filters import parse
-from roamcast.node.ids import LinkId
 from roamcast.node.routing.duplicates import STALE, WINDOW, SeenEvents
-from tests.node.intruder import Intruder
-from tests.node.radio_world import RadioWorld, send_on_link, tree_of
+from roamcast.node.types import LinkId
+from tests.node.support.intruder import Intruder
+from tests.node.support.radio_world import RadioWorld, send_on_link, tree_of
 
 
 def delivers(world: RadioWorld, publisher: int, subscriber: int, wait: float = 0.5) -> bool:

@@ -7,8 +7,8 @@ import stat
 import pytest
 
 from roamcast.node.client import Client
-from tests.node.field_hosts import PATIENCE
-from tests.node.test_programs import Node
+from tests.node.host.test_programs import Node
+from tests.node.support.field_hosts import PATIENCE
 
 BAD_REQUESTS = {
     "not UTF-8": b"\xff\xfe",

@@ -6,11 +6,11 @@ from functools import partial
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.ids import Peer
-from roamcast.node.journal import JournaledBroker, replay
-from roamcast.node.keyring import Key
-from tests.node.radio_world import RadioWorld
+from roamcast.node.auth.keys import Key
+from roamcast.node.host.journal import JournaledBroker, replay
+from roamcast.node.types import Peer
 from tests.node.security.network import ATTACKER_ADDRESS, MAX_U32, SECRET, WRONG_KEY, Network, hello, warmed_up
+from tests.node.support.radio_world import RadioWorld
 
 DEVICE = 3
 MAX_DELAY = 35.0  # s

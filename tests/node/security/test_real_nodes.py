@@ -5,8 +5,8 @@ import subprocess
 import pytest
 
 from tests.conftest import BUSY
-from tests.node.field_hosts import as_root
 from tests.node.security.real_attacks import run_trial
+from tests.node.support.field_hosts import as_root
 
 pytestmark = [as_root, pytest.mark.real_time, pytest.mark.needs("ip", "unshare")]
 

@@ -8,7 +8,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.filters import parse
-from roamcast.node.ids import LinkId, Peer
+from roamcast.node.types import LinkId, Peer
 from tests.node.security.network import MAX_U32, RECOVERY_TIME, SECRET, hello, scatter, warmed_up
 
 DEVICE = 4

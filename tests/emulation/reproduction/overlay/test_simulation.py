@@ -19,8 +19,8 @@ from roamcast.emulation.reproduction.overlay.simulation import Run
 from roamcast.emulation.reproduction.overlay.sizes import COUNTED, numbers
 from roamcast.node import wire
 from roamcast.node.broker import RECOVERIES
-from roamcast.node.ids import LinkId
 from roamcast.node.routing.table import SubscriptionTable
+from roamcast.node.types import LinkId
 from roamcast.node.wire import Event, Sub
 from tests.support.examples import examples
 

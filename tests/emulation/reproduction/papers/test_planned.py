@@ -19,7 +19,7 @@ from roamcast.emulation.reproduction.thesis.exchanges import Experiment, Paramet
 from roamcast.emulation.studies import store
 from roamcast.node import wire
 from roamcast.node.exchange.colors import Colors
-from roamcast.node.exchange.course import Course
+from roamcast.node.exchange.participant import Course
 
 SMALL = {"brokers": 12, "publishers": 4, "domains": 3}
 

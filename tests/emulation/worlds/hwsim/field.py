@@ -21,8 +21,8 @@ from pathlib import Path
 from roamcast.cli.main import main as roamcast
 from roamcast.emulation.linux import genetlink, kernel
 from roamcast.emulation.worlds.hwsim import radio
-from roamcast.node import daemon  # noqa: F401 (imported before the forks)
 from roamcast.node.client import Client, ClientError
+from roamcast.node.host import daemon  # noqa: F401 (imported before the forks)
 
 NODES, ROUNDS = 10, 5
 PACE = 0.25  # s between two events: one processor is that of all ten hosts

@@ -21,7 +21,7 @@ from roamcast.emulation import addresses
 from roamcast.emulation.capture import pcap
 from roamcast.emulation.linux import kernel
 from roamcast.emulation.worlds.netns.world import BACKEND
-from tests.node import field_hosts
+from tests.node.support import field_hosts
 from tests.support import runs
 
 TIMEOUT = 300.0  # s

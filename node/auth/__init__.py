@@ -1,0 +1,1 @@
+"""Authentication: group keys, replay protection and signed events."""

@@ -1,0 +1,256 @@
+"""Replay protection for networks with a group key (RFC 8967, section 4.3).
+
+A valid MAC shows that a key holder sent a datagram, but not when. So a peer is *verified* only after it has returned a
+fresh nonce. The reply's packet counter excludes all earlier datagrams, and a sliding window excludes repeats of later
+ones. The RFC's index is our epoch. With a key, epochs are random and unordered: the incarnation that replies is the
+current one.
+
+Verification expires, which limits how long an attacker can delay a datagram. To make renewal cheap, a node piggybacks
+a broadcast challenge on a beacon, and its neighbors piggyback the replies on theirs. Handshakes beyond the rate limit,
+as in a dense cell at start-up, also move to the beacons.
+
+If a key holder forges a high counter, the victim's datagrams look stale until its verification times out. The next
+handshake resets the window.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass, field
+from hashlib import blake2s
+
+from roamcast.node import wire
+from roamcast.node.auth.keys import Key
+from roamcast.node.interfaces import Radio
+from roamcast.node.types import Epoch, NodeId, Peer
+from roamcast.node.util.containers import Memory, Once
+from roamcast.node.util.window import slid
+
+MAX_PEERS = 1024  # entries of each table
+REPLAY_WINDOW = 64  # packet counters
+MAX_REORDERING = 1.0  # s after which an overtaken datagram counts as a replay
+IDLE_INTERVALS = 20  # beacon intervals of silence that end a verification; longer than any neighbor timeout
+CONFLICT_INTERVALS = 3  # beacon intervals of silence before a peer yields its id to the incarnation that it replaced
+
+# These three times grow with a beacon interval above BASE_INTERVAL, by up to MAX_SCALE.
+BROADCAST_INTERVAL = 15.0  # s between two broadcast challenges
+RENEW_AFTER = 18.0  # s after which a peer that missed the broadcast challenge is challenged by unicast
+VERIFIED_LIFETIME = 30.0  # s
+BASE_INTERVAL = 0.5  # s
+MAX_SCALE = 10.0
+
+NONCE_BYTES = 8
+NONCE_REUSE = 3.0  # s for which retries carry the same nonce
+NONCE_LIFETIME = 5.0  # s within which the reply must arrive
+MIN_BACKOFF, MAX_BACKOFF = 0.25, 2.0  # s between two challenges to one id at one address
+MIN_BROADCAST_INTERVAL = 1.0  # s, while unicast challenges are rate-limited
+
+_MASK = (1 << REPLAY_WINDOW) - 1
+_HANDSHAKE = (wire.Challenge, wire.Reply)
+_BEACONS = (wire.Hello, wire.News, wire.Beat)
+_BODY = wire.MAX_DATAGRAM - wire.overhead(tagged=True)
+_HANDSHAKE_BYTES = wire.encoded_size(wire.Reply(bytes(NONCE_BYTES)))  # of a challenge or a reply
+
+Messages = tuple[wire.Message, ...]
+
+
+@dataclass(slots=True)
+class _PeerState:
+    """The most recently verified incarnation of a node, and its replay window."""
+
+    epoch: Epoch
+    previous_epoch: Epoch | None
+    source: bytes  # of the newest datagram
+    counter: int  # of the newest datagram
+    verified_at: float
+    heard_at: float
+    seen: int = _MASK  # bit i: `counter - i` was received or is too old
+    checkpoint: tuple[int, float] = 0, -math.inf  # an earlier value of `counter`, and its time
+
+    def accept(self, counter: int, source: bytes, now: float) -> bool:
+        """Slide the window over a datagram. Return False, and change nothing, for a replay."""
+        if counter <= self.counter - REPLAY_WINDOW:
+            return False
+        if counter <= self.counter and source != self.source:
+            return False  # a late datagram from the peer's former address would redirect our unicasts there
+        window = slid(self.counter, self.seen if now - self.heard_at < MAX_REORDERING else _MASK, counter, _MASK)
+        if window is None:
+            return False
+        (self.counter, self.seen), self.source, self.heard_at = window, source, now
+        old_counter, checkpoint_at = self.checkpoint
+        if now - checkpoint_at >= MAX_REORDERING:  # close old gaps, which renewals would otherwise keep open
+            self.seen |= _MASK << min(self.counter - old_counter, REPLAY_WINDOW) & _MASK
+            self.checkpoint = self.counter, now
+        return True
+
+
+@dataclass(slots=True)
+class _UnicastChallenge:
+    """The latest challenge to one id at one address."""
+
+    nonce: bytes | None = None  # None once it has been answered
+    created_at: float = -math.inf
+    sent_at: float = -math.inf
+    backoff: float = 0.0
+
+
+@dataclass(slots=True)
+class _BroadcastChallenge:
+    """The latest challenge to all nodes in range."""
+
+    nonce: bytes | None
+    created_at: float
+    answered: Once[NodeId] = field(default_factory=lambda: Once(MAX_PEERS))
+
+
+def _nonce_generator(seed: bytes, key: Key) -> blake2s:
+    """Key the nonces, because outsiders see other numbers of the node's random stream on the air."""
+    return blake2s(seed, key=key.secret, digest_size=NONCE_BYTES, person=b"nonce")
+
+
+class Challenges:
+    """Filters datagrams after the MAC check. Sends only in response to a datagram, and sets no timers."""
+
+    def __init__(self, station: Radio, key: Key) -> None:
+        self._station = station
+        self._env = env = station.env
+        self._interval = station.config.hello_interval
+        self._scale = min(max(self._interval / BASE_INTERVAL, 1.0), MAX_SCALE)
+        self._nonces = _nonce_generator(env.random.randbytes(16), key)
+        self._peers: Memory[NodeId, _PeerState] = Memory(MAX_PEERS)
+        self._unicasts: Memory[tuple[NodeId, bytes], _UnicastChallenge] = Memory(MAX_PEERS)
+        self._broadcast = _BroadcastChallenge(None, env.now())
+        self._rate_limited = False  # a unicast challenge was suppressed since the last broadcast challenge
+        self._deferred_replies: Memory[Peer, wire.Reply] = Memory(_BODY // _HANDSHAKE_BYTES)  # for the next beacon
+        self._beacon: wire.Message | None = None  # our latest; devices send none
+
+    def rekey(self, key: Key) -> None:
+        """Derive further nonces from this key, so that a holder of the old key cannot predict them."""
+        self._nonces = _nonce_generator(self._new_nonce(), key)
+
+    def piggyback(self, messages: Messages) -> Messages:
+        """Return the challenge and the replies to append to a broadcast, if it is a beacon and as far as they fit."""
+        if type(messages[0]) not in _BEACONS:
+            return ()
+        self._beacon = messages[0]
+        extra: Messages = tuple(self._deferred_replies.values())
+        self._deferred_replies.clear()
+        interval = MIN_BROADCAST_INTERVAL if self._rate_limited else BROADCAST_INTERVAL * self._scale
+        if self._env.now() - self._broadcast.created_at >= interval:
+            nonce = self._new_nonce()
+            self._broadcast, self._rate_limited = _BroadcastChallenge(nonce, self._env.now()), False
+            extra = (wire.Challenge(nonce), *extra)
+        if not extra:
+            return ()
+        free_bytes = max(_BODY - 1 - sum(map(wire.encoded_size, messages)), 0)
+        return extra[: free_bytes // _HANDSHAKE_BYTES]
+
+    def admit(self, datagram: wire.Datagram, source: bytes) -> Messages | None:
+        """Return the messages to handle from a datagram with a valid MAC, or count a drop and return None."""
+        sender, counter, messages = datagram
+        if sender == self._station.me:
+            self._station.dropped("own")
+            return None
+        now, recent = self._env.now(), self._recently_heard(sender)
+        state = recent if recent and now - recent.verified_at <= VERIFIED_LIFETIME * self._scale else None
+        if state is not None and not state.accept(counter, source, now):
+            self._station.dropped("stale")
+            return None
+        if (challenged_at := self._take_reply(datagram, source)) is not None:
+            state = state or self._verify(sender, counter, source, challenged_at)
+            if state is not None:
+                state.verified_at = now
+        response = self._challenge(sender.node, source, state) + self._reply(datagram, verified=state is not None)
+        if response:
+            self._station.unicast(sender.node, *response)
+        if state is None:
+            self._station.dropped("unproven")
+            return None
+        if type(messages[0]) in _HANDSHAKE and recent is not None:
+            return ()  # the beacon behind a reply may have been handled already
+        return tuple(message for message in messages if type(message) not in _HANDSHAKE)
+
+    def _recently_heard(self, sender: Peer) -> _PeerState | None:
+        state = self._peers.get(sender.node)
+        if state is None or state.epoch != sender.epoch:
+            return None
+        return state if self._env.now() - state.heard_at <= IDLE_INTERVALS * self._interval else None
+
+    def _challenge(self, node: NodeId, source: bytes, state: _PeerState | None) -> Messages:
+        """Return a challenge if one is due. The backoff is per id, so replays of many epochs cost no more than one."""
+        now = self._env.now()
+        if state is not None and now - state.verified_at < RENEW_AFTER * self._scale:
+            return ()
+        pending = self._unicasts.get((node, source)) or _UnicastChallenge()
+        waited = now - pending.sent_at
+        if waited < pending.backoff:
+            return ()
+        if state is None and not self._station.limiter.allow("challenges"):
+            self._rate_limited = True
+            return ()
+        backs_off = state is None and waited <= 2 * MAX_BACKOFF
+        pending.backoff = min(2 * pending.backoff, MAX_BACKOFF) if backs_off else MIN_BACKOFF
+        pending.sent_at = now
+        if pending.nonce is None or now - pending.created_at > NONCE_REUSE:
+            pending.nonce, pending.created_at = self._new_nonce(), now
+        self._unicasts.remember((node, source), pending)
+        return (wire.Challenge(pending.nonce),)
+
+    def _reply(self, datagram: wire.Datagram, verified: bool) -> Messages:
+        """Return the immediate reply to a challenge in the datagram, or defer the reply to our next beacon."""
+        sender, _, messages = datagram
+        reply = next((wire.Reply(message.nonce) for message in messages if type(message) is wire.Challenge), None)
+        if reply is None:
+            return ()
+        if type(messages[0]) in _HANDSHAKE:
+            immediate = verified or self._station.limiter.allow("challenge_replies", sender.node)
+        else:  # a broadcast challenge: unicast only if no beacon of ours would be in time
+            immediate = verified and (self._beacon is None or self._interval >= NONCE_REUSE)
+        if not immediate:
+            self._deferred_replies.remember(sender, reply)
+            return ()
+        if self._beacon is None or 2 * _HANDSHAKE_BYTES + wire.encoded_size(self._beacon) > _BODY:
+            return (reply,)
+        return reply, self._beacon  # the challenger had to drop that beacon
+
+    def _take_reply(self, datagram: wire.Datagram, source: bytes) -> float | None:
+        """Consume an outstanding nonce that the datagram returns. Return the nonce's creation time, or None."""
+        nonces = [message.nonce for message in datagram.messages if type(message) is wire.Reply]
+        if not nonces:
+            return None
+        node, oldest = datagram.sender.node, self._env.now() - NONCE_LIFETIME
+        unicast, broadcast = self._unicasts.get((node, source)), self._broadcast
+        if unicast is not None and unicast.nonce in nonces and unicast.created_at >= oldest:
+            unicast.nonce = None
+            return unicast.created_at
+        if broadcast.nonce in nonces and broadcast.created_at >= oldest and broadcast.answered.first_time(node):
+            return broadcast.created_at
+        return None
+
+    def _verify(self, sender: Peer, counter: int, source: bytes, challenged_at: float) -> _PeerState | None:
+        """Start a replay window for a peer that has replied. Return None if another running node has the same id."""
+        now, known = self._env.now(), self._peers.get(sender.node)
+        if sender.node == self._station.me.node:
+            self._record_conflict(sender, self._station.me.epoch)
+            return None
+        previous_epoch = None
+        if known is not None and known.epoch == sender.epoch:
+            previous_epoch = known.previous_epoch
+            if known.heard_at >= challenged_at:  # a delayed reply must not reopen the window for later datagrams
+                counter = max(counter, known.counter)
+        elif known is not None:
+            if known.previous_epoch == sender.epoch and now - known.heard_at < CONFLICT_INTERVALS * self._interval:
+                self._record_conflict(sender, known.epoch)
+                return None
+            previous_epoch = known.epoch
+        state = _PeerState(sender.epoch, previous_epoch, source, counter, now, now)
+        self._peers.remember(sender.node, state)
+        return state
+
+    def _new_nonce(self) -> bytes:
+        self._nonces.update(b"\0")
+        return self._nonces.digest()
+
+    def _record_conflict(self, peer: Peer, other_epoch: Epoch) -> None:
+        if self._station.limiter.should_log(("identity_conflict", peer.node)):
+            self._env.record("identity_conflict", other=peer.node, epochs=sorted((peer.epoch, other_epoch)))

@@ -1,0 +1,205 @@
+"""Advanced coordinated reconfiguration: a link is exchanged while it works, and no event is lost or doubled.
+
+jaeger-self-managing-thesis, section 4.4.2. This is the part that a core builds. It grants or refuses locks and hands
+each message to the `Course` of the exchange that holds the lock. A core offers it every message from a channel
+(`received`), and tells it of lost and failed links.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from roamcast.node import wire
+from roamcast.node.environment import Timer
+from roamcast.node.exchange import Surroundings
+from roamcast.node.exchange.attempts import Attempts
+from roamcast.node.exchange.colors import Place
+from roamcast.node.exchange.participant import Course
+from roamcast.node.overlay import Plan
+from roamcast.node.routes import Route, place
+from roamcast.node.types import LinkId, NodeId
+from roamcast.node.util.containers import Memory
+
+LONGEST = 128  # brokers in a cycle (schema/messages.toml)
+REMEMBERED = 64  # channels that run out, and exchanges that fell back
+
+STEPS: dict[type[wire.Message], Callable[[Course, LinkId, Any], bool]] = {
+    wire.Lock: Course.lock_returned,
+    wire.Begin: Course.begin,
+    wire.Relayed: Course.relayed,
+    wire.Separator: Course.separator,
+    wire.End: Course.end,
+    wire.Unlock: Course.unlock,
+    wire.Abort: Course.aborted,
+}
+OWN = frozenset({*STEPS, wire.Gray})
+
+
+class Exchange:
+    """Implements `seams.Exchanger`."""
+
+    def __init__(self, around: Surroundings) -> None:
+        self._around = around
+        self._station, self._env = around.station, around.station.env
+        self._channels, self._tree, self._routing = around.channels, around.tree, around.routing
+        self._me = around.station.me.node
+        self._wait = around.station.config.exchange_wait
+        self.course: Course | None = None  # of the exchange that holds the lock
+        self._request: Attempts | None = None  # this node's own
+        self._running_out: Memory[LinkId, Timer] = Memory(REMEMBERED)  # channels that are no tree links
+        self._fallen: Memory[tuple[LinkId, int], Plan] = Memory(REMEMBERED)  # by inward link and nonce
+
+    # ---- what others ask ---------------------------------------------------------------------------
+    @property
+    def busy(self) -> bool:
+        return self.course is not None or self._request is not None
+
+    def exchange(self, cycle: Route, old: int, done: Callable[[str], None] | None = None) -> None:
+        def ended(outcome: str) -> None:
+            self._request = None
+            if done is not None:
+                done(outcome)
+
+        if self._request is None:
+            self._request = Attempts(self._env, self._wait, lambda one: self._attempt(one, tuple(cycle), old), ended)
+            self._request.make()
+        elif done is not None:
+            self._env.call_later(0.0, lambda: done("busy"))
+
+    def _attempt(self, request: Attempts, cycle: Route, old: int) -> None:
+        if not is_cycle(cycle, old) or cycle[0] != self._me:
+            request.ended("no_path")
+            return
+        plan = Plan(LinkId.between(cycle[0], cycle[-1], self._env.random.randrange(1, 2**32)), cycle, old, 0)
+        if refusal := self._lock(plan):
+            request.ended(refusal)
+        else:
+            self._env.record("exchange_started", new=str(plan.new), cycle=list(cycle), old=old, attempt=request.count)
+
+    # ---- what a core reports -----------------------------------------------------------------------
+    def received(self, link: LinkId, message: wire.Message) -> bool:
+        """Whether the message is dealt with; if not, the core hands it to the part that it is for."""
+        if self._running_out and link in self._running_out:
+            self._straggler(link, message)
+        elif type(message) not in OWN:
+            return self.course is not None and self.course.intercepts(link, message)
+        elif isinstance(message, wire.Gray):
+            self._gray(link, message)
+        else:
+            self._step(link, message)
+        return True
+
+    def lost(self, link: LinkId) -> None:
+        """The tree has lost a link, and the routing knows it."""
+        course = self.course
+        if course is not None and link in (course.place.inward, course.place.outward):
+            course.abort("link_lost", begun=True, told_by=link)
+
+    def link_failed(self, link: LinkId) -> bool:
+        """A channel has failed. Returns whether it was no tree link, so that the tree need not hear of it."""
+        course = self.course
+        if course is not None and link == course.place.new and not course.committed:
+            course.abort("link_lost", begun=True, told_by=link)
+        if link not in self._running_out:
+            return False
+        self._close(link)
+        return True
+
+    # ---- messages ----------------------------------------------------------------------------------
+    def _step(self, link: LinkId, message: Any) -> None:
+        course = self.course
+        if course is not None and message.nonce == course.plan.new.nonce:
+            if not STEPS[type(message)](course, link, message):
+                self._station.dropped("out_of_turn")
+        elif type(message) is wire.Lock:
+            self._lock_received(link, message)
+        elif type(message) is wire.Unlock and (link, message.nonce) in self._fallen:
+            self._tree.missed(self._fallen.pop((link, message.nonce)))
+        else:
+            self._station.dropped("unknown_exchange")
+
+    def _gray(self, link: LinkId, message: wire.Gray) -> None:
+        event, course = message.message, self.course
+        if not isinstance(event, wire.AnyEvent):
+            self._station.dropped("misplaced")
+        elif course and message.nonce == course.plan.new.nonce and link in (course.place.inward, course.place.outward):
+            course.colors.received(link, event, marked=True)
+        elif not self.received(link, event):  # its exchange has fallen back
+            self._routing.link_messages[type(event)](link, event)
+
+    def _straggler(self, link: LinkId, message: wire.Message) -> None:
+        """The channel has acknowledged it, so an event must still reach its subscribers."""
+        if isinstance(message, wire.AnyEvent):
+            self._routing.publish(message)
+        elif type(message) is not wire.Unlock:
+            self._station.dropped("exchanged")  # such as a beacon of the tree that was under way
+
+    # ---- the lock ----------------------------------------------------------------------------------
+    def _lock_received(self, link: LinkId, message: wire.Lock) -> None:
+        cycle, sender = message.cycle, link.far_end(self._me)
+        at = place(cycle, self._me, sender)
+        if not at or not is_cycle(cycle, message.old) or self._link_to(sender) != link:
+            self._station.dropped("bad_cycle")
+            refusal = "no_path"
+        else:
+            refusal = self._lock(Plan(LinkId.between(cycle[0], cycle[-1], message.nonce), cycle, message.old, at))
+        if refusal:
+            self._channels.send([link], wire.Abort(message.nonce, refusal, False))
+
+    def _lock(self, plan: Plan) -> str:
+        """Lock this broker and pass LOCK on; or return why not."""
+        if self._routing.reconfiguring:
+            return "busy"
+        inward = self._link_to(plan.inward)
+        outward = plan.new if plan.is_new_end else self._link_to(plan.outward)
+        if inward is None or outward is None or plan.is_new_end and self._tree.link_to(plan.outward) is not None:
+            return "no_path"
+        if self._routing.is_reconciling(inward) or self._routing.is_reconciling(outward):
+            return "busy"
+        if plan.is_new_end and (plan.new in self._running_out or not self._tree.may_link(plan.outward)):
+            return "refused"
+        if not self._tree.hold(plan):
+            return "refused"
+        links = Place(plan.new, inward, outward, plan.is_old_end, plan.is_new_end)
+        self.course = Course(self._around, plan, links, self._ended)
+        self.course.pass_lock()
+        return ""
+
+    def _link_to(self, node: NodeId) -> LinkId | None:
+        link = self._tree.link_to(node)
+        return link if link in self._routing.links else None
+
+    def _ended(self, course: Course, outcome: str) -> None:
+        plan, links = course.plan, course.place
+        self.course = None
+        if links.is_old_end and course.committed:
+            self._run_out(links.inward)
+        if links.is_new_end and not course.committed:
+            self._run_out(links.new)
+        self._tree.release(plan)
+        if course.committed:
+            if outcome != "done" and links.new in self._routing.links:
+                self._tree.link_failed(links.new, "exchange")
+        elif links.inward in course.unlocked:
+            self._tree.missed(plan)
+        else:
+            self._fallen.remember((links.inward, plan.new.nonce), plan)
+        if plan.at == 0 and self._request is not None:
+            self._request.ended(outcome)
+
+    def _run_out(self, link: LinkId) -> None:
+        """Close the channel later: its last messages may still need to be sent again, or acknowledged."""
+        oldest = self._running_out.remember(link, self._env.call_later(self._wait, lambda: self._close(link)))
+        if oldest is not None:
+            oldest[1].cancel()
+            self._channels.close(oldest[0])
+
+    def _close(self, link: LinkId) -> None:
+        self._running_out.pop(link).cancel()
+        self._channels.close(link)
+
+
+def is_cycle(cycle: Route, old: int) -> bool:
+    """Whether these can be the brokers of a cycle, and the place of its old link."""
+    return 3 <= len(cycle) == len(set(cycle)) <= LONGEST and 0 <= old < len(cycle) - 1

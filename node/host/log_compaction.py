@@ -1,0 +1,75 @@
+"""Making room in full pieces of records: the cheap kinds go, and what delivery is computed from stays."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+from collections.abc import Generator, Iterable, Iterator
+from pathlib import Path
+
+from roamcast.node.host.files import create
+from roamcast.node.schema import checksum
+
+STEP = 1 << 20  # bytes read at a time, so that the next sync does not wait for a whole piece
+# Who wanted what, what was published and delivered, the tree, the clocks, and what is known to be missing.
+PRECIOUS = frozenset(
+    """node_started node_stopped subscribed unsubscribed advertised unadvertised published delivered undelivered
+    link_gained link_lost tree_state clock machine_clock settings datagram_sent continued records_lost
+    records_thinned""".split()
+)
+_PREFIX = re.compile(
+    rb'\{"t":(?P<t>[-+.\de]+),"node":(?P<node>\d+),"kind":"(?P<kind>\w+)"(?:,"(?:other|neighbor)":(?P<peer>\d+))?'
+)
+_CARRIED = re.compile(rb'"carried":(\d+)')
+
+
+def thin(piece: Path, scratch: Path) -> Generator[None, None, None]:
+    """Rewrite a segment without its dispensable records, atomically. Yields after each STEP. Raises OSError."""
+    try:
+        with piece.open("rb") as source, create(scratch) as target:
+            pause_at = STEP
+            for line in _compacted(source):
+                target.write(line)
+                if source.tell() >= pause_at:
+                    pause_at += STEP
+                    yield
+            target.flush()
+            os.fsync(target.fileno())
+        scratch.replace(piece)
+    finally:
+        scratch.unlink(missing_ok=True)
+
+
+def _compacted(lines: Iterable[bytes]) -> Iterator[bytes]:
+    """Yield the lines to keep, and after each incarnation a record that counts the removed ones."""
+    neighbors: set[bytes] = set()
+    carried = removed = 0  # lines left in the segment's header; lines removed from this incarnation
+    previous = None
+    for line in lines:
+        record = _PREFIX.match(line) if line.endswith(b"\n") else None
+        kind = record["kind"].decode() if record else ""
+        if record and kind == "neighbor_up":
+            neighbors.add(record["peer"])
+        if carried or not record:  # `collect` needs the whole header, and reports damaged lines
+            carried = max(carried - 1, 0)
+            yield line
+            continue
+        if kind == "continued" and (count := _CARRIED.search(line)):
+            carried = int(count[1])
+        if kind == "node_started" and previous and removed:
+            yield _summary(previous, removed)
+            removed = 0
+        aligns_clocks = kind == "datagram_heard" and record["peer"] in neighbors
+        if kind in PRECIOUS or aligns_clocks:
+            yield line
+        elif kind != checksum.KIND:  # a checksum would no longer match, and is no loss
+            removed += 1
+        previous = record
+    if previous and removed:
+        yield _summary(previous, removed)
+
+
+def _summary(previous: re.Match[bytes], removed: int) -> bytes:
+    record = {"t": float(previous["t"]), "node": int(previous["node"]), "kind": "records_thinned", "records": removed}
+    return json.dumps(record, separators=(",", ":")).encode() + b"\n"

@@ -1,0 +1,90 @@
+"""Messages off the tree, along a list of ids: the papers' "out-of-band" messages of reconciliation.
+
+Each broker of the list hands the message to the next by node/link/relay.py, which repeats it until it is
+acknowledged; nobody repeats it end to end, so it may get lost, and whoever waits for it has a timer.
+
+The parts of a long message leave only as fast as the first hop acknowledges them. Sent at once, they would wait in the
+radio's queue for longer than the relay waits for an answer, and their repetitions would fill the air.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import deque
+from functools import partial
+
+from roamcast.node import wire
+from roamcast.node.interfaces import CourierNotices, HopMessages, Host, PacedHop
+from roamcast.node.link.fragments import Parts
+from roamcast.node.routes import Route, place
+from roamcast.node.types import NodeId, Peer
+
+PACE = 0.002  # s between two looks at whether a part may leave
+WAITING = 512  # parts for all neighbors together
+
+
+class Courier:
+    def __init__(self, station: Host, relay: PacedHop, notices: CourierNotices) -> None:
+        self._station = station
+        self._me = station.me.node
+        self._relay = relay
+        self._notices = notices
+        self._parts = Parts(station.env.now, lambda: station.dropped("incomplete"))
+        self._waiting: dict[NodeId, deque[deque[wire.Routed]]] = {}  # by first hop: what is left of each message
+        self.part_came_at = -math.inf  # s, the latest of a long message for this node
+        self.relayed_messages: HopMessages = {wire.Routed: self._routed}
+
+    def send(self, route: Route, message: wire.Message) -> None:
+        """From this node, the first of the route, to the last."""
+        try:
+            parts = [wire.Routed(route, part) for part in self._parts.cut(message)]
+        except wire.TooLong:
+            self._station.dropped("oversize")
+            return
+        if len(parts) == 1:
+            self._pass_on(1, parts[0])
+        elif len(parts) + sum(len(rest) for queue in self._waiting.values() for rest in queue) > WAITING:
+            self._station.limiter.limit_reached("source_route_queue", WAITING)
+            self._station.dropped("not_relayed")
+        else:
+            if not self._waiting:
+                self._station.env.call_later(0.0, self._send_parts)
+            self._waiting.setdefault(route[1], deque()).append(deque(parts))
+
+    def _send_parts(self) -> None:
+        for to, queue in list(self._waiting.items()):
+            while queue and not queue[0]:
+                queue.popleft()
+            if not queue:
+                del self._waiting[to]
+            elif not self._relay.waits_for(to):
+                self._relay.send(to, queue[0].popleft(), partial(self._part_failed, queue[0]))
+        if self._waiting:
+            self._station.env.call_later(PACE, self._send_parts)
+
+    def _part_failed(self, rest: deque[wire.Routed]) -> None:
+        """The message cannot become whole any more."""
+        rest.clear()
+        self._station.dropped("not_relayed")
+
+    def _pass_on(self, at: int, message: wire.Routed) -> None:
+        self._relay.send(message.route[at], message, lambda: self._station.dropped("not_relayed"))
+
+    def _routed(self, sender: Peer, message: wire.Routed) -> None:
+        route = message.route
+        at = place(route, self._me, sender.node)
+        if not at:
+            self._station.dropped("bad_route")
+        elif at + 1 < len(route):
+            self._pass_on(at + 1, message)
+        elif type(message.message) is wire.Part:
+            self.part_came_at = self._station.env.now()
+            try:
+                whole = self._parts.put(route[0], message.message)
+            except wire.Malformed as error:
+                self._station.dropped(error.reason)
+                return
+            if whole is not None:
+                self._notices.routed_message(route, whole)
+        else:
+            self._notices.routed_message(route, message.message)

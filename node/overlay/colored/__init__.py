@@ -1,0 +1,1 @@
+"""The self-stabilizing colored tree."""

@@ -1,0 +1,109 @@
+"""How an exchange in the colored tree gets to the root, which announces it in the next RECOLOR.
+
+jaeger-self-managing-thesis, sections 4.5.3 ("Reconfiguration") and 4.5.5 ("Parallel Reconfigurations"). The thesis
+sends the change straight to the root, which cannot tell whether it yields a tree. Here PROPOSE first walks the cycle in
+the newest tree, and each broker takes part in one exchange per period. So the root hears only of real cycles that share
+no broker. Everything is forgotten at the next RECOLOR, so there is nothing to unlock.
+
+No broker can check a proposal, and a forged one cuts a link or holds all events. A node never proposes by itself, so it
+takes part only where the code around it does, and has set `allowed`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Protocol
+
+from roamcast.node import wire
+from roamcast.node.overlay import Surroundings
+from roamcast.node.overlay.colored.layer import Layer, Share
+from roamcast.node.routes import Route, place
+from roamcast.node.types import LinkId, NodeId
+
+LONGEST = 255  # brokers in a cycle, as in schema/messages.toml
+MOST = 64  # exchanges in one RECOLOR, likewise
+
+
+class Newest(Protocol):
+    """The newest tree, as the broker sees it."""
+
+    @property
+    def color(self) -> int: ...
+    @property
+    def new(self) -> Layer: ...
+
+
+class Proposals:
+    def __init__(self, around: Surroundings, tree: Newest) -> None:
+        self._station, self._neighbors, self._channels = around.station, around.neighbors, around.channels
+        self._me, self._config = around.station.me.node, around.station.config
+        self._tree = tree
+        self.allowed = False
+        self.share: Share | None = None
+        self.ready: dict[int, bool] = {}  # at the root, the thesis's set R: nonce -> whether the first side is below
+        self._done: Callable[[str], None] | None = None
+
+    def propose(self, cycle: Route, old: int, done: Callable[[str], None] | None) -> None:
+        """See `ColoredTree.exchange`."""
+        nonce = self._station.env.random.getrandbits(32)
+        message = wire.Propose(self._tree.color, cycle, old, nonce, False)
+        refusal = self._take_part(message, 0, None) if cycle[:1] == (self._me,) else "no_cycle"
+        if refusal is None:
+            self._done = done
+        elif done is not None:
+            done(refusal)
+
+    def end(self, announced: bool) -> None:
+        """The period is over, or this broker has left the tree."""
+        done, self._done, self.share, self.ready = self._done, None, None, {}
+        if done is not None:  # later, because it may propose again
+            self._station.env.call_later(0.0, lambda: done("exchanged" if announced else "refused"))
+
+    def propose_received(self, link: LinkId, message: wire.Propose) -> None:
+        at = place(message.cycle, self._me, link.far_end(self._me))
+        if not at or link not in self._tree.new.links() or self._take_part(message, at, link):
+            self._station.dropped("no_exchange")
+
+    def _take_part(self, message: wire.Propose, at: int, arrival: LinkId | None) -> str | None:
+        """Remember this broker's share and pass the proposal on; or return why not."""
+        cycle, old, last = message.cycle, message.old, len(message.cycle) - 1
+        if not 2 <= last < LONGEST or not 0 <= old < last or len(set(cycle)) <= last:
+            return "no_cycle"
+        if not self.allowed or self.share is not None or message.color != self._tree.color:
+            return "busy"
+        if at in (0, last) and cycle[last - at] not in self._neighbors.two_way:
+            return "unreachable"
+        if at == last and self._link_to(cycle[0]) is not None:  # or it could have ever more links to it
+            return "no_cycle"
+        new = LinkId.between(cycle[0], cycle[last], message.nonce)
+        before, after = arrival or new, new if at == last else self._link_to(cycle[at + 1])
+        if after is None:
+            return "no_cycle"
+        ends = at in (0, last), at in (old, old + 1)
+        self.share = Share(message.nonce, at <= old, *((before, after) if at <= old else (after, before)), *ends)
+        if at == old:
+            message = message._replace(first_below=after == self._tree.new.parent)
+        if at == last:
+            self._pass_up(wire.Proposed(message.color, message.nonce, message.first_below, 0))
+        else:
+            self._channels.send([after], message)
+        return None
+
+    def _link_to(self, node: NodeId) -> LinkId | None:
+        return next((link for link in self._tree.new.links() if link.far_end(self._me) == node), None)
+
+    def proposed_received(self, link: LinkId, message: wire.Proposed) -> None:
+        timely = message.color == self._tree.color and message.hops <= self._config.diameter
+        if self.allowed and timely and link in self._tree.new.children:
+            self._pass_up(message)
+        else:
+            self._station.dropped("no_exchange")
+
+    def _pass_up(self, message: wire.Proposed) -> None:
+        parent = self._tree.new.parent
+        if self._me == self._config.root and len(self.ready) < MOST:
+            self.ready.setdefault(message.nonce, message.first_below)
+        elif self._me != self._config.root and parent is not None:
+            self._channels.send([parent], message._replace(hops=message.hops + 1))
+        else:
+            self._station.dropped("no_exchange")

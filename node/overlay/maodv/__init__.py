@@ -1,0 +1,1 @@
+"""The MAODV-style overlay tree, with its repair and merging."""

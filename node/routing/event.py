@@ -1,0 +1,17 @@
+"""Event forwarding: every event goes to every broker of the tree, subscriptions go nowhere.
+
+cugola-murphy-picco-mobile-environment, section 2 (message forwarding);
+cugola-frey-murphy-picco-dynamic-topology, section V-C.4 and figure 26. The table holds the local clients'
+filters only, so a tree that changes leaves nothing to reconcile.
+"""
+
+from __future__ import annotations
+
+from roamcast.node.event import AnyEvent
+from roamcast.node.routing.strategy import Strategy
+from roamcast.node.types import LinkId
+
+
+class EventForwarding(Strategy):
+    def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
+        return list(self.links), self.table.match(event.attributes)[1]

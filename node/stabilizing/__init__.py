@@ -1,0 +1,1 @@
+"""Self-stabilizing routing strategies (jaeger-self-managing-thesis)."""

@@ -1,0 +1,224 @@
+"""Routing on the colored tree: one table per color, each built from nothing while its tree is the new one.
+
+jaeger-self-managing-thesis, sections 4.5.3 ("Integration of Self-Stabilizing Routing") and 4.5.4. Renewals fill the new
+table. An event takes the current color of its publisher and follows the tables of that color to the end, so it never
+changes trees. As section 4.5.5 suggests, a new subscription also enters the current table, and so takes effect at once.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import cast
+
+from roamcast.node import capacity, wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.event import AnyEvent, named, size_of
+from roamcast.node.filters import Filter
+from roamcast.node.interfaces import COLORS, Colored
+from roamcast.node.routing.damage import Damage, Entries
+from roamcast.node.routing.rewriting import Rewriting
+from roamcast.node.routing.strategy import Strategy, Surroundings
+from roamcast.node.routing.subscription import SubscriptionForwarding
+from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
+from roamcast.node.stabilizing.waiting import Waiting
+from roamcast.node.types import LinkId
+
+CONTROL = (wire.Sub, wire.Unsub, wire.Owned)
+
+
+class Table(Rewriting):
+    """The forwarding of one color. It also serves as that forwarding's channels, and colors what it sends."""
+
+    def __init__(self, around: Surroundings, config: NodeConfig) -> None:
+        super().__init__(around.channels)
+        self.color = 0
+        self.retired = False  # the old table starts nothing, because its color may be the new one on arrival
+        self.inner = SubscriptionForwarding(around._replace(channels=self, table=SubscriptionTable()), config)
+
+    def follow(self, links: Sequence[LinkId]) -> None:
+        staying = set(links)
+        for link in [link for link in self.inner.links if link not in staying]:
+            self.inner.remove_link(link)
+        for link in links:
+            self.inner.add_link(link)
+
+    def receive(self, link: LinkId, message: wire.Message) -> None:
+        """Even the old table passes this on: it set out in a current color, so it arrives in time, like an event."""
+        retired, self.retired = self.retired, False
+        self.inner.link_messages[type(message)](link, message)
+        self.retired = retired
+
+    def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
+        if not self.retired:
+            self._channels.send(links, wire.ForTable(self.color, message))
+
+
+class Brush(Rewriting):
+    """Colors the events that are sent through it."""
+
+    color = 0
+
+    def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
+        self._channels.send(links, wire.InColor(self.color, message))
+
+
+class ColoredRouting(Strategy):
+    """Needs the colored tree. The core must renew subscriptions once per refresh period."""
+
+    def __init__(self, around: Surroundings) -> None:
+        self._brush = Brush(around.channels)
+        super().__init__(around._replace(channels=self._brush))
+        self._config = config = around.station.config
+        self._tree = cast(Colored, around.tree)  # config.toml refuses any other tree
+        self._empty = partial(Table, around, replace(config, replay_window=0.0))
+        self.old, self.current, self.new = self._empty(), self._empty(), self._empty()
+        self._turn = 0
+        self._renewed: dict[tuple[str, FilterHash], Filter] = {}  # for the empty tables after a join
+        self._early: list[tuple[LinkId, wire.ForTable]] = []
+        self._early_bytes = 0
+        # s after RECOLOR until no event of the previous color is left: RECOLOR crosses the tree, then the last event
+        self.drain = 2 * config.diameter * config.hop_delay_max
+        self._waiting: dict[LinkId | None, Waiting] = {}  # None: at the publisher
+        self._home = self.current  # routes the events that have waited at the publisher
+        self.link_messages = {wire.InColor: self._colored_received, wire.ForTable: self._control_received}
+
+    @property
+    def tables(self) -> tuple[Table, Table, Table]:
+        return self.old, self.current, self.new
+
+    def _table(self, color: int, link: LinkId) -> Table | None:
+        """The table of this color, if its tree has the link."""
+        return next((table for table in self.tables if table.color == color and link in table.inner.links), None)
+
+    # ---- the tree -------------------------------------------------------------------------------
+    def tree_changed(self) -> None:
+        coloring = self._tree.coloring()
+        turns, self._turn = min(coloring.turn - self._turn, COLORS), coloring.turn
+        for _ in range(turns):
+            self.old.inner.discard()
+            self.old, self.current, self.new = self.current, self.new, self._empty()
+        self.old.retired = True
+        for age, table, links in zip((2, 1, 0), self.tables, coloring.links):
+            table.color = (coloring.color - age) % COLORS
+            table.follow(links)
+            if turns == COLORS:
+                table.inner.refresh((client, wanted) for (client, _), wanted in self._renewed.items())
+        if turns:
+            self._begin_waiting(coloring.exchanged)
+            early, self._early, self._early_bytes = self._early, [], 0
+            for link, message in early:
+                self._apply(link, message)
+
+    def remove_link(self, link: LinkId, keep: bool = False) -> None:
+        super().remove_link(link)
+        for table in self.tables:
+            table.inner.remove_link(link)
+
+    def _begin_waiting(self, exchanged: bool) -> None:
+        """The thesis waits for a whole period. Then an event that crosses two new links outlives its color."""
+        if self._home not in self.tables:  # a join has discarded it
+            self._home = self.current
+        for waiting in self._waiting.values():  # they are over by now, unless RECOLOR came early
+            waiting.release()
+        self._home = self.current
+        places: Iterable[LinkId | None] = ()
+        if self._config.order == "causal" and exchanged:
+            places = [None]
+        elif self._config.order == "fifo":
+            places = [link for link in self.current.inner.links if link not in self.old.inner.links]
+        self._waiting = {place: Waiting(self._station, self.drain) for place in places}
+
+    # ---- subscriptions --------------------------------------------------------------------------
+    def subscribe(self, client: str, wanted: Filter) -> None:
+        self.subscribe_all(client, [wanted])
+
+    def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
+        self._renewed |= {(client, wanted.hash): wanted for wanted in filters}
+        for table in (self.current, self.new):
+            table.inner.subscribe_all(client, filters)
+
+    def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
+        subscriptions = list(subscriptions)
+        self._renewed = {(client, wanted.hash): wanted for client, wanted in subscriptions}
+        self.new.inner.refresh(subscriptions)
+
+    def unsubscribe(self, client: str, key: FilterHash) -> None:
+        self.unsubscribe_all(client, [key])
+
+    def unsubscribe_all(self, client: str, keys: Sequence[FilterHash]) -> None:
+        for key in keys:
+            self._renewed.pop((client, key), None)
+        for table in self.tables:
+            table.inner.unsubscribe_all(client, keys)
+
+    def _control_received(self, link: LinkId, message: wire.ForTable) -> None:
+        """RECOLOR does not travel over a link that it announces, so the far end may have moved on first."""
+        in_a_tree = any(link in table.inner.links for table in self.tables)
+        if in_a_tree or link not in self.links:
+            self._apply(link, message)
+        elif self._early_bytes < capacity.EARLY_CONTROL_BYTES:
+            self._early.append((link, message))
+            self._early_bytes += len(wire.encode_message(message))
+        else:
+            self._station.limiter.limit_reached("early_control_bytes", capacity.EARLY_CONTROL_BYTES, f"link {link}")
+
+    def _apply(self, link: LinkId, message: wire.ForTable) -> None:
+        table, kind = self._table(message.tag, link), type(message.message)
+        if table is None:
+            self._station.dropped("unknown_table")
+        elif kind not in CONTROL or kind not in table.inner.link_messages:
+            self._station.dropped("misplaced")
+        else:
+            table.receive(link, message.message)
+
+    # ---- events ---------------------------------------------------------------------------------
+    def publish(self, event: AnyEvent) -> None:
+        if not self._is_unpublished(event):
+            return
+        if None in self._waiting:
+            self._waiting[None].add(size_of(event), lambda: self._route_by(self._home, event, None))
+        else:
+            self._route_by(self.current, event, None)
+
+    def _colored_received(self, link: LinkId, message: wire.InColor) -> None:
+        table, event = self._table(message.color, link), message.message
+        if not isinstance(event, wire.Event):
+            self._station.dropped("misplaced")
+        elif table is None:
+            self._station.dropped("unknown_table")
+        elif self._seen.first_time(*event[:4]):
+            self._route_by(table, event, link)
+        else:
+            self._env.record("duplicate", **named(event), link=str(link))
+
+    def _route_by(self, table: Table, event: AnyEvent, arrival: LinkId | None) -> None:
+        links, clients = table.inner.next_hops(event, arrival)
+        links = [link for link in links if link != arrival]
+        if at_once := [link for link in links if link not in self._waiting or self._waiting[link].over]:
+            self._send(table.color, event, arrival, at_once)
+        for link in links:
+            if link not in at_once:
+                self._waiting[link].add(size_of(event), partial(self._send, table.color, event, arrival, [link]))
+        for client in clients:
+            self._delivery.deliver(client, event)
+
+    def _send(self, color: int, event: AnyEvent, arrival: LinkId | None, links: list[LinkId]) -> None:
+        self._brush.color = color
+        self._forward(event, arrival, links)
+
+    # ---- injected faults ------------------------------------------------------------------------
+    def snapshot(self) -> Entries:
+        return self.current.inner.snapshot()
+
+    def restore(self, hop: Hop, filters: Mapping[FilterHash, Filter]) -> None:
+        self.current.inner.restore(hop, filters)
+
+    def corrupt(self, damage: Damage) -> int:
+        if damage.what == "clocks":
+            self._tree.corrupt_clock(damage.chance)
+            return 1
+        if damage.what == "flags":
+            return self._tree.corrupt_pointers(damage.chance, damage.share)
+        return sum(table.inner.corrupt(damage) for table in self.tables)

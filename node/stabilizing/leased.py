@@ -1,0 +1,224 @@
+"""Self-stabilizing routing: every entry is leased, and expires unless its subscriber keeps renewing it.
+
+jaeger-self-managing-thesis, section 3.3. leases.py holds the entries and their flags, and renewals.py decides what goes
+over each link. A lease has no duration or timestamp that could be corrupted: it ends at the second overrun of this
+broker's clock. An entry that expires is withdrawn from the neighbors like any other.
+
+While a channel has no room, its renewals and changes accumulate in `Told`, where repetitions cancel out.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from functools import partial
+
+from roamcast.node import wire
+from roamcast.node.capacity import FilterQuota
+from roamcast.node.event import AnyEvent
+from roamcast.node.filters import Filter
+from roamcast.node.reconcile import Everything
+from roamcast.node.routing.announced import UMBRELLA, Told
+from roamcast.node.routing.damage import Damage
+from roamcast.node.routing.differences import send_differences
+from roamcast.node.routing.hierarchical import EVERYTHING
+from roamcast.node.routing.replaying import Replaying
+from roamcast.node.routing.simple import Owners
+from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.table import FilterHash, Hop
+from roamcast.node.stabilizing.cover_summary import Summary
+from roamcast.node.stabilizing.leases import Leases
+from roamcast.node.stabilizing.renewals import CoveringRenewals, Renewals
+from roamcast.node.types import LinkId
+from roamcast.node.util.timers import Periodic
+from roamcast.node.util.workqueue import SLICE_INTERVAL, Lane
+
+
+class Leased(Replaying):
+    """The core must call `start`, and renew its clients' subscriptions once per refresh period with `refresh`."""
+
+    def __init__(self, around: Surroundings) -> None:
+        super().__init__(around, around.station.config.replay_window)
+        self._config = config = around.station.config
+        self._tree = around.tree
+        self._flooding = config.forwarding == "flooding"
+        self.leases = Leases(self.table)
+        self.renewals: dict[LinkId, Renewals] = {}  # of the links that subscriptions are forwarded over
+        self._summary_quota = FilterQuota(self._announced_quota.limit)  # of all links together
+        self._flush_scheduled = False
+        self.clock = Periodic(self._env, config.lease, self._overrun)
+        self.rounds = Periodic(self._env, config.refresh, self._next_round)
+        if not self._flooding:
+            self.link_messages |= {wire.Sub: self._sub_received, wire.Unsub: self._unsub_received}
+        self._owners: Owners | None = None
+        if config.forwarding == "simple":
+            self._channels = self._owners = Owners(around.station, around.channels, self.link_messages)
+            self.link_messages[wire.Owned] = self._owners.received
+
+    def start(self) -> None:
+        super().start()
+        self.clock.set(self._env.random.random())
+        self.rounds.set(self._env.random.random())
+
+    # ---- links come and go ----------------------------------------------------------------------
+    def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
+        self.links.setdefault(link, Told(self._missed_since(link), shared=self._announced_quota))
+        self.tree_changed()
+
+    def remove_link(self, link: LinkId, keep: bool = False) -> None:
+        self.links.pop(link, None)
+        if link in self.renewals:
+            self.renewals.pop(link).close()
+        self._fallback_links.discard(link)
+        if self._replay is not None:
+            self._replay.forget(link)
+        self._remove(link, list(self.table.filters_of(link)))
+
+    def holds_back(self, link: LinkId) -> bool:
+        return bool(self.links[link].to_sub)
+
+    def tree_changed(self) -> None:
+        for link, told in self.links.items():
+            if self._forwards_over(link):
+                if link not in self.renewals:
+                    self._open(link, told)
+            elif link in self.renewals:
+                self.renewals.pop(link).close()
+        self._flush()
+
+    def _forwards_over(self, link: LinkId) -> bool:
+        if self._flooding:
+            return False
+        return not self._config.hierarchical or link.far_end(self._me) == self._tree.status().parent
+
+    def _open(self, link: LinkId, told: Told) -> None:
+        """Send all subscriptions now, so that a repaired tree does not wait for the next refresh."""
+        if self._config.forwarding in ("covering", "merging"):
+            lane = Lane(self._station.work, partial(self._progressed, link))
+            quota = FilterQuota(self._summary_quota.limit, self._summary_quota)
+            summary = Summary(self._config.forwarding == "merging", lane, quota)
+            self.renewals[link] = CoveringRenewals(self._station, link, told, self.leases, summary)
+        else:
+            self.renewals[link] = Renewals(self._station, link, told, self.leases)
+        self.renewals[link].open()
+        if self._config.hierarchical:  # a parent gets all events without asking
+            self.replay(link, [EVERYTHING], told.missed_since)
+
+    # ---- local clients --------------------------------------------------------------------------
+    def subscribe(self, client: str, wanted: Filter) -> None:
+        self.refresh([(client, wanted)])
+
+    def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
+        self.refresh([(client, wanted) for wanted in filters])
+
+    def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
+        owners = self._owners
+        entries = [(client, owners.subscription(client, one) if owners else one) for client, one in subscriptions]
+        new = [wanted.hash for client, wanted in entries if self.leases.renew(client, wanted)]
+        self._pass_on(new, [wanted for _, wanted in entries])
+
+    def unsubscribe(self, client: str, key: FilterHash) -> None:
+        self.unsubscribe_all(client, [key])
+
+    def unsubscribe_all(self, client: str, keys: Sequence[FilterHash]) -> None:
+        self._remove(client, [self._owners.key(client, key) for key in keys] if self._owners else keys)
+
+    # ---- messages from tree neighbors -----------------------------------------------------------
+    def _sub_received(self, link: LinkId, message: wire.Sub) -> None:
+        if link not in self.links:
+            self._station.dropped("dead_link")
+            return
+        new, renewed, since = [], [], self._since(message.since)
+        for wanted in message.filters:
+            # A filter without room renews the wildcard instead, which expires once all filters fit.
+            entry = wanted if wanted.hash in self.table.filters_of(link) or self._admits(link, wanted) else UMBRELLA
+            renewed.append(entry)
+            if self.leases.renew(link, entry):
+                new.append(entry.hash)
+        self._pass_on(new, renewed, since, link)
+        self.replay(link, renewed, since)
+
+    def _unsub_received(self, link: LinkId, message: wire.Unsub) -> None:
+        if link in self.links:
+            stays = UMBRELLA.hash if link in self._fallback_links else None
+            self._remove(link, [key for key in message.filters if key != stays])
+        else:
+            self._station.dropped("dead_link")
+
+    # ---- entries are renewed, removed, or expire --------------------------------------------------
+    def _pass_on(
+        self,
+        changed: Collection[FilterHash],
+        renewed: Collection[Filter] = (),
+        since: float | None = None,
+        in_link: LinkId | None = None,
+    ) -> None:
+        """Forward that the entries `changed` came or went, and that `in_link` or local clients `renewed` filters."""
+        for link, renewals in self.renewals.items():
+            renewals.follow(changed, () if link == in_link else renewed, since)
+        self._flush()
+
+    def _remove(self, hop: Hop, keys: Iterable[FilterHash]) -> None:
+        self._pass_on([key for key in keys if self.leases.remove(hop, key)])
+
+    def _overrun(self) -> None:
+        self._pass_on(self.leases.overrun())
+
+    def _next_round(self) -> None:
+        for renewals in self.renewals.values():
+            renewals.next_round()
+        # Until it expires, a fallback wildcard covers other filters, and variant 2 drops their renewals.
+        self._fallback_links &= self.table.hops_of(UMBRELLA.hash).keys()
+        for link in sorted(self._fallback_links):
+            self._pass_on((), [UMBRELLA], None, link)
+        self._flush()
+
+    def _progressed(self, link: LinkId) -> None:
+        self.renewals[link].settle(())
+        self._flush()
+
+    def _flush(self) -> None:
+        """Send the changes of each link whose channel has room, and try the others again later."""
+        for link, told in self.links.items():
+            if not told.has_changes:
+                continue
+            if self._has_room(link):
+                send_differences(self._channels, {link: told}, self._ago, None)
+            elif not self._flush_scheduled:
+                self._flush_scheduled = True
+                self._env.call_later(SLICE_INTERVAL, self._flush_again)
+
+    def _flush_again(self) -> None:
+        self._flush_scheduled = False
+        self._flush()
+
+    # ---- events -----------------------------------------------------------------------------------
+    def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
+        links, clients = self.table.match(event.attributes)
+        if self._flooding:
+            links = list(self.links)
+        elif self._config.hierarchical:
+            for up in self.renewals:
+                if up not in links:
+                    links.append(up)
+        return links, clients
+
+    # ---- injected faults --------------------------------------------------------------------------
+    def restore(self, hop: Hop, filters: Mapping[FilterHash, Filter]) -> None:
+        changed = sorted(filters.keys() ^ self.table.filters_of(hop).keys())
+        super().restore(hop, filters)
+        for key in changed:
+            self.leases.set_flag(hop, key)
+        for renewals in self.renewals.values():
+            renewals.changed(changed)
+
+    def corrupt(self, damage: Damage) -> int:
+        if damage.what == "clocks":
+            self.clock.set(damage.chance.random())
+            self.rounds.set(damage.chance.random())
+            return 2
+        if damage.what == "flags":
+            hit = [entry for entry in self.leases.entries() if damage.hits()]
+            for entry in hit:
+                self.leases.flip(*entry)
+            return len(hit)
+        return super().corrupt(damage)

@@ -1,0 +1,214 @@
+"""The generic wrapper: any forwarding becomes self-stabilizing if its table is rebuilt from nothing, again and again.
+
+jaeger-self-managing-thesis, sections 3.4.1 to 3.4.3. A broker runs two instances of the inner strategy, and events
+follow both. Once per lease the root sends SWITCH down the tree. Each broker then discards its older instance and starts
+an empty one, which the next renewals fill. The inner strategies ignore repeated subscriptions, so the thesis's wrapper
+I is not needed. docs/concepts/stabilization.md explains where and why this differs from the thesis.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+
+from roamcast.node import wire
+from roamcast.node.event import AnyEvent
+from roamcast.node.filters import Filter
+from roamcast.node.reconcile import Everything
+from roamcast.node.routing.advertised import AdvertisedForwarding
+from roamcast.node.routing.damage import Damage, Entries
+from roamcast.node.routing.hierarchical import HierarchicalForwarding
+from roamcast.node.routing.replaying import Replaying
+from roamcast.node.routing.rewriting import Rewriting
+from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.subscription import SubscriptionForwarding
+from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
+from roamcast.node.types import LinkId
+from roamcast.node.util.timers import Periodic
+
+OLDER, NEWER = 0, 1  # on a new link, the tags of the two tables that already exist
+TAGS = range(2, 2**32)  # for SWITCH
+
+
+class Table(Rewriting):
+    """One instance of the inner strategy. It also serves as that instance's channels, and tags what it sends."""
+
+    def __init__(self, around: Surroundings, wrapper: Wrapped) -> None:
+        super().__init__(around.channels)
+        self.begun = around.station.env.now()  # s
+        self.tags: dict[LinkId, int] = {}  # the name of this table on each link
+        self.subscriptions: dict[tuple[str, FilterHash], Filter] = {}  # of local clients
+        self.advertisements: dict[FilterHash, Filter] = {}  # likewise
+        self.inner = _inner(around._replace(channels=self, table=SubscriptionTable()))
+        self.inner.share_replay(wrapper)
+        self.inner.tree_changed()
+
+    def add_link(self, link: LinkId, tag: int) -> None:
+        self.tags.setdefault(link, tag)
+        self.inner.add_link(link)
+
+    def subscribe(self, subscriptions: Sequence[tuple[str, Filter]]) -> None:
+        self.subscriptions |= {(client, wanted.hash): wanted for client, wanted in subscriptions}
+        self.inner.refresh(subscriptions)
+
+    def advertise(self, offered: Filter) -> None:
+        self.advertisements[offered.hash] = offered
+        self.inner.advertise(offered)
+
+    def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
+        for tag in dict.fromkeys(self.tags[link] for link in links):
+            self._channels.send([link for link in links if self.tags[link] == tag], wire.ForTable(tag, message))
+
+
+def _inner(around: Surroundings) -> SubscriptionForwarding:
+    config = around.station.config
+    if config.hierarchical:
+        return HierarchicalForwarding(around)
+    return AdvertisedForwarding(around) if config.advertisements == "on" else SubscriptionForwarding(around)
+
+
+def _united(older: Entries, newer: Entries) -> Entries:
+    return {hop: {**older.get(hop, {}), **newer.get(hop, {})} for hop in {**older, **newer}}
+
+
+class Wrapped(Replaying):
+    """The core must call `start`, and renew subscriptions and advertisements once per refresh period."""
+
+    def __init__(self, around: Surroundings) -> None:
+        super().__init__(around, around.station.config.replay_window)
+        self._around = around
+        self._config = config = around.station.config
+        self._tree = around.tree
+        self.older, self.newer = Table(around, self), Table(around, self)
+        self.clock = Periodic(self._env, config.lease, self._overrun)
+        self.link_messages |= {wire.Switch: self._switch_received, wire.ForTable: self._control_received}
+
+    @property
+    def tables(self) -> tuple[Table, Table]:
+        return self.older, self.newer
+
+    def start(self) -> None:
+        super().start()
+        for table in self.tables:
+            table.inner.start()
+        self.clock.set(0)
+
+    # ---- switching ------------------------------------------------------------------------------
+    def _overrun(self) -> None:
+        status = self._tree.status()
+        if status.parent is None and not status.seeking:
+            self._switch(self._env.random.randrange(TAGS.start, TAGS.stop), None)
+
+    def _switch_received(self, link: LinkId, message: wire.Switch) -> None:
+        if link not in self.links:
+            self._station.dropped("dead_link")
+        elif link.far_end(self._me) != self._tree.status().parent or message.tag not in TAGS:
+            self._station.dropped("bad_switch")
+        else:
+            self.clock.set(0)  # if this broker becomes the root, it keeps the rhythm
+            self._switch(message.tag, link)
+
+    def _switch(self, tag: int, arrival: LinkId | None) -> None:
+        if self._env.now() - self.newer.begun < self._config.refresh:
+            self._catch_up()
+        self.older.inner.discard()
+        self.older, self.newer = self.newer, Table(self._around, self)
+        if onward := [link for link in self.links if link != arrival]:
+            self._channels.send(onward, wire.Switch(tag))
+        for link in self.links:
+            self.newer.add_link(link, tag)
+
+    def _catch_up(self) -> None:
+        """Renew on the clients' behalf, because SWITCH came before their renewals, as happens when two trees merge."""
+        for offered in self.older.advertisements.values():
+            self.newer.advertise(offered)
+        self.newer.subscribe([(client, wanted) for (client, _), wanted in self.older.subscriptions.items()])
+
+    def _control_received(self, link: LinkId, tagged: wire.ForTable) -> None:
+        kind = type(tagged.message)
+        table = next((one for one in (self.newer, self.older) if one.tags.get(link) == tagged.tag), None)
+        if table is None:
+            self._station.dropped("unknown_table")
+        elif kind in self.link_messages or kind not in table.inner.link_messages:
+            self._station.dropped("misplaced")
+        else:
+            table.inner.link_messages[kind](link, tagged.message)
+
+    # ---- the tree -------------------------------------------------------------------------------
+    def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
+        super().add_link(link)
+        self.older.add_link(link, OLDER)
+        self.newer.add_link(link, NEWER)
+
+    def remove_link(self, link: LinkId, keep: bool = False) -> None:
+        super().remove_link(link)
+        for table in self.tables:
+            table.inner.remove_link(link)
+            table.tags.pop(link, None)
+
+    def tree_changed(self) -> None:
+        for table in self.tables:
+            table.inner.tree_changed()
+
+    # ---- local clients --------------------------------------------------------------------------
+    def subscribe(self, client: str, wanted: Filter) -> None:
+        self.subscribe_all(client, [wanted])
+
+    def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
+        # The advertisements that a subscription must follow may not be renewed yet.
+        for table in self.tables if self._config.advertisements == "on" else (self.newer,):
+            table.subscriptions |= {(client, wanted.hash): wanted for wanted in filters}
+            table.inner.subscribe_all(client, filters)
+
+    def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
+        self.newer.subscribe(list(subscriptions))
+
+    def unsubscribe(self, client: str, key: FilterHash) -> None:
+        self.unsubscribe_all(client, [key])
+
+    def unsubscribe_all(self, client: str, keys: Sequence[FilterHash]) -> None:
+        for table in self.tables:
+            for key in keys:
+                table.subscriptions.pop((client, key), None)
+            table.inner.unsubscribe_all(client, keys)
+
+    def advertise(self, offered: Filter) -> None:
+        for table in self.tables:  # the subscriptions that it must pull may not be renewed yet
+            table.advertise(offered)
+
+    def unadvertise(self, key: FilterHash) -> None:
+        for table in self.tables:
+            table.advertisements.pop(key, None)
+            table.inner.unadvertise(key)
+
+    # ---- events ---------------------------------------------------------------------------------
+    def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
+        links, clients = self.older.inner.next_hops(event, arrival)
+        more_links, more_clients = self.newer.inner.next_hops(event, arrival)
+        return sorted({*links, *more_links}), sorted({*clients, *more_clients})
+
+    # ---- injected faults ------------------------------------------------------------------------
+    def snapshot(self) -> Entries:
+        return _united(*(table.inner.snapshot() for table in self.tables))
+
+    def advertisement_snapshot(self) -> Entries:
+        return _united(*(table.inner.advertisement_snapshot() for table in self.tables))
+
+    def restore(self, hop: Hop, filters: Mapping[FilterHash, Filter]) -> None:
+        older = self.older.inner.snapshot().get(hop, {})
+        newer = self.newer.inner.snapshot().get(hop, {})
+        self.newer.inner.restore(hop, {key: one for key, one in filters.items() if key in newer or key not in older})
+        self.older.inner.restore(hop, {key: one for key, one in filters.items() if key in older})
+
+    def corrupt(self, damage: Damage) -> int:
+        if damage.what == "clocks":
+            self.clock.set(damage.chance.random())
+            self.newer.begun = self._env.now() + damage.chance.uniform(-1, 1) * self._config.lease
+            return 2
+        if damage.what == "flags":
+            hit = [(table, link) for table in self.tables for link in self.links if damage.hits()]
+            for table, link in hit:
+                table.tags[link] = damage.chance.randrange(TAGS.stop)
+            if swapped := damage.hits():  # the thesis's flag a
+                self.older, self.newer = self.newer, self.older
+            return len(hit) + swapped
+        return sum(table.inner.corrupt(damage) for table in self.tables)

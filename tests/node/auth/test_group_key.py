@@ -1,0 +1,551 @@
+"""The group key on the air: replays, lives that went back, rotation, and the limits on challenges."""
+
+from __future__ import annotations
+
+import io
+import json
+import socket
+from collections import Counter
+from itertools import cycle
+from types import SimpleNamespace
+
+import pytest
+import trio
+
+from roamcast.emulation.devices import device_key
+from roamcast.node import wire
+from roamcast.node.auth import challenge
+from roamcast.node.auth.keys import Key, Keyring
+from roamcast.node.broker import Broker
+from roamcast.node.config import NodeConfig
+from roamcast.node.host.journal import JournaledBroker, JournalError, replay
+from roamcast.node.host.settings import Settings
+from roamcast.node.host.udp import TURN, Radio, source
+from roamcast.node.roaming.device import Device
+from roamcast.node.types import Peer
+from roamcast.node.util.ratelimit import LIMITS
+from tests.node.support.roaming_world import DEVICE, World, broker_of, published
+
+OLD, NEW = Key(3, b"o" * 32), Key(4, b"n" * 32)
+KEYS = Keyring((OLD,), 3)
+ELSEWHERE = b"attacker"
+HOSTS = range(5)
+
+
+class Walk(World):
+    """Four brokers in a row and a device, all with a key, and a stranger who tapes the air. Host 3 publishes; host 0
+    and the device subscribe. Every life has a lower epoch than the one before, as random epochs may."""
+
+    def __init__(self, seed: int = 1, **more) -> None:
+        self.tape: list[tuple[int, bytes]] = []  # sender, datagram
+        self.journals = {host: io.StringIO() for host in HOSTS}
+        self.journaled = more.pop("journaled", ())
+        self.seed = seed
+        super().__init__(4, seed=seed, end=2000.0, delay=0.002, make=self._make, **more)
+        self.subscribe(0, 'kind = "a"')
+        self.subscribe(DEVICE, 'kind = "a"')
+        self.hear(DEVICE, [0])
+        self.run(10.0)
+
+    def _make(self, host, life, config, env, decode):
+        broadcast, unicast = env.broadcast, env.unicast
+        env.broadcast = lambda datagram: (self.tape.append((host, datagram)), broadcast(datagram))
+        env.unicast = lambda to, datagram: (self.tape.append((host, datagram)), unicast(to, datagram))
+        epoch = 1_000_000 * self.seed - 1000 * life + host
+        if host == DEVICE:
+            return Device(host, epoch, config, env, decode, device_key(1, host), KEYS)
+        if host in self.journaled:
+            return JournaledBroker(self.journals[host], host, epoch, config, env, decode, KEYS)
+        return Broker(host, epoch, config, env, decode, KEYS)
+
+    def restart(self, *hosts: int) -> None:
+        for host in hosts:
+            self.crash(host)
+            self.start(host)
+
+    def play(self, tape, to=HOSTS, came_from: bytes | None = None, pause: float = 0.005) -> int:
+        """Play a tape to these hosts, from its senders' addresses by default. Returns how much was accepted. Time
+        passes, so that the challenges that it causes are answered."""
+        accepted = 0
+        for sender, datagram in list(tape):
+            for host in to:
+                node = self.sim.brokers[host]
+                accepted += node.datagram_received(datagram, None, came_from or self.sim.sources[sender])
+            self.run(pause)
+        return accepted
+
+    def sent(self, host: int, kind: type, since: int = 0, unicast: bool | None = None) -> list:
+        """The messages of a kind that a host has sent, from a place on the tape."""
+        own = (one for sender, one in self.tape[since:] if sender == host and unicast in (None, bool(one[3] & 2)))
+        datagrams = (wire.decode(one, True) for one in own)
+        return [one for datagram in datagrams for one in datagram.messages if type(one) is kind]
+
+    def delivers(self) -> bool:
+        events = published(self, 3)
+        self.run(1.0)
+        return self.got(0)[-3:] == self.got(DEVICE)[-3:] == events
+
+    def news(self, since: float) -> Counter:
+        """The kinds of records since then that show a change of state."""
+        return Counter(kind for t, host, kind, _ in self.records if t > since and host >= 0 and kind != "traffic")
+
+
+def forge(world: Walk, sender: Peer, counter: int, *messages, key: Key | None = OLD, at: bytes = ELSEWHERE) -> bool:
+    """Whether host 0 accepts a datagram made with this key."""
+    datagram = wire.encode(sender, counter, messages, key and wire.Seal(key, at, 0))
+    return world.sim.brokers[0].datagram_received(datagram, None, at)
+
+
+# ---- replays ---------------------------------------------------------------------------------------
+@pytest.mark.parametrize("came_from", [None, ELSEWHERE], ids=["original address", "another address"])
+@pytest.mark.parametrize("when", ["at once", "after restarts", "after 600 s", "on the next day"])
+def test_no_recorded_datagram_is_accepted_by_anybody(when, came_from):
+    world = Walk()
+    assert world.delivers()
+    tape = list(world.tape)
+    assert len(tape) > 100 and all(world.sent(host, wire.Reply) for host in HOSTS)
+    if when == "after restarts":
+        world.restart(*HOSTS)
+        assert world.play(tape, came_from=came_from, pause=0.0) == 0  # while nobody knows anybody
+        world.run(10.0)
+    elif when == "after 600 s":
+        world.run(600.0)
+    elif when == "on the next day":
+        world = Walk(seed=2)
+    world.run(2.0)
+    began = world.clock.now()
+    assert world.play(tape, came_from=came_from) == 0
+    assert not world.news(began)
+    assert world.delivers()
+
+
+def test_a_node_that_left_does_not_return_as_a_ghost():
+    """Its beacons list us, and they are all new to a node that has forgotten it."""
+    world = Walk()
+    world.run(40.0)
+    beacons = [one for one in world.tape if one[0] == 3]
+    world.crash(3)
+    world.run(700.0)
+    began = world.clock.now()
+    assert world.play(beacons, to=[2], pause=0.5) == 0
+    assert not world.news(began) and 3 not in world.sim.brokers[2].neighbors.two_way
+
+
+def test_what_a_node_did_not_hear_cannot_be_brought_to_it_for_long():
+    def unheard(seconds: float) -> tuple[Walk, list]:
+        world = Walk()
+        world.cut((2, 3))
+        mark = len(world.tape)
+        world.run(seconds)
+        return world, [one for one in world.tape[mark:] if one[0] == 3 and not one[1][3] & 2]  # its broadcasts
+
+    quiet = challenge.IDLE_INTERVALS * NodeConfig().hello_interval
+    world, tape = unheard(quiet + 1)
+    assert world.play(tape, to=[2]) == 0
+    world, tape = unheard(quiet - 3)  # a trickle keeps the silence from being long enough
+    assert world.play(tape[:1], to=[2], came_from=ELSEWHERE) == 0
+    assert 0 < world.play(tape * 2, to=[2], pause=0.0) == len(tape)
+    accepted = []
+    for _ in range(30):
+        last = next(one for one in reversed(world.tape) if one[0] == 3 and not one[1][3] & 2)
+        world.run(1.0)
+        accepted.append((world.clock.now(), world.play([last], to=[2], pause=0.0)))
+    assert 28 < max(t for t, taken in accepted if taken) <= 32  # the last proof is from the first 2 s
+
+
+def test_a_neighbor_that_left_seems_to_stay_for_less_than_35_s(monkeypatch):
+    """A stranger brings node 2 those broadcasts of node 3 that do not give away that it has left."""
+    monkeypatch.setattr("roamcast.node.link.neighbors.ROLE_LAPSES", 1000)  # so that the proof's end alone decides
+    world = Walk()
+    world.run(7.0)  # just after a renewal
+    neighbors, left = world.sim.brokers[2].neighbors, world.clock.now()
+    world.cut((2, 3))
+    while 3 in neighbors.two_way and world.clock.now() < left + 60:
+        world.sim.brokers[3].station.broadcast(wire.Reset(1))
+        world.play(world.tape[-1:], to=[2], pause=1.0)
+    assert 25 < world.clock.now() - left < 35
+
+
+def test_a_reply_shuts_out_what_was_sent_before_it():
+    world = Walk()
+    world.cut((2, 3))
+    mark = len(world.tape)
+    world.run(25.0)
+    missed = [one for one in world.tape[mark:] if one[0] == 3]
+    world.restore((2, 3))
+    world.run(2.0)
+    assert world.play(missed, to=[2]) == 0
+
+
+def test_a_unicast_is_good_for_its_addressee_only():
+    """Both neighbors of host 1 know its life, and the counters of its unicasts to the other are new to them."""
+    world = Walk()
+    mark = len(world.tape)
+    assert world.delivers()
+    unicasts = [one for one in world.tape[mark:] if one[0] == 1 and one[1][3] & 2]
+    before = world.drops()
+    assert unicasts and world.play(unicasts, to=[0, 2]) == 0
+    assert world.drops() - before == {"forged": len(unicasts), "stale": len(unicasts)}
+
+
+def test_a_flood_of_replays_keeps_no_returning_node_out():
+    world = Walk()
+    for _ in range(3):
+        world.restart(3)
+        world.run(3.0)
+    tape = [one for one in world.tape if one[0] in (2, 3)]
+    world.crash(3)
+    world.play(tape, to=[2], pause=5 / len(tape))
+    world.start(3)
+    for _ in range(10):
+        assert world.play([one for one in tape if one[0] == 3], to=[2, 3], pause=0.01) == 0
+    assert world.clock.now() < 35 and world.delivers() and not world.kinds("identity_conflict")
+
+
+# ---- strangers -------------------------------------------------------------------------------------
+def test_forged_counters_epochs_and_acknowledgements_do_nothing():
+    world = Walk()
+    victim, began = world.sim.brokers[1].me, world.clock.now()
+    (link,) = world.sim.brokers[0].routing.links
+    for key in (None, NEW, Key(OLD.number, NEW.secret)):
+        for sender in (victim, Peer(1, 2**32 - 1)):
+            for message in (wire.Reset(link.nonce), wire.Ack(0, link.nonce, 1000, 0)):
+                assert not forge(world, sender, 2**32 - 1, message, key=key, at=world.sim.sources[1])
+    world.run(2.0)
+    assert not world.news(began) and world.delivers()
+    assert [world.drops()[reason] for reason in ("unauthenticated", "key", "forged")] == [4, 4, 4]
+
+
+@pytest.mark.parametrize("address", ["10.0.0.1", "fe80::1"])
+def test_address_and_both_ports_make_the_source(address):
+    sources = {source(one, *ports) for one in (address, address + "1") for ports in ((1, 1), (1, 2), (2, 1))}
+    assert len(sources) == 6 and source("fe80::1%wlan0", 1, 1) == source("fe80::1", 1, 1)
+
+
+def test_the_radio_learns_an_address_only_from_what_the_core_accepts():
+    with socket.socket(type=socket.SOCK_DGRAM) as free:
+        free.bind(("", 0))
+        port = free.getsockname()[1]
+    radio = Radio(Settings(1, "lo", broadcast="127.255.255.255", port=port))
+    sent = []
+    radio._send = lambda datagram, address: sent.append(address)
+
+    def answers(address: str, accepted: bool) -> list[str]:
+        """Where a unicast goes while a datagram from this address is handled, and where afterwards."""
+        with socket.socket(type=socket.SOCK_DGRAM) as far:
+            far.bind((address, 0))
+            far.sendto(wire.encode(Peer(7, 1), 1, [wire.Reset(1)]), ("127.0.0.1", port))
+            expected = source(address, far.getsockname()[1], port)
+
+        def received(datagram, signal, came_from):
+            assert came_from == expected
+            radio.unicast(7, b"")
+            return accepted
+
+        sent.clear()
+        radio._socket.settimeout(10.0)
+        radio._socket.recv(1, socket.MSG_PEEK)
+        radio._socket.setblocking(False)
+        core = SimpleNamespace(datagram_received=received, relies_on=lambda node: False, linked=list)
+        radio.read(SimpleNamespace(tick=lambda: 0.0), core)
+        radio.unicast(7, b"")
+        return sent
+
+    try:
+        assert answers("127.0.0.66", False) == ["127.0.0.66"]
+        assert answers("127.0.0.7", True) == ["127.0.0.7", "127.0.0.7"]
+        assert answers("127.0.0.66", False) == ["127.0.0.66", "127.0.0.7"]
+    finally:
+        radio.close()
+
+
+def test_the_radio_keeps_the_order_of_datagrams_and_yields_to_timers():
+    with socket.socket(type=socket.SOCK_DGRAM) as free:
+        free.bind(("", 0))
+        port = free.getsockname()[1]
+    radio, handled = Radio(Settings(1, "lo", broadcast="127.255.255.255", port=port)), []
+    clock = SimpleNamespace(tick=lambda: len(handled) * 0.6 * TURN)  # two datagrams use up a turn
+    broker = SimpleNamespace(datagram_received=lambda datagram, *_: handled.append(datagram), linked=list)
+    try:
+        for datagrams in ([b"%d" % number for number in range(40)], [b"probe"]):
+            with socket.socket(type=socket.SOCK_DGRAM) as far:
+                for datagram in datagrams:
+                    far.sendto(datagram, ("127.0.0.1", port))
+        radio.read(clock, broker)
+        assert handled == [b"0", b"1"]
+        while len(handled) < 41:
+            trio.run(_waited, radio)
+            radio.read(clock, broker)
+        assert handled[2:] == [b"%d" % number for number in range(2, 40)] + [b"probe"]
+    finally:
+        radio.close()
+
+
+async def _waited(radio):
+    with trio.fail_after(10.0):
+        await radio.wait()
+
+
+# ---- lives -----------------------------------------------------------------------------------------
+@pytest.mark.parametrize("host", [3, 0, DEVICE], ids=["publisher", "broker of the device", "device"])
+def test_a_life_with_a_lower_epoch_is_back_within_ten_seconds(host):
+    world = Walk()
+    assert world.delivers()
+    world.restart(host)
+    world.run(8.5)
+    assert world.delivers() and not world.kinds("identity_conflict")
+    event = world.publish(DEVICE, kind="a")
+    world.run(0.2)
+    assert world.got(0)[-1] == event
+
+
+def test_a_device_that_returns_elsewhere_with_a_lower_epoch_ends_its_old_session():
+    world = Walk()
+    world.hear(DEVICE, [2])
+    world.restart(DEVICE)
+    world.run(8.0)
+    assert broker_of(world) == 2 and DEVICE not in world.sim.brokers[0].sessions.of and world.delivers()
+
+
+def test_a_device_roams_without_loss():
+    world = Walk()
+    world.hear(DEVICE, [2])
+    events = published(world, 30, 0.5)
+    assert broker_of(world) == 2 and world.got(DEVICE) == events
+
+
+def test_a_key_does_not_delay_new_neighbors():
+    """The first beacon is dropped, but the reply repeats it."""
+    unkeyed = World(4, delay=0.002)
+    unkeyed.run(10.0)
+    worlds = (Walk(), unkeyed)
+    with_key, without = (sum(t for t, *_ in world.kinds("neighbor_up")) / 6 for world in worlds)
+    assert [len(world.kinds("neighbor_up")) for world in worlds] == [6, 6] and with_key < without + 0.3
+
+
+def test_proofs_are_renewed_without_a_gap_and_between_brokers_without_a_datagram():
+    world = Walk()
+    before, began, mark = world.drops(), world.clock.now(), len(world.tape)
+    world.run(4 * challenge.BROADCAST_INTERVAL)
+    assert world.drops() == before and not world.news(began)
+    assert len(world.sent(3, wire.Challenge, mark)) == len(world.sent(3, wire.Reply, mark)) == 4
+    firsts = {type(wire.decode(datagram, True).messages[0]) for sender, datagram in world.tape[mark:] if sender == 3}
+    assert not firsts & {wire.Challenge, wire.Reply}
+
+
+@pytest.mark.parametrize("more", [{"loss": 0.3}, {"hello_interval": 4.0}, {"hello_interval": 40.0}], ids=str)
+def test_proofs_hold_on_lossy_links_and_with_slow_beacons(more):
+    world, interval = Walk(**more), more.get("hello_interval", 0.5)
+    world.run(10 * interval)
+    before = world.drops()["unproven"]
+    world.run(min(600 * interval, 1200.0))
+    assert world.drops()["unproven"] == before and len(world.sim.brokers[1].neighbors.two_way) == 2
+
+
+def prove(world: Walk, sender: Peer, counter: int, at: bytes, delay: float = 0.0, back: bytes | None = None) -> bool:
+    """A member speaks to host 0 and answers its challenge after `delay` s, from `back`. Whether that is accepted."""
+    mark = len(world.tape)
+    assert not forge(world, sender, counter, wire.Reset(1), at=at)
+    (asked,) = world.sent(0, wire.Challenge, mark)
+    world.run(delay)
+    return forge(world, sender, counter + 1, wire.Reply(asked.nonce), at=back or at)
+
+
+def test_a_reply_counts_if_it_comes_soon_from_where_the_challenge_went():
+    world = Walk()
+    assert not prove(world, Peer(7, 1), 1, b"a", delay=challenge.NONCE_LIFETIME + 0.1)
+    assert not prove(world, Peer(8, 1), 1, b"a", back=b"b")
+    assert not forge(world, Peer(8, 1), 3, wire.Reply(bytes(8)), at=b"a")
+    assert prove(world, Peer(9, 1), 1, b"a", delay=1.0)
+    assert not forge(world, Peer(9, 2), 1, wire.Reply(world.sent(0, wire.Challenge)[-1].nonce), at=b"a")
+
+
+def test_a_reply_that_was_held_back_until_the_proof_ended_does_not_reopen_the_window():
+    world, member = Walk(), Peer(7, 1)
+    assert prove(world, member, 1, b"a")
+    for counter in range(3, 3 + int(challenge.VERIFIED_LIFETIME) // 10):  # a stranger jams its replies meanwhile
+        world.run(9.95)
+        assert forge(world, member, counter, wire.Reset(1), at=b"a")
+    held = wire.Reply(world.sent(0, wire.Challenge)[-1].nonce)
+    admit = world.sim.brokers[0].station._challenges.admit
+    later = wire.Datagram(member, 101, (wire.Reset(1),))
+    assert admit(later, b"a")
+    world.run(2.0)
+    admit(wire.Datagram(member, 100, (held,)), b"a")
+    assert admit(later, b"a") is None and admit(later._replace(counter=102), b"a")
+
+
+def test_a_node_that_changes_its_address_is_not_led_back():
+    world, mover = Walk(), Peer(7, 1)
+    assert prove(world, mover, 1, b"old") and forge(world, mover, 9, wire.Reset(1), at=b"new")
+    assert not forge(world, mover, 7, wire.Reset(1), at=b"old") and forge(world, mover, 8, wire.Reset(1), at=b"new")
+
+
+def test_twins_are_recorded_and_do_not_take_turns():
+    world = Walk()
+    assert prove(world, Peer(7, 5), 1, b"a") and prove(world, Peer(7, 6), 1, b"b")
+    world.run(1.0)
+    assert not prove(world, Peer(7, 5), 3, b"a") and forge(world, Peer(7, 6), 3, wire.Reset(1), at=b"b")
+    assert not prove(world, Peer(0, 5), 1, b"c")
+    found = [(fields["other"], fields["epochs"]) for *_, fields in world.kinds("identity_conflict")]
+    assert found == [(7, [5, 6]), (0, [5, world.sim.brokers[0].me.epoch])]
+
+
+# ---- limits ----------------------------------------------------------------------------------------
+def test_one_sender_gets_few_challenges_and_replies():
+    world = Walk()
+    world.run(6.0)  # between two calls
+    mark = len(world.tape)
+    for counter in range(1, 1001):
+        forge(world, Peer(7, 1), counter, wire.Challenge(bytes(8)))
+        world.run(0.01)
+    challenges, replies = (len(world.sent(0, kind, mark, unicast=True)) for kind in (wire.Challenge, wire.Reply))
+    rate = LIMITS["challenge_replies"].per_neighbor
+    assert 5 <= challenges <= 8 and 10 * rate.per_second <= replies <= 10 * rate.per_second + rate.burst
+
+
+def test_all_senders_together_get_a_bounded_rate_and_bounded_tables():
+    world = Walk()
+    mark, challenges = len(world.tape), world.sim.brokers[0].station._challenges
+    for node in range(100, 3100):
+        forge(world, Peer(node, 1), 1, wire.Challenge(bytes(8)))
+        world.run(0.004)
+    at_once, a_second = LIMITS["challenges"].total
+    for kind in (wire.Challenge, wire.Reply):
+        assert 12 * a_second <= len(world.sent(0, kind, mark, unicast=True)) <= 12 * a_second + at_once
+    assert len(world.sent(0, wire.Challenge, mark, unicast=False)) <= 13
+    assert len(challenges._unicasts) <= challenge.MAX_PEERS and len(challenges._deferred_replies) < 110
+    assert sorted(fields["name"] for *_, fields in world.kinds("limit_reached")) == ["challenge_replies", "challenges"]
+
+
+def recordings(world: Walk, to: list[int], message: wire.Message, rate: int) -> None:
+    """From now on these hosts hear `rate` old datagrams a second, of 2,000 senders that never answer."""
+    seals = (wire.Seal(OLD, b"%d" % node, None) for node in range(100, 2100))
+    tape = cycle([(wire.encode(Peer(int(one.source), 1), 1, [message], one), one.source) for one in seals])
+
+    def play() -> None:
+        datagram, came_from = next(tape)
+        for host in to:
+            world.sim.brokers[host].datagram_received(datagram, None, came_from)
+
+    world.every(1 / rate, play, until=2000.0)
+
+
+def test_beyond_the_rate_limits_neighbors_verify_each_other_on_their_beacons():
+    world = Walk()
+    world.restart(3)
+    world.cut((2, 3))
+    recordings(world, [2, 3], wire.Challenge(bytes(8)), 150)
+    world.run(1.0)
+    world.restore((2, 3))
+    world.run(5.0)
+    assert world.kinds("limit_reached") and world.delivers()
+
+
+def test_a_node_recovers_from_a_high_counter_forged_by_a_key_holder():
+    world = Walk()
+    assert forge(world, world.sim.brokers[1].me, 2**32 - 1, wire.Reset(1), at=world.sim.sources[1])
+    assert not world.delivers()
+    world.run(20.0)
+    assert world.delivers()
+
+
+def test_an_overtaken_datagram_is_accepted_only_briefly():
+    state = challenge._PeerState(1, None, b"here", counter=100, verified_at=0.0, heard_at=0.0)
+    assert state.accept(110, b"here", 0.0) and state.accept(105, b"here", 0.1)
+    assert state.accept(111, b"here", 0.8) and state.accept(112, b"here", 1.6)
+    assert not state.accept(106, b"here", 1.7)
+
+
+def test_a_call_counts_once_for_each_id_and_not_for_long():
+    world = Walk()
+    mark = len(world.tape)
+    while not (calls := world.sent(0, wire.Challenge, mark)):
+        world.run(0.5)
+    reply = wire.Reply(calls[0].nonce)
+    assert forge(world, Peer(7, 1), 1, reply) and forge(world, Peer(8, 1), 1, reply)
+    assert not forge(world, Peer(7, 2), 1, reply)
+    world.run(challenge.NONCE_LIFETIME + 0.1)
+    assert not forge(world, Peer(9, 1), 1, reply)
+
+
+def test_a_full_beacon_takes_only_the_replies_that_fit():
+    world = Walk()
+    station, mark = world.sim.brokers[0].station, len(world.tape)
+    for node in range(100, 220):
+        station._challenges._deferred_replies.remember(Peer(node, 1), wire.Reply(bytes(8)))
+    station.broadcast(wire.Hello(1, 500, ((2**32 - 1, 2**32 - 1),) * 64, 64, 0, 0, False, ()))
+    assert wire.MAX_DATAGRAM - 13 < len(world.tape[mark][1]) <= wire.MAX_DATAGRAM
+
+
+def test_nonces_never_repeat_and_follow_from_the_seed():
+    def nonces(seed: int) -> list[bytes]:
+        world = Walk(seed)
+        world.restart(1)
+        world.run(3.0)
+        return [one.nonce for host in HOSTS for one in world.sent(host, wire.Challenge)]
+
+    first = nonces(1)
+    assert len(set(first)) == len(first) >= 12 and nonces(1) == first and not set(nonces(2)) & set(first)
+
+
+# ---- several keys ----------------------------------------------------------------------------------
+ROTATION = (Keyring((OLD, NEW), 3), Keyring((OLD, NEW), 4), Keyring((NEW,), 4))
+
+
+def test_keys_rotate_without_loss():
+    world = Walk()
+    before, began, events = world.drops(), world.clock.now(), []
+    for keys in ROTATION:
+        for host in HOSTS:
+            world.sim.brokers[host].rekey(keys)
+            events += published(world, 4, 0.3)
+    assert world.got(0) == world.got(DEVICE) == events and world.drops() == before
+    assert not {"neighbor_down", "link_lost"} & set(world.news(began))
+    assert not forge(world, world.sim.brokers[1].me, 10**6, wire.Reset(1)) and world.drops() - before == {"key": 1}
+
+
+def test_nonces_after_a_change_of_key_depend_on_the_new_key():
+    """A former member knows the old key, and can work out a node's random stream from the numbers on the air."""
+
+    def nonces(new: Key, host: int) -> set[bytes]:
+        world = Walk()
+        for node in HOSTS:
+            world.sim.brokers[node].rekey(Keyring((OLD, new), new.number))
+        since = len(world.tape)
+        world.run(40.0)
+        return {one.nonce for one in world.sent(host, wire.Challenge, since)}
+
+    for host in (1, DEVICE):
+        assert nonces(NEW, host) and nonces(NEW, host).isdisjoint(nonces(Key(4, b"m" * 32), host))
+
+
+def test_a_journal_replays_exactly_with_the_keys_and_does_not_hold_them(tmp_path):
+    world = Walk(journaled=[1])
+    for keys in ROTATION:
+        for host in HOSTS:
+            world.sim.brokers[host].rekey(keys)
+        assert world.delivers()
+    path = tmp_path / "journal"
+    path.write_text(text := world.journals[1].getvalue())
+    assert "o" * 32 not in text and OLD.secret.hex() not in text and "ooo" not in repr(KEYS)
+    made = [
+        {"t": round(t, 6), "node": 1, "kind": kind, **fields} for t, host, kind, fields in world.records if host == 1
+    ]
+    assert json.dumps(list(replay(path, keys=ROTATION[0]))) == json.dumps(made)
+    with pytest.raises(JournalError, match="group key 4"):
+        list(replay(path, keys=KEYS))
+
+
+@pytest.mark.parametrize(
+    "make",
+    [lambda: Key(16, bytes(32)), lambda: Key(0, b"short"), lambda: Keyring((OLD, OLD), 3), lambda: Keyring((OLD,), 4)],
+)
+def test_keys_that_cannot_be_are_refused(make):
+    with pytest.raises(ValueError, match="key"):
+        make()
+
+
+def test_nothing_from_before_a_first_proof_is_new():
+    life = challenge._PeerState(1, None, b"here", counter=100, verified_at=0.0, heard_at=0.0)
+    assert [counter for counter in range(103) if life.accept(counter, b"here", 0.0)] == [101, 102]

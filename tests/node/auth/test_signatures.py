@@ -1,0 +1,301 @@
+"""Signed events against a hostile member: it has the group key, a signing key of its own, and a place in the tree.
+
+Most attacks run twice. Without signatures they succeed, which shows that the test has found the way in.
+"""
+
+from __future__ import annotations
+
+import random
+from collections import Counter, defaultdict
+
+import cbor2
+import pytest
+
+from roamcast.node import schema, wire
+from roamcast.node.auth import signing
+from roamcast.node.auth.keys import Key, Keyring
+from roamcast.node.auth.signing import Signing
+from roamcast.node.broker import Broker
+from roamcast.node.routing import duplicates
+from roamcast.node.types import Peer
+from roamcast.node.util.ratelimit import LIMITS
+from tests.node.support import roaming_world
+from tests.node.support.radio_world import RadioWorld
+
+PUBLISHER, VICTIM, MEMBER, BEHIND = range(4)
+PRIVATE = [random.Random(node).randbytes(32) for node in range(5)]
+ROSTER = {node: (signing.public(PRIVATE[node]),) for node in range(4)}
+OLD, NEW = Key(0, b"o" * 32), Key(1, b"n" * 32)
+
+
+class Group(RadioWorld):
+    """The publisher, the member and one more broker hear only the victim. Each has a client that wants everything."""
+
+    def __init__(self, signatures=True, **config):
+        self.got = defaultdict(list)
+        super().__init__(4, make=self._broker, secret="emulated", signatures=signatures, **config)
+        self.link(PUBLISHER, VICTIM, MEMBER)
+        self.link(VICTIM, BEHIND)
+        self.run(25 if config.get("tree") == "colored" else 8)
+
+    def _broker(self, node, *rest):
+        return Broker(node, *rest, keys=Keyring((OLD,), 0), signing=Signing(PRIVATE[node], ROSTER))
+
+    def boot(self, node):
+        broker = super().boot(node)
+        broker.attach("app", self.got[node].append)
+        broker.subscribe("app", "n >= 0")
+
+    def publish(self, node=PUBLISHER):
+        self.brokers[node].publish("app", {"n": 1}, b"true")
+        self.run(1)
+        return self.got[node][-1]
+
+    def next_event(self, node=PUBLISHER, **changes):
+        """What the node will publish next, as it signs it."""
+        event = wire.Event(node, self.epochs[node], 1, 8.0, 0, {"n": 1}, b"true")._replace(**changes)
+        return self.signed_by(node, event)
+
+    def signed_by(self, node, event):
+        return self.brokers[node].signatures.sign(event) if self.config.signatures else event
+
+    def forged(self, event):
+        """Signed by the member, but marked as the key of its alleged source, so that only Ed25519 can tell."""
+        signature = self.signed_by(MEMBER, event).signature
+        return event._replace(signature=signature and b"\0" + ROSTER[event.source][0][:1] + signature[2:])
+
+    def send(self, message):
+        member = self.brokers[MEMBER]
+        member.links.send(list(member.routing.links), message)
+
+    def payloads(self, node):
+        return [event.payload for event in self.got[node]]
+
+    def drops(self, node=VICTIM):
+        self.brokers[node].flush_records()
+        rows = [row for record in self.of_kind("traffic", node) for row in record["dropped"]]
+        return sum((Counter({row["reason"]: row["datagrams"]}) for row in rows), Counter())
+
+    def rejected(self):
+        return {(one["node"], one["giver"], one["reason"]) for one in self.of_kind("event_rejected")}
+
+
+def flood(group, event):
+    group.brokers[MEMBER].station.broadcast(wire.Flood(event))
+
+
+def in_color(group, event):
+    group.send(wire.InColor(group.brokers[MEMBER].routing.current.color, event))
+
+
+def from_cache(group, event):
+    group.brokers[MEMBER].recovery.cache.add(event, True, None)
+
+
+FLOODING = {"tree": "none", "strategy": "flood"}
+COLORED = {"tree": "colored", "strategy": "colored", "diameter": 3, "refresh": 4.0, "lease": 12.0}
+WAYS = {
+    "tree": ({}, Group.send),
+    "without retransmission": ({"retransmission": False}, Group.send),
+    "replay": ({}, lambda group, event: group.send(wire.Late(5, event))),
+    "exchange": ({"make_before_break": "on"}, lambda group, event: group.send(wire.Gray(1, event))),
+    "pull": (
+        {"recovery": "publisher_pull"},
+        lambda group, event: group.send(wire.TaggedEvent(*event[:7], (), (), event.signature)),
+    ),
+    "recovery": ({"recovery": "push"}, from_cache),
+    "flooding": (FLOODING, flood),
+    "colored": (COLORED, in_color),
+}
+
+
+@pytest.mark.parametrize("on", [False, True])
+@pytest.mark.parametrize("way", WAYS)
+def test_a_member_cannot_publish_in_anothers_name_or_take_the_place_of_its_event(way, on):
+    config, send = WAYS[way]
+    group = Group(on, **config)
+    send(group, group.forged(group.next_event(payload=b"false")))
+    group.run(6)
+    if not on:
+        assert b"false" in group.payloads(VICTIM)
+        return
+    victim = group.brokers[VICTIM]
+    assert (VICTIM, MEMBER, "bad_signature") in group.rejected()
+    assert not victim.routing._seen.contains(PUBLISHER, 1, 1)
+    assert victim.recovery is None or not victim.recovery.has_received((PUBLISHER, 1, 1))
+    group.publish()
+    assert group.payloads(VICTIM) == group.payloads(BEHIND) == [b"true"]
+
+
+@pytest.mark.parametrize("way", ["replay", "pull", "recovery"])
+def test_a_true_event_keeps_its_signature_on_the_indirect_ways(way):
+    config, send = WAYS[way]
+    group = Group(**config)
+    send(group, group.next_event())
+    group.run(10)
+    assert group.payloads(VICTIM) == [b"true"] and not group.rejected()
+
+
+def test_only_a_handoff_carries_messages_where_the_check_does_not_look():
+    def hidden(table):
+        kinds = [field.type for field in table.fields if field.type.contains("message")]
+        return len(kinds) > 1 or any(kind.kind != "message" for kind in kinds)
+
+    assert [name for name, table in schema.messages().items() if hidden(table)] == ["HANDED"]
+
+
+def test_every_field_but_the_hops_is_signed():
+    group = Group()
+    true = group.next_event()
+    changes = {
+        "source": (4, "unknown_signer"),
+        "epoch": (2, "bad_signature"),
+        "sequence": (2, "bad_signature"),
+        "published": (8.5, "bad_signature"),
+        "attributes": ({"n": 1.0}, "bad_signature"),
+        "payload": (b"", "bad_signature"),
+        "signature": (b"", "unsigned"),
+    }
+    assert {*changes, "hops"} == set(true._fields)
+    for name, (value, reason) in changes.items():
+        group.send(true._replace(**{name: value}))
+        group.run(0.2)
+        assert group.of_kind("event_rejected")[-1]["reason"] == reason
+    assert len(group.of_kind("event_rejected")) == len(changes) and not group.got[VICTIM]
+
+
+@pytest.mark.parametrize(
+    ("config", "send"),
+    [
+        ({}, lambda group, event: group.send(event._replace(hops=255))),
+        (FLOODING, lambda group, event: flood(group, event._replace(hops=255))),
+        ({}, lambda group, event: group.send(wire.Late(2**32 - 1, event))),
+    ],
+    ids=["hops", "hops of a flood", "age"],
+)
+@pytest.mark.parametrize("on", [False, True])
+def test_what_no_signature_covers_does_not_stop_a_true_event(config, send, on):
+    group = Group(on, **config)
+    group.run(group.config.replay_window)
+    send(group, group.next_event())
+    group.run(1)
+    assert bool(group.got[BEHIND]) == on
+
+
+def test_every_bad_signature_is_counted_and_their_records_have_a_rate(monkeypatch):
+    group, checks, holds = Group(), [], signing.holds
+    monkeypatch.setattr(signing, "holds", lambda *given: checks.append(given) or holds(*given))
+    junk, began = group.forged(group.next_event(payload=b"false")), group.time
+    for number in range(400):
+        group.send(junk._replace(sequence=number))
+    group.run(1)
+    assert group.drops()["bad_signature"] == len(checks) == 400
+    assert len(group.of_kind("event_rejected")) <= LIMITS["event_rejected_records"].total.burst + group.time - began
+    group.send(junk)
+    group.publish()
+    group.publish(MEMBER)
+    assert [event.source for event in group.got[BEHIND]] == [PUBLISHER, MEMBER]
+
+
+def test_a_new_roster_shuts_a_publisher_out_and_a_neighbor_is_not_blamed_for_an_older_one():
+    group = Group()
+    event = group.publish(MEMBER)
+    group.brokers[BEHIND].change_signing(Signing(PRIVATE[BEHIND], ROSTER | {MEMBER: (signing.public(PRIVATE[4]),)}))
+    assert not group.brokers[BEHIND].signatures.admits(event, VICTIM)
+    for _ in range(50):
+        group.brokers[MEMBER].publish("app", {"n": 1})
+    group.publish()
+    assert group.rejected() == {(BEHIND, VICTIM, "unknown_signer")}
+    assert [event.source for event in group.got[BEHIND]] == [MEMBER, PUBLISHER]
+
+
+@pytest.mark.parametrize(
+    ("keys", "reason"),
+    [((OLD, NEW), None), ((NEW,), "signed_elsewhere"), ((Key(0, b"x" * 32), NEW), "bad_signature")],
+)
+def test_a_recorded_event_is_worthless_once_its_group_key_is_gone(keys, reason):
+    group = Group()
+    recorded = group.next_event(epoch=77)
+    for broker in group.brokers.values():
+        broker.rekey(Keyring(keys, NEW.number))
+    group.send(recorded)
+    group.publish()
+    assert [event.epoch for event in group.got[VICTIM] if event.epoch != 1] == ([] if reason else [77])
+    assert len(group.got[BEHIND]) == (1 if reason else 2)
+    assert group.rejected() == ({(VICTIM, MEMBER, reason)} if reason else set())
+
+
+@pytest.mark.parametrize("on", [False, True])
+def test_an_event_from_before_the_window_is_not_delivered_again(on):
+    group = Group(on)
+    first = group.next_event()
+    for sequence in (1, 3000, 6000):
+        group.send(group.next_event(sequence=sequence))
+    group.run(duplicates.STALE + 1)
+    group.send(first)
+    group.run(1)
+    assert len(group.got[VICTIM]) == (3 if on else 4)
+
+
+# ---- devices
+DEVICE = 2
+
+
+def roaming(on):
+    """Two brokers, and a device at the first. All want everything."""
+    world = roaming_world.World(2, secret="emulated", signatures=on)
+    for host in range(3):
+        world.subscribe(host, "n >= 0")
+    world.hear(DEVICE, [0])
+    world.run(8)
+    return world
+
+
+def rejected(world):
+    return [(host, fields["giver"], fields["reason"]) for _, host, _, fields in world.kinds("event_rejected")]
+
+
+def altered(world, source):
+    event, node = wire.Event(source, 1, 50, 8.0, 0, {"n": 1}, b"true"), world.sim.brokers[source]
+    return (node.signatures.sign(event) if node.signatures else event)._replace(payload=b"false")
+
+
+@pytest.mark.parametrize("on", [False, True])
+def test_devices_sign_and_check_like_brokers(on):
+    world = roaming(on)
+    broker, device = world.sim.brokers[0], world.sim.brokers[DEVICE]
+    broker.sessions.of[DEVICE].deliver(altered(world, 1))
+    device.links.send(list(broker.sessions.links), wire.Publish(altered(world, DEVICE)))
+    world.run(1)
+    true = [world.publish(host, n=1) for host in (DEVICE, 1)]
+    world.run(1)
+    for host in (1, DEVICE):
+        assert set(true) <= set(world.got(host)) and len(world.got(host)) == (2 if on else 3)
+    assert sorted(rejected(world)) == ([(0, DEVICE, "bad_signature"), (DEVICE, 0, "bad_signature")] if on else [])
+
+
+@pytest.mark.parametrize("on", [False, True])
+def test_a_former_broker_hands_over_only_true_events(on):
+    world = roaming(on)
+    world.hear(DEVICE, [])
+    world.run(0.5)
+    world.sim.brokers[0].sessions.of[DEVICE].deliver(altered(world, 1))
+    true = [world.publish(0, n=number) for number in range(70)]  # more than one part
+    world.hear(DEVICE, [1])
+    world.run(15)
+    assert [event for event in world.got(DEVICE) if event.source == 0] == true
+    assert len(world.got(DEVICE)) == 70 + (not on)
+    assert rejected(world) == ([(1, 0, "bad_signature")] if on else [])
+
+
+# ---- the wire
+def test_an_unsigned_event_has_no_field_for_a_signature_and_one_encoding():
+    event, items = wire.Event(1, 2, 3, 4.0, 5, {"n": 1}, b"p"), [22, 1, 2, 3, 4.0, 5, {"n": 1}, b"p"]
+    head = wire.encode(Peer(1, 1), 1, [wire.Reset(1)])[: wire.overhead() - 1]
+    for message, sent in ((event, items), (event._replace(signature=b"s"), [*items, b"s"])):
+        datagram = wire.encode(Peer(1, 1), 1, [wire.Flood(message)])
+        assert datagram == head + cbor2.dumps([[50, sent]]) and wire.decode(datagram).messages[0].event == message
+        assert wire.decode_message(cbor2.dumps(sent)) == message
+    for wrong in ([*items, b""], [*items, None], [*items, b"s", b"s"], [*items, bytes(67)], items[:-1]):
+        with pytest.raises(wire.Malformed):
+            wire.decode(head + cbor2.dumps([[50, wrong]]))

@@ -1,0 +1,406 @@
+"""The planned exchange, case by case: its course, locks that meet, the fallback, and bad input."""
+
+from __future__ import annotations
+
+from collections import Counter
+from itertools import pairwise
+
+import pytest
+
+from roamcast.node import wire
+from roamcast.node.exchange.attempts import ATTEMPTS
+from roamcast.node.exchange.participant import MOST_EARLY
+from roamcast.node.filters import parse
+from roamcast.node.routing.simple import owned
+from roamcast.node.types import LinkId, Peer
+from tests.node.support.exchange_world import ExchangeWorld
+
+CYCLE, OLD = (0, 1, 2, 3, 4, 5), 2
+BEFORE = sorted([*pairwise(CYCLE), (1, 6), (4, 7)])
+AFTER = sorted({*BEFORE, (0, 5)} - {(2, 3)})
+EVENT = wire.Event(9, 1, 1, 0.0, 1, {"x": 1}, b"")
+STOP = wire.Stop(9, 1, 1, 1, (), (), (6,), ())
+
+
+class Line(ExchangeWorld):
+    """A line of six with two leaves, 6 and 7, which subscribe to everything."""
+
+    def __init__(self, **config):
+        super().__init__(8, BEFORE, paces=(0.01,), **config)
+        self.got = {6: [], 7: []}
+        for node, got in self.got.items():
+            receive = lambda event, got=got: got.append(event.attributes["x"])  # noqa: E731
+            self.cores[node].clients.attach("in", receive, receive)
+            self.cores[node].clients.attach("out", print)
+            self.cores[node].clients.subscribe("in", f"x >= 0 and to = {node}")
+        self.settle()
+        self.sent.clear()
+
+    def stream(self, events=60, gap=0.01):
+        """Each leaf publishes for the other."""
+        for x in range(events):
+            for node in (6, 7):
+                clients = self.cores[node].clients
+                self.at(self.time + x * gap, lambda c=clients, x=x, to=13 - node: c.publish("out", {"x": x, "to": to}))
+        return {6: list(range(events)), 7: list(range(events))}
+
+    def until(self, condition):
+        while not condition():
+            assert self.heap, "it never happened"
+            self.run(self.heap[0][0] - self.time + 1e-9)
+
+    def link(self, a, b):
+        return self.script.neighbors[a][b]
+
+    def is_idle(self):
+        cores = [self.cores[node] for node in self.living()]
+        return not any(core.exchange.busy or set(core.channels) != set(core.routing.links) for core in cores)
+
+
+def test_an_exchange_takes_the_messages_of_its_course_and_no_others():
+    world = Line()
+    outcome = world.exchange(CYCLE, OLD)
+    assert outcome == [] and world.cores[0].exchange.busy
+    world.settle()
+    assert outcome == ["done"] and world.edges() == AFTER and world.is_idle() and not world.drops
+    steps = {"LOCK": 6, "BEGIN": 3, "RELAYED": 8, "SEPARATOR": 14, "END": 6, "UNLOCK": 8, "SUB": 4, "UNSUB": 4}
+    assert Counter(message.name for *_, message in world.sent) == steps
+    assert all({sender, receiver} <= set(CYCLE) for sender, receiver, _ in world.sent)
+    (started,), ended = world.of_kind("exchange_started"), world.of_kind("exchange_ended")
+    assert (started["cycle"], started["old"], started["attempt"]) == (list(CYCLE), OLD, 1)
+    assert sorted((one["node"], one["initiator"], one["outcome"], one["new"]) for one in ended) == [
+        (node, node == 0, "done", started["new"]) for node in CYCLE
+    ]
+
+
+def test_a_stronger_order_makes_events_wait_longer():
+    waited = []
+    for order in ("none", "fifo", "causal"):
+        waited.append(0)
+        for old in range(5):
+            world = Line(order=order)
+            world.exchange(CYCLE, old)
+            due = world.stream()
+            world.settle()
+            assert {node: sorted(got) if order == "none" else got for node, got in world.got.items()} == due
+            waited[-1] += sum(one["queued_seconds"] for one in world.of_kind("exchange_ended"))
+    assert waited[0] < waited[1] < waited[2]
+
+
+def test_a_subscription_that_crosses_the_old_link_late_is_relayed_and_works_before_the_end():
+    world = Line()
+    world.swallows = lambda sender, receiver, message: message.name == "SEPARATOR" and {sender, receiver} == {2, 3}
+    world.exchange(CYCLE, OLD)
+    world.until(lambda: world.sent[-1][:2] == (2, 1) and world.sent[-1][2].name == "RELAYED")
+    world.cores[3].clients.attach("late", world.got[7].append)
+    wanted = world.cores[3].clients.subscribe("late", "y = 1")
+    world.run(1)
+    assert world.cores[2].table.hops_of(wanted.hash).keys() == {world.cores[2].tree.link_to(1)}
+    assert not world.cores[2].table.filters_of(world.link(2, 3))
+    world.cores[6].clients.publish("out", {"y": 1})
+    world.run(1)
+    assert len(world.got[7]) == 1 and world.cores[0].exchange.busy
+
+
+def test_two_locks_that_meet_both_back_off_and_one_of_them_wins():
+    world = Line()
+    outcomes = world.exchange(CYCLE, OLD), world.exchange(CYCLE[::-1], OLD)
+    world.until(lambda: len([one for one in world.of_kind("exchange_ended") if one["initiator"]]) == 2)
+    assert {one["outcome"] for one in world.of_kind("exchange_ended")} == {"busy"}
+    world.settle()
+    assert sorted(outcomes) == [["done"], ["no_path"]] and world.edges() == AFTER and world.is_idle()
+
+
+def test_an_initiator_gives_up_on_a_cycle_that_stays_locked():
+    world = Line()
+    world.swallows = lambda sender, receiver, message: receiver == 5
+    world.exchange((3, 4, 5), 0)
+    outcome, second = world.exchange((1, 2, 3), 0), world.exchange((1, 2, 3, 4), 0)
+    world.settle()
+    assert outcome == second == ["busy"] and len(world.of_kind("exchange_started", 1)) == ATTEMPTS
+    assert world.edges() == BEFORE and world.is_idle()
+
+
+@pytest.mark.parametrize(
+    ("cycle", "old"),
+    [((0, 1), 0), ((0, 1, 2), 2), ((0, 1, 2), -1), ((0, 2, 3), 0), ((0, 1, 3), 0), ((0, 1, 2, 1), 0), ((0,), 0)],
+)
+def test_a_request_for_no_path_changes_nothing(cycle, old):
+    world = Line()
+    outcome = world.exchange(cycle, old)
+    world.settle()
+    assert outcome == ["no_path"] and world.edges() == BEFORE and world.is_idle()
+    assert {message.name for *_, message in world.sent} <= {"LOCK", "ABORT"}
+
+
+@pytest.mark.parametrize(("node", "method"), [(0, "may_link"), (5, "may_link"), (0, "hold"), (3, "hold")])
+def test_the_tree_may_refuse(node, method):
+    world = Line()
+    setattr(world.cores[node].tree, method, lambda _: False)
+    outcome = world.exchange(CYCLE, OLD)
+    world.settle()
+    assert outcome == ["refused"] and world.edges() == BEFORE and world.is_idle()
+
+
+# ---- what the print assumes away -------------------------------------------------------------------------
+@pytest.mark.parametrize("number", range(45))
+def test_any_lost_message_ends_in_the_fallback_and_loses_no_event(number):
+    """A channel is FIFO, so no later step passes there either; but here it does not even fail."""
+    world, seen = Line(order="causal", replay_window=10), []
+
+    def swallows(sender, receiver, message):
+        seen.extend([(sender, receiver)] * (message.family == "exchange"))
+        return message.family == "exchange" and seen[number : number + 1] == [(sender, receiver)]
+
+    world.swallows = swallows
+    outcome, due = world.exchange(CYCLE, OLD), world.stream(20, 0.03)
+    world.run(7)
+    world.mend()
+    world.settle()
+    assert len(seen) > number and len(outcome) == 1 and world.is_idle()
+    assert {node: sorted(got) for node, got in world.got.items()} == due
+
+
+def test_the_fallback_tells_the_old_link_what_was_relayed_or_withheld():
+    world, _ = stalled(replay_window=10)
+    world.cores[7].clients.unsubscribe("in", "x >= 0 and to = 7")
+    world.cores[1].link_message(world.link(1, 6), wire.Sub((parse("x >= 0 and to = 6"),), 100))
+    world.run(1)
+    world.sent.clear()
+    world.settle()
+    assert not world.cores[2].table.filters_of(world.link(2, 3))
+    assert [one.since >= 100 for *ends, one in world.sent if ends == [2, 3] and one.name == "SUB"] == [True]
+
+
+@pytest.mark.parametrize(("a", "b"), list(pairwise(CYCLE)))
+def test_a_lost_link_of_the_cycle_ends_all_locks_without_a_timer(a, b):
+    world, _ = stalled()
+    world.cut(a, b)
+    world.run(0.5)
+    assert [one["outcome"] for one in world.of_kind("exchange_ended")] == ["link_lost"] * len(CYCLE)
+
+
+def queueing(**config):
+    """An exchange in which events wait at broker 5 for a SEPARATOR that does not come."""
+    world = Line(order="fifo", **config)
+    world.swallows = lambda sender, receiver, message: (sender, receiver, message.name) == (4, 5, "SEPARATOR")
+    outcome = world.exchange(CYCLE, OLD)
+    world.until(lambda: world.cores[1].exchange.course and world.cores[1].exchange.course.colors.gray)
+    return world, outcome
+
+
+def test_events_that_wait_are_released_by_the_fallback_without_any_replay():
+    world, outcome = queueing()
+    due = world.stream(10)
+    world.run(1)
+    assert world.got[7] == []
+    world.settle()
+    assert world.got[7] == due[7] and outcome != ["done"]
+    assert [one["events"] for one in world.of_kind("order_given_up", 5)] == [10]
+
+
+def test_a_full_queue_gives_up_the_order_and_no_event():
+    world, _ = queueing(channel_queue=4096)
+    due = world.stream(40)
+    world.run(1)
+    (record,) = world.of_kind("order_given_up")
+    assert world.got[7] == due[7] and record["reason"] == "queue_full" and 10 < record["events"] <= 4096 / 200
+
+
+@pytest.mark.parametrize("node", CYCLE)
+def test_a_locked_broker_that_vanishes_keeps_nobody_locked(node):
+    world = Line()
+    world.exchange(CYCLE, OLD)
+    world.swallows = lambda sender, receiver, message: receiver == 0  # LOCK does not return
+    world.until(lambda: world.cores[5].exchange.busy)
+    world.swallows = lambda sender, receiver, message: receiver == node  # not even a channel notices
+    world.kill(node, noticed=False)
+    world.run(world.config.exchange_wait + 1)
+    assert not any(world.cores[other].exchange.busy for other in world.living())
+    world.settle()
+    assert world.edges() == BEFORE and world.is_idle()
+    assert {one["outcome"] for one in world.of_kind("exchange_ended")} == {"timeout"}
+
+
+def test_a_broker_that_fell_back_tells_its_tree_of_a_commit_beside_it():
+    world, missed = Line(), []
+    world.cores[1].tree.missed = missed.append
+    world.exchange(CYCLE, OLD)
+    world.until(lambda: world.of_kind("exchange_ended", 2))
+    world.cores[1].exchange.course.abort("timeout", begun=True)
+    world.settle()
+    assert [plan.inward for plan in missed] == [2] and world.is_idle()
+    assert world.edges() == sorted(set(BEFORE) - {(2, 3)})
+
+
+def test_an_event_that_a_closing_channel_has_acknowledged_is_delivered():
+    world = Line()
+    old = world.link(2, 3)
+    world.exchange(CYCLE, OLD)
+    world.run(1)
+    world.cores[3].link_message(old, EVENT._replace(attributes={"x": 1, "to": 7}))
+    world.settle()
+    assert world.got[7] == [1]
+
+
+# ---- other parts -----------------------------------------------------------------------------------------
+def stalled(name="SEPARATOR", **config):
+    """An exchange in which no message of this name arrives, and the nonce."""
+    world = Line(**config)
+    world.swallows = lambda sender, receiver, message: message.name == name
+    world.exchange(CYCLE, OLD)
+    world.run(1)
+    return world, world.cores[0].exchange.course.plan.new
+
+
+def test_a_roaming_fence_does_not_overtake_the_filters_that_are_withheld():
+    world, new = stalled()
+    for node, link, stopped in ((3, world.link(2, 3), True), (5, new, True), (4, world.link(3, 4), False)):
+        assert world.cores[node].exchange.received(link, STOP) == stopped
+    assert world.drops == {"exchanging": 2}
+
+
+def test_messages_of_the_tree_wait_for_the_commit_but_not_without_limit():
+    for count, outcome in ((MOST_EARLY, "done"), (MOST_EARLY + 1, "overflow")):
+        world, heard = Line(), []
+        core = world.cores[5]
+        core.handlers[wire.Leave] = lambda link, message, w=world, heard=heard: heard.append(link in w.script.links)
+        world.exchange(CYCLE, OLD)
+        world.until(lambda core=core: core.exchange.busy)
+        for _ in range(count):
+            core.link_message(core.exchange.course.plan.new, wire.Leave(1))
+        world.settle()
+        assert world.of_kind("exchange_ended", 5)[0]["outcome"] == outcome
+        assert heard == [True] * (count if outcome == "done" else 0)
+
+
+def test_a_request_for_replay_that_was_withheld_is_made_over_the_new_link():
+    world = Line(replay_window=10)
+    world.exchange(CYCLE, OLD)
+    world.until(lambda: world.cores[2].exchange.course and world.cores[2].exchange.course.phase.name != "LOCKED")
+    world.cores[1].link_message(world.link(1, 6), wire.Sub((parse("y = 1"),), 100))
+    world.settle()
+    (asked,) = [one for *ends, one in world.sent if ends == [0, 5] and one.name == "SUB"]
+    assert parse("y = 1") in asked.filters and asked.since >= 100
+
+
+@pytest.mark.parametrize("forwarding", ["simple", "identity", "covering"])
+@pytest.mark.parametrize("publisher", [0, 1, 2, 6], ids=["new end", "middle", "old end", "off the cycle"])
+def test_a_long_replay_towards_the_old_link_continues_over_the_new_link(publisher, forwarding):
+    world = Line(replay_window=10, forwarding=forwarding, reconcile="strawman")
+    world.cut(4, 7)
+    world.run(1)
+    clients = world.cores[publisher].clients
+    clients.attach("source", print)
+    for x in range(60):  # twenty portions
+        clients.publish("source", {"x": x, "to": 7}, bytes(4000))
+    world.script.join(4, 7)
+    world.until(lambda: world.got[7])
+    outcome = world.exchange(CYCLE, OLD)
+    world.until(lambda: outcome)
+    assert outcome == ["done"] and len(world.got[7]) < 60
+    world.settle()
+    assert sorted(world.got[7]) == list(range(60))
+
+
+def test_a_replay_requested_during_an_exchange_includes_the_black_events_under_way():
+    world = Line(replay_window=10, reconcile="strawman")
+    world.cores[0].clients.attach("in", lambda event: None)
+    world.cores[0].clients.subscribe("in", "to = 7")  # attracts black events to the new end
+    world.cut(4, 7)
+    world.run(1)
+    outcome = world.exchange(CYCLE, OLD)
+    world.until(lambda: world.cores[1].exchange.course and world.cores[1].exchange.course.phase.name == "RELAYED")
+    world.script.join(5, 7)
+    world.ways[world.link(0, 1), 0][1] = world.time + 0.5  # this side stays black while the other gets ready
+    world.run(0.4)
+    world.ways[world.link(0, 1), 1][1] = world.time + 1  # the event is overtaken by the request over the new link
+    world.cores[6].clients.publish("out", {"x": 0, "to": 7})
+    world.settle()
+    assert outcome == ["done"] and world.got[7] == [0]
+
+
+def test_the_deepest_relayed_message_fits_the_wire():
+    sub = owned(wire.Sub((parse("x in [1, 2]"),), None))
+    data = wire.Data(((1, 1, 1),), wire.Relayed(1, sub))
+    assert wire.decode(wire.encode(Peer(1, 1), 1, [data])).messages == (data,)
+
+
+# ---- bad input -------------------------------------------------------------------------------------------
+@pytest.mark.parametrize(
+    ("cycle", "old"),
+    [((), 0), ((0, 1), 0), ((1, 2, 3), 0), ((2, 1, 0), 0), ((0, 2, 3), 0), ((0, 1, 2, 0), 0), ((0, 1, 2), 200)],
+)
+def test_a_lock_for_a_path_that_is_none_is_counted_and_locks_nothing(cycle, old):
+    world = Line()
+    world.cores[1].link_message(world.link(0, 1), wire.Lock(7, cycle, old))
+    assert world.drops == {"bad_cycle": 1} and world.is_idle()
+    assert world.sent == [(1, 0, wire.Abort(7, "no_path", False))]
+
+
+def test_a_lock_that_its_initiator_never_sent_changes_no_table():
+    world = Line()
+    before = [dict(core.table.by_hop()).keys() for core in world.cores]
+    world.cores[1].link_message(world.link(0, 1), wire.Lock(7, CYCLE, OLD))
+    due = world.stream()
+    world.settle()
+    assert world.got == due and world.edges() == BEFORE and world.is_idle()
+    assert before == [core.table.by_hop().keys() for core in world.cores]
+
+
+def forgeries(nonce):
+    yield from (wire.Separator(nonce, left) for left in (True, False))
+    yield from (wire.End(nonce, ()), wire.Unlock(nonce), wire.Begin(nonce), wire.Abort(nonce, "timeout", True))
+    yield from (
+        wire.Relayed(nonce, inner) for inner in (wire.Sub((parse("y = 1"),), None), wire.Separator(nonce, True))
+    )
+
+
+@pytest.mark.parametrize("at", [0.0, 0.05, 0.1, 0.15, 0.2])
+def test_forged_steps_from_beside_the_cycle_or_of_another_exchange_have_no_effect(at):
+    world = Line(order="causal")
+    outcome, due, forged = world.exchange(CYCLE, OLD), world.stream(), 0
+    nonce = world.cores[0].exchange.course.plan.new.nonce
+    world.run(at)
+    for node, sender, said in ((1, 6, nonce), (4, 7, nonce), (2, 1, nonce + 1), (0, 1, nonce + 1), (6, 1, nonce)):
+        for message in forgeries(said):
+            world.cores[node].link_message(world.link(node, sender), message)
+            forged += 1
+    world.settle()
+    assert outcome == ["done"] and world.got == due
+    assert world.drops["unknown_exchange"] + world.drops["out_of_turn"] == forged == world.drops.total()
+
+
+def test_steps_of_a_neighbor_on_the_cycle_are_refused_before_their_turn():
+    world, new = stalled("BEGIN")
+    nonce, forged = new.nonce, 0
+    for node in CYCLE:
+        course = world.cores[node].exchange.course
+        for link in (course.place.inward, course.place.outward):
+            steps = [wire.Separator(nonce, True), wire.Separator(nonce, False), wire.Unlock(nonce)]
+            steps += [wire.End(nonce, ())] * (link != new) + [wire.Abort(nonce, "\x1b[2J", True)]
+            for message in (*steps, wire.Relayed(nonce, EVENT), wire.Lock(nonce, CYCLE, OLD)):
+                world.cores[node].link_message(link, message)
+                forged += 1
+        assert not (course.colors.gray or course.colors.returned or course.colors.crossed or course.unlocked)
+    assert world.drops == {"out_of_turn": forged}
+
+
+def test_a_step_that_comes_twice_counts_once():
+    world = Line(order="causal")
+    transmit = world.transmit
+
+    def twice(sender, link, message):
+        for _ in range(1 + (message.name in ("SEPARATOR", "END", "BEGIN"))):
+            transmit(sender, link, message)
+
+    world.transmit = twice
+    outcome, due = world.exchange(CYCLE, OLD), world.stream()
+    world.settle()
+    assert outcome == ["done"] and world.got == due and world.drops.total() == 14 + 6 + 3
+
+
+def test_a_gray_envelope_carries_events_only():
+    world = Line()
+    world.cores[1].link_message(LinkId(0, 1, 1), wire.Gray(1, wire.Gray(1, EVENT)))
+    assert world.drops == {"misplaced": 1} and not world.sent

@@ -1,0 +1,61 @@
+"""The planned exchange in whole brokers, over a radio that loses datagrams, with beacons that compare tables."""
+
+from __future__ import annotations
+
+import random
+from itertools import combinations
+
+import pytest
+
+from roamcast.node.config import NodeConfig
+from roamcast.node.routes import between
+from tests.node.support.radio_world import RadioWorld
+
+NODES, EVENTS = 5, 150
+
+
+@pytest.mark.parametrize(
+    ("forwarding", "recovery"),
+    [("simple", "none"), ("identity", "none"), ("covering", "none"), ("identity", "push"), ("covering", "combined")],
+)
+def test_retransmissions_and_digests_disturb_neither_the_order_nor_the_tables(forwarding, recovery):
+    patient = {"hello_interval": 0.2, "hello_losses": 12, "channel_give_up": 5.0, "exchange_wait": 10.0}
+    world = RadioWorld(
+        NODES, tries=1, make_before_break="on", order="fifo", forwarding=forwarding, recovery=recovery, **patient
+    )
+    chance, got, outcomes = random.Random(forwarding), {node: [] for node in range(NODES)}, []
+    for pair in combinations(range(NODES), 2):
+        world.link(*pair)
+    for node, broker in world.brokers.items():
+        broker.attach("c", lambda event, node=node: got[node].append(event.attributes["x"]))
+        broker.subscribe("c", f"x >= {-node}")
+    world.run(6)
+    world.loss = 0.05
+    for x in range(EVENTS):
+        near, far = (world.brokers[node] for node in chance.sample(range(NODES), 2))
+        cycle = between(near.tree.root_path, far.tree.root_path)
+        if len(cycle) > 2 and not any(broker.exchange.busy for broker in world.brokers.values()):
+            near.exchange.exchange(cycle, chance.randrange(len(cycle) - 1), outcomes.append)
+        far.subscribe("c", f"y = {x % 20}")
+        world.brokers[0].publish("c", {"x": x})
+        world.run(0.05)
+    world.loss = 0.0
+    world.run(5)
+    assert outcomes.count("done") > 10 and all(one == list(range(EVENTS)) for one in got.values())
+    assert not [one for kind in ("table_healed", "duplicate", "order_given_up") for one in world.of_kind(kind)]
+
+
+@pytest.mark.parametrize(
+    "other",
+    [
+        {"strategy": "leased"},
+        {"forwarding": "merging"},
+        {"advertisements": "on"},
+        {"retransmission": False},
+    ],
+    ids=str,
+)
+def test_what_an_exchange_cannot_work_with_is_refused(other):
+    assert not list(NodeConfig(**other).mismatches())
+    (found,) = NodeConfig(make_before_break="on", **other).mismatches()
+    assert next(iter(other)) in " ".join(found)

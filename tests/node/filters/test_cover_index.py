@@ -1,0 +1,53 @@
+"""The covering index finds the same filters as a comparison with every filter."""
+
+import math
+import sys
+from contextlib import suppress
+
+from hypothesis import given
+from hypothesis import strategies as st
+
+from roamcast.node.filters import Constraint, Filter, FilterError, covers, parse
+from roamcast.node.filters.cover_index import Candidates
+from roamcast.node.filters.language import OPERATORS
+from tests.node.support.filter_strategies import filters
+
+LARGEST, ABOVE, BELOW = sys.float_info.max, math.nextafter(5, 9), math.nextafter(5, 0)
+
+
+EDGES = [("<", ""), ("<=", ""), ("!=", True), (">=", LARGEST), ("=", LARGEST), (">", 0)]
+
+
+EDGES += [("<=", -LARGEST), (">=", -LARGEST), ("<", 1), ("=", ""), ("=", False)]
+EDGE_FILTERS = [Filter([Constraint("a", op, [value])]) for op, value in EDGES]
+
+
+@given(st.lists(filters(), max_size=12), st.integers(0, 3))
+def test_the_index_misses_no_cover(drawn, gone):
+    index, all_of = Candidates(), list(dict.fromkeys(drawn + EDGE_FILTERS))
+    for one in all_of:
+        index.add(one)
+    for one in all_of[:gone]:
+        index.discard(one)
+    there = all_of[gone:]
+    for one in all_of:
+        assert [f for f in index.wider(one)[0] if covers(f, one)] == [f for f in there if covers(f, one)]
+        assert [g for g in index.narrower(one)[0] if covers(one, g)] == [g for g in there if covers(one, g)]
+
+
+def test_covering_is_transitive_at_boundary_values():
+    """A withdrawn filter is replaced by those that it covers, so it must find all that it has stood for."""
+    numbers = 5, ABOVE, BELOW, 0, 5e-324, 2**53, 2.0**53 + 2, LARGEST, -LARGEST, math.nextafter(LARGEST, 0)
+    texts = "", "\0", "\0" * 32, "\0" * 33, "a", "a\0", "ab", "\U0010ffff", "\U0010fffe\U0010ffff"
+    pool, index = [parse("x exists"), parse(f"x in [5, {ABOVE}]"), parse('x in [5, "a"]')], Candidates()
+    for value in (*numbers, *texts, True, False):
+        for op in OPERATORS:
+            with suppress(FilterError):
+                pool.append(Filter([Constraint("x", op, [value])]))
+    under = {f: {g for g in set(pool) if covers(f, g)} for f in set(pool)}
+    for one in under:
+        index.add(one)
+    wider = {one: set(index.wider(one)[0]) for one in under}
+    for one, covered in under.items():
+        assert covered <= set(index.narrower(one)[0])
+        assert all(under[other] <= covered and one in wider[other] for other in covered)

@@ -1,0 +1,94 @@
+"""What a member can find about hashes loses no events: filters that agree in 8 bytes, and sets whose hashes cancel."""
+
+from __future__ import annotations
+
+from hashlib import blake2s
+
+import pytest
+
+from roamcast.node import wire
+from roamcast.node.filters import Filter, language, parse
+from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, parts
+from tests.node import test_combinations
+from tests.node.support.exchange_world import ExchangeWorld
+from tests.node.support.radio_world import send_on_link, tree_of
+from tests.node.test_combinations import TEXTS, Ring, combinations
+
+
+@pytest.fixture(params=[0, 1], ids=["first half", "second half"])
+def half_broken(request, monkeypatch):
+    """All filters agree in one half of their hash. A real pair that does takes only about 2^32 tries."""
+
+    def weak(key: bytes, **options):
+        return blake2s(b"" if ("person" in options) == request.param else key, **options)
+
+    monkeypatch.setattr(language, "blake2s", weak)
+    monkeypatch.setattr(test_combinations, "FILTERS", [parse(text) for text in TEXTS])
+
+
+@pytest.mark.parametrize("chosen", list(combinations()))
+def test_random_filters_that_agree_in_half_their_hash_get_exactly_their_events(half_broken, chosen):
+    world = Ring(chosen)
+    world.link(4, 0)
+    world.unlink(1, 2)
+    world.run(1)
+    world.resubscribe()
+    world.run(7)
+    world.check_delivery()
+
+
+@pytest.mark.parametrize("strategy", ["subscription", "leased"])
+@pytest.mark.parametrize("forwarding", ["covering", "merging"])
+def test_a_members_filter_that_stands_for_an_honest_one_is_not_taken_for_another(half_broken, forwarding, strategy):
+    world, got = tree_of((0, 1), (1, 2), forwarding=forwarding, strategy=strategy), []
+    for broker in world.brokers.values():
+        broker.attach("member", lambda event: None)
+        broker.attach("honest", got.append)
+    for node, client, text in (1, "member", "y = 1"), (2, "member", "x > 0"), (2, "honest", "x = 5"):
+        world.brokers[node].subscribe(client, text)
+        world.run(0.5)
+    world.brokers[0].publish("honest", {"x": 5})
+    world.run(0.5)
+    assert len(got) == 1
+
+
+def cancelling(target: Filter) -> list[Filter]:
+    """Other filters whose hashes have the target's hash as their exclusive or, by Gaussian elimination."""
+    basis: dict[int, tuple[int, set[Filter]]] = {}
+    for one in [*(parse(f"junk = {n}") for n in range(160)), target]:
+        number, used = int.from_bytes(one.hash), {one}
+        while number.bit_length() in basis:
+            other, its = basis[number.bit_length()]
+            number, used = number ^ other, used ^ its
+        if number:
+            basis[number.bit_length()] = number, used
+    assert not number
+    return list(used - {target})
+
+
+def test_forged_filters_cannot_hide_a_forged_withdrawal_from_the_digest():
+    world, got = tree_of((0, 1)), []
+    world.brokers[0].attach("c", print)
+    world.brokers[1].attach("c", got.append)
+    honest = world.brokers[1].subscribe("c", "x = 5")
+    world.run(1)
+    send_on_link(world, 1, 0, wire.Unsub((honest.hash,)), *(wire.Sub(part, None) for part in parts(cancelling(honest))))
+    world.run(12)
+    world.brokers[0].publish("c", {"x": 5})
+    world.run(0.5)
+    assert len(got) == 1 and world.of_kind("table_healed", 0)
+
+
+@pytest.mark.parametrize("count", [2048, MAX_FILTERS_PER_LINK - 1])
+def test_the_hashes_of_a_full_link_cross_the_new_link_of_an_exchange(count, monkeypatch):
+    """They do not fit one message."""
+    world = ExchangeWorld(3, [(0, 1), (1, 2)], paces=(0.001,))
+    world.cores[0].routing.refresh(("program", parse(f"n = {n}")) for n in range(count))
+    world.settle()
+    routing, held = world.cores[0].routing, []
+    retell = routing.retell
+    monkeypatch.setattr(routing, "retell", lambda link, keys, missed: (held.extend(keys), retell(link, keys, missed)))
+    outcome = world.exchange((0, 1, 2), 0)
+    world.settle()
+    assert outcome == ["done"] and not world.drops and len(held) == count
+    assert all(wire.encode_message(message) for *_, message in world.sent if type(message) is wire.End)

@@ -1,0 +1,193 @@
+"""What a program at the control socket is told of an event that came late, and what becomes of its last requests."""
+
+from __future__ import annotations
+
+import json
+import socket
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+import trio
+import trio.testing
+
+from roamcast.node import wire
+from roamcast.node.client import Client, ClientError
+from roamcast.node.host import control_protocol
+from roamcast.node.host.control import Control
+from tests.node.support.field_hosts import environment
+from tests.node.support.roaming_world import World
+
+WANTED = 'kind = "a"'
+
+
+def event(number: int) -> wire.Event:
+    """Of host 1, as it comes to host 0."""
+    return wire.Event(1, 1, number, 10.0, 1, {"kind": "a", "number": number}, b"")
+
+
+def at_the_socket(path, ask) -> object:
+    """What `ask(path)`, a program, returns in the time in which a broker has an event by the tree and one by a
+    recovery."""
+    world = World(2, devices=0)
+    world.run(5.0)
+    broker = world.sim.brokers[0]
+    found = []
+
+    async def both() -> None:
+        control = Control(path, broker, lambda: None)
+        with trio.fail_after(60):
+            await served(control)
+        control.close()
+
+    async def served(control: Control) -> None:
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(control.serve)
+            nursery.start_soon(feed)
+            found.append(await trio.to_thread.run_sync(ask, path))
+            nursery.cancel_scope.cancel()
+
+    async def feed() -> None:
+        while not broker.routing.table.match({"kind": "a"})[1]:
+            await trio.sleep(0.01)
+        world.run(1.0)
+        world.publish(1, kind="a", number=1)
+        world.run(1.0)
+        broker.deliver_recovered(event(2), broker.env.now())
+
+    trio.run(both)
+    return found[0]
+
+
+def test_the_library_tells_what_was_recovered(tmp_path):
+    def ask(path):
+        with Client(path) as client:
+            client.subscribe(WANTED)
+            return [client.receive(20) for _ in range(2)]
+
+    got = at_the_socket(tmp_path / "node.sock", ask)
+    assert [(one.attributes["number"], one.recovered) for one in got] == [(1, False), (2, True)]
+
+
+def test_sub_prints_what_was_recovered(tmp_path):
+    def ask(path):
+        with subprocess.Popen(
+            [sys.executable, "-P", "-m", "roamcast.cli", "sub", "--control", path, WANTED],
+            text=True,
+            env=environment(),
+            stdout=subprocess.PIPE,
+            stderr=subprocess.DEVNULL,
+        ) as program:
+            printed = [program.stdout.readline() for _ in range(2)]
+            program.terminate()
+        return printed
+
+    got = [json.loads(line) for line in at_the_socket(tmp_path / "node.sock", ask)]
+    assert [(one["attributes"]["number"], one["recovered"]) for one in got] == [(1, False), (2, True)]
+
+
+def publications(count: int) -> bytes:
+    return b"".join(control_protocol.encode({"do": "publish", "attributes": {"number": k}}) for k in range(count))
+
+
+def after_requests(path, requests: bytes, reads: bool) -> tuple[int, list[dict]]:
+    """How many events a broker publishes for a program that sends these requests and ends its side, and the answers if
+    it `reads` them, which it does only once the node has come to the end of the requests."""
+    world = World(1, devices=0)
+    broker, published, answers = world.sim.brokers[0], [], bytearray()
+    broker.attach("counter", published.append)
+    broker.subscribe("counter", "number exists")
+
+    async def both() -> None:
+        control = Control(path, broker, lambda: None)
+        with trio.fail_after(60), trio.socket.socket(socket.AF_UNIX) as program:
+            await program.connect(str(path))
+            await trio.SocketStream(program).send_all(requests)
+            program.shutdown(socket.SHUT_WR) if reads else program.close()
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(control.serve)
+                await trio.testing.wait_all_tasks_blocked(0.05)
+                while reads and (more := await program.recv(65536)):
+                    answers.extend(more)
+                while control.connections:
+                    await trio.sleep(0.01)
+                nursery.cancel_scope.cancel()
+        control.close()
+
+    trio.run(both)
+    return len(published), [json.loads(line) for line in answers.splitlines()[1:]]
+
+
+@pytest.mark.parametrize("end", [b"\n", b""])
+def test_a_program_that_leaves_without_reading_has_all_its_requests_carried_out(tmp_path, end):
+    assert after_requests(tmp_path / "node.sock", publications(50).rstrip() + end, reads=False) == (50, [])
+
+
+def test_a_program_that_has_ended_its_requests_gets_every_answer(tmp_path):
+    count, answers = after_requests(tmp_path / "node.sock", publications(1000) + b'{"do": "publ', reads=True)
+    assert count == 1000 and [answer["ok"] for answer in answers] == [True] * 1000 + [False]
+
+
+def test_a_slow_program_that_has_ended_its_requests_is_told_of_all_that_it_lost(tmp_path):
+    """Whether the socket is full when the count comes depends on the events' size."""
+    broker = World(1, devices=0).sim.brokers[0]
+    broker.attach("publisher", lambda event: None)
+
+    async def accounted(control: Control, size: int) -> int:
+        with trio.socket.socket(socket.AF_UNIX) as program:
+            await program.connect(str(tmp_path / "node.sock"))
+            await program.send(control_protocol.encode({"do": "subscribe", "filter": WANTED}))
+            got = bytearray()
+            while got.count(b"\n") < 2:
+                got += await program.recv(65536)
+            for _ in range(60):
+                broker.publish("publisher", {"kind": "a"}, bytes(size))
+            program.shutdown(socket.SHUT_WR)
+            while more := await program.recv(65536):
+                got += more
+                await trio.testing.wait_all_tasks_blocked()
+        return sum(json.loads(line).get("lost", 1) for line in got.splitlines()[2:])
+
+    async def both() -> None:
+        control = Control(tmp_path / "node.sock", broker, lambda: None)
+        with trio.fail_after(60):
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(control.serve)
+                counts = {await accounted(control, size) for size in range(20_000, 32_001, 1000)}
+                nursery.cancel_scope.cancel()
+        control.close()
+        assert counts == {60}
+
+    trio.run(both)
+
+
+@pytest.mark.parametrize("receives", [False, True])
+def test_an_answer_that_comes_too_late_is_not_taken_for_that_of_the_next_request(tmp_path, receives):
+    with socket.socket(socket.AF_UNIX) as listener, ThreadPoolExecutor(1) as pool:
+        listener.bind(str(tmp_path / "node.sock"))
+        listener.listen()
+        connecting = pool.submit(Client, tmp_path / "node.sock")
+        with listener.accept()[0] as node:
+            node.sendall(
+                control_protocol.encode({"roamcast": control_protocol.PROTOCOL, "node": 1, "epoch": 1, "client": "a"})
+            )
+            with connecting.result() as client:
+                client._timeout = 0.01
+                with pytest.raises(ClientError, match="name: found None; expected text"):  # JSON would say "null"
+                    client.publish({None: 1})
+                with pytest.raises(ClientError, match="did not answer"):
+                    client.publish({"a": 1})
+                node.sendall(control_protocol.encode({"ok": True, "event": "1.1.1"}))
+                assert not receives or client.receive(0) is None
+                node.sendall(control_protocol.encode({"ok": False, "error": "too long"}))
+                client._timeout = 60
+                with pytest.raises(ClientError, match="too long"):
+                    client.publish({"a": 2})
+
+
+@pytest.mark.parametrize("number", [b"9007199254740993.0", b"1e-400"])
+def test_the_control_socket_rounds_no_number(number):
+    assert control_protocol.decode(b'{"a": 0.10000000000000001}') == {"a": 0.1}
+    with pytest.raises(control_protocol.BadLine, match="more digits"):
+        control_protocol.decode(b'{"a": %s}' % number)

@@ -1,0 +1,253 @@
+"""Records and journals within their disk budget, on a disk that is full, and put together again from their pieces."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+from collections import Counter
+from types import SimpleNamespace
+
+import pytest
+import trio
+
+from roamcast.emulation.field.logs import scan
+from roamcast.node.host import log_compaction, logs
+from roamcast.node.host.journal import JournaledBroker, replay
+from roamcast.node.host.logs import FieldRecords, Journal, pieces
+from tests.node.support.radio_world import RadioWorld
+from tests.support.field_logs import lines
+
+BUDGET = 80_000  # bytes
+as_root = pytest.mark.skipif(os.geteuid() != 0, reason="mounting a small disk needs root")
+pytestmark = pytest.mark.usefixtures("quick_disk")
+
+
+def kept(records: FieldRecords) -> None:
+    trio.run(records.keep)
+
+
+def taken(path) -> int:
+    return sum(p.stat().st_size for p in [*pieces(path), path])
+
+
+def a_long_life(path, budget: int = BUDGET, rounds: int = 400) -> list[dict]:
+    """A node that subscribes twice, takes one subscription back, meets a neighbor and loses it, and publishes much."""
+    records, told = FieldRecords(path, 3, budget, None), []
+
+    def record(t: float, kind: str, **fields: object) -> None:
+        told.append({"t": round(t, 6), "node": 3, "kind": kind, **fields})
+        records.append(t, kind, fields)
+
+    record(0.0, "node_started", epoch=7, version="1")
+    record(0.1, "subscribed", client="a", filter="x", hash="01", constraints=[])
+    record(0.2, "subscribed", client="a", filter="y", hash="02", constraints=[])
+    record(0.3, "neighbor_up", neighbor=4, epoch=1)
+    record(0.4, "link_gained", link="3-4.00000001", neighbor=4)
+    for k in range(rounds):
+        if k == 20:
+            record(k, "unsubscribed", client="a", hash="02")
+            record(k, "neighbor_down", neighbor=4, epoch=1, reason="silent")
+        record(float(k), "tree_state", leader=3, depth=0, parent=None, seeking=bool(k % 2))
+        for n in range(8):
+            record(k + 0.1 * n, "published", client="a", event=f"3.7.{8 * k + n}", attributes=[], bytes=100)
+        kept(records)
+        assert taken(path) <= budget, "the budget is exceeded"
+    records.close()
+    return told
+
+
+def test_what_a_budget_has_room_for_is_read_back_as_it_was_written(tmp_path):
+    path = tmp_path / "3.jsonl"
+    told = a_long_life(path, budget=10**6)
+    assert len(pieces(path)) >= 2
+    assert [json.loads(line) for line in lines(path)] == told
+
+
+def test_the_oldest_records_go_and_what_still_stands_stays(tmp_path):
+    path = tmp_path / "3.jsonl"
+    told = a_long_life(path)
+    assert pieces(path)[0].suffix != ".1" and taken(path) > BUDGET // 2
+    found = [json.loads(line) for line in lines(path)]
+    assert [(r["kind"], r["t"] < 1) for r in found[:4]] == [
+        ("node_started", True),
+        ("subscribed", True),
+        ("link_gained", True),
+        ("tree_state", False),
+    ]
+    assert found[1]["hash"] == "01"
+    assert found[4:] == told[told.index(found[4]) :] and len(found) > 500
+
+
+def test_cheap_records_go_before_any_publication_does(tmp_path, monkeypatch):
+    monkeypatch.setattr(log_compaction, "STEP", 4000)  # several steps to a piece
+    path = tmp_path / "3.jsonl"
+    records = FieldRecords(path, 3, BUDGET, None)
+    records.append(0.0, "node_started", {"epoch": 7, "version": "1"})
+    records.append(0.0, "neighbor_up", {"neighbor": 4, "epoch": 1})
+    for k in range(150):
+        records.append(k, "published", {"client": "a", "event": f"3.7.{k}", "attributes": [], "bytes": 1})
+        for other in range(4, 20):
+            records.append(k, "datagram_heard", {"other": other, "epoch": 1, "counter": 32 * k})
+        kept(records)
+        assert sum(file.stat().st_size for file in tmp_path.iterdir()) <= BUDGET
+    records.close()
+    found = [json.loads(line) for line in lines(path)]
+    kinds = Counter(record["kind"] for record in found)
+    assert kinds["published"] == 150 == sum(record.get("other") == 4 for record in found)
+    assert kinds["node_started"] == 1 and not scan(path, 3).skipped
+    thinned = sum(record["records"] for record in found if record["kind"] == "records_thinned")
+    assert thinned > 1500 and thinned + kinds["datagram_heard"] == 150 * 16 + 1  # and the neighbor_up
+    assert sorted(tmp_path.iterdir()) == sorted([*pieces(path), path])
+
+
+def test_each_piece_is_whole_by_itself(tmp_path):
+    path = tmp_path / "3.jsonl"
+    a_long_life(path)
+    for piece in [*pieces(path), path]:
+        found = [json.loads(line) for line in piece.read_text().splitlines()]
+        assert found[0]["kind"] == "continued" and found[1]["kind"] == "node_started"
+        assert found[0]["carried"] == 4  # this life, a subscription, a link, where it stands in its tree
+        assert [r["kind"] for r in found[1:5]] == ["node_started", "subscribed", "link_gained", "tree_state"]
+
+
+def test_pieces_of_a_name_are_no_others(tmp_path):
+    for name in ("1.jsonl.2", "1.jsonl.10", "1.jsonl.1x", "11.jsonl.1", "1.jsonl.", "1_jsonl.3"):
+        (tmp_path / name).touch()
+    assert [p.name for p in pieces(tmp_path / "1.jsonl")] == ["1.jsonl.2", "1.jsonl.10"]
+    assert pieces(tmp_path / "[1].jsonl") == []
+
+
+@pytest.fixture
+def small_disk(tmp_path):
+    """A file system of 256 kB and four files."""
+    disk = tmp_path / "disk"
+    disk.mkdir()
+    if subprocess.run(
+        ["mount", "-t", "tmpfs", "-o", "size=256k,nr_inodes=5", "tmpfs", disk], capture_output=True
+    ).returncode:
+        pytest.skip("this system mounts no tmpfs")
+    yield disk
+    subprocess.run(["umount", "--lazy", disk], check=True)
+
+
+@as_root
+def test_a_full_disk_is_said_once_and_what_was_recorded_is_kept(small_disk, capsys):
+    path, ballast = small_disk / "3.jsonl", small_disk / "ballast"
+    records = FieldRecords(path, 3, None, None)
+    records.append(0.5, "node_started", {"epoch": 7, "version": "1"})
+    kept(records)
+    before = path.read_bytes()
+    with ballast.open("wb", buffering=0) as file, pytest.raises(OSError, match="No space"):
+        while True:
+            file.write(bytes(4096))
+    for k in range(5):
+        for n in range(200):
+            records.append(
+                1.0 + k, "published", {"client": "a", "event": f"3.7.{200 * k + n}", "attributes": [], "bytes": 1}
+            )
+        kept(records)
+    assert path.read_bytes().startswith(before) and path.read_bytes().endswith(b"\n")
+    assert records.lost > 0 and capsys.readouterr().err.count("No space left") == 1
+    lost = records.lost
+    ballast.unlink()
+    records.append(9.0, "node_stopped", {"epoch": 7})
+    records.close()
+    found = [json.loads(line) for line in lines(path)]
+    assert not scan(path, 3).incarnations[0].checksum_failures and found[-2:] == [
+        {"t": 9.0, "node": 3, "kind": "records_lost", "records": lost},
+        {"t": 9.0, "node": 3, "kind": "node_stopped", "epoch": 7},
+    ]
+    assert len(found) == 1001 - lost + 2 and capsys.readouterr().err == ""
+
+
+@as_root
+def test_where_no_more_files_fit_the_records_go_on_in_the_last(small_disk, capsys):
+    path = small_disk / "3.jsonl"
+    records = FieldRecords(path, 3, BUDGET, None)
+    records.append(0.0, "node_started", {"epoch": 7, "version": "1"})
+    for k in range(700):
+        records.append(float(k), "published", {"client": "a", "event": f"3.7.{k}", "attributes": [], "bytes": 100})
+        kept(records)
+    records.close()
+    assert capsys.readouterr().err.count("cannot be rotated") == 1 and records.lost == 0
+    found = [json.loads(line) for line in lines(path)]
+    assert [r["t"] for r in found if r["kind"] == "published"] == [float(k) for k in range(700)]
+
+
+@as_root
+def test_a_full_disk_ends_the_journal_and_nothing_else(small_disk, capsys):
+    journal = Journal(small_disk / "3.journal")
+    for k in range(300):
+        journal.write(f'{{"n":{k},"x":"{"y" * 2000}"}}\n')
+    journal.close()
+    assert capsys.readouterr().err.count("the journal ends here") == 1
+    whole = (small_disk / "3.journal").read_bytes().splitlines(True)
+    assert [json.loads(line)["n"] for line in whole if line.endswith(b"\n")] == list(
+        range(len([line for line in whole if line.endswith(b"\n")]))
+    )
+
+
+def lived(path, budget: int, inputs: int) -> int:
+    """A life that is journaled; how many inputs are in its file afterwards."""
+    journal = Journal(path, budget)
+    world = RadioWorld(1, seed=3, make=lambda *arguments: JournaledBroker(journal, *arguments))
+    for k in range(inputs):
+        world.brokers[0].datagram_received(bytes(50 + k % 7))
+    journal.close()
+    return len(path.read_text().splitlines()) - 1
+
+
+def test_a_journals_earlier_lives_go_first_and_then_it_ends(tmp_path, capsys):
+    path = tmp_path / "0.journal"
+    size = 60_000
+    for life in range(8):
+        lived(path, size, 150)
+        assert taken(path) <= size, life
+    assert pieces(path) and pieces(path)[0].suffix != ".1" and capsys.readouterr().err == ""
+    for piece in [*pieces(path), path]:
+        assert [r["kind"] for r in replay(piece)][0] == "node_started"
+    before = lived(path, size, 20_000)
+    assert 300 < before < 20_000 and capsys.readouterr().err.count("budget is used up; the journal ends here") == 1
+    assert pieces(path) == [] and list(replay(path))[0]["kind"] == "node_started"
+
+
+def test_a_sync_that_began_during_a_write_is_not_taken_for_one_of_it(tmp_path, monkeypatch):
+    """The thread may come between at any step of a write: what is told to be on disk was synced after the write."""
+    path, synced, real = tmp_path / "3.jsonl", [0], os.fsync
+
+    def fsync(file: int) -> None:
+        synced.append(os.fstat(file).st_size)
+        real(file)
+
+    monkeypatch.setattr(logs.os, "fsync", fsync)
+    for moment in ("before", "behind"):
+        records = FieldRecords(path, 3, None, None)
+        write = records._write
+
+        def interrupted(lines, write=write, moment=moment, records=records) -> bool:
+            if moment == "before":
+                records._sync_all(None)
+            worked = write(lines)
+            if moment == "behind":
+                records._sync_all(None)
+            return worked
+
+        monkeypatch.setattr(records, "_write", interrupted)
+        records.append(1.0, "node_stopped", {"epoch": 1})
+        kept(records)
+        assert synced[-1] == path.stat().st_size
+        records.close()
+
+
+def test_a_slow_disk_is_told_of_once(tmp_path, monkeypatch, capsys):
+    clock = iter([0.0, 0.1, 1.0, 2.5, 3.0, 9.0, 9.0, 9.0])
+    monkeypatch.setattr(logs, "time", SimpleNamespace(monotonic=lambda: next(clock)))
+    records = FieldRecords(tmp_path / "3.jsonl", 3, None, None)
+    for t in range(3):
+        records.append(float(t), "node_stopped", {"epoch": 1})
+        records.flush()
+        records._sync_all(None)
+    records.close()
+    slow = [r for r in map(json.loads, (tmp_path / "3.jsonl").read_text().splitlines()) if r["kind"] == "slow_sync"]
+    assert [r["seconds"] for r in slow] == [1.5] and capsys.readouterr().err.count("to sync") == 1

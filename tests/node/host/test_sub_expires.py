@@ -1,0 +1,41 @@
+"""`roamcast sub -W` at a real node: each event that came in time is printed or counted."""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import io
+
+import pytest
+
+from roamcast.cli.commands import sub as sub_command
+from roamcast.node.client import Client
+from tests.node.host.test_programs import Node
+
+
+@pytest.fixture
+def node(tmp_path):
+    made = Node(tmp_path)
+    made.start(records=False)
+    yield made
+    made.end()
+
+
+def test_events_that_still_wait_when_the_time_is_over_are_counted(node, monkeypatch):
+    class Busy(io.StringIO):
+        """While `sub` says that it has subscribed, more events come than it can keep."""
+
+        def write(self, text):
+            if text == "subscribed: *":
+                with Client(node.socket) as client:
+                    for count in range(50):
+                        client.publish({"count": count})
+            return super().write(text)
+
+    node.ready()
+    monkeypatch.setattr("roamcast.node.client.WAITING", 10)
+    args = argparse.Namespace(control=node.socket, live=None, host=None, filters=["*"], count=None, seconds=0.0)
+    with contextlib.redirect_stderr(Busy()) as said, contextlib.redirect_stdout(io.StringIO()) as printed:
+        sub_command.run(args)
+    [_, told] = said.getvalue().splitlines()
+    assert f" {50 - len(printed.getvalue().splitlines())} events not printed" in told

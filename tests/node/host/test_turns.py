@@ -1,0 +1,84 @@
+"""The receive queue of a real node, and how it shares the processor with timers."""
+
+from __future__ import annotations
+
+import itertools
+import json
+import select
+from contextlib import closing
+from types import SimpleNamespace
+
+import pytest
+import trio
+import trio.testing
+
+from roamcast.node.host.daemon import Port
+from roamcast.node.host.kinds import of_the_shell
+from roamcast.node.host.settings import Settings
+from roamcast.node.host.udp import TURN, Radio
+from tests.node.support.field_hosts import PATIENCE, own_port
+
+
+@pytest.fixture
+def radio():
+    with closing(Radio(Settings(1, "lo", broadcast="127.255.255.255", port=own_port()))) as opened:
+        yield opened
+
+
+def send(radio: Radio, count: int) -> None:
+    for number in range(count):
+        radio._socket.sendto(bytes([number]), ("127.0.0.1", radio._socket.getsockname()[1]))
+
+
+def test_slow_datagrams_and_slow_timers_do_not_starve_each_other(radio):
+    clock, kinds = trio.testing.MockClock(), []
+
+    async def run() -> None:
+        port = Port(Settings(1), radio, 1)
+
+        def handle(kind: str) -> None:
+            kinds.append(kind)
+            clock.jump(2 * TURN)
+            port.tick()
+            if kind == "timer" and kinds.count("datagram") < 20:
+                port.call_later(0.0, lambda: handle("timer"))
+
+        send(radio, 20)
+        port.call_later(0.0, lambda: handle("timer"))
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(port.run_timers)
+            nursery.start_soon(port.hear, SimpleNamespace(datagram_received=lambda *_: handle("datagram")))
+            await trio.testing.wait_all_tasks_blocked()
+            nursery.cancel_scope.cancel()
+
+    trio.run(run, clock=clock)
+    assert kinds.count("datagram") == 20 and max(len(list(same)) for _, same in itertools.groupby(kinds)) <= 2
+
+
+def test_a_full_queue_drops_the_newest_datagrams_and_records_that_once(radio, monkeypatch, tmp_path):
+    monkeypatch.setattr("roamcast.node.host.udp.MAX_QUEUED", 3)
+    received, path = [], tmp_path / "records"
+
+    async def run() -> None:
+        port = Port(Settings(1, records=path), radio, 1)
+        send(radio, 10)
+        radio.read(port, SimpleNamespace(datagram_received=lambda datagram, *_: received.extend(datagram)))
+        port.records.close()
+
+    trio.run(run, clock=trio.testing.MockClock())
+    record = json.loads(path.read_text())
+    assert received == [0, 1, 2] and record["name"] == "receive_queue" and of_the_shell(record)
+
+
+def test_the_echoes_of_a_long_burst_do_not_pass_for_a_twin():
+    radio = Radio(Settings(1, "lo", broadcast="127.255.255.255", port=own_port()))
+    try:
+        for number in range(100):  # as answers to a request for lost events go, before the next turn
+            radio.broadcast(number.to_bytes(40))
+        radio._socket.sendto(b"stranger", (radio.address, radio._socket.getsockname()[1]))
+        broker = SimpleNamespace(relies_on=lambda _: False, datagram_received=lambda *_: False)
+        while not radio.heard and select.select([radio._socket], [], [], PATIENCE)[0]:
+            radio.read(SimpleNamespace(tick=lambda: 0.0), broker)
+    finally:
+        radio.close()
+    assert (radio.called, radio.heard) == (100, 1)

@@ -1,0 +1,100 @@
+"""Associativity with real routing and the real exchange, while events flow: on the scripted tree, and over radio."""
+
+from __future__ import annotations
+
+import random
+from collections import Counter
+from itertools import combinations
+
+import pytest
+
+from roamcast.node import optimize
+from roamcast.node.optimize.associativity import Associativity
+from tests.node.support.exchange_world import Core, ExchangeWorld
+from tests.node.support.optimize_world import is_tree, paths_from
+from tests.node.support.radio_world import RadioWorld
+
+BROKERS, GROUPS = 12, 3
+SETTINGS = {"optimize": "associativity", "optimize_interval": 1.0}
+SEEDS = [1, 2, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(3, 30))]
+
+
+class OptimizedCore(Core):
+    def __init__(self, world, node):
+        super().__init__(world, node)
+        around = optimize.Surroundings(self, self, self.routing.links, self.exchange, self, self.table)
+        self.optimizer = Associativity(around)
+        self.handlers |= self.optimizer.link_messages
+
+    def link_cost(self, other):
+        return 1.0
+
+
+def alike(edges):
+    return sum(a % GROUPS == b % GROUPS for a, b in edges)
+
+
+def subscribe(clients):
+    """Each to its group; what they receive, as (node, event's number) -> times."""
+    received = Counter()
+    for node, client in enumerate(clients):
+        client.attach("app", lambda event, node=node: received.update([(node, event.attributes["n"])]))
+        client.subscribe("app", f"group = {node % GROUPS}")
+    return received
+
+
+def publish(world, clients, chance, check=lambda: None):
+    """For a minute; what should be received."""
+    expected = Counter()
+    for number in range(300):
+        group = chance.randrange(GROUPS)
+        chance.choice(clients).publish("app", {"group": group, "n": number})
+        expected.update((node, number) for node in range(group, BROKERS, GROUPS))
+        world.run(0.2)
+        check()
+    world.run(3)
+    return expected
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_on_the_scripted_tree_each_group_ends_up_connected_and_no_event_is_lost(seed):
+    chance = random.Random(seed)
+    edges = [(chance.randrange(node), node) for node in range(1, BROKERS)]
+    world = ExchangeWorld(BROKERS, edges, seed, OptimizedCore, **SETTINGS)
+    clients = [core.clients for core in world.cores]
+    received = subscribe(clients)
+    world.settle()
+    for core in world.cores:
+        core.optimizer.start()
+
+    def check():
+        assert is_tree(world.edges(), BROKERS)
+
+    assert publish(world, clients, chance, check) == received
+    assert alike(edges) < alike(world.edges()) == BROKERS - GROUPS
+    assert world.drops.keys() <= {"exchanged", "late"}  # what was under way on a link that an exchange removed
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_over_radio_like_minded_neighbors_link_up_and_no_event_is_lost(seed):
+    chance = random.Random(seed)
+    world = RadioWorld(BROKERS, seed, **SETTINGS)
+    world.link(*range(BROKERS))
+    for pair in combinations(range(BROKERS), 2):
+        if chance.random() < 0.3:
+            world.link(*pair)
+    world.run(10)
+
+    def edges():
+        return {link[:2] for links in world.tree_links().values() for link in links}
+
+    before, clients = edges(), list(world.brokers.values())
+    received = subscribe(clients)
+    world.run(0.3)
+    assert publish(world, clients, chance) == received
+    assert is_tree(edges(), BROKERS) and len(world.leaders()) == 1 and all(b in world.hears[a] for a, b in edges())
+    done = [one for one in world.of_kind("exchange_ended") if one["initiator"] and one["outcome"] == "done"]
+    assert alike(edges()) - alike(before) == len(done)
+    alike_in_range = {(a, b) for a in world.hears for b in world.hears[a] if a % GROUPS == b % GROUPS}
+    most = BROKERS - len({min(paths_from(alike_in_range, node)) for node in range(BROKERS)})
+    assert done or alike(before) == most

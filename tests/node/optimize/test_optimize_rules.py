@@ -1,0 +1,230 @@
+"""What ci, mst and mit decide, against the equations of jaeger-self-managing-thesis, chapter 5, and on bad input."""
+
+from __future__ import annotations
+
+import math
+import random
+from itertools import pairwise
+
+import pytest
+
+from roamcast.node import wire
+from roamcast.node.optimize.ci import CostAndInterest
+from roamcast.node.optimize.consensus import edge_to_remove
+from roamcast.node.optimize.cycle import Cycle
+from roamcast.node.optimize.environment import BROKERS
+from roamcast.node.types import LinkId
+from tests.node.support.optimize_world import Problem, World, edge, is_tree, paths_from, random_problem
+
+HEURISTICS = "ci", "mst", "mit"
+
+
+# ---- section 5.4.3 ----------------------------------------------------------------------------------------------
+# B1, B2 and B3 are 0, 1 and 2. Our copy lacks the figure. These are the positive whole costs that fit 5.5 to 5.7.
+JOBS = [(5, (1, 2, 0)), (5, (1, 2)), (1, (0, 1))]
+EXAMPLES = [
+    Problem([4, 1, 1], {(0, 1): 4, (0, 2): 2, (1, 2): 5}, JOBS),
+    Problem([5, 1, 2], {(0, 1): 3, (0, 2): 1, (1, 2): 4}, JOBS),
+]
+TREES = {129: {(0, 1), (0, 2)}, 119: {(0, 1), (1, 2)}, 113: {(0, 2), (1, 2)}}
+
+
+@pytest.mark.parametrize("problem", EXAMPLES)
+@pytest.mark.parametrize("start", TREES)
+@pytest.mark.parametrize(("heuristic", "cost"), [("mst", 129), ("mit", 119), ("ci", 113)])
+def test_the_worked_example(problem, start, heuristic, cost):
+    assert problem.true_cost(TREES[start]) == start
+    assert World(heuristic, problem, TREES[start]).run(8).tree == TREES[cost]
+
+
+# ---- the equations ----------------------------------------------------------------------------------------------
+class Exact:
+    def __init__(self, problem, me):
+        self.shared = self.shared_by_both = lambda *others: problem.shared(me, *others)
+
+
+@pytest.mark.parametrize("seed", range(40))
+def test_ci_computes_equations_5_11_and_5_13(seed):
+    size = 3 + seed % 4
+    problem, _ = random_problem(seed, size, jobs=4, group=2 + seed % 2)
+    brokers = tuple(range(size))
+    edges = [edge(*pair) for pair in pairwise((*brokers, 0))]
+    cycle, ci = Cycle(brokers, problem.processing, [problem.links[link] for link in edges]), CostAndInterest()
+    sums = map(sum, zip(*(ci.estimates(cycle, at, Exact(problem, at)) for at in brokers)))
+    assert list(sums) == pytest.approx([problem.own_cost("ci", set(edges) - {link}, brokers) for link in edges])
+    indirect = problem.indirect(brokers)
+    for direct, cheaper in (indirect - 1e-6, True), (indirect + 1e-6, False):
+        offered = cycle._replace(links=[*cycle.links[:-1], direct])
+        assert ci.proposes(offered, Exact(problem, 0)) == (cheaper and problem.shared(0, size - 1) > 0)
+
+
+@pytest.mark.parametrize(
+    ("estimates", "removed"),
+    [([3, 1, 2, 4], 1), ([1, 2, 3], 0), ([2, 3, 1], None), ([0, 0, 0], None), ([0.3, 1, 0.1 + 0.2], None)],
+)
+def test_the_cheapest_cycle_wins_and_a_tie_changes_nothing(estimates, removed):
+    assert edge_to_remove(estimates) == removed
+
+
+# ---- whole trees under a frozen load ----------------------------------------------------------------------------
+def closed(heuristic, problem, tree, cycle):
+    """The heuristic's own cost of each tree that a link between the ends of this path allows."""
+    return [
+        problem.own_cost(heuristic, tree - {edge(*old)} | {edge(cycle[0], cycle[-1])}, cycle) for old in pairwise(cycle)
+    ]
+
+
+def wanted(heuristic, problem, path):
+    direct = problem.links[edge(path[0], path[-1])]
+    if heuristic == "mst":
+        return any(direct < problem.links[edge(*pair)] for pair in pairwise(path))
+    shared = problem.shared(path[0], path[-1])
+    return shared > problem.shared(*path[:2]) if heuristic == "mit" else shared and direct < problem.indirect(path)
+
+
+def warmed(heuristic, problem, tree, seed, **settings):
+    """A world whose caches have filled before any link could be added."""
+    world = World(
+        heuristic, problem._replace(links={link: problem.links[link] for link in tree}), tree, seed, **settings
+    )
+    world.run(4).problem = problem
+    return world
+
+
+@pytest.mark.parametrize("heuristic", HEURISTICS)
+@pytest.mark.parametrize("seed", [*range(4), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(4, 200))])
+def test_each_exchange_keeps_a_tree_and_lowers_the_cost_that_the_heuristic_sees(heuristic, seed):
+    """That is the sum of the links' costs for mst, minus the sum of their common traffic for mit, and equation 5.13
+    for ci. Only the first two belong to the whole tree, so only mst and mit must come to rest."""
+    problem, tree = random_problem(seed)
+    hops = 2 + seed % 4
+    world = warmed(heuristic, problem, tree, seed, optimize_hops=hops).run(10)
+    assert world.steps and not world.dropped
+    for cycle, before, after in world.steps:
+        assert is_tree(after, 12) and len(cycle) <= hops + 1 and wanted(heuristic, problem, cycle[::-1])
+        cost = problem.own_cost(heuristic, after, cycle)
+        assert cost < problem.own_cost(heuristic, before, cycle)
+        assert cost == pytest.approx(min(closed(heuristic, problem, before, cycle)))
+    steps = len(world.steps)
+    if len(world.run(3).steps) > steps:
+        assert heuristic == "ci"
+        return
+    for path in (path for start in range(12) for path in paths_from(world.tree, start).values()):
+        if 3 <= len(path) <= hops + 1 and wanted(heuristic, problem, path):
+            cost = problem.own_cost(heuristic, world.tree, path)
+            assert min(closed(heuristic, problem, world.tree, path)) > cost - 1e-6, f"{path} was overlooked"
+
+
+def test_ci_can_raise_the_true_cost_because_it_does_not_see_traffic_that_only_passes_through():
+    """On the line 0-1-2-3, one event from 0 to 2 gets a short cut, and ten events from 1 to 3 get a detour."""
+    jobs = [(1, (0, 1)), (1, (0, 2)), (10, (1, 3))]
+    problem = Problem([1] * 4, {(0, 1): 1, (1, 2): 1, (2, 3): 1, (0, 2): 2}, jobs)
+    [step] = warmed("ci", problem, set(pairwise(range(4))), 1).run(8).steps
+    assert step.after == {(0, 1), (0, 2), (2, 3)}
+    assert (problem.true_cost(step.before), problem.true_cost(step.after)) == (58, 87)
+
+
+@pytest.mark.parametrize("heuristic", HEURISTICS)
+def test_only_links_that_can_exist_are_made(heuristic):
+    problem, tree = random_problem(1)
+    chance = random.Random(1)
+    links = {link: cost for link, cost in problem.links.items() if link in tree or chance.random() < 0.4}
+    world = World(heuristic, problem._replace(links=links), tree).run(8)
+    assert world.steps and all(step.after <= links.keys() for step in world.steps)
+
+
+def test_where_the_ends_of_a_link_rate_it_differently_the_sum_of_both_ratings_falls():
+    """Otherwise they could swap two links back and forth."""
+    chance, (problem, tree) = random.Random(1), random_problem(1)
+    ratings = [[chance.uniform(0, 10) for _ in range(12)] for _ in range(12)]
+    world = World("mst", problem, tree)
+    for member, own in zip(world.members, ratings):
+        member.link_cost = own.__getitem__
+    both = problem._replace(links={(a, b): ratings[a][b] + ratings[b][a] for a, b in problem.links})
+    assert len(world.run(8).steps) > 5
+    for cycle, before, after in world.steps:
+        assert both.own_cost("mst", after, cycle) < both.own_cost("mst", before, cycle)
+
+
+def test_a_broadcast_goes_as_far_as_it_should_and_never_back():
+    line = set(pairwise(range(9)))
+    world = World("mst", Problem([0] * 9, dict.fromkeys(line, 1), []), line, optimize_hops=3)
+    world.wait(1.0)
+    assert world.sent == {"COST_BROADCAST": 2 * (8 + 7 + 6)} and not world.dropped
+
+
+@pytest.mark.parametrize("heuristic", ["ci", "mit"])
+def test_interest_that_has_ended_moves_no_link(heuristic):
+    world = warmed(heuristic, EXAMPLES[0], TREES[129], 1)
+    world.problem = Problem(EXAMPLES[0].processing, dict.fromkeys(TREES[129], 1), [])
+    world.run(4).problem = EXAMPLES[0]._replace(jobs=[])
+    assert not world.run(4).steps and not world.sent["COST_REQUEST"]
+
+
+# ---- bad input --------------------------------------------------------------------------------------------------
+# What broker 2 of the line 0-1-2-3 may hear from broker 1. It passes the broadcast on, and decides on the request.
+LINE = Problem([1] * 4, {(0, 1): 1, (1, 2): 1, (2, 3): 1, (0, 2): 9}, [(1, (0, 3))])
+BROADCAST = wire.CostBroadcast((0, 1), (1.0, 1.0), (1.0,), bytes(8192))
+REQUEST = wire.CostRequest((0, 1, 2), (1.0,) * 3, (1.0,) * 3, (0.0, 50.0, 50.0))
+NO_COSTS = -1.0, math.nan, math.inf, 1e308
+BAD = [
+    *((BROADCAST._replace(bloom=bloom), "bad_bloom") for bloom in (b"\0", bytes(8191), bytes(8193), b"\xff" * 8192)),
+    *((BROADCAST._replace(path=path), "bad_path") for path in ((), (1, 0), (2, 1), (1, 1), (7, 8, 9, 1))),
+    *(
+        (REQUEST._replace(cycle=cycle), "bad_path")
+        for cycle in ((), (1, 2), (2, 1, 0), (1, 0, 2), (0, 1, 3), (1, 2, 1), (7, 8, 0, 1, 2))
+    ),
+    *(
+        (message._replace(**{field: costs}), "bad_cost")
+        for message in (BROADCAST, REQUEST)
+        for field in sorted({"processing", "links", "estimates"} & set(message._fields))
+        for good in [getattr(message, field)]
+        for costs in (good[1:], (*good, 1.0), *((*good[1:], bad) for bad in NO_COSTS))
+    ),
+]
+
+
+def heard(heuristic, *messages, after=0.0):
+    """The world after broker 2 has heard these, and whether they had any effect."""
+    world = World(heuristic, LINE, set(pairwise(range(4)))).run(2)
+    world.heap.clear()
+    world.wait(after)
+    world.records.clear()
+    for message in messages:
+        world.members[2].receive(LinkId(1, 2, 0), message)
+    return world, bool(world.heap or world.steps or world.records)
+
+
+@pytest.mark.parametrize("heuristic", HEURISTICS)
+def test_bad_input_is_counted_and_has_no_effect(heuristic):
+    for message in BROADCAST, REQUEST:
+        world, effect = heard(heuristic, message)
+        assert effect and not world.dropped
+    for message, reason in BAD:
+        world, effect = heard(heuristic, message)
+        assert not effect and world.dropped == {reason: 1}, message[:3]
+
+
+def test_a_refused_broadcast_is_not_remembered():
+    world, _ = heard("ci", BROADCAST._replace(path=(9, 1), bloom=b"\xff" * 8192))
+    assert not world.members[2].optimizer.environment.knows(9, world.members[2].env.now())
+
+
+def test_a_broker_does_not_judge_by_stale_or_missing_filters_or_for_a_link_that_is_gone():
+    assert not heard("ci", REQUEST, after=2.0)[1]
+    assert not heard("ci", REQUEST._replace(cycle=(9, 1, 2)))[1]
+    assert not heard("mst", REQUEST._replace(cycle=(1, 2, 0)))[1]
+
+
+def test_a_flood_of_broadcasts_is_bounded():
+    world, _ = heard("ci", *(BROADCAST._replace(path=(10 + n, 1)) for n in range(3 * BROKERS)), after=5.0)
+    assert len(world.heap) == 2 * BROKERS and world.dropped == {"many_broadcasts": BROKERS}
+    assert len(world.members[2].optimizer.environment) == BROKERS
+
+
+@pytest.mark.parametrize("bad", NO_COSTS)
+@pytest.mark.parametrize("what", ["link_cost", "processing_cost"])
+def test_a_broker_whose_own_costs_are_none_counts_that_and_changes_nothing(what, bad):
+    world = World("ci", EXAMPLES[0], TREES[129])
+    setattr(world.members[1], what, lambda *_: bad)
+    assert not world.run(6).steps and set(world.dropped) == {"bad_cost"}

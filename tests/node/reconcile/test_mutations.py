@@ -1,0 +1,209 @@
+"""Each protocol broken in one place, and what notices: the oracle, mostly; where a timer repairs the fault,
+time.
+
+A mutant is the protocol with one public operation replaced: of the routing that it steers, of one of its nouns, or what
+it does with a message. The oracle has to fail within as many histories as the ordinary run tries; a mutant that
+survives means that the oracle would not see that fault in the real thing.
+"""
+
+from __future__ import annotations
+
+import pytest
+from hypothesis import HealthCheck, Phase, given, settings
+
+from roamcast.node import wire
+from roamcast.node.reconcile import EVERYTHING, Everything
+from roamcast.node.reconcile.informed import Informed
+from roamcast.node.reconcile.notified import Notified
+from roamcast.node.reconcile.path import ReconfigurationPath
+from roamcast.node.reconcile.strawman import Strawman
+from roamcast.node.reconcile.timed import Timed
+from tests.node.support import histories
+
+MUTANTS = {}
+
+
+def on_routing(protocol, method):
+    """The decorated `instead(routing, original, ...)` takes the place of an operation of the routing that the protocol
+    has."""
+
+    def decorate(instead):
+        def test(around):
+            original = getattr(around.routing, method)
+            setattr(around.routing, method, lambda *some, **named: instead(around.routing, original, *some, **named))
+            return protocol(around)
+
+        MUTANTS[instead.__name__] = test
+        return instead
+
+    return decorate
+
+
+def mutant(protocol):
+    """The decorated `change(one, routing)` changes the protocol once it is made."""
+
+    def decorate(change):
+        def test(around):
+            one = protocol(around)
+            change(one, around.routing)
+            return one
+
+        MUTANTS[change.__name__] = test
+        return change
+
+    return decorate
+
+
+def keys(routing):
+    return [key for key, _ in routing.table]
+
+
+@on_routing(Strawman, "remove_link")
+def StrawmanThatForgetsLostLinks(routing, remove_link, link):
+    remove_link(link, keep=True)
+
+
+@on_routing(Timed, "let_go")
+def TimedThatPurgesALiveLink(routing, let_go, lost):
+    """Figure 7 to the letter: the timer processes <n, p>, though n has come back and subscribed again."""
+    wanted = routing.kept(lost)
+    let_go(lost)
+    for link in routing.links:
+        if link[:2] == lost[:2]:
+            routing.erase(link, [one.hash for one in wanted])
+    routing.flush()
+
+
+@on_routing(Timed, "let_go")
+def TimedThatLosesItsTimers(routing, let_go, lost):
+    pass
+
+
+@on_routing(Timed, "add_link")
+def TimedThatTellsANewLinkNothing(routing, add_link, link):
+    add_link(link, keys(routing))
+
+
+@mutant(Notified)
+def NotifiedThatTakesFlushForUnsubscription(notified, routing):
+    """FLUSH makes a node withdraw what its far end wants, in place of what the lost link wanted."""
+
+    def received(link, message, received=notified.link_messages[wire.Flush]):
+        received(link, message)
+        routing.erase(link, list(routing.table.filters_of(link)))
+        routing.flush()
+
+    notified.link_messages[wire.Flush] = received
+
+
+@on_routing(Informed, "release")
+def InformedThatSkipsTheTaggedSubscriptions(routing, release, link, still=None):
+    if still is None:
+        routing.holding.release(link)
+    else:
+        release(link, still)
+
+
+@mutant(Informed)
+def InformedThatWaitsForActivateForEver(informed, routing):
+    def wait(link, *some, wait=informed.new_end.wait):
+        wait(link, *some)
+        informed.new_end.pause(link)
+
+    informed.new_end.wait = wait
+
+
+@mutant(Informed)
+def InformedThatOpensTheLinkAtActivate(informed, routing):
+    """Figure 9 to the letter: the neighbor is added on ACTIVATE, and what it told before is lost."""
+    add_link, activate = routing.add_link, informed.new_end.activate
+
+    def late(link, *some):
+        if link in informed.new_end:
+            add_link(link, EVERYTHING)
+        activate(link, *some)
+
+    routing.add_link = lambda link, held=(): isinstance(held, Everything) or add_link(link, held)
+    informed.new_end.activate = late
+
+
+@on_routing(ReconfigurationPath, "assume")
+def PathThatLosesTheIgnoreTable(routing, assume, link, filters, rid):
+    assume(link, filters, rid)
+    routing.holding.assumed.pop(link, None)
+
+
+for name, method in {
+    "PathThatAssumesNothing": "assume",
+    "PathWhoseReceiverWasNotAssumed": "was_assumed",
+    "PathThatNeverCorrects": "prune",
+    "PathThatNeverHearsItsAcknowledgement": "assured",
+}.items():
+
+    def nothing(routing, original, *some):
+        pass
+
+    nothing.__name__ = name
+    on_routing(ReconfigurationPath, method)(nothing)
+
+
+@mutant(ReconfigurationPath)
+def PathThatStopsBeforeStepEight(path, routing):
+    def received(link, message, received=path.link_messages[wire.Flush], release=routing.release):
+        routing.release = lambda link: None
+        received(link, message)
+        routing.release = release
+
+    path.link_messages[wire.Flush] = received
+
+
+@mutant(ReconfigurationPath)
+def PathWhoseStrayRecIsDropped(path, routing):
+    """REC that finds no reservation any more is taken for nonsense."""
+
+    def received(link, message, received=path.link_messages[wire.Rec]):
+        if path.reservation.course is not None:
+            received(link, message)
+
+    path.link_messages[wire.Rec] = received
+
+
+@mutant(ReconfigurationPath)
+def PathThatLeavesItsNewLinkWaiting(path, routing):
+    """No timer ends the wait after a reservation. If only `resume` fails, the last timer repairs that, and
+    test_aimed_tables.py notices the delay."""
+    left = set()
+
+    def activate(link, only, cause, activate=path.new_end.activate):
+        if cause != "timeout" or link not in left:
+            activate(link, only, cause)
+
+    path.new_end.resume, path.new_end.activate = left.add, activate
+
+
+# The only one that needs a race of three at once, an UNSUB, the REC that it crosses and one filter: some
+# three histories in a thousand. test_reconcile_path.py has the one that shows it.
+RARE = {"PathThatLosesTheIgnoreTable": (histories.races, 3000)}
+
+
+@pytest.mark.parametrize(
+    "name", [pytest.param(name, marks=pytest.mark.slow) if name in RARE else name for name in MUTANTS]
+)
+def test_the_oracle_notices(name):
+    strategy, examples = RARE.get(name, (histories.histories, 400))
+
+    # The same histories always: by chance a few hundred others might miss a mutant, which would say nothing.
+    @settings(
+        max_examples=examples,
+        deadline=None,
+        phases=[Phase.generate],
+        database=None,
+        derandomize=True,
+        suppress_health_check=list(HealthCheck),
+    )
+    @given(strategy)
+    def whatever_happens(history):
+        histories.run(history, MUTANTS[name], events=False)
+
+    with pytest.raises((AssertionError, ExceptionGroup)):
+        whatever_happens()

@@ -1,0 +1,141 @@
+"""Pull recovery with covering, in whole brokers whose range filters cover each other."""
+
+from __future__ import annotations
+
+import random
+from itertools import pairwise
+
+import pytest
+
+from roamcast.node import wire
+from roamcast.node.filters import parse
+from roamcast.node.recovery import covered
+from tests.node.support.recovery_world import KINDS, SETTLED, NestedRangesWorld, live
+
+PULLS = pytest.mark.parametrize("recovery", ["subscriber_pull", "publisher_pull", "combined"])
+NARROW = NestedRangesWorld.filters["a"]
+
+
+def chain(recovery="combined", **config):
+    """Return the line 0-1-2-3. The wide range of broker 1 hides the narrow one of broker 3 from publisher 0."""
+    world = NestedRangesWorld(4, recovery, **config)
+    world.link(0, 1, 2, 3)
+    world.subscribe(1, "c")
+    world.run(SETTLED)
+    world.subscribe(3, "a")
+    world.run(SETTLED)
+    assert not world.brokers[0].routing.table.hops_of(NARROW.hash)
+    world.publish(0, "a")
+    world.run(1)
+    return world
+
+
+def publish_during_partition(world):
+    world.unlink(1, 2)
+    world.run(8)
+    for kind in KINDS * 5:
+        world.publish(0, kind)
+    world.link(1, 2)
+    world.run(15)
+
+
+def watch_messages(world):
+    """Return a list that collects the type of every message that leaves a channel."""
+    types = []
+    for broker in world.brokers.values():
+
+        def watched(link, message, handle=broker.link_message):
+            types.append(type(message))
+            handle(link, message)
+
+        broker.link_message = watched
+    return types
+
+
+@PULLS
+def test_a_covered_subscriber_recovers_its_own_events_and_no_others(recovery):
+    world = chain(recovery)
+    publish_during_partition(world)
+    assert world.wrong() == [] and world.owed() == []
+    assert [record["node"] for record in world.of_kind("event_recovered")] == [3] * 5
+
+
+def test_events_outside_a_covered_filter_are_not_taken_for_losses():
+    world = chain()
+    types = watch_messages(world)
+    for kind in KINDS * 5:
+        world.publish(0, kind)
+    world.run(5)
+    assert wire.TaggedEvent in types and not [one for one in types if one.family == "recovery"]
+    assert not world.of_kind("event_recovered") and not len(world.brokers[3].recovery.lost)
+
+
+def test_a_repair_compares_digests_and_repeats_no_pattern():
+    world = chain()
+    types = watch_messages(world)
+    publish_during_partition(world)
+    assert wire.PatternDigest in types and wire.Patterns not in types
+
+
+def test_a_restarted_publisher_learns_the_patterns_from_its_neighbor():
+    world = chain()
+    world.crash(0)
+    world.boot(0).attach("c", print)
+    world.run(SETTLED)
+    publish_during_partition(world)
+    assert world.wrong() == [] and world.owed() == []
+
+
+def test_a_pattern_is_renewed_while_subscribed_and_expires_afterwards():
+    world = chain(cache_lifetime=30.0)
+    world.run(covered.LEASE + 30)
+    publish_during_partition(world)
+    assert world.owed() == []
+    world.unsubscribe(3, "a")
+    world.run(covered.LEASE + 1)
+    assert all(broker.recovery._covered.get(NARROW.hash) is None for broker in world.brokers.values())
+
+
+def test_the_set_of_patterns_is_bounded(monkeypatch):
+    monkeypatch.setattr(covered, "MAX_PATTERNS", 8)
+    world = chain()
+    broker = world.brokers[0]
+    (link,) = broker.routing.links
+    broker.link_message(link, wire.Patterns(tuple(parse(f"y > {n}") for n in range(20)), (65535,) * 20))
+    assert len(broker.recovery._covered.matching({"x": 0, "y": 99})) == 8
+    assert [record["name"] for record in world.of_kind("limit_reached")] == ["covered_patterns"]
+
+
+def random_steps(seed):
+    chance = random.Random(seed)
+    for name in chance.choices(
+        ["publish", "cut", "join", "subscribe", "unsubscribe", "wait"], [8, 4, 2, 2, 1, 1], k=30
+    ):
+        yield (name, chance.uniform(0.1, 4)) if name == "wait" else (name, chance.randrange(10), chance.choice(KINDS))
+
+
+def has_route(world, node, publisher):
+    route = world.brokers[node].recovery._routes.get(publisher)
+    return route is not None and all(b in world.hears[a] for a, b in pairwise(route))
+
+
+def check_history(recovery, seed, **config):
+    """Run one history against the oracle, and return the number of recovered events."""
+    world = NestedRangesWorld(5, recovery, seed=seed, loss=0.05, retransmission=bool(seed % 2), **config)
+    live(world, list(random_steps(seed)), quiet=30.0)
+    assert world.wrong() == [], f"seed {seed}"
+    owed = world.owed()
+    if recovery == "subscriber_pull":  # it needs another subscriber that has the event
+        subscribers = {node for (node, _), spans in world.held.items() if spans and spans[-1][1] is None}
+        available = {event[:3] for _, node, event in world.got if node in subscribers}
+        owed = [(name, node) for name, node in owed if name in available]
+    if recovery == "publisher_pull":  # it needs the route of that publisher's last event to be intact
+        owed = [(name, node) for name, node in owed if has_route(world, node, name.source)]
+    assert owed == [], f"seed {seed}"
+    return len(world.of_kind("event_recovered"))
+
+
+@PULLS
+@pytest.mark.parametrize("histories", [6, pytest.param(1000, marks=pytest.mark.slow)])
+def test_random_histories_deliver_every_lost_event_once(recovery, histories):
+    assert sum(check_history(recovery, seed) for seed in range(histories)) > histories

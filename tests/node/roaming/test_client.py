@@ -1,0 +1,143 @@
+"""The client library of a device: what it refuses, and the state that makes it the same device again.
+
+That it works over real sockets, walking from broker to broker, is in tests/emulation/worlds/netns/test_roaming.py.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+import threading
+import time
+
+import pytest
+
+from roamcast.emulation import addresses
+from roamcast.emulation.linux import kernel, netlink
+from roamcast.node import wire
+from roamcast.node.client import ClientError
+from roamcast.node.config import NodeConfig
+from roamcast.node.host import DaemonError
+from roamcast.node.host.locks import Lock
+from roamcast.node.host.udp import SAMPLE
+from roamcast.node.roaming.client import RoamingClient, _identity
+from tests.node.support.field_hosts import as_root
+from tests.support.namespace import elsewhere
+
+
+def test_it_says_what_is_wrong(tmp_path):
+    with pytest.raises(ClientError, match="there is no interface nosuch0; there are lo"):
+        RoamingClient("nosuch0", id=70)
+    with pytest.raises(ClientError, match="give its id, too"):
+        RoamingClient("lo", state=tmp_path / "device.json")
+
+
+@pytest.mark.parametrize(
+    ("given", "told"),
+    [
+        ({"config": NodeConfig(roam_margin=30)}, "config.roam_margin: found 30; it takes a number from 0 to 1"),
+        ({"config": NodeConfig(retransmission="false")}, "config.retransmission: found str; it takes bool"),
+        ({"config": NodeConfig(advertisements=True)}, "config.advertisements: found bool; it takes str"),
+        ({"config": NodeConfig(tree="none", strategy="flood")}, 'config: found tree = "none", with which brokers'),
+        ({"port": 0}, "port: found 0; it takes a number from 1"),
+        ({"id": -1}, "id: found -1; it takes a number from 0"),
+        ({"records": "~/a.jsonl"}, "records: found '~/a.jsonl'; it takes a literal path"),
+        ({"id": 7, "records": "a", "state": "./a"}, "state: found ./a; it takes another path than records"),
+    ],
+)
+def test_it_refuses_what_a_node_refuses(tmp_path, monkeypatch, given, told):
+    monkeypatch.chdir(tmp_path)
+    with pytest.raises(ClientError, match=told):
+        RoamingClient("nosuch0", **given)
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_it_has_a_nodes_doubts(caplog):
+    with pytest.raises(ClientError, match="no interface"):
+        RoamingClient("nosuch0", config=NodeConfig(secret="/etc/roamcast/group.key", roam_dwell=3))
+    [told] = caplog.messages
+    assert told.startswith("config.secret: looks like a path")
+
+
+@as_root
+def test_it_tells_of_events_that_it_takes_with_it_and_of_its_failure(caplog):
+    def walk() -> None:
+        tap = kernel.open_tap(addresses.INTERFACE, addresses.INDEX)
+        netlink.set_up(7)
+        for events in (0, 2):
+            with RoamingClient(addresses.INTERFACE, id=7) as client:
+                for _ in range(events):
+                    client.publish({"a": 1})
+            client.close()
+        os.close(tap)
+        assert caplog.messages == ["closed with 2 events that no broker is known to have; wait until `unsent` is 0"]
+        assert list(client) == []
+        client._failure = OSError("no more")
+        list(client)
+
+    assert elsewhere(walk) == "ClientError: the device has failed: no more"
+
+
+def test_a_device_is_known_again_by_its_state(tmp_path):
+    state = tmp_path / "device.json"
+    epoch, key = _identity(70, state)
+    assert _identity(70, state) == (epoch + 1, key) and len(key) == 16
+    assert (tmp_path / "device.json.key").stat().st_mode & 0o777 == 0o600
+    assert _identity(70, None)[1] != _identity(70, None)[1]
+    (tmp_path / "device.json.key").write_bytes(b"short")
+    with pytest.raises(DaemonError, match="not the token of a device"):
+        _identity(70, state)
+    with pytest.raises(DaemonError, match="the state of node 70, not of 71"):
+        _identity(71, state)
+
+
+@pytest.mark.parametrize("option", ["state", "records"])
+def test_a_file_that_another_has_is_refused(tmp_path, option):
+    lock = Lock(tmp_path / "file")
+    with pytest.raises(
+        ClientError, match=f"another running node uses this file; stop it or choose another path for --{option}"
+    ):
+        RoamingClient("lo", id=7, **{option: tmp_path / "file"})
+    lock.release()
+    assert list(tmp_path.iterdir()) == []
+
+
+@as_root
+def test_a_signal_is_heeded_that_does_not_end_the_wait_for_an_event():
+    """As one that comes just before the wait begins. No event comes here."""
+
+    def strike() -> None:
+        time.sleep(0.3)
+        # this thread's, so that no wait of the other ends by it
+        signal.pthread_kill(threading.get_ident(), signal.SIGINT)
+
+    def wait() -> None:
+        signal.alarm(60)
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+        tap = kernel.open_tap(addresses.INTERFACE, addresses.INDEX)
+        netlink.set_up(7)
+        with RoamingClient(addresses.INTERFACE, id=7) as client:
+            threading.Thread(target=strike).start()
+            client.receive()
+        os.close(tap)
+
+    assert elsewhere(wait).startswith("KeyboardInterrupt")
+
+
+@as_root
+def test_it_records_its_clock_and_datagrams_as_a_node_does_and_no_refused_event(tmp_path):
+    def walk() -> None:
+        tap = kernel.open_tap(addresses.INTERFACE, addresses.INDEX)
+        netlink.set_up(7)
+        with RoamingClient(addresses.INTERFACE, id=7, records=tmp_path / "7.jsonl") as client:
+            client.publish({"a": 1}, bytearray(b"taken"))
+            with pytest.raises(ClientError, match="payload: found str"):
+                client.publish({"a": 2}, "refused")
+            for _ in range(SAMPLE):  # no broker is there to be asked
+                client._do(lambda: client._device.station.broadcast(wire.Leave(1)))
+        os.close(tap)
+
+    elsewhere(walk)
+    kinds = [json.loads(line)["kind"] for line in (tmp_path / "7.jsonl").read_text().splitlines()]
+    assert {"clock", "datagram_sent"} <= set(kinds) and kinds.count("published") == 1

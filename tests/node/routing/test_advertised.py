@@ -1,0 +1,260 @@
+"""Advertisements: where subscriptions go, a new publisher's first events, repair by the digest, and bad input."""
+
+from __future__ import annotations
+
+import json
+import random
+from functools import partial
+
+import pytest
+
+from roamcast.emulation.devices import node_factory
+from roamcast.node import capacity, wire
+from roamcast.node.broker import Broker
+from roamcast.node.client import ClientError as ProgramError
+from roamcast.node.config import NodeConfig
+from roamcast.node.filters import FilterError, parse
+from roamcast.node.host.journal import JournaledBroker, open_journal, replay
+from roamcast.node.local_clients import ClientError
+from roamcast.node.roaming.client import RoamingClient
+from roamcast.node.routing.advertised import AdvertisedForwarding
+from roamcast.node.routing.damage import Damage
+from roamcast.node.routing.resync import MAX_DIGESTS
+from roamcast.node.routing.table import parts
+from tests.node.support.radio_world import RadioWorld
+from tests.node.support.tree_world import TreeWorld
+
+WINDOW = 4.0  # s of replay, and of lingering
+
+
+def tree(*edges, **config):
+    """Scripted brokers with one client each, "c"; returns the world and each node's clients."""
+    world = TreeWorld(
+        len(edges) + 1, edges=edges, strategy=AdvertisedForwarding, advertisements="on", replay_window=60, **config
+    )
+    for core in world.cores:
+        core.attach("c")
+    return world, [core.clients for core in world.cores]
+
+
+def sent(world, name):
+    """Settle, and list (from, to) of the messages of this type since the last call."""
+    world.settle()
+    return sorted((core.me.node, to) for core in world.cores for to, kind, _ in core.take_sent() if kind == name)
+
+
+def chain(nodes, **config):
+    """Whole brokers in a row. The last one subscribes to `x > 0`; returns the world and the x of what it receives."""
+    world, received = RadioWorld(nodes, advertisements="on", replay_window=WINDOW, **config), []
+    world.link(*range(nodes))
+    for broker in world.brokers.values():
+        broker.attach("c", lambda event: received.append(event.attributes["x"]))
+    world.brokers[nodes - 1].subscribe("c", "x > 0")
+    world.run(10)
+    assert len(world.leaders()) == 1
+    return world, received
+
+
+def tables(world):
+    return [
+        {hop: set(filters) for hop, filters in layer.table.by_hop().items()}
+        for broker in world.brokers.values()
+        for layer in (broker.routing, broker.routing.advertisements)
+    ]
+
+
+# ---- routing
+def test_a_subscription_travels_only_towards_overlapping_advertisements():
+    world, clients = tree((0, 1), (1, 2), (1, 3))
+    clients[2].advertise("c", "x > 5")
+    assert sent(world, "Adv") == [(1, 0), (1, 3), (2, 1)]
+    clients[3].advertise("c", "x < 0")
+    world.settle()
+    clients[0].subscribe("c", "x > 3")
+    assert sent(world, "Sub") == [(0, 1), (1, 2)]
+
+
+def test_a_later_advertisement_pulls_a_subscription_and_the_last_to_go_withdraws_it():
+    world, clients = tree((0, 1), (1, 2), (1, 3))
+    clients[0].subscribe("c", "x > 3")
+    clients[2].advertise("c", "x < 0")
+    assert sent(world, "Sub") == []
+    clients[2].advertise("c", "x > 5")
+    assert sent(world, "Sub") == [(0, 1), (1, 2)]
+    clients[3].advertise("c", "x = 4")
+    assert sent(world, "Sub") == [(1, 3)]
+    clients[2].unadvertise("c", "x > 5")
+    assert sent(world, "Unsub") == [(1, 2)]
+    clients[3].detach("c")
+    assert sent(world, "Unsub") == [(0, 1), (1, 3)]
+
+
+def test_a_pull_asks_for_replay_even_if_a_covering_subscription_has_just_been_sent():
+    world, clients = tree((0, 1), forwarding="covering")
+    clients[0].subscribe("c", "x = 1")
+    clients[1].advertise("c", "x = 2")
+    world.settle()
+    clients[1].advertise("c", "x = 1")
+    clients[1].publish("c", {"x": 1})
+    clients[0].subscribe("c", "x > 0")
+    world.settle()
+    assert len(world.cores[0].delivered) == 1
+
+
+@pytest.mark.parametrize("loss", [0.0, 0.1])
+def test_a_program_may_advertise_publish_and_exit_at_once(loss):
+    world, received = chain(5)
+    before, publisher, world.loss = tables(world), world.brokers[0], loss
+    publisher.advertise("c", "x < 9")
+    for x in (1, 2, 3):
+        publisher.publish("c", {"x": x})
+    publisher.detach("c")
+    world.run(WINDOW + 3)
+    assert received == [1, 2, 3]
+    assert tables(world) == before
+
+
+def test_an_advertisement_lingers_for_a_window_after_its_latest_withdrawal_and_stays_if_renewed():
+    world, _ = chain(2)
+    publisher, far = world.brokers[0], world.brokers[1].routing.advertisements.table
+    for _ in range(3):
+        publisher.advertise("c", "*")
+        publisher.unadvertise("c", "*")
+        world.run(0.9 * WINDOW)
+        assert len(far) == 1
+    publisher.advertise("c", "*")
+    world.run(2 * WINDOW)
+    assert len(far) == 1
+
+
+@pytest.mark.parametrize("reconcile", ["strawman", "timed", "notified"])
+def test_no_event_is_lost_while_the_tree_is_repaired(reconcile):
+    world, received = chain(4, reconcile=reconcile)
+    world.brokers[0].advertise("c", "*")
+    world.link(0, 3)
+    world.run(3)
+    world.unlink(1, 2)
+    for x in range(1, 17):
+        world.brokers[0].publish("c", {"x": x})
+        world.run(0.25)
+    world.run(4)
+    assert world.of_kind("link_replaced") and sorted(received) == list(range(1, 17))
+    assert [len(broker.routing.table) for broker in world.brokers.values()] == [1, 0, 0, 1]
+
+
+def test_the_digest_repairs_both_tables():
+    world, received = chain(3)
+    world.brokers[0].advertise("c", "x < 9")
+    world.run(2)
+    right = tables(world)
+    for node, broker in world.brokers.items():
+        broker.routing.corrupt(Damage("tables", random.Random(node), 1.0))
+    assert tables(world)[::2] != right[::2] and tables(world)[1::2] != right[1::2]
+    world.run(12)
+    assert tables(world) == right
+    world.brokers[0].publish("c", {"x": 1})
+    world.run(1)
+    assert received == [1]
+
+
+def test_the_digests_of_a_broker_with_many_links_take_turns():
+    world, _ = tree(*((0, leaf) for leaf in range(1, 21)))
+    beacons = [world.cores[0].routing.digests()[:MAX_DIGESTS] for _ in range(4)]
+    assert len({digest[:2] for beacon in beacons for digest in beacon}) == 2 * 20
+
+
+def test_a_journal_with_advertisements_replays(tmp_path):
+    with open_journal(tmp_path / "journal") as file:
+        world, _ = chain(
+            2, shift=0.0, make=lambda node, *rest: (Broker if node else partial(JournaledBroker, file))(node, *rest)
+        )
+        broker = world.brokers[0]
+        broker.advertise("c", "x = 1")
+        broker.publish("c", {"x": 1})
+        broker.unadvertise("c", "x = 1")
+        with pytest.raises(ClientError):
+            broker.publish("c", {"x": 1})
+        world.run(WINDOW + 1)
+        world.stop(0)
+    made = [record for record in world.records if record["node"] == 0]
+    assert {"advertised", "unadvertised", "replayed"} <= {record["kind"] for record in made}
+    assert json.loads(json.dumps(list(replay(tmp_path / "journal")))) == json.loads(json.dumps(made))
+
+
+# ---- refusals
+@pytest.mark.parametrize("advertisements", ["on", "off"])
+def test_an_event_outside_its_publishers_advertisements_is_refused(advertisements):
+    world = RadioWorld(1, advertisements=advertisements)
+    broker = world.brokers[0]
+    for client, text in (("c", "x > 5"), ("other", "*")):
+        broker.attach(client, print)
+        broker.advertise(client, text)
+    broker.advertise("c", "x = 0")
+    with pytest.raises(ClientError, match=r"outside what this client advertised \(x > 5 or x = 0\); correct"):
+        broker.publish("c", {"x": 5})
+    assert not world.of_kind("published")
+    assert broker.publish("c", {"x": 0}).sequence == 1
+
+
+def test_advertising_nothing_is_refused():
+    world, (clients, _) = tree((0, 1))
+    with pytest.raises(FilterError):
+        clients.advertise("c", "")
+    with pytest.raises(ClientError, match="x < 1 and x > 2, which exclude each other; advertise"):
+        clients.advertise("c", "x < 1 and x > 2")
+    with pytest.raises(ClientError, match="found no advertisement of this client"):
+        clients.publish("c", {"x": 1})
+    assert not clients.unadvertise("c", "*") and not sent(world, "Adv")
+
+
+def test_advertising_everything_a_million_times_counts_once():
+    world, (clients, _) = tree((0, 1))
+    core, everything = world.cores[0], parse("*")
+    for _ in range(1_000_000):
+        clients.advertise("c", everything)
+    assert len(core.env.records) == 1
+    for _ in range(1000):
+        clients.advertise("c", everything)
+        clients.unadvertise("c", everything)
+    assert len(core.sent) == len(core.timers) == 1
+    assert sent(world, "Unadv") == [(0, 1)]
+
+
+def test_lingering_advertisements_count_towards_the_limit():
+    world, (clients, _) = tree((0, 1))
+    for x in range(capacity.CLIENT_ADVERTISEMENTS.entries):
+        clients.unadvertise("c", clients.advertise("c", f"x = {x}"))
+    with pytest.raises(
+        ClientError, match=f"advertisements: the node allows at most {capacity.CLIENT_ADVERTISEMENTS.entries}"
+    ):
+        clients.advertise("c", "*")
+    clients.advertise("c", "x = 0")
+    world.settle()
+    clients.advertise("c", "*")
+
+
+def test_a_neighbor_that_advertises_without_end_is_limited(monkeypatch):
+    monkeypatch.setattr(capacity, "TABLE_ENTRIES", 2 * 50)  # for two tables
+    world, _ = tree((0, 1))
+    core, (link,) = world.cores[0], world.links.values()
+    for part in parts(parse(f"x = {x}") for x in range(50 + 100)):
+        core.receive(link, wire.Adv(part))
+    assert len(core.routing.advertisements.table) == 50 + 1  # and the umbrella
+    assert len(core.env.of_kind("limit_reached")) == 1
+    core.receive(link._replace(nonce=link.nonce + 1), wire.Adv((parse("*"),)))
+    assert core.drops == ["dead_link"]
+
+
+def test_advertisements_need_replay():
+    ((key, _, cure),) = NodeConfig(advertisements="on", replay_window=0.0).faults()
+    assert key == "replay_window" and cure.startswith("at least 1, because")
+
+
+def test_devices_are_refused():
+    with pytest.raises(ProgramError, match="brokers serve no roaming clients"):
+        RoamingClient("lo", config=NodeConfig(advertisements="on"))
+    world = RadioWorld(2, advertisements="on", make=node_factory(1, frozenset([1])))
+    world.link(0, 1)
+    world.run(6)
+    reasons = {drop["reason"] for record in world.of_kind("traffic", 0) for drop in record["dropped"]}
+    assert "attach_advertisements" in reasons and not world.brokers[0].sessions.of

@@ -1,0 +1,47 @@
+"""After any history with advertisements, both tables equal those computed from scratch, and no event is lost."""
+
+from __future__ import annotations
+
+from functools import partial
+
+import pytest
+
+from roamcast.node.broker import RECONCILERS
+from roamcast.node.config import NodeConfig
+from tests.node.support import histories
+from tests.node.support.advertised_histories import AdvertisedHistory, drawn
+
+FORWARDINGS = ("simple", "identity", "covering", "merging")
+
+
+def check(forwarding, count, events):
+    """The reconcilers that a node accepts take turns. The first history that fails is made smaller."""
+    reconcilers = [
+        made
+        for name, made in RECONCILERS.items()
+        if not list(NodeConfig(advertisements="on", forwarding=forwarding, reconcile=name).mismatches())
+    ]
+    run = partial(histories.run, forwarding=forwarding, events=events, make=AdvertisedHistory)
+
+    def fails(history, reconciler):
+        try:
+            run(history, reconciler)
+        except AssertionError:
+            return True
+        return False
+
+    for seed in range(count):
+        history, reconciler = drawn(f"{forwarding} {seed}"), reconcilers[seed % len(reconcilers)]
+        if fails(history, reconciler):
+            run(histories.smaller(history, partial(fails, reconciler=reconciler)), reconciler)
+
+
+@pytest.mark.parametrize("forwarding", FORWARDINGS)
+def test_both_tables_equal_those_from_scratch(forwarding):
+    check(forwarding, 40, events=True)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("forwarding", FORWARDINGS)
+def test_ten_thousand_histories(forwarding):
+    check(forwarding, 10_000, events=False)

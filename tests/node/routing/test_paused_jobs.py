@@ -1,0 +1,176 @@
+"""Whatever a neighbor or a reconciler does while a link's jobs pause, the link is told all that is wanted.
+
+The digest compares only what was told with what is held, so it heals none of these faults. Budgets and limits are tiny
+here, so that jobs pause at every step and links are often full.
+"""
+
+from __future__ import annotations
+
+import random
+from collections import defaultdict
+from itertools import count, product
+
+import pytest
+
+from roamcast.node import capacity, wire
+from roamcast.node.filters import Filter, covers, overlaps, parse
+from roamcast.node.reconcile import EVERYTHING
+from roamcast.node.routing.advertised import AdvertisedForwarding
+from roamcast.node.types import LinkId
+from tests.node.support.tree_world import TICK, TreeWorld
+
+VICTIM, WIDE, FILLER = parse("x = 1"), parse("x in [0, 1, 2]"), parse("y = 1")
+OTHERS = [parse(text) for text in ("*", "x exists", "x in [0, 1]", "x = 2", "y = 1", "z = 1", "long = 1")]
+OFFERS = [parse(text) for text in ("x = 1", "x = 2", "y = 1 and x = 9")]
+REST = 10_000  # slices
+RARE = ("relink", "let_go")
+MOVES = {
+    "timed": (),
+    "informed": ("hold", "release"),
+    "path": ("hold", "release", *["rec"] * 9),
+    "advertised": ("advertise",) * 9,
+}
+
+
+class History:
+    """One broker with two links. Each move takes a link and a filter."""
+
+    def __init__(self, chance: random.Random, how: str, advertised: bool) -> None:
+        more = {"strategy": AdvertisedForwarding, "advertisements": "on"} if advertised else {}
+        self.core = TreeWorld(1, how, **more).cores[0]
+        self.core.acknowledged_position = self.core.sent_position
+        self.routing, self.chance, self.advertised, self.nonces = self.core.routing, chance, advertised, count()
+        self.filters = [WIDE, VICTIM, *chance.sample(OTHERS, chance.choice((1, 1, 2, 3)))]
+        self.held: dict[LinkId, dict[bytes, Filter]] = defaultdict(dict)  # by the far ends
+        for far in 1, 2:
+            self.routing.add_link(LinkId(0, far, next(self.nonces)))
+
+    def sub(self, link: LinkId, one: Filter) -> None:
+        """This move and the next two withdraw a filter that is there already."""
+        there = one.hash in self.routing.table.filters_of(link)
+        self.core.receive(link, wire.Unsub((one.hash,)) if there else wire.Sub((one,), None))
+
+    def advertise(self, link: LinkId, _: Filter) -> None:
+        one = self.chance.choice(OFFERS)
+        there = one.hash in self.routing.advertisements.table.filters_of(link)
+        self.core.receive(link, wire.Unadv((one.hash,)) if there else wire.Adv((one,)))
+
+    def subscribe(self, _: LinkId, one: Filter) -> None:
+        if self.routing.table.is_local(one.hash):
+            self.routing.unsubscribe("c", one.hash)
+        else:
+            self.routing.subscribe("c", one)
+
+    def relink(self, link: LinkId, one: Filter, held=()) -> None:
+        self.routing.remove_link(link, keep=self.chance.random() < 0.5)
+        self.routing.add_link(link._replace(nonce=next(self.nonces)), held)
+
+    def hold(self, link: LinkId, one: Filter) -> None:
+        self.relink(link, one, self.chance.choice((EVERYTHING, [one.hash], [WIDE.hash])))
+
+    def release(self, link: LinkId, one: Filter) -> None:
+        self.routing.release(link, [one.hash] * self.routing.holding.holds_everything(link))
+
+    def let_go(self, *_: object) -> None:
+        for lost in list(self.routing.holding.kept):
+            self.routing.let_go(lost)
+
+    def rec(self, link: LinkId, one: Filter) -> None:
+        self.held[link][one.hash] = one
+        self.routing.was_assumed(link, [one])
+        self.routing.prune(link)
+        self.routing.flush()
+
+    def wait(self, slices: int) -> None:
+        for _ in range(slices):
+            self.core.env.time += TICK
+            if not self.core.timers:
+                break
+            self.core.timers[0].run()
+        sent, self.core.sent = self.core.sent, []
+        for links, message in sent:
+            for link in links:
+                if type(message) is wire.Sub:
+                    self.held[link] |= {one.hash: one for one in message.filters}
+                elif type(message) is wire.Unsub:
+                    self.held[link] = {key: one for key, one in self.held[link].items() if key not in message.filters}
+
+    def missing(self) -> list[tuple[LinkId, Filter]]:
+        routing = self.routing
+        hops = ["c", *routing.links]
+        return [
+            (link, one)
+            for link in routing.links
+            for one in self.filters
+            if any(one.hash in routing.table.filters_of(hop) for hop in hops if hop != link)
+            and not routing.is_held(link, one.hash)
+            and (
+                not self.advertised
+                or any(overlaps(one, o) for o in routing.advertisements.table.filters_of(link).values())
+            )
+            and not any(covers(wider, one) for wider in self.held[link].values())
+        ]
+
+
+def play(seed: int, how: str, kind: str, patch) -> None:
+    chance = random.Random(seed)
+    sizes = len(WIDE.key), len(WIDE.key) + len(VICTIM.key), 999
+    patch(capacity, "LINK_FILTERS", capacity.FilterLimit(chance.choice((1, 2, 99, 99)), 99, chance.choice(sizes)))
+    patch(capacity, "PENDING_CHANGES", chance.choice((1, 256)))
+    history, story = History(chance, how, kind == "advertised"), []
+    history.core.work.budget = chance.choice((2, 10, 30, 100))
+    moves = [move for move in RARE + MOVES[kind] if chance.random() < 0.6] + ["sub", "subscribe"] * chance.choice(
+        (3, 9)
+    )
+    pauses = [0, 0, 1, 2, 4, 8] * chance.choice((0, 1, 2)) + [0, REST]
+    for _ in range(100):
+        link, one = chance.choice(list(history.routing.links)), chance.choice(history.filters)
+        story.append((move := chance.choice(moves), link, one, slices := chance.choice(pauses)))
+        getattr(history, move)(link, one)
+        history.wait(slices)
+        if slices == REST:
+            assert not history.core.timers, (seed, "never at rest", story)
+            assert not history.missing(), (seed, history.missing(), story)
+
+
+CASES = [*product(("identity", "covering"), MOVES), ("merging", "timed"), ("merging", "advertised")]
+
+
+@pytest.mark.parametrize("seeds", [30, pytest.param(2000, marks=pytest.mark.slow)])
+@pytest.mark.parametrize(("how", "kind"), CASES)
+def test_a_link_at_rest_was_told_all_that_is_wanted(how, kind, seeds, monkeypatch):
+    for seed in range(seeds):
+        play(seed, how, kind, monkeypatch.setattr)
+
+
+def full_link(monkeypatch, held=()) -> tuple[History, LinkId, LinkId]:
+    """The first link has no room for WIDE, which the second wants, and which stands for VICTIM."""
+    monkeypatch.setattr(capacity, "LINK_FILTERS", capacity.FilterLimit(99, 99, len(WIDE.key)))
+    history = History(random.Random(0), "covering", False)
+    history.core.work.budget = 2
+    history.relink(next(iter(history.routing.links)), WIDE, held)
+    other, full = history.routing.links
+    for one in FILLER, WIDE, VICTIM:
+        history.sub(other, one)
+    for _ in "subscribe", "unsubscribe":  # a local client's filter is not held back
+        history.subscribe(full, WIDE)
+        history.wait(REST)
+    assert history.routing.links[full].overflowed
+    return history, full, other
+
+
+@pytest.mark.parametrize("slices", range(12))
+def test_a_rec_that_names_a_leaving_cover_hides_no_filter(slices, monkeypatch):
+    history, full, other = full_link(monkeypatch)
+    history.sub(other, WIDE)
+    history.wait(slices)
+    history.rec(full, WIDE)
+    history.wait(REST)
+    assert not history.missing()
+
+
+def test_a_cover_that_is_held_back_again_hides_no_filter(monkeypatch):
+    history, _, other = full_link(monkeypatch, [WIDE.hash])
+    history.sub(other, FILLER)
+    history.wait(REST)
+    assert not history.missing()

@@ -1,0 +1,164 @@
+"""Warnings about a node's configuration are true, and the same in a scenario and in the field."""
+
+from __future__ import annotations
+
+import itertools
+from dataclasses import asdict
+
+import pytest
+
+from roamcast import topologies
+from roamcast.emulation import runner
+from roamcast.node.client import ClientError
+from roamcast.node.config import NodeConfig
+from roamcast.node.host import settings
+from roamcast.node.link.channel import FEWEST_TRIES
+from roamcast.node.overlay.maodv.repair import HOPS
+from roamcast.node.roaming.client import RoamingClient
+from roamcast.node.schema import config, secret
+from tests.node.support.radio_world import RadioWorld
+
+PARK = "run.duration = 60\nhosts.count = 3\nmobility.area = [300, 200]\n"
+FLOOD = {"tree": "none", "strategy": "flood"}
+LEASES = {"lease": 2.0, "refresh": 1.0, "hop_delay_max": 0.05, "diameter": 3}
+BESIDE = ({}, FLOOD, {"tree": "colored", "strategy": "colored"}, {"strategy": "leased"})  # what some choices need
+
+
+@pytest.fixture
+def park(tmp_path):
+    (tmp_path / "park.toml").write_text(PARK)
+    return tmp_path / "park.toml"
+
+
+def under(table, values):
+    return {f"{table}.{key}": value for key, value in values.items()}
+
+
+def choices():
+    """Each choice of each key that decides on other keys, in a configuration that accepts it."""
+    found = {}
+    for name in ("tree", "reconcile", "strategy", "forwarding", "recovery", "optimize", "make_before_break"):
+        for choice in config.keys()[name].choices:
+            tried = (beside | {name: choice} for beside in BESIDE)
+            chosen = next(one for one in tried if not any(NodeConfig(**LEASES | one).mismatches()))
+            found[NodeConfig(**chosen)] = chosen
+    return list(found.values())
+
+
+def another(key, value):
+    if key.choices:
+        return next(choice for choice in key.choices if choice != value)
+    return not value if key.kind == "bool" else value + 1 if key.kind == "int" else value / 2 + 0.001
+
+
+def records(values):
+    """Of three brokers that publish while one link replaces another."""
+    world = RadioWorld(3, **values)
+    world.link(0, 1, 2)
+    for node, broker in world.brokers.items():
+        broker.attach("c", lambda event: None)
+        broker.subscribe("c", f"x != {node}")
+    for second in range(7):
+        world.brokers[second % 3].publish("c", {"x": 7})
+        world.run(1)
+        if second == 3:
+            world.link(0, 2)
+            world.unlink(0, 1)
+    # neighbors compare `hierarchical` as a word, whose length counts as traffic
+    return [record for record in world.records if record["kind"] != "traffic" or values["forwarding"] != "flooding"]
+
+
+@pytest.mark.parametrize("chosen", choices(), ids=lambda chosen: ",".join(chosen.values()))
+def test_keys_that_are_said_to_have_no_effect_have_none(chosen):
+    values = asdict(NodeConfig(**LEASES | chosen))
+    idle = {key: another(config.keys()[key], values[key]) for keys, _ in config.idle(values) for key in keys}
+    if "order" in dict(NodeConfig(**values | {"order": "fifo"}).doubts()):
+        idle["order"] = "fifo"
+    assert records(values | idle) == records(values)
+
+
+@pytest.mark.parametrize(
+    ("values", "message"),
+    [
+        ({"ack_delay": 1.0}, "ack_delay: 1 s, but"),
+        ({"channel_give_up": 0.1}, f"channel_give_up: 0.1 s, but a link also needs {FEWEST_TRIES} unanswered tries"),
+        ({"channel_give_up": 0.5}, "channel_give_up: 0.5 s, but"),
+        ({"recovery": "push", "cache_lifetime": 0.1}, "cache_lifetime: 0.1 s is less than a round"),
+        ({"recovery": "combined", "lost_patience": 0.1}, "lost_patience: 0.1 s is less than a round"),
+        ({"recovery": "push", "lost_patience": 0.1}, 'lost_patience: with recovery = "push", it ends no requests'),
+        ({"recovery": "push", "lost_patience": 5.0}, 'lost_patience: with recovery = "push", it ends no requests'),
+        ({"optimize": "ci", "exchange_wait": 0.1}, "exchange_wait: 0.1 s is less"),
+        ({"order": "fifo"}, "order: has no effect without"),
+        ({"tree": "colored", "strategy": "colored", "diameter": 5, "order": "fifo"}, "order: has no effect without"),
+        ({"reconcile": "path", "flush": "piggyback"}, 'flush: with reconcile = "path"'),
+        ({"reconcile": "notified", "advertisements": "on", "flush": "piggyback"}, "flush: with advertisements ="),
+    ],
+)
+def test_a_scenario_and_a_field_node_have_the_same_warnings(park, values, message):
+    [of_scenario] = map(str, runner.warnings(topologies.load(park, under("node", values))))
+    [of_node] = map(": ".join, NodeConfig(**values).doubts())
+    assert of_node.startswith(message) and of_scenario.startswith(f"node.{of_node}")
+
+
+def test_a_field_node_says_when_it_uses_no_rate():
+    assert "data_rate" in dict(NodeConfig(data_rate=1e7, multicast=False).doubts())
+    assert not list(NodeConfig(data_rate=1e7).doubts())
+
+
+def test_a_field_node_says_that_clients_decide_when_they_move():
+    assert dict(NodeConfig(roam_margin=0.5, roam_dwell=9.0).doubts()).keys() == {"roam_margin", "roam_dwell"}
+
+
+def test_the_longest_request_that_is_allowed_is_accepted_by_its_receivers():
+    assert config.keys()["request_hops"].range[1] + 1 == HOPS - 1
+
+
+def test_a_beacon_interval_beyond_what_a_beacon_can_state_keeps_its_neighbors():
+    world = RadioWorld(2, **FLOOD, hello_interval=600.0, hello_losses=1, traffic_interval=3600.0)
+    world.link(0, 1)
+    world.run(60_000)
+    assert len(world.of_kind("neighbor_up")) == 2 and not world.of_kind("neighbor_down")
+
+
+def test_a_node_does_not_take_the_name_of_a_scenarios_root_for_its_id(park):
+    park.write_text('[hosts]\nnames = ["1", "2"]\nnumbers = "names"\n[node]\nroot = 1')
+    with pytest.raises(settings.SettingsError, match="node.root: found 1 with hosts.numbers"):
+        settings.read(park)
+
+
+def test_a_roaming_client_does_not_pass_over_its_address():
+    with pytest.raises(ClientError, match="address: found together with interface"):
+        RoamingClient("wlan9", address="10.77.0.1")
+
+
+@pytest.mark.parametrize(
+    ("text", "warned"),
+    [
+        *((text, True) for text in ("/etc/roamcast/group.key", "${ROAMCAST_SECRET}", "$(cat /etc/group.key)")),
+        *((text, False) for text in ("/9j4AAQSkZJRgABAQ/EASABIAAD2wBDA", "$2b$12$R9h/cIPz0gi.URNNX3kh2O")),
+    ],
+)
+def test_a_secret_is_no_reference_to_one(text, warned):
+    message = dict(NodeConfig(secret=text).doubts()).get("secret", "")
+    assert bool(message) == warned and text not in message
+
+
+def test_each_choice_that_is_not_built_is_idle():
+    """Whatever the strategy, a reconciliation is the broker's, or else said to have no effect."""
+    keys = config.keys()
+    for strategy, tree in itertools.product(keys["strategy"].choices, keys["tree"].choices):
+        values = asdict(NodeConfig(strategy=strategy, tree=tree))
+        if not any(config.mismatches(values)):
+            idle = [key for names, _ in config.idle(values) for key in names]
+            assert ("reconcile" in idle) == ("tables" not in keys["strategy"].choices[strategy].supplies)
+            assert idle.count("reconcile") <= 1 >= idle.count("digest")
+
+
+def test_a_real_node_says_that_it_keeps_no_order_by_itself():
+    assert "order" in dict(NodeConfig(order="causal").doubts())
+    assert "order" not in dict(NodeConfig(order="causal", make_before_break="on").doubts())
+
+
+@pytest.mark.parametrize("text", ["roamcast-walk.keys", "/home/pi/Documents/walk.keys", "keys/park-walk.keys"])
+def test_the_name_of_a_key_file_is_hardly_a_passphrase(text):
+    assert "looks like a path" in secret.doubt(text)

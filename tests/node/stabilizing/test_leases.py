@@ -1,0 +1,317 @@
+"""Leased routing against jaeger-self-managing-thesis, sections 3.2 and 3.3: each equation, rule and promise."""
+
+from __future__ import annotations
+
+import random
+from collections import Counter
+
+import pytest
+
+from roamcast.node import capacity, wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.filters import covers, parse
+from roamcast.node.routing.damage import Damage
+from roamcast.node.schema import stabilization
+from roamcast.node.schema.stabilization import Timing
+from roamcast.node.stabilizing.renewals import Renewals
+from tests.node.support import healing
+from tests.node.support.healing import ALGORITHMS, EPSILON, FAST, REFRESH, SLOW, World
+
+ONE, TWO, WIDE = parse("x = 1"), parse("x = 2"), parse("x > 0")
+TIMES = Timing(lease=100, refresh=30, diameter=4, hop_delay_min=0.5, hop_delay_max=2)
+each_algorithm = pytest.mark.parametrize(("forwarding", "variant"), ALGORITHMS)
+with_variants = pytest.mark.parametrize("forwarding", ["covering", "merging"])
+
+
+def chain(brokers, seed=0, **config):
+    return World(range(brokers - 1), random.Random(seed), **config)
+
+
+def subscriptions_sent(world, to):
+    """How often each filter was sent to this broker."""
+    messages = [getattr(message, "message", message) for _, node, message in world.sent if node == to]
+    return Counter(one for message in messages if type(message) is wire.Sub for one in message.filters)
+
+
+def lost_events(world, publisher, seconds):
+    due = set()
+    for _ in range(round(seconds / 0.1)):
+        due |= world.publish(publisher, 1)
+        world.run(0.1)
+    world.run(world.crossing)
+    return len(due - world.delivered.keys())
+
+
+# ---- the equations
+def test_the_equations_give_what_was_computed_by_hand():
+    assert stabilization.general_bound(TIMES) == (238, "3.1")
+    assert stabilization.renewal_gap(TIMES) == (36, "3.3")
+    assert [stabilization.leased_bound(TIMES, *algorithm) for algorithm in ALGORITHMS] == [
+        (200, "3.2"),
+        (208, "3.4"),
+        (208, "3.5"),
+        (208, "3.6"),
+        (238, "3.7"),
+        (208, "3.8"),
+        (238, "3.9"),
+    ]
+    assert stabilization.leased_bound(TIMES._replace(diameter=150), "flooding") == (300, "3.2")
+    assert stabilization.leased_bound(TIMES, "identity", variant=2) == (208, "3.5")
+
+
+@pytest.mark.parametrize(("refresh", "lease", "stated"), [(60, 60.2, 120.6), (600, 600.2, 1200.6)])
+def test_table_3_1(refresh, lease, stated):
+    times = Timing(lease, refresh, 8, 0.025, 0.025)
+    assert stabilization.leased_bound(times, "identity").seconds == pytest.approx(stated)
+    assert not list(NodeConfig(strategy="leased", **times._asdict()).mismatches())
+
+
+def test_a_short_lease_is_refused_with_the_least_that_would_do():
+    def cures(lease, **more):
+        config = NodeConfig(strategy="leased", **TIMES._replace(lease=lease)._asdict(), **more)
+        return [cure for _, _, cure in config.mismatches()]
+
+    assert cures(36) == cures(30) == ["use at least 36.001"]
+    assert cures(36.001) == cures(30, forwarding="flooding") == []
+
+
+@pytest.mark.parametrize("margin", [0.002, -0.002])
+def test_equation_3_3_is_exact(margin):
+    """Figure 3.1: the subscription travels at top speed, its renewal as slowly as it may."""
+    lease = REFRESH + 3 * (SLOW - FAST) + margin
+    world = chain(4, lease=lease)
+    world.cores[3].routing.clock.set(1 - (3 * FAST + 0.001) / lease)
+    world.delay = lambda: FAST if world.time < REFRESH else SLOW
+    world.cores[0].subscribe("a", ONE, phase=0)
+    world.run(REFRESH + 3 * SLOW - EPSILON)
+    assert len(world.cores[3].routing.table) == (margin > 0)
+
+
+@each_algorithm
+def test_no_bound_below_two_leases_and_a_crossing_would_hold(forwarding, variant):
+    world = chain(4, forwarding=forwarding, variant=variant)
+    world.delay = lambda: SLOW
+    for core in world.cores:  # each clock overruns just before the wrong entry arrives
+        core.routing.clock.set(-(core.node * SLOW - EPSILON) / world.config.lease)
+    world.cores[0].routing.subscribe("crashed", ONE)
+    world.run(2 * world.config.lease + (0 if forwarding == "flooding" else 3 * SLOW) - 0.001)
+    assert any(len(core.routing.table) for core in world.cores)
+    world.run(world.bound - world.time)
+    world.stays_right(1)
+
+
+def test_a_table_full_of_wrong_entries_loses_no_event_and_heals(monkeypatch):
+    monkeypatch.setattr(capacity, "TABLE_ENTRIES", 20)
+    world = chain(2)
+    near, far = world.cores
+    far.receive(far.neighbors[0], wire.Sub(tuple(parse(f"y = {number}") for number in range(30)), None))
+    assert len(far.routing.table) == 20 + 1 and [kind for kind, _ in far.records] == ["limit_reached"]
+    near.subscribe("a", ONE, phase=0)
+    assert not lost_events(world, 1, 2 * world.bound)  # the wrong entries expire, and then the wildcard
+    world.stays_right(3)
+
+
+# ---- the rules
+@pytest.mark.parametrize("value", [0, 0.999, -7.5, 1e12])
+def test_whatever_the_clock_shows_an_entry_lasts_one_to_two_leases(value):
+    world = chain(1)
+    routing = world.cores[0].routing
+    routing.clock.set(value)
+    routing.subscribe("crashed", ONE)
+    world.run(world.config.lease)
+    assert len(routing.table) == 1
+    world.run(world.config.lease)
+    assert len(routing.table) == 0
+
+
+def test_damage_reaches_flags_and_clocks():
+    world = chain(1)
+    routing = world.cores[0].routing
+    routing.clock.set(0)
+    routing.subscribe("a", ONE)
+    assert [routing.corrupt(Damage(what, random.Random(0), 1.0)) for what in ("flags", "clocks")] == [1, 2]
+    world.run(world.config.lease / 2)
+    assert not len(routing.table)
+
+
+def test_algorithm_1():
+    """The first subscription goes to all other neighbors, the second to the first, the third nowhere."""
+    world = World([0, 0, 0], random.Random(0))
+    hub = world.cores[0]
+    for sender, receivers in ((1, [2, 3]), (2, [1]), (3, [])):
+        world.sent.clear()
+        hub.receive(hub.neighbors[sender], wire.Sub((ONE,), None))
+        assert [node for _, node, _ in world.sent] == receivers
+
+
+@pytest.mark.parametrize(("forwarding", "per_period"), [("flooding", 0), ("identity", 1), ("simple", 5)])
+def test_renewals_per_refresh_period(forwarding, per_period):
+    world = chain(2, forwarding=forwarding)
+    for client in "abcde":
+        world.cores[0].subscribe(client, ONE)
+    world.run(2)
+    world.sent.clear()
+    world.run(20 * REFRESH)
+    assert subscriptions_sent(world, 1)[ONE] == 20 * per_period
+
+
+def test_the_rule_as_printed_loses_events_without_any_fault():
+    class AsPrinted(Renewals):
+        def renewed(self, wanted, since):
+            if sum((hop, key) not in self._leases.stale for hop, key in self._leases.entries()) == 1:  # i = 0
+                self._told.again[wanted.hash] = wanted
+
+    def lost(rule, seed):
+        world = chain(2, seed)
+        core = world.cores[0]
+        link, routing = core.neighbors[1], core.routing
+        routing.renewals[link] = rule(core, link, routing.links[link], routing.leases)
+        core.subscribe("a", ONE, phase=0)
+        core.subscribe("b", ONE, phase=0.5)
+        world.run(SLOW)
+        return lost_events(world, 1, 25)
+
+    assert any(lost(AsPrinted, seed) for seed in range(5))
+    assert not any(lost(Renewals, seed) for seed in range(5))
+
+
+@pytest.mark.parametrize(("forwarding", "recent"), [("identity", ONE), ("covering", WIDE)])
+def test_replay_reaches_past_a_broker_that_has_just_subscribed_itself(forwarding, recent):
+    world = chain(3, forwarding=forwarding, variant=2, replay_window=10.0)
+    world.run(1)
+    world.cut(2)
+    world.cores[2].subscribe("a", ONE)
+    (due,) = world.publish(0, 1)
+    world.run(1)
+    world.cores[1].subscribe("a", recent)
+    world.join(1, 2)
+    world.run(1)
+    assert world.delivered[due] == 1
+
+
+def test_messages_of_a_lost_link_are_counted_and_change_nothing():
+    world = chain(2)
+    core, link = world.cores[0], world.cores[0].neighbors[1]
+    world.cut(1)
+    core.receive(link, wire.Sub((ONE,), None))
+    core.receive(link, wire.Unsub((ONE.hash,)))
+    assert core.drops == ["dead_link"] * 2 and not len(core.routing.table)
+
+
+# ---- the variants
+@with_variants
+def test_variant_2_sends_fewer_renewals(forwarding):
+    def sent(variant):
+        world = chain(2, forwarding=forwarding, variant=variant)
+        world.cores[0].subscribe("a", WIDE if forwarding == "covering" else TWO, phase=0)
+        world.cores[0].subscribe("b", ONE, phase=0.5)
+        world.run(2)
+        world.sent.clear()
+        world.run(40 * REFRESH)
+        return subscriptions_sent(world, 1)
+
+    assert list(sent(2).values()) == [40]
+    assert 0 < sent(1)[ONE] < 40 < sent(1).total()
+
+
+@with_variants
+@pytest.mark.parametrize("variant", [1, 2])
+def test_a_wrong_cover_silences_an_intact_subscription_only_in_variant_2(forwarding, variant):
+    world = chain(2, forwarding=forwarding, variant=variant)
+    near, far = world.cores
+    near.subscribe("a", ONE, phase=0)
+    world.run(SLOW)
+    near.routing.clock.set(0)
+    near.routing.rounds.set(0.9)
+    far.routing.clock.set(0.7)
+    near.inject("ghost", WIDE if forwarding == "covering" else parse("x in [1, 2]"))
+    assert bool(lost_events(world, 1, world.bound)) == (variant == 2)
+    assert not lost_events(world, 1, 3)
+
+
+def untouched_history(seed, faults, **config):
+    """One subscription stays while others come and go. Faults spare only the entries that cover it, and clocks."""
+    world = healing.drawn(seed, **config)
+    chance = world.chance
+    chance.choice(world.cores).subscribe("steady", ONE)
+    world.run(world.crossing + EPSILON)
+
+    def damage_others(core):
+        for hop, filters in list(core.routing.snapshot().items()):
+            others = [key for key, one in filters.items() if not covers(one, ONE)]
+            for key in others:
+                if chance.random() < 0.5:
+                    core.routing.leases.flip(hop, key)
+            kept = {key: one for key, one in filters.items() if key not in others or chance.random() < 0.5}
+            core.routing.restore(hop, kept)
+
+    due = []
+    for _ in range(40):
+        if chance.random() < 0.25:
+            world.happen([world.toggle_subscription, *([world.add_entry, damage_others] if faults else [])])
+        due += [one for one in world.publish(chance.randrange(len(world.cores)), 1) if one[2] == "steady"]
+        world.run(0.15)
+    world.run(world.crossing)
+    assert [world.delivered[one] for one in due] == [1] * 40, seed
+
+
+# ---- random histories
+def histories(few, many):
+    return pytest.mark.parametrize("count", [few, pytest.param(many, marks=pytest.mark.slow)])
+
+
+@each_algorithm
+@histories(20, 1000)
+def test_an_untouched_subscription_misses_nothing(forwarding, variant, count):
+    """Variant 1 promises this during a repair, variant 2 only without faults."""
+    for seed in range(count):
+        untouched_history(seed, faults=variant == 1, forwarding=forwarding, variant=variant)
+
+
+@each_algorithm
+@histories(20, 1000)
+def test_without_faults_no_change_waits_for_a_lease(forwarding, variant, count):
+    for seed in range(count):
+        world = healing.drawn(seed, forwarding=forwarding, variant=variant)
+        for _ in range(8):
+            world.happen([world.toggle_subscription, world.toggle_subscription, world.exchange_link])
+            world.run(world.crossing + EPSILON)
+            world.stays_right(2 * world.chance.random())
+
+
+@each_algorithm
+@histories(100, 10_000)
+def test_any_damage_heals_within_the_bound(forwarding, variant, count):
+    for seed in range(count):
+        healing.history(seed, forwarding=forwarding, variant=variant)
+
+
+@pytest.mark.parametrize(("field", "factor"), [("lease", 0.5), ("diameter", 0)])
+def test_the_oracle_notices_a_bound_that_lacks_a_term(field, factor):
+    class Hasty(World):
+        def __init__(self, parents, chance, **config):
+            super().__init__(parents, chance, **config)
+            times = Timing(self.config.lease, REFRESH, len(parents), FAST, SLOW)
+            wrong = times._replace(**{field: getattr(times, field) * factor})
+            self.bound = stabilization.leased_bound(wrong, "identity").seconds
+
+    with pytest.raises(AssertionError):
+        for seed in range(2000):
+            healing.history(seed, Hasty)
+
+
+@pytest.mark.parametrize("wrong", [["x in [1, 2, 3, 4]"], ["x in [1, 2]", "x in [3, 4]"]])
+def test_a_merger_outlives_the_wrong_entries_that_stood_in_for_its_constituents(wrong):
+    for seed in range(60):
+        world = chain(2, seed, forwarding="merging")
+        for x in (1, 2, 3, 4):
+            world.cores[1].subscribe("a", parse(f"x = {x}"))
+        world.run(2 * REFRESH)
+        for text in wrong:
+            world.cores[1].inject("ghost", parse(text))
+        world.run(world.bound + EPSILON)
+        world.stays_right(world.config.lease)
+
+
+def test_the_history_in_which_a_forged_entry_equals_a_merger():
+    healing.history(4354, forwarding="merging", variant=1)

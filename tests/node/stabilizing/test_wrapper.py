@@ -1,0 +1,316 @@
+"""The two-table wrapper (jaeger-self-managing-thesis, section 3.4): its bounds, its rules, and whole brokers."""
+
+from __future__ import annotations
+
+import random
+from collections import Counter
+
+import pytest
+
+from roamcast.node import wire
+from roamcast.node.config import NodeConfig
+from roamcast.node.filters import parse
+from roamcast.node.interfaces import TreeStatus
+from roamcast.node.routing.damage import Damage
+from roamcast.node.schema import config, stabilization
+from tests.node.support import healing, rebuilding
+from tests.node.support.healing import FAST, REFRESH, SLOW, VALUES
+from tests.node.support.radio_world import RadioWorld
+from tests.node.support.rebuilding import FORWARDINGS, SHAPES, World
+
+ONE, WIDE = parse("x = 1"), parse("x > 0")
+MS = 0.001
+
+
+def chain(**keys):
+    """Four brokers in a row below root 0. Every message takes the longest time."""
+    world = World([0, 1, 2], random.Random(0), root=0, **keys)
+    world.delay = lambda: SLOW
+    return world
+
+
+def until(world, time):
+    world.run(time - world.time)
+
+
+def renewing_at(time):
+    """The phase of a client that starts at 0 s and renews at this time."""
+    return -time / REFRESH % 1
+
+
+def arrives(world, node):
+    due = world.publish(node, 1)
+    world.run(world.crossing + MS)
+    return due and all(world.delivered[one] == 1 for one in due)
+
+
+# ---- the bounds
+@pytest.mark.parametrize(("advertisements", "bound", "least"), [("off", (61, "3.10"), 12), ("on", (122, "3.11"), 13)])
+def test_the_bound_and_the_least_lease(advertisements, bound, least):
+    values = config.defaults() | {"strategy": "wrapped", "advertisements": advertisements, "diameter": 4}
+    assert stabilization.bound(values, 5) == bound
+    ((key, found, cure),) = NodeConfig(**values | {"lease": least}).mismatches()
+    assert (key, cure) == ("lease", f"use at least {least}.001") and "before a table is rebuilt" in found
+    assert not list(NodeConfig(**values | {"lease": least + MS}).mismatches())
+
+
+def test_hierarchical_routing_with_advertisements_is_refused():
+    ((key, _, _),) = NodeConfig(strategy="wrapped", hierarchical=True, advertisements="on").mismatches()
+    assert key == "hierarchical"
+
+
+def test_a_wrong_entry_can_last_until_the_bound_and_no_longer():
+    world = chain()
+    far = world.cores[3]
+    far.inject("ghost", ONE)
+    until(world, world.bound - MS)
+    assert far.routing.snapshot()
+    until(world, world.bound + MS)
+    assert not far.routing.snapshot()
+
+
+@pytest.mark.parametrize("shorter", [0, 3 * MS])
+def test_theorem_1_is_exact(shorter):
+    """The farthest client renews just before SWITCH reaches it."""
+    world = chain(lease=chain().config.lease - shorter)
+    lease = world.config.lease
+    world.cores[3].subscribe("a", ONE, renewing_at(lease + world.crossing - MS))
+    until(world, 2 * lease + MS)
+    assert arrives(world, 0) != bool(shorter)
+
+
+@pytest.mark.parametrize("enough", [False, True])
+def test_advertisements_need_a_longer_lease_than_theorem_1(enough):
+    """Root, subscriber and publisher are the tips of a star. The publisher renews just before a slow SWITCH reaches
+    it, and the next SWITCH is fast."""
+    keys = {} if enough else {"lease": chain(diameter=2).config.lease}
+    world = World([0, 1, 1], random.Random(0), root=0, diameter=2, advertisements="on", **keys)
+    lease = world.config.lease
+    world.cores[2].subscribe("a", ONE)
+    world.advertise(world.cores[3], ONE, renewing_at(lease + 2 * SLOW - MS))
+    world.delay = lambda: FAST if world.time > 1.5 * lease and type(world.sent[-1][2]) is wire.Switch else SLOW
+    until(world, 2 * lease + 2 * FAST + MS)
+    assert arrives(world, 3) == enough
+
+
+# ---- the rules
+def test_an_unsubscription_leaves_the_route_of_a_client_that_has_not_renewed_yet():
+    """The thesis applies the newer table's UNSUB to both tables, which would cut off client b."""
+    world = chain()
+    far, switched = world.cores[3], world.config.lease + world.crossing
+    far.subscribe("a", ONE, renewing_at(switched + MS))
+    far.subscribe("b", ONE, renewing_at(switched - MS))
+    until(world, switched + 2 * MS)
+    far.unsubscribe("a", ONE)
+    world.run(world.crossing + MS)
+    assert arrives(world, 0)
+    far.unsubscribe("b", ONE)
+    world.run(world.crossing + MS)
+    assert not any(core.routing.snapshot() for core in world.cores)
+
+
+def test_a_subscription_crosses_each_link_once_per_lease_however_often_it_is_renewed():
+    world = chain(lease=5.0)
+    world.cores[3].subscribe("a", ONE)
+    until(world, 14.9)
+    assert Counter(message.name for _, _, message in world.sent) == {"FOR_TABLE": 3 * 3, "SWITCH": 2 * 3}
+
+
+def test_a_message_for_a_discarded_table_does_not_enter_its_successor():
+    """Lemma 1, which holds here for any lease."""
+    world = chain()
+    root = world.cores[0]
+    link = root.neighbors[1]
+    until(world, world.config.lease + MS)
+    old = wire.ForTable(root.routing.newer.tags[link], wire.Sub((ONE,), None))
+    world.run(2 * world.config.lease)
+    root.receive(link, old)
+    assert root.drops == ["unknown_table"] and not root.routing.snapshot()
+
+
+@pytest.mark.parametrize("late", [0, 1])
+def test_a_new_subscription_or_advertisement_meets_one_that_is_not_renewed_yet(late):
+    world = chain(advertisements="on")
+    phase = renewing_at(world.config.lease - MS)
+    steps = [lambda: world.cores[0].subscribe("a", ONE, phase), lambda: world.advertise(world.cores[1], WIDE, phase)]
+    steps[1 - late]()
+    until(world, world.config.lease + world.crossing)
+    steps[late]()
+    world.run(2 * SLOW + MS)
+    assert arrives(world, 1)
+
+
+def test_a_new_link_works_before_the_next_renewal():
+    world = chain()
+    world.cores[3].subscribe("a", ONE, renewing_at(world.config.lease))
+    until(world, world.config.lease + world.crossing + MS)
+    world.cut(3)
+    world.join(0, 3)
+    world.run(SLOW + MS)
+    assert arrives(world, 0) and len(world.cores[2].routing.newer.tags) == 1
+
+
+def test_a_new_root_switches_one_lease_after_the_last_switch():
+    world = chain()
+    lease = world.config.lease
+    world.cores[1].routing.clock.set(0.5)
+    until(world, lease + world.crossing + MS)
+    world.set_root(1)
+    until(world, 2.9 * lease)
+    assert world.cores[1].routing.newer.begun == pytest.approx(2 * lease + SLOW)
+
+
+def test_an_orphan_that_is_looking_for_a_parent_does_not_switch():
+    world = chain()
+    world.cores[0].status = lambda: TreeStatus(0, 0, None, seeking=True)
+    world.run(2 * world.config.lease)
+    assert not world.sent
+
+
+def test_early_switches_keep_what_clients_still_want():
+    world = chain(advertisements="on")
+    core = world.cores[3]
+    for wanted in (ONE, WIDE):
+        core.subscribe("a", wanted)
+        core.routing.advertise(wanted)
+    core.unsubscribe("a", WIDE)
+    core.routing.unadvertise(WIDE.hash)
+    for number in range(4):
+        core.receive(core.neighbors[2], wire.Switch(10 + number))
+        inner = core.routing.older.inner
+        assert dict(inner.table) == dict(inner.advertisements.table) == {ONE.hash: ONE}
+
+
+@pytest.mark.parametrize(
+    ("sender", "message", "reason"),
+    [
+        (2, wire.Switch(9), "bad_switch"),
+        (0, wire.Switch(1), "bad_switch"),
+        (0, wire.ForTable(1, wire.Adv((ONE,))), "misplaced"),
+        (0, wire.ForTable(1, wire.Event(0, 1, 1, 0.0, 0, {"x": 1}, b"")), "misplaced"),
+    ],
+)
+def test_bad_messages_are_counted_and_change_nothing(sender, message, reason):
+    world = chain()
+    core = world.cores[1]
+    before = core.routing.tables
+    core.receive(core.neighbors[sender], message)
+    assert core.drops == [reason] and core.routing.tables == before and not world.sent
+
+
+# ---- any broker as the root
+TREES = [[0], [0, 1], [0, 1, 2], [0, 0, 0], [0, 1, 2, 3], [0, 0, 0, 0], [0, 0, 0, 1]]  # all of two to five brokers
+
+
+@pytest.mark.parametrize("shape", SHAPES, ids=str)
+@pytest.mark.parametrize(
+    "forwarding",
+    ["identity", *(pytest.param(name, marks=pytest.mark.slow) for name in FORWARDINGS if name != "identity")],
+)
+def test_every_tree_heals_with_every_broker_as_the_root(forwarding, shape):
+    for parents, root in ((parents, root) for parents in TREES for root in range(len(parents) + 1)):
+        world = World(parents, random.Random(root), root=root, forwarding=forwarding, **shape)
+        for core in world.cores:
+            core.subscribe("a", parse(f"x = {core.node}"))
+            world.advertise(core, parse("x in [0, 1, 2, 3, 4]"))
+        world.run(world.config.lease + MS)
+        assert [core.node for core in world.cores if core.routing.newer.begun > 0] == [root], "the root switches first"
+        for core in world.cores:
+            core.inject("ghost", WIDE)
+            for what in ("tables", "clients", "flags", "clocks"):
+                core.routing.corrupt(Damage(what, world.chance, 1.0))
+        world.run(world.bound + MS)
+        due = [one for core in world.cores for x in VALUES for one in world.publish(core.node, x)]
+        world.stays_right(world.config.lease)
+        assert len(due) == len(world.cores) ** 2 and world.delivered == Counter(due), (parents, root)
+
+
+# ---- random histories
+@pytest.mark.parametrize("forwarding", FORWARDINGS)
+@pytest.mark.parametrize("count", [30, pytest.param(10_000, marks=pytest.mark.slow)])
+def test_any_corruption_heals_within_the_bound(forwarding, count):
+    for seed in range(count):
+        rebuilding.history(seed, forwarding)
+
+
+@pytest.mark.parametrize("forwarding", FORWARDINGS)
+@pytest.mark.parametrize("count", [9, pytest.param(300, marks=pytest.mark.slow)])
+def test_an_untouched_subscription_gets_every_event_once_while_tables_switch(forwarding, count):
+    """Other subscriptions and advertisements come and go all the time."""
+    for seed in range(count):
+        world = healing.drawn(seed, World, forwarding=forwarding, **SHAPES[seed % len(SHAPES)])
+        chance, due = world.chance, []
+        publisher, subscriber = chance.sample(world.cores, 2)
+        subscriber.subscribe("untouched", wanted := chance.choice(healing.FILTERS))
+        world.advertise(publisher, parse("x in [0, 1, 2, 3, 4]"))
+        world.run(2 * world.crossing + MS)
+        while world.time < 4 * world.config.lease:
+            if chance.random() < 0.3:
+                world.happen([world.toggle_subscription])
+            x = chance.choice([x for x in VALUES if wanted.matches({"x": x})])
+            due += [one for one in world.publish(publisher.node, x) if one[2] == "untouched"]
+            world.run(chance.uniform(0, 2 * SLOW))
+        world.run(world.crossing + MS)
+        assert due and set(due) <= world.delivered.keys() and set(world.delivered.values()) == {1}, seed
+        crossings = Counter((to, one.sequence) for _, to, one in world.sent if type(one) is wire.Event)
+        assert set(crossings.values()) == {1}, seed
+
+
+# ---- whole brokers on the MAODV tree
+class Radio(RadioWorld):
+    """A row of four; broker 1 publishes and broker 3 subscribes."""
+
+    def __init__(self, **keys):
+        keys = {"strategy": "wrapped", "lease": 3.0, "refresh": 2.0, "hop_delay_max": 0.1, **keys}
+        super().__init__(4, **keys)
+        self.bound = stabilization.bound(config.defaults() | keys, 4).seconds
+        self.received = []
+        self.link(0, 1, 2, 3)
+        for broker in self.brokers.values():
+            broker.attach("c", lambda event: self.received.append(event.attributes["x"]))
+        self.brokers[1].advertise("c", WIDE)
+        self.brokers[3].subscribe("c", WIDE)
+        self.run(8)
+
+    def delivers_all(self, seconds):
+        self.received.clear()
+        numbers = list(range(1, 4 * seconds))
+        for x in numbers:
+            self.brokers[1].publish("c", {"x": x})
+            self.run(0.25)
+        return sorted(self.received) == numbers
+
+
+@pytest.mark.parametrize(("forwarding", "shape"), list(zip(("simple", "merging", "identity"), SHAPES)))
+def test_brokers_heal_after_corruption_and_the_loss_of_the_root(forwarding, shape):
+    world = Radio(forwarding=forwarding, replay_window=0.0, **shape)
+    assert world.delivers_all(4) and world.leaders() == {0}
+    world.crash(0)
+    world.run(5)
+    assert len(world.leaders() - {0}) == 1
+    for node, broker in world.brokers.items():
+        for what in ("tables", "flags", "clocks"):
+            assert broker.routing.corrupt(Damage(what, random.Random(node), 1.0))
+    world.run(world.bound)
+    assert world.delivers_all(4)
+    for broker in world.brokers.values():
+        assert [one for own in broker.routing.snapshot().values() for one in own.values()] == [WIDE]
+
+
+def test_events_published_during_a_repair_are_replayed():
+    world = Radio()
+    world.link(0, 3)
+    world.run(3)
+    world.unlink(2, 3)
+    assert world.delivers_all(4) and world.of_kind("replayed")
+
+
+def test_the_damage_of_a_flood_of_switches_heals():
+    world = Radio()
+    root = world.brokers[0]
+    for tag in range(2, 150):
+        root.links.send(list(root.routing.links), wire.Switch(tag))
+    world.records.clear()
+    world.run(2)
+    world.run(world.bound)
+    assert world.delivers_all(2)

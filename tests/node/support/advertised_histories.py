@@ -1,0 +1,120 @@
+"""Random histories (histories.py) in which publishers advertise, and the two tables computed from scratch."""
+
+from __future__ import annotations
+
+import random
+from functools import reduce
+
+import pytest
+
+from roamcast.node.filters import overlaps, parse
+from roamcast.node.local_clients import ClientError
+from roamcast.node.routing.advertised import AdvertisedForwarding
+from tests.node.support import histories
+from tests.node.support.histories import CLIENTS, EVENTS, History, forwarded, in_words
+
+OFFERS = [
+    parse(text)
+    for text in (
+        'kind = "a"',
+        'kind = "b"',
+        'kind = "c"',
+        'kind = "a" and x < 5',
+        'kind = "b" and x > 5',
+        'kind = "c" and x = 2',
+        'kind != "a"',
+        "x < 3",
+        "x = 9",
+        "*",
+    )
+]
+PUBLISHER = CLIENTS[0]
+
+
+class AdvertisedHistory(History):
+    def __init__(self, *shape, **config):
+        super().__init__(*shape, strategy=AdvertisedForwarding, advertisements="on", **config)
+
+    def operation(self, what, a, b, c):
+        nodes = range(len(self.world.cores))
+        node = a % len(nodes)
+        if what == "advertise":
+            self.do("advertise", node, CLIENTS[b % 2], c % len(OFFERS))
+        elif what == "unadvertise":
+            own = [
+                (at, client, OFFERS.index(one)) for at in nodes for client in CLIENTS for one in self.offers(at, client)
+            ]
+            if own:
+                self.do("unadvertise", *own[(a + b) % len(own)])
+        else:
+            if what == "publish" and not self.may_publish(node, event := EVENTS[c % len(EVENTS)]):
+                # The event follows at once, before any subscription can have been pulled.
+                matching = [number for number, one in enumerate(OFFERS) if one.matches(event)]
+                self.do("advertise", node, PUBLISHER, matching[b % len(matching)])
+            super().operation(what, a, b, c)
+
+    def _advertise(self, node, client, number):
+        self.lines[-1] += f"  # {OFFERS[number]}"
+        self.world.cores[node].clients.advertise(client, OFFERS[number])
+
+    def _unadvertise(self, node, client, number):
+        """Timers may run out at any step here, so lingering guarantees nothing for events that are still owed."""
+        self.lines[-1] += f"  # {OFFERS[number]}"
+        assert self.world.cores[node].clients.unadvertise(client, OFFERS[number])
+        self.owed = {name: to for name, to in self.owed.items() if self.may_publish(name.source, self.published[name])}
+
+    # ---- the model
+    def offers(self, node, client):
+        return self.world.cores[node].clients.advertising.of(client)
+
+    def may_publish(self, node, event):
+        return any(one.matches(event) for one in self.offers(node, PUBLISHER))
+
+    def advertised(self, node, to, forwarding):
+        """What `node` should have advertised to its tree neighbor `to`, by hash."""
+        own = {one.hash: one for client in CLIENTS for one in self.offers(node, client)}
+        beyond = [self.advertised(other, node, forwarding) for other in self.world.neighbors(node) if other != to]
+        return forwarded(reduce(dict.__or__, beyond, own), forwarding)
+
+    def told(self, node, to, forwarding):
+        beyond = [self.told(other, node, forwarding) for other in self.world.neighbors(node) if other != to]
+        offers = [one for far in self.world.side(to, node) for client in CLIENTS for one in self.offers(far, client)]
+        wanted = reduce(dict.__or__, beyond, self.local(node))
+        return forwarded({key: f for key, f in wanted.items() if any(overlaps(f, g) for g in offers)}, forwarding)
+
+    def check_tables(self):
+        for core in self.world.cores:
+            node, layer = core.me.node, core.routing.advertisements
+            assert set(layer.links) == set(core.routing.links), f"links of {node}"
+            assert not (layer.holding.back or layer.holding.kept or layer.holding.assumed), (
+                f"advertisements left over at {node}"
+            )
+            for other, link in self.world.script.neighbors[node].items():
+                held, due = layer.table.filters_of(link), self.advertised(other, node, core.config.forwarding)
+                assert held == due, f"{node} holds advertisements {in_words(held)} of {other}, not {in_words(due)}"
+        super().check_tables()
+
+    def check_events(self):
+        """Every advertised event reaches all its subscribers, and every other one is refused."""
+        for node, core in enumerate(self.world.cores):
+            for number, event in enumerate(EVENTS):
+                if self.may_publish(node, event):
+                    self._publish_quietly(node, number)
+                else:
+                    with pytest.raises(ClientError, match="advertise"):
+                        core.clients.publish(PUBLISHER, event)
+        self.check_owed()
+
+
+def drawn(seed):
+    """A history of `histories.drawn`, with advertisements at its start and between its operations."""
+    chance = random.Random(seed)
+    *shape, operations = histories.drawn(chance)
+
+    def operation(word):
+        a, b, c, *choices = (chance.randrange(41) for _ in range(chance.randint(3, 9)))
+        return word, a, b, c, (choices, chance.randrange(13))
+
+    for word in chance.choices(["advertise", "unadvertise"], k=chance.randrange(10)):
+        operations.insert(chance.randint(0, len(operations)), operation(word))
+    return *shape, [operation("advertise") for _ in range(chance.randrange(4))] + operations

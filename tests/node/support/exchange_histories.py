@@ -1,0 +1,257 @@
+"""Random histories of planned exchanges with events and (un)subscriptions in flight, and the oracle that judges them.
+
+A history has rounds, and the network is quiet between them. Each broker has three clients. `steady` keeps its
+subscriptions through a round, publishes, and sometimes answers an event with another. `fickle` subscribes and
+unsubscribes all the time. `fresh` subscribes during a round to a topic that nobody else has.
+
+The oracle knows the scripted tree and what the clients did and received, and nothing of the protocol.
+"""
+
+from __future__ import annotations
+
+import random
+from collections import Counter, defaultdict
+
+from roamcast.node import wire
+from roamcast.node.filters import covers, parse
+from tests.node.support.exchange_world import ExchangeWorld
+
+FILTERS = [parse(text) for text in ("x = 0", "x = 1", "x = 2", "x = 3", "x < 2", "x > 1", "x in [1, 2]", "x >= 0")]
+FORWARDINGS, ORDERS = ("simple", "identity", "covering"), ("none", "fifo", "causal")
+ROUNDS = 2
+SPAN = 0.3  # s in which a round's actions happen; an exchange takes about half of that
+EVENTS = 40  # in a round, without the answers
+
+
+class History:
+    """`faults`: "" for none; "links" break; "brokers" die too; with "repairs", any link breaks and is replaced
+    at once, so that reconcilers and exchanges overlap. Every broken promise is an AssertionError."""
+
+    def __init__(self, seed, faults="", **config):
+        self.chance = chance = random.Random(f"history {seed}")
+        self.faults, self.nodes = faults, chance.randrange(3, 11)
+        config = {"forwarding": FORWARDINGS[seed % 3], "order": ORDERS[seed // 3 % 3], **config}
+        if config["forwarding"] == "simple" and config.keys() & {"recovery", "reconcile"}:
+            config["forwarding"] = FORWARDINGS[1 + seed % 2]  # these work only with identity and covering
+        if faults:
+            config = {"replay_window": 10, "reconcile": chance.choice(("strawman", "timed")), **config}
+        edges = [(node, chance.randrange(max(node - 3, 0), node)) for node in range(1, self.nodes)]
+        self.world = ExchangeWorld(self.nodes, edges, seed, **config)
+        self.wanted = defaultdict(set)  # (node, client) -> filters
+        self.got = defaultdict(list)  # (node, client) -> numbers of events, in this round
+        self.published = []  # (node, attributes, vector clock), by number
+        self.clocks = [[0] * self.nodes for _ in range(self.nodes)]
+        self.topics = {}  # of the fresh clients in this round -> node
+        self.cycles, self.outcomes = [], []
+        self.counts = Counter()
+        for node, core in enumerate(self.world.cores):
+            for client in ("steady", "fickle", "fresh"):
+                core.clients.attach(client, self._receiver(node, client), self._receiver(node, client))
+
+    def _teach_routes(self):
+        """Send every broker one event of every other, because publisher pull follows the route of an earlier event."""
+        clients = [core.clients for core in self.world.cores]
+        for one in clients:
+            one.attach("routes", lambda event: None)
+            one.subscribe("routes", "hello exists")
+        self.world.run(1)
+        for one in clients:
+            one.publish("routes", {"hello": 1})
+        self.world.run(1)
+        for one in clients:
+            one.unsubscribe("routes", "hello exists")
+
+    def run(self):
+        if self.world.config.recovery in ("publisher_pull", "combined"):
+            self._teach_routes()
+        for _ in range(ROUNDS):
+            self._round()
+        self.counts.update(outcome for (outcome,) in self.outcomes)
+        self.counts["queued"] = sum(record["queued"] for record in self.world.of_kind("exchange_ended"))
+        self.counts.update(record["kind"] for record in self.world.records)
+        return self.counts
+
+    # ---- what happens -------------------------------------------------------------------------------
+    def _round(self):
+        world, chance = self.world, self.chance
+        for _ in range(self.nodes):
+            self._toggle("steady")
+        world.settle()
+        first, churn = len(self.published), chance.random() < 0.7
+        for one in (self.got, self.topics, self.cycles, world.sent):
+            one.clear()
+        actions = [self._publish] * EVENTS
+        if churn:
+            actions += [lambda: self._toggle("fickle")] * 12 + [self._new_topic] * 2
+        for action in actions:
+            world.at(world.time + chance.uniform(0, SPAN), action)
+        for _ in range(chance.randrange(1, 4)):
+            world.at(world.time + chance.uniform(0, SPAN / 2), self._exchange)
+        for _ in range(chance.randrange(1, 3) if self.faults else 0):
+            world.at(world.time + chance.uniform(0, SPAN), self._fault)
+        self._settle()
+        self._check_deliveries(first)
+        self._check_state()
+        if not self.faults:
+            self._check_order()
+            self._check_messages(churn)
+
+    def _settle(self):
+        """The tree's repair: a fallback, too, can leave it in two parts."""
+        world = self.world
+        for _ in range(12 if self.faults else 0):
+            world.run(0.4)
+            world.mend()
+        world.settle()
+        assert len(world.script.component(world.living()[0])) == len(world.living()), "the tree is in pieces"
+
+    def _anyone(self):
+        return self.chance.choice(self.world.living())
+
+    def _toggle(self, client):
+        node, wanted = self._anyone(), self.chance.choice(FILTERS)
+        clients, own = self.world.cores[node].clients, self.wanted[node, client]
+        if own and self.chance.random() < 0.5:
+            wanted = self.chance.choice(sorted(own, key=str))
+        (clients.unsubscribe if wanted in own else clients.subscribe)(client, wanted)
+        own ^= {wanted}
+
+    def _new_topic(self):
+        node, topic = self._anyone(), len(self.published) * 2 + len(self.topics)
+        self.topics[topic] = node
+        self.wanted[node, "fresh"].add(self.world.cores[node].clients.subscribe("fresh", f"y = {topic}"))
+        source = self._anyone()
+        for step in range(12):
+            self.world.at(self.world.time + step * SPAN / 16, lambda: self._publish(source, {"y": topic}))
+
+    def _publish(self, node=None, attributes=None):
+        node = self._anyone() if node is None else node
+        if self.world.cores[node].env.alive:
+            attributes = {**(attributes or {"x": self.chance.randrange(4)}), "n": len(self.published)}
+            self.clocks[node][node] += 1
+            self.published.append((node, attributes, tuple(self.clocks[node])))
+            self.world.cores[node].clients.publish("steady", attributes, b"")
+
+    def _receiver(self, node, client):
+        def received(event):
+            number = event.attributes["n"]
+            self.got[node, client].append(number)
+            if client == "steady":
+                self.clocks[node] = list(map(max, self.clocks[node], self.published[number][2]))
+                if self.chance.random() < 0.6 / self.nodes:
+                    self.world.at(self.world.time, lambda: self._publish(node))
+
+        return received
+
+    def _exchange(self):
+        script, node = self.world.script, self._anyone()
+        far = [other for other in script.component(node)[1:] if other not in script.neighbors[node]]
+        if far:
+            cycle = script.path(node, self.chance.choice(far))
+            self.cycles.append(set(cycle))
+            self.outcomes.append(self.world.exchange(cycle, self.chance.randrange(len(cycle) - 1)))
+
+    def _fault(self):
+        """Where an exchange is under way, if there is one."""
+        world, chance = self.world, self.chance
+        if self.faults == "repairs":
+            if world.script.links:
+                world.script.cut(lost := chance.choice(list(world.script.links)))
+                world.at(world.time + chance.uniform(0, SPAN / 4), lambda: world.repair(lost))
+                world.at(world.time + chance.uniform(0, SPAN), self._exchange)
+            return
+        locked = [node for node in world.living() if world.cores[node].exchange.course]
+        node = chance.choice(locked or world.living())
+        course = world.cores[node].exchange.course
+        if self.faults == "brokers" and len(world.living()) > 3 and chance.random() < 0.6:
+            world.kill(node)
+        elif course is not None:
+            link = chance.choice((course.place.inward, course.place.outward))
+            if link in world.script.links:
+                world.script.cut(link)
+            else:  # no tree link: only its channel can tell
+                world.severed.add(link)
+        elif world.script.neighbors[node]:
+            world.cut(node, chance.choice(sorted(world.script.neighbors[node])))
+
+    # ---- the oracle ---------------------------------------------------------------------------------
+    def _check_deliveries(self, first):
+        living, events = self.world.living(), list(enumerate(self.published))[first:]
+        for who, got in self.got.items():
+            assert len(got) == len(set(got)), f"{who} received an event twice"
+        for node in living:
+            own, got = self.wanted[node, "steady"], set(self.got[node, "steady"])
+            due = {number for number, (_, attributes, _) in events if any(one.matches(attributes) for one in own)}
+            assert got <= due, f"{node} received {sorted(got - due)}, which it did not want"
+            lost = sorted(number for number in due - got if self.published[number][0] in living)
+            assert not lost, f"{node} lost {lost}"
+            self.counts["delivered"] += len(got)
+        for topic, node in self.topics.items() if not self.faults else ():
+            stream = [number in self.got[node, "fresh"] for number, (_, one, _) in events if one.get("y") == topic]
+            assert stream == sorted(stream), f"{node} lost events of a subscription that had begun to work: {stream}"
+
+    def _check_order(self):
+        order = self.world.config.order
+        for who, got in self.got.items() if order != "none" else ():
+            if self.world.config.recovery != "none" and who[1] != "steady":
+                continue  # recovery later supplies the events that a subscription missed while it spread
+            known = [0] * self.nodes  # of each publisher, the latest event that came, or that one which came follows
+            for number in got:
+                source, _, clock = self.published[number]
+                assert clock[source] > known[source], f"{who} received {number} out of {order} order"
+                known[source] = clock[source]
+                if order == "causal":
+                    known = list(map(max, known, clock))
+
+    def _check_state(self):
+        world = self.world
+        for node in world.living():
+            core, links = world.cores[node], world.script.neighbors[node]
+            assert not core.exchange.busy and core.routing.barred is None, f"{node} is still locked"
+            assert set(core.routing.links) == set(core.channels) == set(links.values()), f"{node} has other links"
+            assert {hop for hop in core.table.by_hop() if type(hop) is not str} <= set(links.values())
+            for far, link in links.items():
+                held = sorted(map(str, core.table.filters_of(link).values()))
+                assert held == sorted(map(str, self._due(far, node))), f"{node} holds {held} of {far}"
+        self.outcomes = [outcome for outcome in self.outcomes if outcome or not self.faults == "brokers"]
+        assert all(len(outcome) == 1 for outcome in self.outcomes), "an exchange has no outcome, or two"
+
+    def _due(self, far, node):
+        """The table of a link from scratch."""
+        script = self.world.script
+        side = {other for other in script.component(far) if node not in script.path(far, other)}
+        every = [one for (other, _), own in self.wanted.items() if other in side for one in own]
+        forwarding, distinct = self.world.config.forwarding, set(every)
+        if forwarding == "covering":
+            return [one for one in distinct if not any(covers(other, one) for other in distinct - {one})]
+        return every if forwarding == "simple" else distinct
+
+    def _check_messages(self, churn):
+        """Without clients that (un)subscribe, every message but an event is the exchange's doing."""
+        world = self.world
+        for sender, receiver, message in world.sent:
+            if message.family == "recovery":
+                continue
+            if message.family == "exchange" or type(message) is wire.Gray or not churn and message.family != "events":
+                assert any({sender, receiver} <= cycle for cycle in self.cycles), f"{message.name} left the cycle"
+                self.counts["on the cycle"] += 1
+        recovered = {(record["node"], record["event"]) for record in world.of_kind("event_recovered")}
+        duplicates = {(record["node"], record["event"]) for record in world.of_kind("duplicate")}
+        assert duplicates <= recovered, "an event reached a broker twice over the tree"
+        if world.config.recovery != "none":  # surplus answers, and gossip whose route the exchange has changed
+            for reason in ("late", "unasked", "exchanged", "bad_route"):
+                del world.drops[reason]
+        assert not world.of_kind("order_given_up") and not world.drops, f"no fault, but {dict(world.drops)}"
+        assert all(outcome[0] in ("done", "busy", "no_path") for outcome in self.outcomes)
+
+
+def sweep(seeds, faults="", **config):
+    """What happened in these histories, counted."""
+    counts = Counter()
+    for seed in seeds:
+        try:
+            counts += History(seed, faults, **config).run()
+        except AssertionError as error:
+            error.add_note(f"History({seed}, {faults!r}, **{config}).run()")
+            raise
+    return counts

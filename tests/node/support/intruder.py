@@ -1,0 +1,81 @@
+"""A host in range of one broker that makes up neighbors, and tree links for them. It has no key."""
+
+from __future__ import annotations
+
+from collections import Counter
+from itertools import count
+
+from roamcast.node import wire
+from roamcast.node.types import LinkId, Peer
+from tests.node.support.radio_world import RadioWorld
+
+
+class Intruder:
+    """It reads from the broker only what is on the air, too: nonces, and how far a channel has come."""
+
+    def __init__(self, world: RadioWorld, node: int) -> None:
+        self.world, self.node, self.broker = world, node, world.brokers[node]
+        self.datagrams = 0
+        self._numbers = count(1)
+        self._sequences: Counter[LinkId] = Counter()
+        self._beacons: Counter[int] = Counter()
+
+    def say(self, name: int, *messages: wire.Message) -> None:
+        """A neighbor that the broker knows keeps its counter, so that its own datagrams do not look old."""
+        known = self.broker.neighbors._table.get(name)
+        self.datagrams += 1
+        self.broker.datagram_received(wire.encode(Peer(name, 1), known.counter + 1 if known else 1, messages))
+
+    def beacon(self, name: int, listing: bool = True) -> None:
+        self._beacons[name] += 1
+        heard = (tuple(self.broker.me),) * listing
+        self.say(name, wire.Hello(self._beacons[name], 2000, heard, len(heard), name, 0, True, ()))
+
+    def meet(self, name: int) -> None:
+        for _ in range(3):
+            self.beacon(name)
+
+    def part(self, name: int) -> None:
+        """The broker takes the link for one-way."""
+        while name in self.broker.neighbors.two_way:
+            self.world.run(0.31)
+            self.beacon(name, listing=False)
+
+    def relay(self, name: int, message: wire.Message) -> None:
+        self.say(name, wire.Relay(next(self._numbers), message))
+
+    def ask(self, name: int) -> LinkId:
+        """The link that the broker grants."""
+        request = next(self._numbers)
+        self.relay(name, wire.Join(request, None, (), (name, self.node), ()))
+        if self.broker.tree.parent is not None:
+            self.world.run(0.02)
+        return LinkId.between(name, self.node, self.broker.tree.join._crossings[name][name, request].nonce)
+
+    def join(self, name: int) -> LinkId:
+        """A neighbor becomes the broker's child."""
+        if self.broker.config.tree == "colored":
+            self.relay(name, wire.AskPlace(nonce := next(self._numbers)))
+            return LinkId.between(name, self.node, nonce)
+        link = self.ask(name)
+        self.activate(link)
+        return link
+
+    def activate(self, link: LinkId) -> None:
+        name = link.far_end(self.node)
+        self.relay(name, wire.Activate(None, (), (name, self.node), link.nonce, link.nonce))
+
+    def attach(self, name: int, nonce: int) -> LinkId:
+        """As a device."""
+        self.say(name, wire.Attach(nonce, 1, bytes(16), (), ()))
+        return LinkId.between(name, self.node, nonce)
+
+    def tell(self, link: LinkId, *messages: wire.Message) -> None:
+        """In the link's channel."""
+        first, self._sequences[link] = self._sequences[link], self._sequences[link] + len(messages)
+        data = (wire.Data(((self.node, link.nonce, at),), one) for at, one in enumerate(messages, first))
+        self.say(link.far_end(self.node), *data)
+
+    def acknowledge(self, link: LinkId) -> None:
+        if (channel := self.broker.links._links.get(link)) is not None and channel.flights:
+            self.say(link.far_end(self.node), wire.Ack(self.node, link.nonce, channel.next_sequence, 0))

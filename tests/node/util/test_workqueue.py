@@ -1,0 +1,160 @@
+"""The work queue, and the largest documented workload on brokers that need time to compute."""
+
+from __future__ import annotations
+
+import time
+from collections import defaultdict, deque
+from functools import partial
+
+import pytest
+
+from roamcast.node import capacity
+from roamcast.node.broker import Broker
+from roamcast.node.host.journal import JournaledBroker, open_journal, replay
+from roamcast.node.routing.announced import UMBRELLA
+from roamcast.node.util.ratelimit import RateLimiter
+from roamcast.node.util.workqueue import HOST_BUDGET, SLICE_INTERVAL, Lane, WorkQueue
+from tests.node.support.radio_world import RadioWorld
+from tests.node.support.tree_world import Env
+
+
+def queue_with(budget):
+    env = Env([])
+    return env, WorkQueue(env, RateLimiter(env), budget)
+
+
+def job(log, steps):
+    for step in steps:
+        log.append(step)
+        yield 10
+
+
+def run_slices(env, count=100):
+    for _ in range(count):
+        if env.timers:
+            env.time += SLICE_INTERVAL
+            env.timers[0].run()
+
+
+def test_an_unlimited_queue_runs_jobs_at_once_without_timers_or_records():
+    (env, queue), log = queue_with(None), []
+    Lane(queue).submit(job(log, range(HOST_BUDGET)))
+    assert len(log) == HOST_BUDGET and not env.timers and not env.records
+
+
+def test_lanes_keep_their_order_and_take_turns_at_the_budget():
+    (env, queue), log = queue_with(20), []
+    letters, digits = Lane(queue), Lane(queue)
+    for lane, steps in (letters, "abc"), (digits, "1234"), (letters, "def"):
+        lane.submit(job(log, steps))
+    assert "".join(log) == "ab"
+    run_slices(env)
+    assert "".join(log) == "abcd12ef34" and not env.timers
+    assert [record["name"] for record in env.of_kind("limit_reached")] == ["work_budget"]
+
+
+def test_jobs_wait_until_the_lane_is_ready_and_a_key_replaces_its_job():
+    (env, queue), log = queue_with(None), []
+    lane = Lane(queue, is_ready=lambda: env.time > 1)
+    for steps, key in ("a", "key"), ("b", None), ("c", "key"):
+        lane.submit(job(log, steps), key)
+    run_slices(env, 3)
+    assert not log
+    run_slices(env)
+    assert log == ["b", "c"]
+
+
+def test_a_journal_is_replayed_with_its_budget(tmp_path):
+    with open_journal(tmp_path / "journal") as file:
+
+        def make(node, *rest):
+            return Broker(node, *rest) if node else JournaledBroker(file, node, *rest, work_budget=50)
+
+        world = RadioWorld(2, make=make, forwarding="covering")
+        world.brokers[0].attach("c", print)
+        for number in range(10):
+            world.brokers[0].subscribe("c", f"x = {number}")
+        world.link(0, 1)
+        world.run(5)
+    kinds = [record["kind"] for record in world.records if record["node"] == 0]
+    assert "limit_reached" in kinds and [record["kind"] for record in replay(tmp_path / "journal")] == kinds
+
+
+class ComputingWorld(RadioWorld):
+    """Each input blocks its broker for the processor time that it takes, which other processes hardly affect."""
+
+    def __init__(self, *arguments, **config):
+        self.inputs = defaultdict(deque)  # by node; the first is being handled
+        self.longest = 0.0
+        super().__init__(*arguments, make=self._broker, **config)
+
+    def _broker(self, node, epoch, config, env, decode):
+        call_later = env.call_later
+
+        def queued(delay, action):
+            def due():
+                timer.action = action  # it can still be cancelled
+                self.submit(node, lambda: timer.action and action())
+
+            timer = call_later(delay, due)
+            return timer
+
+        env.call_later = queued
+        return Broker(node, epoch, config, env, work_budget=HOST_BUDGET)
+
+    def arrive(self, sender, receiver, datagram):
+        self.submit(receiver, partial(super().arrive, sender, receiver, datagram))
+
+    def submit(self, node, action):
+        self.inputs[node].append(action)
+        if len(self.inputs[node]) == 1:
+            self._handle(node)
+
+    def _handle(self, node):
+        started = time.thread_time()
+        self.inputs[node][0]()
+        took = time.thread_time() - started
+        self.longest = max(self.longest, took)
+        self.at(self.time + took, partial(self._handled, node))
+
+    def _handled(self, node):
+        self.inputs[node].popleft()
+        if self.inputs[node]:
+            self._handle(node)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    "config",
+    [
+        {"forwarding": "identity"},
+        {"forwarding": "covering"},
+        pytest.param({"forwarding": "merging"}, marks=pytest.mark.slow),
+        pytest.param({"strategy": "leased", "diameter": 2}, marks=pytest.mark.slow),
+        pytest.param({"strategy": "wrapped", "diameter": 2}, marks=pytest.mark.slow),
+    ],
+    ids=lambda config: next(iter(config.values())),
+)
+def test_the_largest_documented_workload_causes_no_link_timeout(config):
+    """A broker with all the filters that its programs may have joins a tree, receives an event, and leaves."""
+    world, received = ComputingWorld(3, **config), []
+    subscriber, publisher, count = world.brokers[2], world.brokers[0], capacity.CLIENT_FILTERS.entries
+    for number in range(count):
+        client = f"program {number // capacity.FILTERS_PER_CLIENT}"
+        if client not in subscriber.clients:
+            subscriber.attach(client, received.append)
+        subscriber.subscribe(client, f"x >= {2 * number} and x < {2 * number + 1}")
+    world.link(0, 1, 2)
+    world.run(40)
+    table = publisher.routing.snapshot()
+    assert [len(filters) for filters in table.values()] == [count]
+    assert not any(UMBRELLA.hash in filters for filters in table.values())
+    publisher.attach("p", print)
+    publisher.publish("p", {"x": 2 * count - 2})
+    world.run(2)
+    assert len(received) == 1 and not world.of_kind("link_lost"), world.longest
+    world.stop(2)
+    world.run(20)
+    assert not publisher.routing.snapshot()
+    assert [record["neighbor"] for record in world.of_kind("link_lost")] == [2], world.longest
+    print(f"longest input: {world.longest:.2f} s")

@@ -1,0 +1,72 @@
+"""Every type of message inside every envelope, and inside two. Random messages seldom hit one of these pairs."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+
+import pytest
+
+from roamcast.node import schema, wire
+from roamcast.node.filters import parse
+from roamcast.node.types import LinkId
+from tests.node.support.intruder import Intruder
+from tests.node.support.radio_world import RadioWorld
+
+NAME = 9
+SAMPLES = {"bool": True, "text": "busy", "bytes": b"\0", "f64": 1.0, "attributes": {"x": 1}, "filter": parse("x = 1")}
+TYPES = [table for table in schema.messages().values() if table.inside]
+ENVELOPES = [table for table in TYPES if any(field.type.contains("message") for field in table.fields)]
+CONFIGS = [
+    {},
+    {"forwarding": "simple", "make_before_break": "on"},
+    {"reconcile": "path", "recovery": "combined"},
+    {"strategy": "wrapped", "advertisements": "on"},
+    {"tree": "colored", "strategy": "colored", "diameter": 3, "lease": 600.0},
+]
+
+
+def made(table: schema.MessageSchema, inner: wire.Message | None = None) -> wire.Message:
+    """Each number is 1, and each list has one item."""
+
+    def value(kind: schema.Type) -> object:
+        if kind.kind in ("list", "tuple"):
+            return tuple(map(value, kind.items))
+        if kind.kind == "optional":
+            return value(kind.items[0])
+        return inner if kind.kind == "message" else SAMPLES.get(kind.kind, 1)
+
+    return getattr(wire, table.class_name)(*(value(field.type) for field in table.fields))
+
+
+def nested(twice: bool) -> Iterator[bytes]:
+    """Encoded, and only those that are not too deep for the wire."""
+    plain = [made(table) for table in TYPES if table not in ENVELOPES]
+    once = [made(table, inner) for table in ENVELOPES for inner in plain]
+    for message in plain + once + [made(table, inner) for table in ENVELOPES for inner in once if twice]:
+        with suppress(wire.Malformed):
+            wire.decode_message(encoded := wire.encode_message(message))
+            yield encoded
+
+
+def survives(intruder: Intruder, link: LinkId, alive: Callable[[], object], twice: bool) -> bool:
+    """Whether the broker takes them all over this link."""
+    for sequence, encoded in enumerate(nested(twice)):
+        alive()
+        intruder.acknowledge(link)
+        intruder.say(NAME, wire.Fragment(((0, link.nonce, sequence),), True, encoded))
+        intruder.world.run(0.07)  # within every allowance
+    return intruder.broker.links.received_position(link) == sequence + 1
+
+
+@pytest.mark.parametrize("config", CONFIGS, ids=lambda config: " ".join(map(str, config.values())) or "default")
+def test_no_message_in_any_envelope_stops_a_broker(config):
+    """FOR_TABLE with a MOVE_IN did, whatever the settings: its `filters` is a number."""
+    intruder = Intruder(RadioWorld(1, **config), 0)
+    intruder.meet(NAME)
+    assert survives(intruder, intruder.join(NAME), lambda: intruder.beacon(NAME), twice=not config)
+
+
+def test_nor_does_it_from_a_device():
+    intruder = Intruder(RadioWorld(1), 0)
+    assert survives(intruder, intruder.attach(NAME, 1), lambda: intruder.say(NAME, wire.Alive(1)), twice=False)

@@ -1,0 +1,72 @@
+"""An event that cannot leave its node is refused, or the node's log says that it was dropped."""
+
+from __future__ import annotations
+
+from contextlib import closing
+
+import pytest
+import trio
+
+from roamcast.node.client import Client, ClientError
+from roamcast.node.config import NodeConfig
+from roamcast.node.host import daemon
+from roamcast.node.host.control import Control
+from roamcast.node.host.settings import Settings
+from roamcast.node.host.udp import Radio
+
+FLOOD = NodeConfig(tree="none", strategy="flood")
+
+
+def publish(folder, config, sizes, attributes=None):
+    """Publish payloads of these sizes through the control socket of a node."""
+    settings = Settings(1, "lo", broadcast="127.255.255.255", port=0, config=config)
+
+    def program():
+        with Client(folder / "c") as client:
+            for size in sizes:
+                client.publish(attributes or {"a": 1}, bytes(size))
+
+    async def life(radio):
+        port = daemon.Port(settings, radio, 1)
+        with closing(Control(folder / "c", daemon.make_broker(settings, port), port.tick)) as control:
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(control.serve)
+                await trio.to_thread.run_sync(program)
+                nursery.cancel_scope.cancel()
+
+    with closing(Radio(settings)) as radio:
+        trio.run(life, radio)
+
+
+@pytest.mark.parametrize(("config", "limit"), [(FLOOD, 1150), (NodeConfig(channel_queue=4096), 4096)])
+def test_an_event_that_no_neighbor_could_get_is_refused(tmp_path, config, limit):
+    publish(tmp_path, config, [limit - 100])
+    numbers = {f"a{k}": 0.1 for k in range(32)}
+    for size, attributes in ((limit, {"a": 1}), (limit - 5, {"a": 1}), (limit - 200, numbers)):
+        with pytest.RaisesGroup(pytest.RaisesExc(ClientError, match=f"with its header; expected at most {limit} ")):
+            publish(tmp_path, config, [size], attributes)
+
+
+def test_one_that_comes_past_the_control_socket_is_said_once(capsys):
+    settings = Settings(1, "lo", broadcast="127.255.255.255", port=0, config=FLOOD)
+
+    async def life(radio):
+        broker = daemon.make_broker(settings, daemon.Port(settings, radio, 1))
+        broker.attach("app", lambda event: None)
+        for _ in range(2):
+            broker.publish("app", {"a": 1}, bytes(1145))
+
+    with closing(Radio(settings)) as radio:
+        trio.run(life, radio)
+    assert capsys.readouterr().err.count("too large for a flood") == 1
+
+
+def test_a_full_queue_is_said_once(capsys):
+    async def life(radio):
+        port = daemon.Port(Settings(1), radio, 1)
+        for reason in ("link_lost", "overflow", "overflow"):
+            port.record("event_dropped", event="1.1.1", link="1-2-3", reason=reason)
+
+    with closing(Radio(Settings(1, "lo", broadcast="127.255.255.255", port=0))) as radio:
+        trio.run(life, radio)
+    assert capsys.readouterr().err.count("node.channel_queue") == 1
