@@ -16,10 +16,10 @@ from roamcast.node.interfaces import PUBLISHERS, Advertiser, Host, Watcher
 
 
 class Advertising:
-    def __init__(self, station: Host, routing: Advertiser | None) -> None:
+    def __init__(self, endpoint: Host, routing: Advertiser | None) -> None:
         """Without `routing`, advertisements stay on this node."""
-        self._env = station.env
-        self._linger = station.config.replay_window
+        self._env = endpoint.env
+        self._linger = endpoint.config.replay_window
         self._routing = routing
         self._of: dict[str, dict[Filter, None]] = {}  # by client, in order
         self._holders: Counter[Filter] = Counter()  # 0 while the filter lingers

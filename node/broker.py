@@ -25,13 +25,13 @@ from roamcast.node.exchange.coordinator import Exchange
 from roamcast.node.exchange.gate import Gate
 from roamcast.node.faults import Injection, Injector
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import Digest, FencedRouter, HopMessages, TreeStatus
-from roamcast.node.link.channels import Links
-from roamcast.node.link.endpoint import Decode, Station
+from roamcast.node.interfaces import Digest, FencedRouter, HopHandlers, TreeStatus
+from roamcast.node.link.channels import ChannelManager
+from roamcast.node.link.endpoint import Decode, Endpoint
 from roamcast.node.link.neighbors import Neighbors
 from roamcast.node.link.quality import Qualities
 from roamcast.node.link.relay import Relay
-from roamcast.node.link.source_route import Courier
+from roamcast.node.link.source_route import SourceRouter
 from roamcast.node.local_clients import Clients, Deliver
 from roamcast.node.optimize import Optimizer
 from roamcast.node.optimize.radio import RadioCosts
@@ -44,26 +44,26 @@ from roamcast.node.roaming.sessions import Sessions
 from roamcast.node.routes import Route
 from roamcast.node.routing.advertised import AdvertisedForwarding
 from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.strategy import Strategy, Surroundings
+from roamcast.node.routing.strategy import Context, Strategy
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.schema.config import keys as config_keys
 from roamcast.node.schema.config import supplied
 from roamcast.node.settings_check import Agreement
 from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer
-from roamcast.node.util.timers import Periodic
+from roamcast.node.util.timers import PeriodicTimer
 
 # By the names that a configuration has for them (schema/config.toml).
-TREES: dict[str, Callable[[overlay.Surroundings], Tree]] = parts("tree")
-STRATEGIES: dict[str, Callable[[Surroundings], Strategy]] = parts("strategy")
-RECONCILERS: dict[str, Callable[[reconcile.Surroundings[Routing]], Reconciler]] = parts("reconcile")
-RECOVERIES: dict[str, Callable[[recovery.Surroundings], Recovery]] = parts("recovery")  # besides "none"
-OPTIMIZERS: dict[str, Callable[[optimize.Surroundings], Optimizer]] = parts("optimize")  # besides "none"
+TREES: dict[str, Callable[[overlay.Context], Tree]] = parts("tree")
+STRATEGIES: dict[str, Callable[[Context], Strategy]] = parts("strategy")
+RECONCILERS: dict[str, Callable[[reconcile.Context[Routing]], Reconciler]] = parts("reconcile")
+RECOVERIES: dict[str, Callable[[recovery.Context], Recovery]] = parts("recovery")  # besides "none"
+OPTIMIZERS: dict[str, Callable[[optimize.Context], Optimizer]] = parts("optimize")  # besides "none"
 
 
 class Broker:
     """One life of one node. What is public here are its inputs, its parts, and the notices of the parts."""
 
-    channels: type[Links] = Links  # a world may watch what is sent
+    channels: type[ChannelManager] = ChannelManager  # a world may watch what is sent
 
     def __init__(
         self,
@@ -86,24 +86,24 @@ class Broker:
         self.env = env
         self._renews = "renewals" in config_keys()["strategy"].choices[config.strategy].supplies
         self._longest_path = config.diameter if self._renews else 0  # hops; 0: not watched
-        self.station = Station(node, epoch, config, env, decode, keys, self.relies_on)
-        self.station.work.budget = work_budget
-        self.me = self.station.me
-        self.neighbors = Neighbors(self.station, self, self._is_attached)
-        self.signatures = Signatures(self.station, signing) if config.signatures else None
-        self.relay = Relay(self.station, self.neighbors)
-        self.courier = Courier(self.station, self.relay, self)
-        self.links = self.channels(self.station, self.neighbors, self)
+        self.endpoint = Endpoint(node, epoch, config, env, decode, keys, self.relies_on)
+        self.endpoint.work.budget = work_budget
+        self.local = self.endpoint.local
+        self.neighbors = Neighbors(self.endpoint, self, self._is_attached)
+        self.signatures = Signatures(self.endpoint, signing) if config.signatures else None
+        self.relay = Relay(self.endpoint, self.neighbors)
+        self.source_router = SourceRouter(self.endpoint, self.relay, self)
+        self.links = self.channels(self.endpoint, self.neighbors, self)
         self.tree: Tree = TREES[config.tree](
-            overlay.Surroundings(self.station, self.neighbors, self.relay, self.links, self)
+            overlay.Context(self.endpoint, self.neighbors, self.relay, self.links, self)
         )
-        self.relay.begin({**self.tree.relayed_messages, **self.courier.relayed_messages}, self._misplaced)
-        table, seen = SubscriptionTable(), SeenEvents(env.now, config.signatures, self.station.limiter)
+        self.relay.begin({**self.tree.relay_handlers, **self.source_router.relay_handlers}, self._misplaced)
+        table, seen = SubscriptionTable(), SeenEvents(env.now, config.signatures, self.endpoint.limiter)
         self.recovery: Recovery | None = None
         if config.recovery != "none":
             self.recovery = RECOVERIES[config.recovery](
-                recovery.Surroundings(
-                    self.station, self.links, self.courier, table, seen, self, lambda: self.routing.links
+                recovery.Context(
+                    self.endpoint, self.links, self.source_router, table, seen, self, lambda: self.routing.links
                 )
             )
         advertised = config.advertisements == "on"
@@ -111,52 +111,50 @@ class Broker:
             AdvertisedForwarding if advertised and config.strategy == "subscription" else STRATEGIES[config.strategy]
         )
         gate = Gate(self.links) if "exchanges" in supplied(asdict(config)) else None
-        around = Surroundings(self.station, gate or self.links, self.tree, self, table, seen, self.recovery)
+        ctx = Context(self.endpoint, gate or self.links, self.tree, self, table, seen, self.recovery)
         # Exchanges, reconfiguration paths and the bounds of self-stabilization need subscriptions to leave at once.
         may_wait = config.strategy == "subscription" and config.reconcile != "path" and gate is None
         self.routing = strategy(
-            around._replace(
-                neighbors=self.neighbors, has_room=self.links.accepts_control, announcements_may_wait=may_wait
-            )
+            ctx._replace(neighbors=self.neighbors, has_room=self.links.accepts_control, announcements_may_wait=may_wait)
         )
         self.exchange = None if gate is None else self._exchange(gate)
         self.reconciler = self._reconciler()
-        self.qualities = Qualities(self.station, self.neighbors, self.links)
+        self.qualities = Qualities(self.endpoint, self.neighbors, self.links)
         self.optimizer = self._optimizer()
         router: FencedRouter = self.routing if self.optimizer is None else Tap(self.routing, self.optimizer)
-        self.clients = Clients(self.station, router, self.routing if advertised else None, self.signatures)
-        self.sessions = Sessions(self.station, self.neighbors, self.links, router, self.tree, self.signatures)
-        self._agreement = Agreement(self.station, self.links)
+        self.clients = Clients(self.endpoint, router, self.routing if advertised else None, self.signatures)
+        self.sessions = Sessions(self.endpoint, self.neighbors, self.links, router, self.tree, self.signatures)
+        self._agreement = Agreement(self.endpoint, self.links)
         self.fading = self._fading()
         self._injector: Injector | None = None
         self._hop = {
-            **self.neighbors.hop_messages,
-            **self.links.hop_messages,
-            **self.relay.hop_messages,
-            **self.tree.hop_messages,
-            **self._checked(self.routing.hop_messages),
-            **self.sessions.hop_messages,
-            **(self.fading.hop_messages if self.fading is not None else {}),
+            **self.neighbors.hop_handlers,
+            **self.links.hop_handlers,
+            **self.relay.hop_handlers,
+            **self.tree.hop_handlers,
+            **self._checked(self.routing.hop_handlers),
+            **self.sessions.hop_handlers,
+            **(self.fading.hop_handlers if self.fading is not None else {}),
         }
         if config.signatures and config.retransmission:
             del self._hop[wire.Once]  # no channel would expose a true event that a forger brings first
         self._link = {
-            **self.routing.link_messages,
-            **self.tree.link_messages,
-            **self.reconciler.link_messages,
-            **self.sessions.link_messages,
-            **self._agreement.link_messages,
-            **self._agreement.watching(self.routing.link_messages),
+            **self.routing.link_handlers,
+            **self.tree.link_handlers,
+            **self.reconciler.link_handlers,
+            **self.sessions.link_handlers,
+            **self._agreement.link_handlers,
+            **self._agreement.watching(self.routing.link_handlers),
         }
         if self.recovery is not None:
-            self._link |= self.recovery.link_messages
+            self._link |= self.recovery.link_handlers
         if self.optimizer is not None:
-            self._link |= self.optimizer.link_messages
+            self._link |= self.optimizer.link_handlers
 
     def _is_attached(self, device: Peer) -> bool:
         return self.sessions.is_attached(device)
 
-    def _checked(self, handlers: HopMessages) -> HopMessages:
+    def _checked(self, handlers: HopHandlers) -> HopHandlers:
         """The same handlers behind the check of signatures. `link_message` and `routed_message` have their own."""
         if (signatures := self.signatures) is None:
             return handlers
@@ -170,38 +168,40 @@ class Broker:
     def _exchange(self, gate: Gate) -> Exchange:
         """config.toml lets a choice exchange links only with a tree and a strategy that can."""
         tree, routing = cast(overlay.Exchanging, self.tree), cast(exchange.Routing, self.routing)
-        return Exchange(exchange.Surroundings(self.station, self.links, gate, tree, routing, self.routing.table, self))
+        return Exchange(exchange.Context(self.endpoint, self.links, gate, tree, routing, self.routing.table, self))
 
     def _optimizer(self) -> Optimizer | None:
         if self.exchange is None or self.config.optimize == "none":
             return None
-        costs, routing = RadioCosts(self.station, self.neighbors, self.qualities), self.routing
-        around = optimize.Surroundings(self.station, self.links, routing.links, self.exchange, costs, routing.table)
-        return OPTIMIZERS[self.config.optimize](around)
+        costs, routing = RadioCosts(self.endpoint, self.neighbors, self.qualities), self.routing
+        ctx = optimize.Context(self.endpoint, self.links, routing.links, self.exchange, costs, routing.table)
+        return OPTIMIZERS[self.config.optimize](ctx)
 
     def _fading(self) -> make_before_break.Fading | None:
         if self.exchange is None or self.config.make_before_break == "off":
             return None
         tree = cast(make_before_break.Tree, self.tree)
-        return make_before_break.Fading(self.station, self.neighbors, self.courier, tree, self.qualities, self.exchange)
+        return make_before_break.Fading(
+            self.endpoint, self.neighbors, self.source_router, tree, self.qualities, self.exchange
+        )
 
     def _reconciler(self) -> Reconciler:
         """Only a strategy with tables, such as subscription forwarding, tells its neighbors what there is to
         reconcile."""
-        common = self.station, self.links, self.courier
+        common = self.endpoint, self.links, self.source_router
         if "tables" in config_keys()["strategy"].choices[self.config.strategy].supplies:
             routing = cast(Routing, self.routing)  # config.toml says so of ours; trial.py looks at those from outside
-            return RECONCILERS[self.config.reconcile](reconcile.Surroundings(*common, routing, self.routing.table))
-        return Strawman(reconcile.Surroundings(*common, self.routing, self.routing.table))
+            return RECONCILERS[self.config.reconcile](reconcile.Context(*common, routing, self.routing.table))
+        return Strawman(reconcile.Context(*common, self.routing, self.routing.table))
 
     # ---- inputs ---------------------------------------------------------------------------
     def start(self) -> None:
         """Begin this life: beacons, the tree. A broker starts once; a new life is a new broker."""
-        self.station.start()
+        self.endpoint.start()
         self.routing.start()
         self.neighbors.start()
         self.tree.start()
-        self.station.traffic.start()
+        self.endpoint.traffic.start()
         if self.recovery is not None:
             self.recovery.start()
         if self.optimizer is not None:
@@ -209,7 +209,7 @@ class Broker:
         if self.fading is not None:
             self.fading.start()
         if self._renews:
-            Periodic(self.env, self.config.refresh, self._refresh).set(self.env.random.random())
+            PeriodicTimer(self.env, self.config.refresh, self._refresh).set(self.env.random.random())
 
     def _refresh(self) -> None:
         self.clients.advertising.refresh()
@@ -218,27 +218,27 @@ class Broker:
     def stop(self) -> None:
         """End this life in order: tree neighbors are told, so that they repair at once. The world then runs no
         timer of this node any more."""
-        if not self.station.running:
+        if not self.endpoint.running:
             return
         for link in list(self.routing.links):
-            self.station.unicast(link.far_end(self.me.node), wire.Reset(link.nonce))
+            self.endpoint.unicast(link.other_end(self.local.node), wire.Reset(link.nonce))
         self.sessions.stop()
         self.neighbors.stop()
-        self.station.stop()
+        self.endpoint.stop()
 
     def flush_records(self) -> None:
         """The world ends here, in the midst of this life: record what was counted since the last record."""
-        self.station.flush_records()
+        self.endpoint.flush_records()
 
     def inject(self, order: Injection) -> None:
         """Corrupt the routing state for an experiment, and record the table from now on."""
         if self._injector is None:
-            self._injector = Injector(self.station, self.routing, self.sessions, self.clients.advertising)
+            self._injector = Injector(self.endpoint, self.routing, self.sessions, self.clients.advertising)
         self._injector.inject(order)
 
     def rekey(self, keys: Keyring) -> None:
-        """Change the group keys; see `Station.rekey`."""
-        self.station.rekey(keys)
+        """Change the group keys; see `Endpoint.rekey`."""
+        self.endpoint.rekey(keys)
 
     def change_signing(self, signing: Signing) -> None:
         """Change the signing key and the roster. ValueError for a life without signatures."""
@@ -250,7 +250,7 @@ class Broker:
         """What the radio heard, with its signal (dBm) if the radio reports that, and where it came from (see
         `Environment.source`). Returns whether it was accepted; if
         not, it is counted and changes nothing else."""
-        opened = self.station.received(datagram, source, self.neighbors.heard)
+        opened = self.endpoint.received(datagram, source, self.neighbors.heard)
         if opened is None:
             return False
         sender, _, messages = opened
@@ -259,7 +259,7 @@ class Broker:
         for message in messages:
             handler = self._hop.get(type(message))
             if handler is None:
-                self.station.dropped("misplaced")  # a known message, but not of hop scope or of another tree
+                self.endpoint.dropped("misplaced")  # a known message, but not of hop scope or of another tree
                 self._misplaced(sender, message)
             else:
                 handler(sender, message)
@@ -276,7 +276,7 @@ class Broker:
 
     def linked(self) -> list[NodeId]:
         """The far ends of the tree links, from the oldest link on. Asking changes nothing."""
-        return [link.far_end(self.me.node) for link in self.routing.links]
+        return [link.other_end(self.local.node) for link in self.routing.links]
 
     def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:
         """Bring a local client in; see `Clients` for these seven and what they raise."""
@@ -326,14 +326,14 @@ class Broker:
     # ---- notices of the channels, and of the courier ------------------------------------------------
     def link_message(self, link: LinkId, message: wire.Message) -> None:
         """A message came out of a channel, in order and once."""
-        if self.signatures is not None and not self.signatures.admits(message, link.far_end(self.me.node)):
+        if self.signatures is not None and not self.signatures.admits(message, link.other_end(self.local.node)):
             return
-        handlers = self.sessions.device_messages if link in self.sessions.links else self._link
+        handlers = self.sessions.device_handlers if link in self.sessions.links else self._link
         if self.exchange is not None and handlers is self._link and self.exchange.received(link, message):
             return
         handler = handlers.get(type(message))
         if handler is None:
-            self.station.dropped("misplaced")
+            self.endpoint.dropped("misplaced")
             if handlers is self._link:  # such as a SUB at a node that forwards all events
                 self._agreement.tell(link)
         elif self._injector is not None:
@@ -346,13 +346,13 @@ class Broker:
             self.sessions.link_failed(link, reason)
             return
         if reason == "channel":  # first, so that a repair does not turn to the neighbor that does not answer
-            self.neighbors.channel_failed(link.far_end(self.me.node))
+            self.neighbors.channel_failed(link.other_end(self.local.node))
         if self.exchange is None or not self.exchange.link_failed(link):
             self.tree.link_failed(link, reason)
 
     def link_unanswered(self, link: LinkId, since: float) -> None:
         if link not in self.sessions.links:
-            self.neighbors.unanswered(link.far_end(self.me.node), since)
+            self.neighbors.unanswered(link.other_end(self.local.node), since)
 
     def link_pending(self, link: LinkId) -> bool:
         return self.tree.link_pending(link)
@@ -364,19 +364,19 @@ class Broker:
         """A message that was relayed along `route` is for this node, its last."""
         if self.signatures is not None and not self.signatures.admits(message, route[-2]):
             return
-        handler = self.reconciler.routed_messages.get(type(message))
+        handler = self.reconciler.routed_handlers.get(type(message))
         if handler is None and self.recovery is not None:
-            handler = self.recovery.routed_messages.get(type(message))
+            handler = self.recovery.routed_handlers.get(type(message))
         if handler is None and self.fading is not None:
-            handler = self.fading.routed_messages.get(type(message))
+            handler = self.fading.routed_handlers.get(type(message))
         if handler is None:
-            self.station.dropped("misplaced")
+            self.endpoint.dropped("misplaced")
         else:
             handler(route, message)
 
     # ---- notices of the tree --------------------------------------------------------------------------
     def gained(self, link: LinkId) -> None:
-        self.env.record("link_gained", link=str(link), neighbor=link.far_end(self.me.node))
+        self.env.record("link_gained", link=str(link), neighbor=link.other_end(self.local.node))
         self.links.open(link)
         self.reconciler.gained(link)
         self._agreement.gained(link)
@@ -384,7 +384,7 @@ class Broker:
             self._injector.gained(link)
 
     def lost(self, link: LinkId, reason: str) -> None:
-        self.env.record("link_lost", link=str(link), neighbor=link.far_end(self.me.node), reason=reason)
+        self.env.record("link_lost", link=str(link), neighbor=link.other_end(self.local.node), reason=reason)
         self.links.close(link)
         self.reconciler.lost(link)
         if self.exchange is not None:
@@ -420,31 +420,33 @@ class Broker:
 
     # ---- notices of the exchange ----------------------------------------------------------------------
     def retired(self, link: LinkId) -> None:
-        self.env.record("link_lost", link=str(link), neighbor=link.far_end(self.me.node), reason="exchanged")
+        self.env.record("link_lost", link=str(link), neighbor=link.other_end(self.local.node), reason="exchanged")
 
     def adopted(self, link: LinkId) -> None:
-        self.env.record("link_gained", link=str(link), neighbor=link.far_end(self.me.node))
+        self.env.record("link_gained", link=str(link), neighbor=link.other_end(self.local.node))
         self._agreement.gained(link)
         if self._injector is not None:
             self._injector.gained(link)
 
     # ---- what the routing and a recovery deliver ---------------------------------------------------------
-    def deliver(self, client: str, event: AnyEvent, born: float | None = None) -> bool:
-        if born is None:  # a late event may have crossed several trees
+    def deliver(self, client: str, event: AnyEvent, published_at: float | None = None) -> bool:
+        if published_at is None:  # a late event may have crossed several trees
             self._path_seen(event.hops)
         elif self.signatures is not None:
-            born = self.signatures.credible(born)
+            published_at = self.signatures.credible(published_at)
         if self.optimizer is not None:
             self.optimizer.consumed(id_of(event))
         session = self.sessions.hops.get(client)
         if session is not None:
-            return session.deliver(plain(event), born)
+            return session.deliver(plain(event), published_at)
         if client not in self.clients:  # a corrupt entry can outlive its client
             return False
-        if born is not None and not self.clients.wanted_at(client, event.attributes, born):
+        if published_at is not None and not self.clients.wanted_at(client, event.attributes, published_at):
             return False
-        self.clients.deliver(client, plain(event), recovered=born is not None)
+        self.clients.deliver(client, plain(event), recovered=published_at is not None)
         return True
 
-    def deliver_recovered(self, event: AnyEvent, born: float) -> int:
-        return sum(self.deliver(client, event, born) for client in self.routing.table.match(event.attributes)[1])
+    def deliver_recovered(self, event: AnyEvent, published_at: float) -> int:
+        return sum(
+            self.deliver(client, event, published_at) for client in self.routing.table.match(event.attributes)[1]
+        )

@@ -37,7 +37,7 @@ class Runtime(Protocol):
 
 
 class Environment(Runtime, Protocol):
-    """A Runtime plus the radio, which only `station.Station` uses."""
+    """A Runtime plus the radio, which only `station.Endpoint` uses."""
 
     def broadcast(self, datagram: bytes) -> None:
         """Hand one datagram to the radio for all in range: one hop, unreliable."""

@@ -47,20 +47,20 @@ def key_of(source: int, epoch: int, number: int) -> Key:
     return _KEY.pack(source, epoch, number)
 
 
-def age_of(born: float, now: float) -> int:
+def age_of(published_at: float, now: float) -> int:
     """The age as carried in messages: ms since publication. Different nodes' clocks are never compared."""
-    return min(max(round((now - born) * 1000), 0), OLDEST)
+    return min(max(round((now - published_at) * 1000), 0), OLDEST)
 
 
 class Held(NamedTuple):
     """An event buffered for a recipient."""
 
     event: wire.Event
-    born: float | None = None  # when it was published (s), about, if it came late
+    published_at: float | None = None  # when it was published (s), about, if it came late
 
     def carried(self, now: float) -> wire.Event | wire.Late:
         """The event as a message."""
-        return self.event if self.born is None else wire.Late(age_of(self.born, now), self.event)
+        return self.event if self.published_at is None else wire.Late(age_of(self.published_at, now), self.event)
 
 
 def held(message: wire.Message, now: float) -> Held | None:

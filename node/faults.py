@@ -40,27 +40,27 @@ class Injection(NamedTuple):
     saved: Saved = {}  # for "restart"
 
 
-def save(routing: Strategy, me: int) -> Saved:
-    """The table of broker `me`, as it would be written to disk."""
-    return {_name(hop, me): [str(one) for one in filters.values()] for hop, filters in routing.snapshot().items()}
+def save(routing: Strategy, local: int) -> Saved:
+    """The table of broker `local`, as it would be written to disk."""
+    return {_name(hop, local): [str(one) for one in filters.values()] for hop, filters in routing.snapshot().items()}
 
 
-def _name(hop: Hop, me: int) -> str:
-    return f"client {hop}" if isinstance(hop, str) else f"neighbor {hop.far_end(me)}"
+def _name(hop: Hop, local: int) -> str:
+    return f"client {hop}" if isinstance(hop, str) else f"neighbor {hop.other_end(local)}"
 
 
 class Injector:
     """Exists from a broker's first injection on, and records every change of the table from then on."""
 
-    def __init__(self, station: Host, routing: Strategy, sessions: Source, advertising: Source) -> None:
-        self._env = station.env
-        self._me = station.me.node
+    def __init__(self, endpoint: Host, routing: Strategy, sessions: Source, advertising: Source) -> None:
+        self._env = endpoint.env
+        self._local = endpoint.local.node
         self._routing = routing
         self._recorded: dict[bool, dict[Hop, set[FilterHash]]] = {False: {}, True: {}}  # by `advertised`
         self._garbling: list[tuple[float, int, Damage]] = []  # until when (s), the fault, the damage
         self._saved: dict[str, Sequence[str]] = {}  # old entries that wait for a link to their neighbor
         self._restart = 0  # the fault that they belong to
-        self._env.record("table_watched", epoch=station.me.epoch)
+        self._env.record("table_watched", epoch=endpoint.local.epoch)
         sessions.watch(partial(self._record_source, False))
         advertising.watch(partial(self._record_source, True))
         self._poll()
@@ -81,14 +81,14 @@ class Injector:
 
     def gained(self, link: LinkId) -> None:
         """A link has opened. After a restart with old state, it gets the old entries of its neighbor."""
-        if _name(link, self._me) in self._saved and link in self._routing.links:
+        if _name(link, self._local) in self._saved and link in self._routing.links:
             self._record_table()
             self._struck(self._restart, "restart", self._restore(link))
 
     def arrived(self, link: LinkId, message: wire.Message, handle: Callable[[LinkId, Any], None]) -> None:
         """Hand a message to its handler. A routing control message may be lost, duplicated or garbled on the way."""
         self._garbling = [one for one in self._garbling if self._env.now() < one[0]]
-        control = type(message) in self._routing.link_messages and type(message) not in CARRYING_EVENTS
+        control = type(message) in self._routing.link_handlers and type(message) not in CARRYING_EVENTS
         for _, fault, damage in self._garbling:
             if control and damage.hits():
                 self._record_table()
@@ -104,7 +104,7 @@ class Injector:
     def _restore(self, hop: Hop) -> int:
         """Add the hop's old entries to its present ones; returns how many were new."""
         present = dict(self._routing.snapshot().get(hop, {}))
-        both = {one.hash: one for one in map(parse, self._saved.pop(_name(hop, self._me)))} | present
+        both = {one.hash: one for one in map(parse, self._saved.pop(_name(hop, self._local)))} | present
         self._routing.restore(hop, both)
         return len(both) - len(present)
 

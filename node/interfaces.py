@@ -6,7 +6,7 @@ tests/test_architecture.py checks:
 - A part imports data types (ids, messages, filters, the table), this module, and the `__init__` of packages, which
   define the exchangeable parts. It never imports another part.
 - A part receives its collaborators in its constructor, typed as these Protocols: individually or, for exchangeable
-  parts, as the `Surroundings` of their package. It calls nothing else, and never reaches through them.
+  parts, as the `Context` of their package. It calls nothing else, and never reaches through them.
 - Parts are constructed in the order in which they call each other. An earlier part notifies a later one through
   notices, which the core implements.
 - Only a core knows the classes of the parts and connects them: `broker.Broker`, `roaming.device.Device`, and the
@@ -32,9 +32,9 @@ from roamcast.node.util.workqueue import WorkQueue
 Digest = tuple[NodeId, int, int, bytes]  # neighbor, nonce, channel position, digest of the filters told up to there
 
 # What a part does with messages, by their type. The second argument is the message.
-HopMessages = dict[type[wire.Message], Callable[[Peer, Any], None]]  # from a radio neighbor
-LinkMessages = dict[type[wire.Message], Callable[[LinkId, Any], None]]  # out of the channel of a link
-RoutedMessages = dict[type[wire.Message], Callable[[Route, Any], None]]  # off the tree; this node is the route's last
+HopHandlers = dict[type[wire.Message], Callable[[Peer, Any], None]]  # from a radio neighbor
+LinkHandlers = dict[type[wire.Message], Callable[[LinkId, Any], None]]  # out of the channel of a link
+RoutedHandlers = dict[type[wire.Message], Callable[[Route, Any], None]]  # off the tree; this node is the route's last
 
 
 class TreeStatus(NamedTuple):
@@ -51,7 +51,7 @@ class Host(Protocol):
     """The node that a part belongs to."""
 
     @property
-    def me(self) -> Peer: ...
+    def local(self) -> Peer: ...
     @property
     def config(self) -> NodeConfig: ...
     @property
@@ -102,7 +102,7 @@ class BeaconHistory(Protocol):
         """Which of a neighbor's latest beacons arrived, oldest first, up to the last one that is overdue."""
 
 
-class OneHop(Protocol):
+class HopRelay(Protocol):
     def send(
         self,
         to: NodeId,
@@ -114,12 +114,12 @@ class OneHop(Protocol):
         """Send a message to a radio neighbor outside the channels, retrying until acknowledged (node/link/relay.py)."""
 
 
-class PacedHop(OneHop, Protocol):
+class PacedHop(HopRelay, Protocol):
     def waits_for(self, to: NodeId) -> bool:
         """Whether a message to this neighbor is in flight."""
 
 
-class OffTree(Protocol):
+class SourceRouting(Protocol):
     part_came_at: float  # s: when the latest part of a long message came for this node
 
     def send(self, route: Route, message: wire.Message) -> None:
@@ -264,7 +264,7 @@ class FencedRouter(Router, Protocol):
     def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
         """Like `subscribe` for each, but they share messages."""
 
-    def told_links(self) -> list[LinkId]:
+    def synchronized_links(self) -> list[LinkId]:
         """Return the tree links on which no filter is held back."""
 
     def after_announcements(self, action: Callable[[], object]) -> None:
@@ -274,23 +274,23 @@ class FencedRouter(Router, Protocol):
 class Delivery(Protocol):
     """Local clients and sessions, as the routing sees them."""
 
-    def deliver(self, client: str, event: AnyEvent, born: float | None = None) -> bool:
+    def deliver(self, client: str, event: AnyEvent, published_at: float | None = None) -> bool:
         """Deliver an event, and return whether it was handed over.
 
-        For a late event, `born` is its approximate publication time (s, by this node's clock), and only clients that
-        were subscribed at that time receive it. For any other event, `born` is None.
+        For a late event, `published_at` is its approximate publication time (s, by this node's clock), and only clients that
+        were subscribed at that time receive it. For any other event, `published_at` is None.
         """
 
 
 class LateDelivery(Protocol):
     """Local clients and sessions, as recovery sees them."""
 
-    def deliver_recovered(self, event: AnyEvent, born: float) -> int:
-        """Deliver to local clients subscribed both now and at publication, `born` (s). Returns how many."""
+    def deliver_recovered(self, event: AnyEvent, published_at: float) -> int:
+        """Deliver to local clients subscribed both now and at publication, `published_at` (s). Returns how many."""
 
 
 # ---- notices, which the core implements ------------------------------------------------------------------
-class NeighborNotices(Protocol):
+class NeighborListener(Protocol):
     """Notices from neighbor discovery, and its queries for the next HELLO."""
 
     def neighbor_up(self, peer: Peer) -> None: ...
@@ -313,7 +313,7 @@ class NeighborNotices(Protocol):
     def digests(self) -> list[Digest]: ...
 
 
-class LinkNotices(Protocol):
+class LinkListener(Protocol):
     def link_message(self, link: LinkId, message: wire.Message) -> None:
         """A channel delivered a message, in order and exactly once."""
 
@@ -332,12 +332,12 @@ class LinkNotices(Protocol):
         """A message arrived over a pending link (see `link_pending`)."""
 
 
-class CourierNotices(Protocol):
+class SourceRouteListener(Protocol):
     def routed_message(self, route: Route, message: wire.Message) -> None:
         """A message relayed along `route` has reached this node, its destination."""
 
 
-class ExchangeNotices(Protocol):
+class ExchangeListener(Protocol):
     """An exchange issues these instead of the tree's `lost` and `gained`. It has updated channels and routing itself,
     so no reconciler hears of them."""
 
@@ -351,7 +351,7 @@ class ExchangeNotices(Protocol):
         """Handle a message of the tree that came over the new link before it was adopted here."""
 
 
-class TreeNotices(Protocol):
+class TreeListener(Protocol):
     """The contract of node/overlay/__init__.py."""
 
     def gained(self, link: LinkId) -> None: ...

@@ -32,16 +32,16 @@ class ClientError(ValueError):
 
 class Clients:
     def __init__(
-        self, station: Host, routing: Router, advertiser: Advertiser | None = None, signer: Signer | None = None
+        self, endpoint: Host, routing: Router, advertiser: Advertiser | None = None, signer: Signer | None = None
     ) -> None:
         """With an `advertiser`, advertisements are routed, and clients must advertise before they publish."""
-        self._me = station.me
-        self._env = station.env
-        self._limiter = station.limiter
+        self._local = endpoint.local
+        self._env = endpoint.env
+        self._limiter = endpoint.limiter
         self._routing = routing
         self._signer = signer
         self._must_advertise = advertiser is not None
-        self.advertising = Advertising(station, advertiser)
+        self.advertising = Advertising(endpoint, advertiser)
         self._deliver: dict[str, tuple[Deliver, Deliver]] = {}  # in the usual way, and late
         self._filters: dict[str, dict[bytes, Filter]] = {}
         self._since: dict[tuple[str, bytes], float] = {}  # (client, filter's hash) -> when it subscribed
@@ -168,7 +168,7 @@ class Clients:
         if self._sequence == LAST_EVENT:
             raise ClientError(f"this node has published {LAST_EVENT:,} events, the most in one life; restart it")
         self._sequence += 1
-        name = EventId(*self._me, self._sequence)
+        name = EventId(*self._local, self._sequence)
         event = wire.Event(*name, self._env.now(), 0, checked, payload)
         self._env.record(
             "published", client=client, event=str(name), attributes=attributes_as_record(checked), bytes=len(payload)
@@ -176,10 +176,10 @@ class Clients:
         self._routing.publish(event if self._signer is None else self._signer.sign(event))
         return name
 
-    def wanted_at(self, client: str, attributes: Attributes, born: float) -> bool:
-        """Whether the client subscribed to such an event before it was published, at `born` (s by this node's
+    def wanted_at(self, client: str, attributes: Attributes, published_at: float) -> bool:
+        """Whether the client subscribed to such an event before it was published, at `published_at` (s by this node's
         clock)."""
-        return any(cast(float, since) <= born for since in self._times[client].match(attributes))
+        return any(cast(float, since) <= published_at for since in self._times[client].match(attributes))
 
     def deliver(self, client: str, event: wire.Event, recovered: bool = False) -> None:
         """Deliver an event that the client wants and has not had, from the routing or late from a recovery."""

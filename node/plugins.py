@@ -18,14 +18,14 @@ from roamcast.node.auth import signing
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Timer
-from roamcast.node.reconcile import Links, Reconciler, Routing
+from roamcast.node.reconcile import ChannelManager, Reconciler, Routing
 from roamcast.node.routing.strategy import Strategy
 from roamcast.node.schema.config import from_outside, keys
 from roamcast.node.schema.plugins import OutsideError, Part
 from roamcast.node.types import NodeId
 
 _PLACES: dict[str, type] = {"strategy": Strategy, "reconcile": Reconciler}
-_MESSAGES = {"strategy": ("link_messages", "hop_messages"), "reconcile": ("link_messages", "routed_messages")}
+_MESSAGES = {"strategy": ("link_handlers", "hop_handlers"), "reconcile": ("link_handlers", "routed_handlers")}
 
 
 def check(config: NodeConfig) -> None:
@@ -61,7 +61,7 @@ def check(config: NodeConfig) -> None:
 
 def _lacks(key: str, part: Part) -> Iterator[str]:
     """What the class has not that it needs in its place."""
-    for place in (_PLACES[key], *((Routing, Links) if _has_tables(key, part) else ())):
+    for place in (_PLACES[key], *((Routing, ChannelManager) if _has_tables(key, part) else ())):
         for name, operation in _operations(place):
             own = getattr(part.value, name, None)
             call = f"{name}{_call(operation)}"

@@ -10,10 +10,10 @@ from roamcast.node.types import NodeId
 Route = tuple[NodeId, ...]
 
 
-def place(route: Route, me: NodeId, sender: NodeId) -> int:
+def place(route: Route, local: NodeId, sender: NodeId) -> int:
     """Index of this node in a route to follow, along which `sender` has passed the message on: it stands right before
     this node, and nobody stands there twice. 0 for a route that cannot be, since whoever begins it receives nothing."""
-    at = route.index(me) if me in route else 0
+    at = route.index(local) if local in route else 0
     return at if at and route[at - 1] == sender and len(set(route)) == len(route) else 0
 
 
@@ -26,7 +26,7 @@ def between(near: Route, far: Route) -> Route:
     return (*near[:up], *reversed(far[: far.index(near[up]) + 1]))
 
 
-def has_come(route: Route, me: NodeId, sender: NodeId) -> bool:
+def has_come(route: Route, local: NodeId, sender: NodeId) -> bool:
     """Whether a message can have come by this route, to which each node has added itself: `sender` at last, nobody
     twice, and this node not yet."""
-    return route[-1:] == (sender,) and me not in route and len(set(route)) == len(route)
+    return route[-1:] == (sender,) and local not in route and len(set(route)) == len(route)

@@ -12,10 +12,10 @@ from __future__ import annotations
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.interfaces import AcknowledgedChannels, Host, LinkMessages
+from roamcast.node.interfaces import AcknowledgedChannels, Host, LinkHandlers
 from roamcast.node.schema.config import defaults
 from roamcast.node.types import LinkId, NodeId
-from roamcast.node.util.containers import Once
+from roamcast.node.util.containers import SeenSet
 
 REMEMBERED = 256  # links, and reported differences
 LONGEST = 32  # bytes of a value, as in schema/messages.toml
@@ -47,14 +47,14 @@ def _printable(text: str) -> str:
 class Agreement:
     """Records `settings_differ` once per neighbor and key."""
 
-    def __init__(self, station: Host, channels: AcknowledgedChannels) -> None:
-        self._station = station
+    def __init__(self, endpoint: Host, channels: AcknowledgedChannels) -> None:
+        self._endpoint = endpoint
         self._channels = channels
-        self._ours = ours = shared(station.config)
+        self._ours = ours = shared(endpoint.config)
         self._speaks_first = "lease" in ours or not _TELLING.isdisjoint(ours.items())
-        self._told: Once[LinkId] = Once(REMEMBERED)
-        self._reported: Once[tuple[NodeId, str]] = Once(REMEMBERED)
-        self.link_messages: LinkMessages = {wire.Settings: self._received}
+        self._told: SeenSet[LinkId] = SeenSet(REMEMBERED)
+        self._reported: SeenSet[tuple[NodeId, str]] = SeenSet(REMEMBERED)
+        self.link_handlers: LinkHandlers = {wire.Settings: self._received}
 
     def gained(self, link: LinkId) -> None:
         if self._speaks_first:
@@ -62,7 +62,7 @@ class Agreement:
 
     def tell(self, link: LinkId) -> None:
         """Send SETTINGS, once for each link."""
-        if self._told.first_time(link):
+        if self._told.add_if_new(link):
             told = dict(self._ours)
             while (last := next(reversed(told))) in _PARTS and told[last] == defaults()[last]:
                 del told[last]
@@ -70,7 +70,7 @@ class Agreement:
 
     def _received(self, link: LinkId, message: wire.Settings) -> None:
         self.tell(link)
-        neighbor = link.far_end(self._station.me.node)
+        neighbor = link.other_end(self._endpoint.local.node)
         theirs = dict(zip(self._ours, message.values))
         if "subscription" in (strategies := {theirs.get("strategy"), self._ours["strategy"]}):
             if len(strategies) == 1:
@@ -80,10 +80,10 @@ class Agreement:
         for key, value in theirs.items():
             self._compare(neighbor, key, self._ours[key], value)
 
-    def watching(self, handlers: LinkMessages) -> LinkMessages:
+    def watching(self, handlers: LinkHandlers) -> LinkHandlers:
         """Handlers that stand in for these. The routing takes tagged events, but only a node that pulls tags them."""
         handler = handlers.get(wire.TaggedEvent)
-        if handler is None or self._station.config.recovery not in ("none", "push"):
+        if handler is None or self._endpoint.config.recovery not in ("none", "push"):
             return {}
 
         def tagged(link: LinkId, message: wire.Message) -> None:
@@ -95,19 +95,19 @@ class Agreement:
     def misplaced(self, neighbor: NodeId, message: wire.Message) -> None:
         """No part takes this message of a two-way neighbor."""
         if theirs := _OF_TREE.get(type(message)):
-            self._compare(neighbor, "tree", self._station.config.tree, theirs)
+            self._compare(neighbor, "tree", self._endpoint.config.tree, theirs)
         elif type(message) is wire.Once:
             self._compare(neighbor, "retransmission", "true", "false")
 
     def hello_received(self, neighbor: NodeId, hello: wire.Hello) -> None:
-        config = self._station.config
+        config = self._endpoint.config
         if config.tree == "colored" and not hello.seeking:
             self._compare(neighbor, "root", str(config.root), str(hello.leader))
         elif config.tree == "none" and hello.leader != neighbor:
             self._compare(neighbor, "tree", "none", "maodv or colored")
 
     def _compare(self, neighbor: NodeId, key: str, ours: str, theirs: str) -> None:
-        if theirs != ours and self._reported.first_time((neighbor, key)):
-            self._station.env.record(
+        if theirs != ours and self._reported.add_if_new((neighbor, key)):
+            self._endpoint.env.record(
                 "settings_differ", neighbor=neighbor, setting=key, ours=ours, theirs=_printable(theirs)
             )

@@ -36,7 +36,7 @@ class LinkId(NamedTuple):
     def between(cls, a: NodeId, b: NodeId, nonce: int) -> LinkId:
         return cls(a, b, nonce) if a < b else cls(b, a, nonce)
 
-    def far_end(self, near: NodeId) -> NodeId:
+    def other_end(self, near: NodeId) -> NodeId:
         return self.high if near == self.low else self.low
 
     def __str__(self) -> str:

@@ -141,7 +141,7 @@ def _read_config(path: Path) -> File:
 
 
 def _up(args: Arguments, name: str, network: Network) -> int:
-    from roamcast.node.host import wifi_setup as wireless
+    from roamcast.node.host import wifi_setup
 
     interface = _check_interface(args, name)
     country = wifi_setup.country_steps(network)
@@ -161,7 +161,7 @@ def _up(args: Arguments, name: str, network: Network) -> int:
 
 
 def _down(args: Arguments, name: str) -> int:
-    from roamcast.node.host import wifi_setup as wireless
+    from roamcast.node.host import wifi_setup
 
     steps = wifi_setup.down(_check_interface(args, name))
     _print_steps(steps)
@@ -176,7 +176,7 @@ def _down(args: Arguments, name: str) -> int:
 
 def _check_interface(args: Arguments, name: str) -> Interface:
     """Return the interface. Raises UserError or WirelessError if it cannot be configured."""
-    from roamcast.node.host import wifi_setup as wireless
+    from roamcast.node.host import wifi_setup
 
     for program in ("iw", "ip"):
         if shutil.which(program) is None:
@@ -219,7 +219,7 @@ def _print_steps(steps: Sequence[Step]) -> None:
 
 
 def _run_steps(steps: Sequence[Step]) -> None:
-    from roamcast.node.host import wifi_setup as wireless
+    from roamcast.node.host import wifi_setup
 
     for step in steps:
         code, output = _run_command(*step.command)
@@ -231,7 +231,7 @@ def _run_steps(steps: Sequence[Step]) -> None:
 
 def _wait_until_joined(name: str, network: Network, wait: float) -> None:
     """Wait until the radio is in its network. Raises UserError."""
-    from roamcast.node.host import wifi_setup as wireless
+    from roamcast.node.host import wifi_setup
 
     deadline = time.monotonic() + wait
     while not wifi_setup.joined(

@@ -23,7 +23,7 @@ from roamcast.node import wire
 from roamcast.node.auth.keys import Key
 from roamcast.node.interfaces import Radio
 from roamcast.node.types import Epoch, NodeId, Peer
-from roamcast.node.util.containers import Memory, Once
+from roamcast.node.util.containers import BoundedDict, SeenSet
 from roamcast.node.util.window import slid
 
 MAX_PEERS = 1024  # entries of each table
@@ -100,7 +100,7 @@ class _BroadcastChallenge:
 
     nonce: bytes | None
     created_at: float
-    answered: Once[NodeId] = field(default_factory=lambda: Once(MAX_PEERS))
+    answered: SeenSet[NodeId] = field(default_factory=lambda: SeenSet(MAX_PEERS))
 
 
 def _nonce_generator(seed: bytes, key: Key) -> blake2s:
@@ -111,17 +111,19 @@ def _nonce_generator(seed: bytes, key: Key) -> blake2s:
 class Challenges:
     """Filters datagrams after the MAC check. Sends only in response to a datagram, and sets no timers."""
 
-    def __init__(self, station: Radio, key: Key) -> None:
-        self._station = station
-        self._env = env = station.env
-        self._interval = station.config.hello_interval
+    def __init__(self, endpoint: Radio, key: Key) -> None:
+        self._endpoint = endpoint
+        self._env = env = endpoint.env
+        self._interval = endpoint.config.hello_interval
         self._scale = min(max(self._interval / BASE_INTERVAL, 1.0), MAX_SCALE)
         self._nonces = _nonce_generator(env.random.randbytes(16), key)
-        self._peers: Memory[NodeId, _PeerState] = Memory(MAX_PEERS)
-        self._unicasts: Memory[tuple[NodeId, bytes], _UnicastChallenge] = Memory(MAX_PEERS)
+        self._peers: BoundedDict[NodeId, _PeerState] = BoundedDict(MAX_PEERS)
+        self._unicasts: BoundedDict[tuple[NodeId, bytes], _UnicastChallenge] = BoundedDict(MAX_PEERS)
         self._broadcast = _BroadcastChallenge(None, env.now())
         self._rate_limited = False  # a unicast challenge was suppressed since the last broadcast challenge
-        self._deferred_replies: Memory[Peer, wire.Reply] = Memory(_BODY // _HANDSHAKE_BYTES)  # for the next beacon
+        self._deferred_replies: BoundedDict[Peer, wire.Reply] = BoundedDict(
+            _BODY // _HANDSHAKE_BYTES
+        )  # for the next beacon
         self._beacon: wire.Message | None = None  # our latest; devices send none
 
     def rekey(self, key: Key) -> None:
@@ -148,13 +150,13 @@ class Challenges:
     def admit(self, datagram: wire.Datagram, source: bytes) -> Messages | None:
         """Return the messages to handle from a datagram with a valid MAC, or count a drop and return None."""
         sender, counter, messages = datagram
-        if sender == self._station.me:
-            self._station.dropped("own")
+        if sender == self._endpoint.local:
+            self._endpoint.dropped("own")
             return None
         now, recent = self._env.now(), self._recently_heard(sender)
         state = recent if recent and now - recent.verified_at <= VERIFIED_LIFETIME * self._scale else None
         if state is not None and not state.accept(counter, source, now):
-            self._station.dropped("stale")
+            self._endpoint.dropped("stale")
             return None
         if (challenged_at := self._take_reply(datagram, source)) is not None:
             state = state or self._verify(sender, counter, source, challenged_at)
@@ -162,9 +164,9 @@ class Challenges:
                 state.verified_at = now
         response = self._challenge(sender.node, source, state) + self._reply(datagram, verified=state is not None)
         if response:
-            self._station.unicast(sender.node, *response)
+            self._endpoint.unicast(sender.node, *response)
         if state is None:
-            self._station.dropped("unproven")
+            self._endpoint.dropped("unproven")
             return None
         if type(messages[0]) in _HANDSHAKE and recent is not None:
             return ()  # the beacon behind a reply may have been handled already
@@ -185,7 +187,7 @@ class Challenges:
         waited = now - pending.sent_at
         if waited < pending.backoff:
             return ()
-        if state is None and not self._station.limiter.allow("challenges"):
+        if state is None and not self._endpoint.limiter.allow("challenges"):
             self._rate_limited = True
             return ()
         backs_off = state is None and waited <= 2 * MAX_BACKOFF
@@ -193,7 +195,7 @@ class Challenges:
         pending.sent_at = now
         if pending.nonce is None or now - pending.created_at > NONCE_REUSE:
             pending.nonce, pending.created_at = self._new_nonce(), now
-        self._unicasts.remember((node, source), pending)
+        self._unicasts.put((node, source), pending)
         return (wire.Challenge(pending.nonce),)
 
     def _reply(self, datagram: wire.Datagram, verified: bool) -> Messages:
@@ -203,11 +205,11 @@ class Challenges:
         if reply is None:
             return ()
         if type(messages[0]) in _HANDSHAKE:
-            immediate = verified or self._station.limiter.allow("challenge_replies", sender.node)
+            immediate = verified or self._endpoint.limiter.allow("challenge_replies", sender.node)
         else:  # a broadcast challenge: unicast only if no beacon of ours would be in time
             immediate = verified and (self._beacon is None or self._interval >= NONCE_REUSE)
         if not immediate:
-            self._deferred_replies.remember(sender, reply)
+            self._deferred_replies.put(sender, reply)
             return ()
         if self._beacon is None or 2 * _HANDSHAKE_BYTES + wire.encoded_size(self._beacon) > _BODY:
             return (reply,)
@@ -223,15 +225,15 @@ class Challenges:
         if unicast is not None and unicast.nonce in nonces and unicast.created_at >= oldest:
             unicast.nonce = None
             return unicast.created_at
-        if broadcast.nonce in nonces and broadcast.created_at >= oldest and broadcast.answered.first_time(node):
+        if broadcast.nonce in nonces and broadcast.created_at >= oldest and broadcast.answered.add_if_new(node):
             return broadcast.created_at
         return None
 
     def _verify(self, sender: Peer, counter: int, source: bytes, challenged_at: float) -> _PeerState | None:
         """Start a replay window for a peer that has replied. Return None if another running node has the same id."""
         now, known = self._env.now(), self._peers.get(sender.node)
-        if sender.node == self._station.me.node:
-            self._record_conflict(sender, self._station.me.epoch)
+        if sender.node == self._endpoint.local.node:
+            self._record_conflict(sender, self._endpoint.local.epoch)
             return None
         previous_epoch = None
         if known is not None and known.epoch == sender.epoch:
@@ -244,7 +246,7 @@ class Challenges:
                 return None
             previous_epoch = known.epoch
         state = _PeerState(sender.epoch, previous_epoch, source, counter, now, now)
-        self._peers.remember(sender.node, state)
+        self._peers.put(sender.node, state)
         return state
 
     def _new_nonce(self) -> bytes:
@@ -252,5 +254,5 @@ class Challenges:
         return self._nonces.digest()
 
     def _record_conflict(self, peer: Peer, other_epoch: Epoch) -> None:
-        if self._station.limiter.should_log(("identity_conflict", peer.node)):
+        if self._endpoint.limiter.should_log(("identity_conflict", peer.node)):
             self._env.record("identity_conflict", other=peer.node, epochs=sorted((peer.epoch, other_epoch)))

@@ -14,9 +14,9 @@ from roamcast.node.auth import signing
 from roamcast.node.auth.keys import Key
 from roamcast.node.auth.signing import Signing
 from roamcast.node.event import AnyEvent, named, plain
-from roamcast.node.link.endpoint import Station
+from roamcast.node.link.endpoint import Endpoint
 from roamcast.node.types import NodeId
-from roamcast.node.util.containers import Once
+from roamcast.node.util.containers import SeenSet
 from roamcast.node.wire.messages import CLASSES
 
 HEAD, SIGNATURE_BYTES = 2, 66
@@ -34,25 +34,25 @@ _CARRIED: dict[type[wire.Message], int] = {
 class Signatures:
     """`seams.Signer` and `seams.Verifier` of a broker or a device."""
 
-    def __init__(self, station: Station, given: Signing | None) -> None:
+    def __init__(self, endpoint: Endpoint, given: Signing | None) -> None:
         """Without `given`, it uses the stand-ins. ValueError without a group key, OutsideError without the library."""
-        if not station.keyed:
+        if not endpoint.keyed:
             raise ValueError("signatures: found true without a group key; give the node one")
         signing.require()
-        self._station = station
-        self._env, config = station.env, station.config
+        self._endpoint = endpoint
+        self._env, config = endpoint.env, endpoint.config
         self._oldest = config.replay_window + (0.0 if config.recovery == "none" else config.cache_lifetime)
-        self.use(given or Signing(signing.stand_in(station.me.node), None))
+        self.use(given or Signing(signing.stand_in(endpoint.local.node), None))
 
     def use(self, given: Signing) -> None:
         """Sign with this key and check by this roster from now on."""
         self._signing = given
         self._sign = signing.signer(given.private)
-        self._valid: Once[bytes] = Once(VALID)
+        self._valid: SeenSet[bytes] = SeenSet(VALID)
 
     def sign(self, event: wire.Event) -> wire.Event:
-        assert self._station.keys is not None
-        group = self._station.keys.sender
+        assert self._endpoint.keys is not None
+        group = self._endpoint.keys.sender
         head = bytes((group.number, signing.public(self._signing.private)[0]))
         return event._replace(signature=head + self._sign(_text(event, group, head)))
 
@@ -63,23 +63,23 @@ class Signatures:
             return True
         reason = self._fault(message)
         if reason:
-            self._station.dropped(reason)
-            if self._station.limiter.allow("event_rejected_records"):
+            self._endpoint.dropped(reason)
+            if self._endpoint.limiter.allow("event_rejected_records"):
                 self._env.record("event_rejected", **named(message), giver=giver, reason=reason)
         return not reason
 
-    def credible(self, born: float) -> float:
+    def credible(self, published_at: float) -> float:
         """When a late event was published (s), but no earlier than replay and recovery reach. No signature covers its
         age, and a client gets no event from before it subscribed."""
-        return max(born, self._env.now() - self._oldest)
+        return max(published_at, self._env.now() - self._oldest)
 
     def _fault(self, event: AnyEvent) -> str:
         """Why the event is dropped; empty if its signature is valid."""
         if len(event.signature) != SIGNATURE_BYTES:
             return "unsigned"
-        assert self._station.keys is not None
+        assert self._endpoint.keys is not None
         head, signature = event.signature[:HEAD], event.signature[HEAD:]
-        group = self._station.keys.get(head[0])
+        group = self._endpoint.keys.get(head[0])
         if group is None:
             return "signed_elsewhere"
         keys = [key for key in self._signing.keys_of(event.source) if key[0] == head[1]]
@@ -90,7 +90,7 @@ class Signatures:
         if name in self._valid:
             return ""
         if any(signing.holds(key, signature, text) for key in keys):
-            self._valid.first_time(name)
+            self._valid.add_if_new(name)
             return ""
         return "bad_signature"
 

@@ -15,7 +15,7 @@ from roamcast.node.schema.plugins import OutsideError
 from roamcast.node.types import NodeId
 
 KEY_BYTES = 32  # of a private key, and of a public one
-MOST_KEYS = 4096  # in a roster
+MAX_KEYS = 4096  # in a roster
 _P = 2**255 - 19  # the curve's prime, and its d: RFC 8032, section 5.1
 _D = -121665 * pow(121666, -1, _P) % _P
 
@@ -47,14 +47,14 @@ def require() -> None:
         ) from None
 
 
-@lru_cache(maxsize=MOST_KEYS)
+@lru_cache(maxsize=MAX_KEYS)
 def public(private: bytes) -> bytes:
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
     return Ed25519PrivateKey.from_private_bytes(private).public_key().public_bytes_raw()
 
 
-@lru_cache(maxsize=MOST_KEYS)
+@lru_cache(maxsize=MAX_KEYS)
 def is_public(key: bytes) -> bool:
     """Whether this is a point of the curve (RFC 8032, section 5.1.3) whose order does not divide 8. The library takes
     any bytes: no signature holds for other ones, and anybody can sign for those eight points, such as all zeros."""

@@ -18,7 +18,7 @@ from roamcast.node import wire
 from roamcast.node.event import AnyEvent
 from roamcast.node.exchange.gate import Gate
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import ExchangeNotices, Host, LinkMessages, OpeningChannels
+from roamcast.node.interfaces import ExchangeListener, Host, LinkHandlers, OpeningChannels
 from roamcast.node.overlay import Exchanging
 from roamcast.node.routing.table import FilterHash, SubscriptionTable
 from roamcast.node.types import LinkId
@@ -29,7 +29,7 @@ class Routing(Protocol):
 
     barred: LinkId | None
     reconfiguring: bool
-    link_messages: LinkMessages
+    link_handlers: LinkHandlers
 
     @property
     def links(self) -> Mapping[LinkId, object]: ...
@@ -46,13 +46,13 @@ class Routing(Protocol):
     def publish(self, event: AnyEvent) -> None: ...
 
 
-class Surroundings(NamedTuple):
+class Context(NamedTuple):
     """The collaborators that an exchange may call. The routing owns the table; an exchange only reads it."""
 
-    station: Host
+    endpoint: Host
     channels: OpeningChannels
     gate: Gate  # the routing's channels
     tree: Exchanging
     routing: Routing
     table: SubscriptionTable
-    notices: ExchangeNotices
+    listener: ExchangeListener

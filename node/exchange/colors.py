@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from roamcast.node import wire
 from roamcast.node.event import AnyEvent, size_of
-from roamcast.node.exchange import Surroundings
+from roamcast.node.exchange import Context
 from roamcast.node.types import LinkId
 
 
@@ -32,9 +32,9 @@ class Place(NamedTuple):
 
 
 class Colors:
-    def __init__(self, around: Surroundings, place: Place) -> None:
-        self._env, self._config = around.station.env, around.station.config
-        self._channels, self._routing = around.channels, around.routing
+    def __init__(self, ctx: Context, place: Place) -> None:
+        self._env, self._config = ctx.endpoint.env, ctx.endpoint.config
+        self._channels, self._routing = ctx.channels, ctx.routing
         self._place = place
         self.gray = False  # this side's SEPARATOR has passed on its way to the old link
         self.returned = False  # it has come back from there, behind this side's last black event
@@ -80,7 +80,7 @@ class Colors:
     def _route(self, link: LinkId, event: AnyEvent, gray: bool) -> None:
         self._paint(gray)
         if link in self._routing.links:
-            self._routing.link_messages[type(event)](link, event)
+            self._routing.link_handlers[type(event)](link, event)
         else:  # the new link was lost while the event waited
             self._routing.publish(event)
         self._paint(self.gray)

@@ -12,14 +12,14 @@ from typing import Any
 
 from roamcast.node import wire
 from roamcast.node.environment import Timer
-from roamcast.node.exchange import Surroundings
+from roamcast.node.exchange import Context
 from roamcast.node.exchange.attempts import Attempts
 from roamcast.node.exchange.colors import Place
 from roamcast.node.exchange.participant import Course
 from roamcast.node.overlay import Plan
 from roamcast.node.routes import Route, place
 from roamcast.node.types import LinkId, NodeId
-from roamcast.node.util.containers import Memory
+from roamcast.node.util.containers import BoundedDict
 
 LONGEST = 128  # brokers in a cycle (schema/messages.toml)
 REMEMBERED = 64  # channels that run out, and exchanges that fell back
@@ -39,16 +39,16 @@ OWN = frozenset({*STEPS, wire.Gray})
 class Exchange:
     """Implements `seams.Exchanger`."""
 
-    def __init__(self, around: Surroundings) -> None:
-        self._around = around
-        self._station, self._env = around.station, around.station.env
-        self._channels, self._tree, self._routing = around.channels, around.tree, around.routing
-        self._me = around.station.me.node
-        self._wait = around.station.config.exchange_wait
+    def __init__(self, ctx: Context) -> None:
+        self._ctx = ctx
+        self._endpoint, self._env = ctx.endpoint, ctx.endpoint.env
+        self._channels, self._tree, self._routing = ctx.channels, ctx.tree, ctx.routing
+        self._local = ctx.endpoint.local.node
+        self._wait = ctx.endpoint.config.exchange_wait
         self.course: Course | None = None  # of the exchange that holds the lock
         self._request: Attempts | None = None  # this node's own
-        self._running_out: Memory[LinkId, Timer] = Memory(REMEMBERED)  # channels that are no tree links
-        self._fallen: Memory[tuple[LinkId, int], Plan] = Memory(REMEMBERED)  # by inward link and nonce
+        self._running_out: BoundedDict[LinkId, Timer] = BoundedDict(REMEMBERED)  # channels that are no tree links
+        self._fallen: BoundedDict[tuple[LinkId, int], Plan] = BoundedDict(REMEMBERED)  # by inward link and nonce
 
     # ---- what others ask ---------------------------------------------------------------------------
     @property
@@ -68,7 +68,7 @@ class Exchange:
             self._env.call_later(0.0, lambda: done("busy"))
 
     def _attempt(self, request: Attempts, cycle: Route, old: int) -> None:
-        if not is_cycle(cycle, old) or cycle[0] != self._me:
+        if not is_cycle(cycle, old) or cycle[0] != self._local:
             request.ended("no_path")
             return
         plan = Plan(LinkId.between(cycle[0], cycle[-1], self._env.random.randrange(1, 2**32)), cycle, old, 0)
@@ -111,36 +111,36 @@ class Exchange:
         course = self.course
         if course is not None and message.nonce == course.plan.new.nonce:
             if not STEPS[type(message)](course, link, message):
-                self._station.dropped("out_of_turn")
+                self._endpoint.dropped("out_of_turn")
         elif type(message) is wire.Lock:
             self._lock_received(link, message)
         elif type(message) is wire.Unlock and (link, message.nonce) in self._fallen:
             self._tree.missed(self._fallen.pop((link, message.nonce)))
         else:
-            self._station.dropped("unknown_exchange")
+            self._endpoint.dropped("unknown_exchange")
 
     def _gray(self, link: LinkId, message: wire.Gray) -> None:
         event, course = message.message, self.course
         if not isinstance(event, wire.AnyEvent):
-            self._station.dropped("misplaced")
+            self._endpoint.dropped("misplaced")
         elif course and message.nonce == course.plan.new.nonce and link in (course.place.inward, course.place.outward):
             course.colors.received(link, event, marked=True)
         elif not self.received(link, event):  # its exchange has fallen back
-            self._routing.link_messages[type(event)](link, event)
+            self._routing.link_handlers[type(event)](link, event)
 
     def _straggler(self, link: LinkId, message: wire.Message) -> None:
         """The channel has acknowledged it, so an event must still reach its subscribers."""
         if isinstance(message, wire.AnyEvent):
             self._routing.publish(message)
         elif type(message) is not wire.Unlock:
-            self._station.dropped("exchanged")  # such as a beacon of the tree that was under way
+            self._endpoint.dropped("exchanged")  # such as a beacon of the tree that was under way
 
     # ---- the lock ----------------------------------------------------------------------------------
     def _lock_received(self, link: LinkId, message: wire.Lock) -> None:
-        cycle, sender = message.cycle, link.far_end(self._me)
-        at = place(cycle, self._me, sender)
+        cycle, sender = message.cycle, link.other_end(self._local)
+        at = place(cycle, self._local, sender)
         if not at or not is_cycle(cycle, message.old) or self._link_to(sender) != link:
-            self._station.dropped("bad_cycle")
+            self._endpoint.dropped("bad_cycle")
             refusal = "no_path"
         else:
             refusal = self._lock(Plan(LinkId.between(cycle[0], cycle[-1], message.nonce), cycle, message.old, at))
@@ -162,7 +162,7 @@ class Exchange:
         if not self._tree.hold(plan):
             return "refused"
         links = Place(plan.new, inward, outward, plan.is_old_end, plan.is_new_end)
-        self.course = Course(self._around, plan, links, self._ended)
+        self.course = Course(self._ctx, plan, links, self._ended)
         self.course.pass_lock()
         return ""
 
@@ -184,13 +184,13 @@ class Exchange:
         elif links.inward in course.unlocked:
             self._tree.missed(plan)
         else:
-            self._fallen.remember((links.inward, plan.new.nonce), plan)
+            self._fallen.put((links.inward, plan.new.nonce), plan)
         if plan.at == 0 and self._request is not None:
             self._request.ended(outcome)
 
     def _run_out(self, link: LinkId) -> None:
         """Close the channel later: its last messages may still need to be sent again, or acknowledged."""
-        oldest = self._running_out.remember(link, self._env.call_later(self._wait, lambda: self._close(link)))
+        oldest = self._running_out.put(link, self._env.call_later(self._wait, lambda: self._close(link)))
         if oldest is not None:
             oldest[1].cancel()
             self._channels.close(oldest[0])

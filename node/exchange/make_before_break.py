@@ -21,19 +21,19 @@ from typing import Protocol
 from roamcast.node import wire
 from roamcast.node.interfaces import (
     Exchanger,
-    HopMessages,
+    HopHandlers,
     Neighborhood,
-    OffTree,
     Placed,
     Rooted,
-    RoutedMessages,
+    RoutedHandlers,
     Sender,
+    SourceRouting,
 )
 from roamcast.node.link.quality import Qualities, Quality
 from roamcast.node.routes import Route, between, has_come
 from roamcast.node.types import LinkId, NodeId, Peer
-from roamcast.node.util.containers import Lately
-from roamcast.node.util.timers import Periodic
+from roamcast.node.util.containers import ExpiringSet
+from roamcast.node.util.timers import PeriodicTimer
 
 BETTER = 0.3  # quality by which a spare link must exceed the weak one: 3 dB
 USABLE = -0.3  # quality that a spare link needs in any case
@@ -84,43 +84,43 @@ class Fading:
 
     def __init__(
         self,
-        station: Sender,
+        endpoint: Sender,
         neighbors: Neighborhood,
-        courier: OffTree,
+        source_router: SourceRouting,
         tree: Tree,
         qualities: Qualities,
         exchanger: Exchanger,
     ) -> None:
-        self._station, self._neighbors, self._courier = station, neighbors, courier
+        self._endpoint, self._neighbors, self._source_router = endpoint, neighbors, source_router
         self._tree, self._qualities, self._exchanger = tree, qualities, exchanger
-        self._env, self._me = station.env, station.me.node
-        self._interval = station.config.hello_interval
+        self._env, self._local = endpoint.env, endpoint.local.node
+        self._interval = endpoint.config.hello_interval
         self._watched: dict[LinkId, _Watched] = {}  # the tree links at the last look
         self._search: _Search | None = None
         self._request = self._env.random.getrandbits(16)
-        self._passed: Lately[tuple[NodeId, int]] = Lately(PASSED)
-        self.hop_messages: HopMessages = {wire.Scout: self._scout}
-        self.routed_messages: RoutedMessages = {
+        self._passed: ExpiringSet[tuple[NodeId, int]] = ExpiringSet(PASSED)
+        self.hop_handlers: HopHandlers = {wire.Scout: self._scout}
+        self.routed_handlers: RoutedHandlers = {
             wire.Fading: self._fading,
             wire.Spare: self._spare,
             wire.TakeSpare: self._take,
         }
 
     def start(self) -> None:
-        Periodic(self._env, self._interval, self._look).set(self._env.random.random())
+        PeriodicTimer(self._env, self._interval, self._look).set(self._env.random.random())
 
     # ---- the ends of a weak link ------------------------------------------------------------------
     def _look(self) -> None:
         parent = self._tree.status().parent
         self._watched = {link: self._watched.get(link) or _Watched(link) for link in self._tree.links.values()}
         for link, watched in self._watched.items():
-            far, quality = link.far_end(self._me), self._qualities.of_link(link)
+            far, quality = link.other_end(self._local), self._qualities.of_link(link)
             if quality.value >= BETTER and self._env.now() >= watched.due + watched.pause * self._interval:
                 watched.pause = 1
             elif quality.value < 0 and far == parent:
                 self._begin(watched, quality)
             elif quality.value < 0 and quality.cause != "signal" and self._is_due(watched):
-                self._courier.send((self._me, far), wire.Fading(link.nonce, _packed(quality.value)))
+                self._source_router.send((self._local, far), wire.Fading(link.nonce, _packed(quality.value)))
 
     def _is_due(self, watched: _Watched) -> bool:
         """Whether the link's pause is over; if so, a longer one begins."""
@@ -132,9 +132,9 @@ class Fading:
         return True
 
     def _fading(self, route: Route, message: wire.Fading) -> None:
-        watched = self._watched.get(LinkId.between(self._me, route[0], message.nonce))
+        watched = self._watched.get(LinkId.between(self._local, route[0], message.nonce))
         if len(route) != 2 or watched is None:
-            self._station.dropped("dead_link")
+            self._endpoint.dropped("dead_link")
         elif route[0] == self._tree.status().parent:
             self._begin(watched, Quality(min(_unpacked(message.flaw), 0.0), "parent"))
 
@@ -146,21 +146,23 @@ class Fading:
             self._ask(self._search)
 
     def _ask(self, search: _Search) -> None:
-        self._station.broadcast(wire.Scout(self._request, self._tree.root_path, 0, search.reach, _packed(search.least)))
+        self._endpoint.broadcast(
+            wire.Scout(self._request, self._tree.root_path, 0, search.reach, _packed(search.least))
+        )
         self._env.call_later(WAIT * (1 + search.reach), lambda: self._choose(search))
 
     def _spare(self, route: Route, message: wire.Spare) -> None:
         cycle, search, old = message.cycle, self._search, len(route) - 2
         if search is None or message.request != self._request:
-            self._station.dropped("late")
+            self._endpoint.dropped("late")
         elif (
             route != (*cycle[-1:], *cycle[: old + 1])
-            or cycle[old + 1 : old + 2] != (search.link.far_end(self._me),)
+            or cycle[old + 1 : old + 2] != (search.link.other_end(self._local),)
             or len(set(cycle)) != len(cycle)
         ):
-            self._station.dropped("bad_route")
+            self._endpoint.dropped("bad_route")
         elif len(search.spares) >= SPARES:
-            self._station.dropped("many_replies")
+            self._endpoint.dropped("many_replies")
         else:
             search.spares.append((_unpacked(message.flaw) - HOP * (message.depth + old), cycle))
 
@@ -182,18 +184,18 @@ class Fading:
         )
         if cycle is None:
             return
-        if old := cycle.index(self._me):
-            self._courier.send(cycle[old::-1], wire.TakeSpare(self._request, cycle))
+        if old := cycle.index(self._local):
+            self._source_router.send(cycle[old::-1], wire.TakeSpare(self._request, cycle))
         else:
             self._exchanger.exchange(cycle, 0)
 
     # ---- the others -------------------------------------------------------------------------------
     def _scout(self, sender: Peer, message: wire.Scout) -> None:
         path, status = message.path, self._tree.status()
-        if self._me in path[:2] or sender.node not in self._neighbors.two_way or status.seeking:
+        if self._local in path[:2] or sender.node not in self._neighbors.two_way or status.seeking:
             return
         if not has_come(path[::-1], -1, sender.node) or not message.below <= message.reach <= REACH:
-            self._station.dropped("bad_route")
+            self._endpoint.dropped("bad_route")
         elif sender.node == status.parent:
             self._pass_on(message)
         elif sender.node not in self._tree.links:
@@ -202,8 +204,8 @@ class Fading:
     def _pass_on(self, message: wire.Scout) -> None:
         path, below = self._tree.root_path, message.below + 1
         reached = below <= message.reach and below + 1 < len(path)
-        if reached and self._passed.first_time((path[below], message.request), self._env.now()):
-            self._serve(lambda: self._station.broadcast(message._replace(path=path, below=below)))
+        if reached and self._passed.add_if_new((path[below], message.request), self._env.now()):
+            self._serve(lambda: self._endpoint.broadcast(message._replace(path=path, below=below)))
 
     def _offer(self, near: NodeId, message: wire.Scout, depth: int) -> None:
         """Answer if the link to `near` is good enough, and the cycle that it closes includes the weak link."""
@@ -213,20 +215,20 @@ class Fading:
         quality = self._qualities.of_neighbor(near).value
         if quality >= _unpacked(message.flaw):
             spare = wire.Spare(message.request, cycle, _packed(quality), min(depth, 0xFF))
-            self._serve(lambda: self._courier.send((self._me, *way[:-1]), spare))
+            self._serve(lambda: self._source_router.send((self._local, *way[:-1]), spare))
 
     def _serve(self, action: Callable[[], None]) -> None:
-        if self._station.limiter.allow("scout_replies"):
+        if self._endpoint.limiter.allow("scout_replies"):
             self._env.call_later(self._env.random.random() * JITTER, action)
         else:
-            self._station.dropped("many_scouts")
+            self._endpoint.dropped("many_scouts")
 
     def _take(self, route: Route, message: wire.TakeSpare) -> None:
         cycle, old = message.cycle, len(route) - 1
         if cycle[: old + 1] != route[::-1] or len(cycle) < old + 2 or len(set(cycle)) != len(cycle):
-            self._station.dropped("bad_route")
+            self._endpoint.dropped("bad_route")
         elif (route[0], message.request) not in self._passed:
-            self._station.dropped("unasked")
+            self._endpoint.dropped("unasked")
         else:
             del self._passed[route[0], message.request]
             self._exchanger.exchange(cycle, old)

@@ -34,7 +34,7 @@ from collections.abc import Callable, Sequence
 from enum import auto
 
 from roamcast.node import wire
-from roamcast.node.exchange import Surroundings
+from roamcast.node.exchange import Context
 from roamcast.node.exchange.colors import Colors, Place
 from roamcast.node.overlay import Plan
 from roamcast.node.routing.replaying import LONGEST_AGO
@@ -48,8 +48,8 @@ RESUME_REPLAY = wire.Sub((), LONGEST_AGO)  # relayed to a new end: send a replay
 FALLBACKS = ("link_lost", "timeout", "overflow")
 REFUSALS = ("busy", "no_path", "refused")
 LONGEST_RELAYED = 16384  # bytes; brokers send filters in far smaller parts
-MOST_HELD = 2048  # hashes in one END (schema/messages.toml); those of a full link would not fit one message
-MOST_EARLY = 64  # messages of the tree that wait for the commit
+MAX_HELD = 2048  # hashes in one END (schema/messages.toml); those of a full link would not fit one message
+MAX_EARLY = 64  # messages of the tree that wait for the commit
 
 
 class Phase(State):
@@ -86,15 +86,15 @@ def _requests_replay(message: wire.Message) -> bool:
 class Course:
     """`ended(course, outcome)` is called once. The handlers return False for a message that is out of turn."""
 
-    def __init__(self, around: Surroundings, plan: Plan, place: Place, ended: Callable[[Course, str], None]) -> None:
-        self._station, self._env = around.station, around.station.env
-        self._channels, self._gate, self._tree = around.channels, around.gate, around.tree
-        self._routing, self._table, self._notices = around.routing, around.table, around.notices
+    def __init__(self, ctx: Context, plan: Plan, place: Place, ended: Callable[[Course, str], None]) -> None:
+        self._endpoint, self._env = ctx.endpoint, ctx.endpoint.env
+        self._channels, self._gate, self._tree = ctx.channels, ctx.gate, ctx.tree
+        self._routing, self._table, self._listener = ctx.routing, ctx.table, ctx.listener
         self.plan, self.place, self._ended = plan, place, ended
         self._nonce = plan.new.nonce
         self.phase = Phase.LOCKED
         self.committed = False
-        self.colors = Colors(around, place)
+        self.colors = Colors(ctx, place)
         self.unlocked: set[LinkId] = set()  # links over which UNLOCK has come
         self._relaying_ended = False  # END has passed here
         self._held: frozenset[FilterHash] | None = None  # by the far end of the new link, once its END has said so
@@ -103,7 +103,7 @@ class Course:
         self._replay_owed = False  # to the far end of the new link
         self._early: list[wire.Message] = []
         self._locked_at = self._env.now()
-        self._timer = self._env.call_later(self._station.config.exchange_wait, self._timed_out)
+        self._timer = self._env.call_later(self._endpoint.config.exchange_wait, self._timed_out)
         self._gate.diverted = self._send
         self._routing.reconfiguring = True
 
@@ -113,7 +113,7 @@ class Course:
     def _progress(self) -> None:
         """Each step comes once, so nobody can keep this broker locked for long."""
         self._timer.cancel()
-        self._timer = self._env.call_later(self._station.config.exchange_wait, self._timed_out)
+        self._timer = self._env.call_later(self._endpoint.config.exchange_wait, self._timed_out)
 
     def _timed_out(self) -> None:
         self.abort("timeout", begun=True)
@@ -156,7 +156,7 @@ class Course:
         if isinstance(message, wire.AnyEvent):
             self.colors.received(link, message, marked=False)
         elif type(message) is wire.SubFlush and self._is_shut(link):  # the reconciler's timer stands in for the FLUSH
-            self._notices.link_message(link, wire.Sub(message.filters, message.since))
+            self._listener.link_message(link, wire.Sub(message.filters, message.since))
         elif link == place.new:
             self._replay_owed |= _requests_replay(message)
             return self._came_early(message)
@@ -165,22 +165,22 @@ class Course:
         elif type(message) in FILTERS and not self._relaying_ended:
             self._pass_filters(message)
         else:  # a roaming client's STOP would overtake the relayed filters; it is sent again
-            self._station.dropped("exchanging")
+            self._endpoint.dropped("exchanging")
         return True
 
     def _pass_filters(self, message: wire.Message) -> None:
         if _fits_relayed(message):
             self._relay(message)  # rule 4
         else:
-            self._station.dropped("oversize")
+            self._endpoint.dropped("oversize")
 
     def _came_early(self, message: wire.Message) -> bool:
         """What comes over the new link before both of its ends have committed."""
         if type(message) is wire.Stop and self.place.new not in self.unlocked:
-            self._station.dropped("exchanging")  # the filters that a STOP must follow are still withheld
+            self._endpoint.dropped("exchanging")  # the filters that a STOP must follow are still withheld
         elif self.committed or type(message) in FILTERS and self._relaying_ended:
             return False
-        elif len(self._early) < MOST_EARLY:
+        elif len(self._early) < MAX_EARLY:
             self._early.append(message)
         else:
             self.abort("overflow", begun=True)
@@ -250,11 +250,11 @@ class Course:
             self._turn_gray()
         elif message == RESUME_REPLAY:
             self._replay_owed = True
-        elif (handler := self._routing.link_messages.get(type(message))) is not None:
+        elif (handler := self._routing.link_handlers.get(type(message))) is not None:
             self._replay_owed |= _requests_replay(message)
             handler(self.place.new, message)
         else:
-            self._station.dropped("misplaced")
+            self._endpoint.dropped("misplaced")
 
     # ---- SEPARATOR (algorithm 4) and END (algorithm 5) --------------------------------------------------
     def separator(self, link: LinkId, message: wire.Separator) -> bool:
@@ -299,7 +299,7 @@ class Course:
         place = self.place
         if link == place.new and self._held is None and place.new in self._routing.links:
             self._listed += message.held[: MAX_FILTERS_PER_LINK - len(self._listed)]
-            if len(message.held) < MOST_HELD:
+            if len(message.held) < MAX_HELD:
                 self._held = frozenset(self._listed)
                 self._progress()
                 self._commit_when_ready()
@@ -312,8 +312,8 @@ class Course:
     def _end_relaying(self) -> None:
         self._relaying_ended = True
         held = tuple(self._table.filters_of(self.place.new))[:MAX_FILTERS_PER_LINK]  # none but at a new end
-        for first in range(0, len(held) + 1, MOST_HELD):
-            self._outward(wire.End(self._nonce, held[first : first + MOST_HELD]))
+        for first in range(0, len(held) + 1, MAX_HELD):
+            self._outward(wire.End(self._nonce, held[first : first + MAX_HELD]))
 
     # ---- UNLOCK (algorithm 6) ---------------------------------------------------------------------------
     def unlock(self, link: LinkId, message: wire.Unlock) -> bool:
@@ -348,17 +348,17 @@ class Course:
         if place.is_old_end:
             self._inward(wire.Unlock(self._nonce))
             self._routing.remove_link(place.inward)
-            self._notices.retired(place.inward)
+            self._listener.retired(place.inward)
         self._routing.redirected(place.outward)
         if self._held is not None:
             self._routing.retell(place.new, self._held, self._replay_withheld)
         self._outward(wire.Unlock(self._nonce))
         if place.is_new_end:
-            self._notices.adopted(place.new)
+            self._listener.adopted(place.new)
             if self._replay_owed:
                 self._routing.subscribed(place.new, list(self._table.filters_of(place.new).values()), LONGEST_AGO)
             for message in self._early:
-                self._notices.link_message(place.new, message)
+                self._listener.link_message(place.new, message)
 
     # ---- refusal and fallback ---------------------------------------------------------------------------
     def aborted(self, link: LinkId, message: wire.Abort) -> bool:

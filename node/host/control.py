@@ -157,10 +157,15 @@ class _Connection:
             return
         self._control.connections[self._name] = self
         try:
-            me = self._broker.me
+            local = self._broker.local
             self._put(
                 control_protocol.encode(
-                    {"roamcast": control_protocol.PROTOCOL, "node": me.node, "epoch": me.epoch, "client": self._name}
+                    {
+                        "roamcast": control_protocol.PROTOCOL,
+                        "node": local.node,
+                        "epoch": local.epoch,
+                        "client": self._name,
+                    }
                 )
             )
             async with trio.open_nursery() as nursery:
@@ -256,7 +261,7 @@ class _Connection:
             return {}
         attributes = control_protocol.attributes_in(request["attributes"])
         payload = control_protocol.binary_in("payload", request.get("payload", ""))
-        _refuse_oversized(self._broker.config, self._broker.me, attributes, payload)
+        _refuse_oversized(self._broker.config, self._broker.local, attributes, payload)
         if request.get("synced") and (self._records is None or not self._records.kept):
             raise ClientError("this node keeps no records to sync; start it with --records, or publish without synced")
         self._tick()
@@ -377,7 +382,7 @@ def _abridged(error: str) -> str:
     return error if len(error) <= LONGEST_ERROR else f"{error[:half]} ... {error[-half:]}"
 
 
-def _refuse_oversized(config: NodeConfig, me: Peer, attributes: dict[str, object], payload: bytes) -> None:
+def _refuse_oversized(config: NodeConfig, local: Peer, attributes: dict[str, object], payload: bytes) -> None:
     """An event that no neighbor could get once the node has published many. Raises ClientError and FilterError."""
     check_attributes(attributes)
     floods = config.strategy == "flood"
@@ -385,7 +390,7 @@ def _refuse_oversized(config: NodeConfig, me: Peer, attributes: dict[str, object
     if limit > 2 * wire.MAX_EVENT:  # the broker's own limit is the lower one
         return
     signature = bytes(SIGNATURE_BYTES if config.signatures else 0)
-    event = wire.Event(*me, 2**32 - 1, 0.1, 1, cast(Attributes, attributes), b"", signature)
+    event = wire.Event(*local, 2**32 - 1, 0.1, 1, cast(Attributes, attributes), b"", signature)
     size = wire.encoded_size(wire.Flood(event)) if floods else len(wire.encode_message(event))
     size += len(payload) + 2 * bool(payload)  # and its length
     if size > limit:

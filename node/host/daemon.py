@@ -129,7 +129,7 @@ def _rekey(path: Path, port: Port, broker: Broker) -> None:
 
 def _change_signing(key: Path, path: Path, port: Port, broker: Broker) -> None:
     try:
-        signing = roster.read(broker.me.node, key, path)
+        signing = roster.read(broker.local.node, key, path)
     except keyfile.KeyFileError as error:
         say(f"{error}; the node keeps the signing key and the roster that it has")
         return

@@ -198,8 +198,8 @@ class JournaledBroker(Broker):
         self._input("signing", **as_json(signing))
 
     def datagram_received(self, datagram: bytes, signal: int | None = None, source: bytes = b"") -> bool:
-        if reason := self.station.only_counts(datagram, source):
-            self.station.dropped(reason)
+        if reason := self.endpoint.only_counts(datagram, source):
+            self.endpoint.dropped(reason)
             self._junk[reason] += 1
             return False
         self._input(
@@ -457,15 +457,15 @@ def _action(broker: Broker, env: Replayed, line: dict[str, Any], keys: Keyring |
         if len(source) > 255:
             raise ValueError("the source is longer than 255 bytes")
         data = binary_in("data", line["data"])
-        if broker.station.only_counts(data, source) in ("forged", "key"):
+        if broker.endpoint.only_counts(data, source) in ("forged", "key"):
             raise ValueError("the datagram's tag is wrong, and no node journals such a one")
         return partial(broker.datagram_received, data, signal, source)
     if kind == "junk":
         return partial(_count_junk, broker, _junk(line))
-    if kind == "rekey" and broker.station.keyed:
+    if kind == "rekey" and broker.endpoint.keyed:
         return partial(broker.rekey, _ring(line, keys))
     if kind == "signing" and broker.signatures is not None:
-        return partial(broker.change_signing, from_json(broker.me.node, line["roster"]))
+        return partial(broker.change_signing, from_json(broker.local.node, line["roster"]))
     if kind == "start":
         return broker.start
     if kind == "stop":
@@ -486,7 +486,7 @@ def _junk(line: dict[str, Any]) -> dict[str, int]:
 
 def _count_junk(broker: Broker, junk: Mapping[str, int]) -> None:
     for reason, many in junk.items():
-        broker.station.traffic.dropped(reason, many)
+        broker.endpoint.traffic.dropped(reason, many)
 
 
 def _injection(line: dict[str, Any]) -> Injection:

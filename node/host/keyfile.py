@@ -18,7 +18,7 @@ from pathlib import Path
 
 from roamcast.node.auth.keys import KEY_BYTES, NUMBERS, Key, Keyring
 
-MOST_BYTES = 1 << 16
+MAX_BYTES = 1 << 16
 _HEAD = "# Group keys of a Roamcast network. Give every node a copy that only its user can read.\n"
 _CURE = "give a file that `roamcast key new` wrote"
 
@@ -32,11 +32,11 @@ def read(path: Path) -> Keyring:
     try:
         with open(os.open(path, os.O_RDONLY | os.O_NONBLOCK), "rb") as file:
             mode = os.fstat(file.fileno()).st_mode
-            data = file.read(MOST_BYTES + 1) if stat.S_ISREG(mode) else b""
+            data = file.read(MAX_BYTES + 1) if stat.S_ISREG(mode) else b""
     except OSError as error:
         raise KeyFileError(f"{path}: {error.strerror}; {_CURE}, owned by the user who runs the node") from None
-    if len(data) > MOST_BYTES:
-        raise KeyFileError(f"{path}: not a key file, as it has more than {MOST_BYTES >> 10} KiB; {_CURE}")
+    if len(data) > MAX_BYTES:
+        raise KeyFileError(f"{path}: not a key file, as it has more than {MAX_BYTES >> 10} KiB; {_CURE}")
     keys = _parsed(path, data)
     if mode & 0o077:
         raise KeyFileError(f"{path}: found the mode {stat.S_IMODE(mode):04o}, which is open to others; chmod 600 it")

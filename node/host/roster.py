@@ -15,12 +15,12 @@ import stat
 from pathlib import Path
 
 from roamcast.node.auth import signing
-from roamcast.node.auth.signing import KEY_BYTES, MOST_KEYS, Roster, Signing
+from roamcast.node.auth.signing import KEY_BYTES, MAX_KEYS, Roster, Signing
 from roamcast.node.host import keyfile
 from roamcast.node.host.keyfile import KeyFileError
 from roamcast.node.types import NodeId
 
-MOST_BYTES = 1 << 20
+MAX_BYTES = 1 << 20
 KEYS_OF_A_NODE = 2  # the old one and the new one
 _KEY_HEAD = "# The signing key of one Roamcast node. Give it to no other node.\n"
 _ROSTER_HEAD = "# The public keys of a Roamcast network, by node id. Give every node a copy.\n"
@@ -99,11 +99,11 @@ def _text(path: Path, barred: int) -> str:
     try:
         with open(os.open(path, os.O_RDONLY | os.O_NONBLOCK), "rb") as file:
             mode = os.fstat(file.fileno()).st_mode
-            data = file.read(MOST_BYTES + 1) if stat.S_ISREG(mode) else None
+            data = file.read(MAX_BYTES + 1) if stat.S_ISREG(mode) else None
     except OSError as error:
         raise KeyFileError(f"{path}: {error.strerror}; {_CURE}, which the node's user can read") from None
-    if data is None or len(data) > MOST_BYTES:
-        raise KeyFileError(f"{path}: not a file of at most {MOST_BYTES >> 20} MiB; {_CURE}")
+    if data is None or len(data) > MAX_BYTES:
+        raise KeyFileError(f"{path}: not a file of at most {MAX_BYTES >> 20} MiB; {_CURE}")
     if mode & barred:
         raise KeyFileError(
             f"{path}: found the mode {stat.S_IMODE(mode):04o}, which is open to others; chmod {0o666 & ~barred:o} it"
@@ -140,6 +140,6 @@ def _entries(path: Path, text: str) -> Roster:
             raise KeyFileError(f"{path}:{number}: a third key for node {node}; delete the line of an old one")
         if len({one[0] for one in roster[node]}) < len(roster[node]):  # an old roster would blame honest forwarders
             raise KeyFileError(f"{path}:{number}: both keys of node {node} begin with {key[0]:02x}; make a new one")
-        if len(owners) > MOST_KEYS:
-            raise KeyFileError(f"{path}:{number}: more than {MOST_KEYS} keys; delete those of nodes that are gone")
+        if len(owners) > MAX_KEYS:
+            raise KeyFileError(f"{path}:{number}: more than {MAX_KEYS} keys; delete those of nodes that are gone")
     return roster

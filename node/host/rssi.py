@@ -14,7 +14,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 
 from roamcast.node.host.netlink import DUMP, HEADER, NLMSG_DONE, NLMSG_ERROR, REQUEST, attribute, attributes, messages
-from roamcast.node.util.containers import Memory
+from roamcast.node.util.containers import BoundedDict
 
 NETLINK_GENERIC, CONTROLLER, GET_FAMILY, FAMILY_ID, FAMILY_NAME = 16, 16, 3, 1, 2  # linux/genetlink.h
 GET_STATION, IFINDEX, MAC, STATION_INFO, SIGNAL = 17, 3, 6, 21, 7  # linux/nl80211.h
@@ -35,8 +35,8 @@ class Signals:
         self._resolve = resolve
         self._asked_at = -math.inf
         self._stations: dict[bytes, int] = {}
-        self._ethernet: Memory[str, bytes] = Memory(ADDRESSES)  # outlives the kernel's entries, which expire
-        self._resolved: Memory[str, float] = Memory(ADDRESSES)
+        self._ethernet: BoundedDict[str, bytes] = BoundedDict(ADDRESSES)  # outlives the kernel's entries, which expire
+        self._resolved: BoundedDict[str, float] = BoundedDict(ADDRESSES)
 
     def of(self, interface: int, address: str, known: bool = True) -> int | None:
         """The latest signal (dBm) of the sender with this address; None if the radio does not report it. Only an
@@ -47,7 +47,7 @@ class Signals:
             self._ask(interface)
         signal = self._stations.get(self._ethernet.get(address, b""))
         if signal is None and known and self._stations and now - self._resolved.get(address, -math.inf) >= RESOLVE:
-            self._resolved.remember(address, now)
+            self._resolved.put(address, now)
             self._resolve(address)
         return signal
 
@@ -55,7 +55,7 @@ class Signals:
         try:
             self._stations = stations(interface)
             for address, ethernet in neighbors(interface) if self._stations else ():
-                self._ethernet.remember(address, ethernet)
+                self._ethernet.put(address, ethernet)
         except (OSError, ValueError):  # the interface has gone, and the radio says so
             self._stations = {}
 

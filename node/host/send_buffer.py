@@ -16,7 +16,7 @@ import termios
 import time
 
 from roamcast.node.host.rssi import ADDRESSES, FRESH, neighbors
-from roamcast.node.util.containers import Memory
+from roamcast.node.util.containers import BoundedDict
 
 DISCARD = 9  # UDP port, RFC 863
 AGAIN = 1.0  # s between two lookups of one address
@@ -34,7 +34,7 @@ class Room:
     def __init__(self) -> None:
         self._resolved: set[str] = set()
         self._asked_at = -math.inf
-        self._looked_up: Memory[str, float] = Memory(ADDRESSES)
+        self._looked_up: BoundedDict[str, float] = BoundedDict(ADDRESSES)
 
     def admits(self, sending: socket.socket, interface: int, address: str) -> bool:
         """Whether a unicast to this address may go into the socket's buffer."""
@@ -52,5 +52,5 @@ class Room:
         now = time.monotonic()
         if now - self._looked_up.get(address, -math.inf) < AGAIN:
             return False
-        self._looked_up.remember(address, now)
+        self._looked_up.put(address, now)
         return True

@@ -28,7 +28,7 @@ from roamcast.node.host.rssi import Signals, stations
 from roamcast.node.host.send_buffer import Room, look_up
 from roamcast.node.host.settings import Settings
 from roamcast.node.types import NodeId
-from roamcast.node.util.containers import Memory
+from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.ratelimit import RateLimiter
 
 MAX_ADDRESSES = 1024  # nodes whose address is remembered; more than a node has partners
@@ -88,7 +88,7 @@ class Radio:
         self._port = settings.port
         self._from = ""  # the address of the datagram being handled
         self._asker: NodeId | None = None  # the sender that it names
-        self._known: Memory[NodeId, str] = Memory(MAX_ADDRESSES)
+        self._known: BoundedDict[NodeId, str] = BoundedDict(MAX_ADDRESSES)
         self._waiting: deque[tuple[str, int, bytes]] = deque()  # source address, source port, datagram
         self._echoes: dict[int, None] = {}  # by their hashes
         self._signals = Signals(self._resolve) if settings.config.make_before_break == "on" else None
@@ -195,9 +195,9 @@ class Radio:
         finally:
             self._asker = None
         if accepted:
-            forgotten = self._known.remember(node, self._from)
+            forgotten = self._known.put(node, self._from)
             while forgotten is not None and broker.relies_on(forgotten[0]):
-                forgotten = self._known.remember(*forgotten)
+                forgotten = self._known.put(*forgotten)
             if self.record is not None and counter % SAMPLE == 0:
                 self.record("datagram_heard", other=node, epoch=epoch, counter=counter)
 

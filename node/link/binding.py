@@ -18,17 +18,17 @@ STRANGE = 4  # datagrams of a superseded life that make a second living node of 
 class Binding:
     """It judges entries; their table is its owner's."""
 
-    def __init__(self, station: Radio, is_partner: Callable[[Neighbor], bool]) -> None:
+    def __init__(self, endpoint: Radio, is_partner: Callable[[Neighbor], bool]) -> None:
         """`is_partner(entry)` tells an established peer, which keeps its id through a longer silence."""
-        self._station = station
-        self._env, self._config = station.env, station.config
+        self._endpoint = endpoint
+        self._env, self._config = endpoint.env, endpoint.config
         self._is_partner = is_partner
 
     def goes_on(self, entry: Neighbor, counter: int) -> bool:
         """Note a datagram of this life from its source; False for a replay."""
         now = self._env.now()
         if not entry.accepts(counter):
-            if not self._station.keyed and not self._yields_to_older(entry, entry.peer.epoch):
+            if not self._endpoint.keyed and not self._yields_to_older(entry, entry.peer.epoch):
                 return False
             entry.follow(counter)
         entry.heard_at = now
@@ -40,7 +40,7 @@ class Binding:
 
     def succeeds(self, fresh: Neighbor, entry: Neighbor) -> bool:
         """Return whether another incarnation or source address takes over the id of `entry`."""
-        if self._station.keyed:
+        if self._endpoint.keyed:
             return True
         now = self._env.now()
         if fresh.source != entry.source:
@@ -65,7 +65,7 @@ class Binding:
 
     def conflict(self, node: NodeId, one: Epoch, other: Epoch) -> None:
         """Record that two senders use one id, unless that was recorded lately."""
-        if self._station.limiter.should_log(("identity_conflict", node)):
+        if self._endpoint.limiter.should_log(("identity_conflict", node)):
             self._env.record("identity_conflict", other=node, epochs=sorted((one, other)))
 
     def _yields_to_older(self, entry: Neighbor, epoch: Epoch) -> bool:

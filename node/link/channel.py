@@ -26,7 +26,7 @@ PIECE = 1024  # bytes of encoded message that one DATA or FRAGMENT carries at mo
 SEQUENCES = 2**32  # a channel that has used them up fails; at a thousand a second that is 50 days
 GRANULARITY = 0.001  # s, G of RFC 6298
 BAD_LUCK = 2e-4  # a link that is alive may be given up this often when a message needs several tries
-FEWEST_TRIES, MOST_TRIES = 3, 10
+FEWEST_TRIES, MAX_TRIES = 3, 10
 MAX_REORDERING = 10.0  # s by which an ACK can arrive after a later one
 ACK_AT = 8  # arrivals that are acknowledged without waiting for company
 
@@ -70,7 +70,7 @@ class RoundTrip:
         self.timeout = min(self.timeout * 2, self._most)
 
 
-class Parcel:
+class Segment:
     """The content of one DATA or FRAGMENT. All channels that queue it share one object."""
 
     __slots__ = ("droppable", "event", "last", "message", "piece", "size", "whole")
@@ -95,7 +95,7 @@ class Parcel:
         return wire.Fragment(addressees, self.last, self.piece)
 
 
-class Flight:
+class SentSegment:
     """A parcel sent and not acknowledged."""
 
     __slots__ = (
@@ -108,7 +108,7 @@ class Flight:
         "tries",
     )
 
-    def __init__(self, parcel: Parcel, sequence: int) -> None:
+    def __init__(self, parcel: Segment, sequence: int) -> None:
         self.parcel = parcel
         self.sequence = sequence
         self.sent_at = 0.0
@@ -131,9 +131,9 @@ class Channel:
         self._give_up = config.channel_give_up
         # sending
         self.round_trip = RoundTrip(config)
-        self.queue: deque[Parcel] = deque()
-        self.flights: dict[int, Flight] = {}  # by sequence number, ascending
-        self.lost: list[Flight] = []  # of the flights, those to send again
+        self.queue: deque[Segment] = deque()
+        self.flights: dict[int, SentSegment] = {}  # by sequence number, ascending
+        self.lost: list[SentSegment] = []  # of the flights, those to send again
         self._waiting: dict[int, str] = {}  # events that came there out of order, and are not delivered yet
         self.next_sequence = 0
         self.queued_bytes = 0  # waiting and in flight
@@ -167,25 +167,25 @@ class Channel:
         """The approximate bytes of memory that the send queue takes."""
         return self.queued_bytes + capacity.SEGMENT_OVERHEAD * (len(self.queue) + len(self.flights))
 
-    def add(self, parcels: list[Parcel], size: int) -> None:
+    def add(self, parcels: list[Segment], size: int) -> None:
         """Queue the parcels of one message, `size` bytes in all."""
         self.queue.extend(parcels)
         self.queued_bytes += size
         if not parcels[0].droppable:
             self.control_bytes += size
 
-    def take(self) -> list[Flight]:
+    def take(self) -> list[SentSegment]:
         """Parcels that the window lets go now; `transmitted` is to be called for each."""
         oldest = next(iter(self.flights)) if self.flights else self.next_sequence
         taken = []
         while self.queue and self.next_sequence - oldest < self._window:
-            flight = Flight(self.queue.popleft(), self.next_sequence)
+            flight = SentSegment(self.queue.popleft(), self.next_sequence)
             self.flights[self.next_sequence] = flight
             self.next_sequence += 1
             taken.append(flight)
         return taken
 
-    def transmitted(self, flight: Flight, now: float, broadcast: bool) -> None:
+    def transmitted(self, flight: SentSegment, now: float, broadcast: bool) -> None:
         if flight.tries == 0 and flight.sequence == next(iter(self.flights)):  # nothing else is in flight
             self._since = self._progress_at = now
         self._orders += 1
@@ -209,7 +209,7 @@ class Channel:
     def _patience(self) -> int:
         """Tries of one message, all unanswered, that tell a dead link from bad luck."""
         unanswered = min(max(1 - self._answered, 1e-6), 0.5)
-        return min(max(math.ceil(math.log(BAD_LUCK) / math.log(unanswered)), FEWEST_TRIES), MOST_TRIES)
+        return min(max(math.ceil(math.log(BAD_LUCK) / math.log(unanswered)), FEWEST_TRIES), MAX_TRIES)
 
     def acknowledged(self, expected: int, beyond: int, now: float) -> bool:
         """Take an ACK in; False if it tells nothing new. Moves to `lost` what it shows to be lost."""
@@ -219,7 +219,7 @@ class Channel:
         told = [s for s in flights if s < expected or (s > expected and beyond >> s - expected - 1 & 1)]
         if not told:
             return False
-        latest: Flight | None = None
+        latest: SentSegment | None = None
         for sequence in told:
             flight = flights.pop(sequence)
             self.queued_bytes -= flight.parcel.size
@@ -277,7 +277,7 @@ class Channel:
         """The sequence number below which everything has come there in order."""
         return next(iter(self.flights), self.next_sequence)
 
-    def take_lost(self) -> list[Flight]:
+    def take_lost(self) -> list[SentSegment]:
         lost, self.lost = self.lost, []
         return lost
 

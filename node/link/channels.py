@@ -25,11 +25,11 @@ from typing import TypeVar
 
 from roamcast.node import capacity, wire
 from roamcast.node.event import event_in
-from roamcast.node.interfaces import Feeder, HopMessages, LinkNotices, Neighborhood, Radio
+from roamcast.node.interfaces import Feeder, HopHandlers, LinkListener, Neighborhood, Radio
 from roamcast.node.link.airtime import broadcast_is_cheaper
-from roamcast.node.link.channel import PIECE, SEQUENCES, SPAN, Carrier, Channel, Flight, Parcel
+from roamcast.node.link.channel import PIECE, SEQUENCES, SPAN, Carrier, Channel, Segment, SentSegment
 from roamcast.node.types import LinkId, NodeId, Peer
-from roamcast.node.util.containers import Memory
+from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.workqueue import Job, Lane
 
 # bytes of messages in one datagram; more than 23 of them take two bytes to count
@@ -39,7 +39,7 @@ ADDRESSEE = 16  # bytes at most of one addressee
 ACK = 27  # bytes at most of an ACK
 ADDRESSEES = 16  # of one DATA
 # What nobody may count on: it is dropped where the queue is full, and without retransmission sent once only.
-LOOSE = wire.EVENTS | {wire.Late, wire.Gray, wire.InColor, wire.PushGossip, wire.SubscriberPull}
+DROPPABLE = wire.EVENTS | {wire.Late, wire.Gray, wire.InColor, wire.PushGossip, wire.SubscriberPull}
 SHORT = 128  # segments in a queue that still `has_room`
 STEPS_PER_BYTE = 4  # in the work queue, for decoding and handling a message
 RESETS = 64  # RESETs remembered
@@ -47,32 +47,32 @@ RESET_PAUSE = 0.2  # s between two RESETs for the same link
 IDLE_ACK_INTERVAL = 20.0  # s
 GAP_TIMEOUT = 20.0  # s beyond `channel_give_up` for which a missing message may block later ones
 
-Send = tuple[Channel, Flight]  # one transmission to one neighbor
+Send = tuple[Channel, SentSegment]  # one transmission to one neighbor
 S = TypeVar("S", Send, tuple[Channel, None])  # or one that is sent once
 Item = tuple[wire.Message, int, list[Send]]  # a message on its way out, its size at most, what it carries
 
 
-class Links:
+class ChannelManager:
     """All channels of a node."""
 
-    def __init__(self, station: Radio, neighbors: Neighborhood, notices: LinkNotices) -> None:
-        self._station = station
-        self._env = station.env
-        self._config = station.config
-        self._me = station.me.node
+    def __init__(self, endpoint: Radio, neighbors: Neighborhood, listener: LinkListener) -> None:
+        self._endpoint = endpoint
+        self._env = endpoint.env
+        self._config = endpoint.config
+        self._local = endpoint.local.node
         self._neighbors = neighbors
-        self._notices = notices
+        self._listener = listener
         self._channels: dict[tuple[NodeId, int], Channel] = {}  # by far end and nonce
         self._links: dict[LinkId, Channel] = {}
         self._ready: dict[Channel, None] = {}  # with something to send at the end of this instant
         self._failing: dict[Channel, str] = {}
-        self._reordering = Lane(station.work)  # delivers buffered segments once their gap is filled
-        self._decoded: list[Parcel] = []  # queued in this instant
+        self._reordering = Lane(endpoint.work)  # delivers buffered segments once their gap is filled
+        self._decoded: list[Segment] = []  # queued in this instant
         self._flush_set = False
-        self._once: dict[Parcel, list[Channel]] = {}  # to be sent at the end of this instant, and that is all
+        self._once: dict[Segment, list[Channel]] = {}  # to be sent at the end of this instant, and that is all
         self._once_bytes = 0
-        self._resets: Memory[tuple[NodeId, int], float] = Memory(RESETS)
-        self.hop_messages: HopMessages = {
+        self._resets: BoundedDict[tuple[NodeId, int], float] = BoundedDict(RESETS)
+        self.hop_handlers: HopHandlers = {
             wire.Data: self._data,
             wire.Fragment: self._data,
             wire.Ack: self._ack,
@@ -87,7 +87,7 @@ class Links:
             self._fail(held, "superseded")  # the far end chooses the nonce, and may reuse that of a session
         if link in self._links:
             return
-        far = link.far_end(self._me)
+        far = link.other_end(self._local)
         channel = Channel(link, far, self._config)
         channel.feeder = feeder
         self._links[link] = self._channels[far, link.nonce] = channel
@@ -112,8 +112,8 @@ class Links:
     def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
         """Queue a message in the channels of these links. What finds no room is recorded.
 
-        What is LOOSE is then dropped on that link. Anything else fails the link, because neither end may go on
-        as if the other had been told. Without `retransmission` what is LOOSE and fits a datagram is sent once, beside
+        What is DROPPABLE is then dropped on that link. Anything else fails the link, because neither end may go on
+        as if the other had been told. Without `retransmission` what is DROPPABLE and fits a datagram is sent once, beside
         the channels. A message that is too long finds no room anywhere. ValueError for a field out of bounds.
         """
         try:
@@ -152,7 +152,7 @@ class Links:
         channel = self._links.get(link)
         if channel is None or channel.control_bytes < capacity.CONTROL_HIGH_WATER:
             return True
-        self._station.limiter.limit_reached("channel_flow_control", capacity.CONTROL_HIGH_WATER, f"link {link}")
+        self._endpoint.limiter.limit_reached("channel_flow_control", capacity.CONTROL_HIGH_WATER, f"link {link}")
         return False
 
     def is_open(self, link: LinkId) -> bool:
@@ -191,13 +191,13 @@ class Links:
 
     # ---- queueing ---------------------------------------------------------------------------
     @staticmethod
-    def _parcels(message: wire.Message) -> list[Parcel]:
+    def _parcels(message: wire.Message) -> list[Segment]:
         event, encoded = event_in(message), wire.encode_message(message)
-        size, droppable = len(encoded), type(message) in LOOSE
+        size, droppable = len(encoded), type(message) in DROPPABLE
         if size <= PIECE:
-            return [Parcel(message, encoded, True, droppable, event)]
+            return [Segment(message, encoded, True, droppable, event)]
         return [
-            Parcel(None, encoded[i : i + PIECE], i + PIECE >= size, droppable, event) for i in range(0, size, PIECE)
+            Segment(None, encoded[i : i + PIECE], i + PIECE >= size, droppable, event) for i in range(0, size, PIECE)
         ]
 
     def _overflow(self, channel: Channel, message: wire.Message, event: str | None) -> None:
@@ -205,7 +205,7 @@ class Links:
         self._env.record("queue_overflow", link=link, message=message.name)
         if event is not None:
             self._env.record("event_dropped", event=event, link=link, reason="overflow")
-        if type(message) not in LOOSE or channel.position > SEQUENCES - 2 * SPAN:
+        if type(message) not in DROPPABLE or channel.position > SEQUENCES - 2 * SPAN:
             self._failing[channel] = "overflow"
             self._wake(channel)
 
@@ -214,7 +214,7 @@ class Links:
         limit = max(capacity.QUEUED_BYTES, 128 * self._config.channel_queue)
         if sum([channel.memory for channel in self._links.values()]) > limit:
             longest = max(self._links.values(), key=lambda channel: channel.memory)
-            self._station.limiter.limit_reached("queued_bytes", limit, f"link {longest.link}")
+            self._endpoint.limiter.limit_reached("queued_bytes", limit, f"link {longest.link}")
             self._fail(longest, "overflow")
 
     def _wake(self, channel: Channel) -> None:
@@ -231,7 +231,7 @@ class Links:
             self._fail(channel, reason)
         ready, self._ready = self._ready, {}
         now = self._env.now()
-        fresh: dict[Parcel, list[Send]] = {}
+        fresh: dict[Segment, list[Send]] = {}
         outgoing: dict[tuple[NodeId, ...], list[Item]] = {}  # by addressees; several: a broadcast
         for channel in ready:
             if channel.closed:
@@ -259,7 +259,7 @@ class Links:
         if any(channel.queue for channel in ready):
             self._limit_total_memory()
 
-    def _groups(self, parcel: Parcel, sends: list[S]) -> list[list[S]]:
+    def _groups(self, parcel: Segment, sends: list[S]) -> list[list[S]]:
         """Who of its addressees share a transmission: all (by broadcast), or nobody."""
         if len(sends) > 1 and self._config.multicast:
             missing = [channel.missing for channel, _ in sends]
@@ -283,7 +283,7 @@ class Links:
         outgoing.setdefault(tuple(c.far for c, _ in group), []).append((message, size, group))
 
     @staticmethod
-    def _put_once(outgoing: dict[tuple[NodeId, ...], list[Item]], parcel: Parcel, to: list[Channel]) -> None:
+    def _put_once(outgoing: dict[tuple[NodeId, ...], list[Item]], parcel: Segment, to: list[Channel]) -> None:
         assert parcel.message is not None, "what is sent once is whole"
         message = wire.Once(tuple((channel.far, channel.link.nonce) for channel in to), parcel.message)
         size = parcel.size + ENVELOPE + ADDRESSEE * len(to)
@@ -316,9 +316,9 @@ class Links:
 
     def _hand_over(self, addressees: tuple[NodeId, ...], batch: list[wire.Message]) -> None:
         if len(addressees) > 1:
-            self._station.broadcast(*batch)
+            self._endpoint.broadcast(*batch)
         else:
-            self._station.unicast(addressees[0], *batch)
+            self._endpoint.unicast(addressees[0], *batch)
 
     # ---- time -------------------------------------------------------------------------------
     def _set_timer(self, channel: Channel) -> None:
@@ -343,7 +343,7 @@ class Links:
         if now < deadline - 1e-9:
             self._set_timer(channel)
         elif channel.timed_out(now, BODY - ENVELOPE - ADDRESSEE):
-            self._notices.link_unanswered(channel.link, next(iter(channel.flights.values())).sent_at)
+            self._listener.link_unanswered(channel.link, next(iter(channel.flights.values())).sent_at)
             self._wake(channel)
         else:
             self._fail(channel, "channel")
@@ -359,43 +359,43 @@ class Links:
         if channel.closed:
             return
         channel.fail()
-        self._notices.link_failed(channel.link, reason)
+        self._listener.link_failed(channel.link, reason)
 
     # ---- receiving --------------------------------------------------------------------------
     def _data(self, sender: Peer, message: wire.Data | wire.Fragment) -> None:
         for node, nonce, sequence in message.addressees:
-            if node == self._me:
+            if node == self._local:
                 channel = self._channels.get((sender.node, nonce)) or self._unknown(sender, nonce)
                 if channel is not None and not channel.closed:
                     self._receive(channel, sequence, message)
                 elif channel is not None:
-                    self._station.dropped("dead_link")  # it has failed just now
+                    self._endpoint.dropped("dead_link")  # it has failed just now
                 return
 
     def _once_received(self, sender: Peer, message: wire.Once) -> None:
         for node, nonce in message.addressees:
-            if node == self._me:
+            if node == self._local:
                 channel = self._channels.get((sender.node, nonce)) or self._unknown(sender, nonce)
-                if type(message.message) not in LOOSE:
-                    self._station.dropped("misplaced")  # beside the channel nothing else keeps its order
+                if type(message.message) not in DROPPABLE:
+                    self._endpoint.dropped("misplaced")  # beside the channel nothing else keeps its order
                 elif channel is not None and channel.closed:
-                    self._station.dropped("dead_link")
+                    self._endpoint.dropped("dead_link")
                 elif channel is not None:
-                    self._notices.link_message(channel.link, message.message)
+                    self._listener.link_message(channel.link, message.message)
                 return
 
     def _unknown(self, sender: Peer, nonce: int) -> Channel | None:
         """A message of a link that is not open: it may be just about to open, else it is dead."""
-        link = LinkId.between(self._me, sender.node, nonce)
-        if self._notices.link_pending(link):
-            self._notices.link_heard(link)
+        link = LinkId.between(self._local, sender.node, nonce)
+        if self._listener.link_pending(link):
+            self._listener.link_heard(link)
             return self._links.get(link)  # still none: the far end sends it again
-        self._station.dropped("dead_link")
+        self._endpoint.dropped("dead_link")
         now = self._env.now()
         key = (sender.node, nonce)
         if now - self._resets.get(key, -math.inf) >= RESET_PAUSE:
-            self._resets.remember(key, now)
-            self._station.answer(sender.node, wire.Reset(nonce))
+            self._resets.put(key, now)
+            self._endpoint.answer(sender.node, wire.Reset(nonce))
         return None
 
     def _receive(self, channel: Channel, sequence: int, content: Carrier) -> None:
@@ -416,11 +416,11 @@ class Links:
         try:
             message = channel.assemble(content)
         except wire.Malformed:
-            self._station.dropped("malformed")
+            self._endpoint.dropped("malformed")
             self._fail(channel, "malformed")
             return
         if message is not None:
-            self._notices.link_message(channel.link, message)
+            self._listener.link_message(channel.link, message)
 
     def _acknowledge(self, channel: Channel) -> None:
         if channel.closed:
@@ -458,11 +458,11 @@ class Links:
 
     def _check_idle(self, channel: Channel, expected_before: int) -> None:
         if channel.expected == expected_before and not channel.held and not channel.closed:
-            self._station.unicast(channel.far, channel.acknowledgement())
+            self._endpoint.unicast(channel.far, channel.acknowledgement())
         self._watch_idle(channel)
 
     def _ack(self, sender: Peer, message: wire.Ack) -> None:
-        if message.to != self._me:
+        if message.to != self._local:
             return  # rides in a broadcast, for another
         channel = self._channels.get((sender.node, message.nonce))
         if channel is None or channel.closed:

@@ -20,13 +20,13 @@ from roamcast.node.util.workqueue import WorkQueue
 
 DATAGRAMS = "datagram_counter"  # name of the limit in `limit_reached`
 ONLY_COUNTED = wire.REASONS  # what `only_counts` may return
-MOST_DATAGRAMS = 2**32 - 1  # that a life may send: the header's counter; 500 days at a hundred a second
+MAX_DATAGRAMS = 2**32 - 1  # that a life may send: the header's counter; 500 days at a hundred a second
 
 Decode = Callable[[bytes, bool], wire.Datagram]
 Heard = Callable[[Peer, int, bytes], bool]
 
 
-class Station:
+class Endpoint:
     """Sends while it is `running`; who is silent for another reason says so in the records."""
 
     def __init__(
@@ -42,7 +42,7 @@ class Station:
         """`keys`: by default the key of the configuration's `secret`, if it has one. With keys, the world must never
         give two lives of a node the same epoch. `relies_on(node)`: whether that node is a partner, such as a two-way
         neighbor."""
-        self.me = Peer(node, epoch)
+        self.local = Peer(node, epoch)
         self.config = config
         self.env = env
         self.limiter = RateLimiter(env)
@@ -63,11 +63,11 @@ class Station:
     def start(self) -> None:
         """Begin this life."""
         self.running = True
-        self.env.record("node_started", epoch=self.me.epoch, version=__version__)
+        self.env.record("node_started", epoch=self.local.epoch, version=__version__)
 
     def stop(self) -> None:
         self.traffic.report()
-        self.env.record("node_stopped", epoch=self.me.epoch)
+        self.env.record("node_stopped", epoch=self.local.epoch)
         self.running = False
 
     def flush_records(self) -> None:
@@ -90,7 +90,7 @@ class Station:
             return None
         try:
             if self._keys is not None:
-                wire.verify(datagram, self._keys, source, self.me.node)
+                wire.verify(datagram, self._keys, source, self.local.node)
             opened = self._decode(datagram, self.keyed)
         except wire.Malformed as error:
             self.dropped(error.reason)
@@ -102,7 +102,7 @@ class Station:
                 return None
             opened = wire.Datagram(sender, counter, admitted)
         if not heard(sender, counter, source):
-            self.dropped("own" if sender.node == self.me.node else "stale")
+            self.dropped("own" if sender.node == self.local.node else "stale")
             return None
         self.traffic.received(messages, len(datagram))
         return opened
@@ -111,7 +111,7 @@ class Station:
         """Return the drop reason if the datagram fails the MAC check, or else None. Changes no state."""
         if self._keys is not None and self.running:
             try:
-                wire.verify(datagram, self._keys, source, self.me.node)
+                wire.verify(datagram, self._keys, source, self.local.node)
             except wire.Malformed as error:
                 return error.reason
         return None
@@ -144,12 +144,12 @@ class Station:
         """Encode and count a datagram. Return None if it is too long, or if this node no longer sends."""
         if not self.running:
             return None
-        if self.counter >= MOST_DATAGRAMS:
-            self.limiter.limit_reached(DATAGRAMS, MOST_DATAGRAMS)
+        if self.counter >= MAX_DATAGRAMS:
+            self.limiter.limit_reached(DATAGRAMS, MAX_DATAGRAMS)
             return None
         seal = None if self._keys is None else wire.Seal(self._keys.sender, self.env.source(), to)
         try:
-            datagram = wire.encode(self.me, self.counter + 1, messages, seal)
+            datagram = wire.encode(self.local, self.counter + 1, messages, seal)
         except wire.TooLong:  # a neighbor's message can grow when it is forwarded
             self.dropped("oversize")
             return None

@@ -16,7 +16,7 @@ from collections.abc import Callable
 
 from roamcast.node import wire
 from roamcast.node.environment import Timer
-from roamcast.node.interfaces import HopMessages, NeighborNotices, Radio
+from roamcast.node.interfaces import HopHandlers, NeighborListener, Radio
 from roamcast.node.link.binding import STRANGE, Binding
 from roamcast.node.link.hello import Listing, Said, rotates
 from roamcast.node.link.neighbor import (
@@ -27,7 +27,7 @@ from roamcast.node.link.neighbor import (
     believed,
 )
 from roamcast.node.types import Epoch, NodeId, Peer
-from roamcast.node.util.timers import Rhythm
+from roamcast.node.util.timers import DriftFreeSchedule
 
 PEERS = 256  # lives of nodes remembered, besides attached devices; one more takes the place of another
 LISTED = 64  # of them named by one beacon
@@ -46,27 +46,27 @@ class Neighbors:
     """The neighbor set of a node: sends its beacons and judges those of others."""
 
     def __init__(
-        self, station: Radio, notices: NeighborNotices, attached: Callable[[Peer], bool] = lambda peer: False
+        self, endpoint: Radio, listener: NeighborListener, attached: Callable[[Peer], bool] = lambda peer: False
     ) -> None:
         """`attached(peer)`: whether that life is a device with a channel to this node."""
-        self._station = station
-        self._env = station.env
-        self._config = station.config
-        self._me = station.me
-        self._notices = notices
+        self._endpoint = endpoint
+        self._env = endpoint.env
+        self._config = endpoint.config
+        self._local = endpoint.local
+        self._listener = listener
         self._table: dict[NodeId, Neighbor] = {}
         self._attached = attached
-        self._binding = Binding(station, lambda entry: entry.two_way or attached(entry.peer))
+        self._binding = Binding(endpoint, lambda entry: entry.two_way or attached(entry.peer))
         self._strange = 0  # datagrams of our own id
         self._sequence = 0
         self._queue: list[NodeId] = []  # who waits to be named, if even the neighbors must take turns
         self._said = Said()
         self._missed: dict[NodeId, None] = {}  # whose beacons did not fit what is known of them
         self._timer: Timer | None = None
-        self._rhythm = Rhythm(self._env)
+        self._rhythm = DriftFreeSchedule(self._env)
         self._window = (1 << min(self._config.hello_window, BEACONS)) - 1
         self.two_way: dict[NodeId, Peer] = {}
-        self.hop_messages: HopMessages = {
+        self.hop_handlers: HopHandlers = {
             wire.Hello: self._hello,
             wire.News: self._short,
             wire.Beat: self._short,
@@ -91,7 +91,7 @@ class Neighbors:
         """Note a valid datagram; False if it is to be dropped: replayed, of a past life, of our own id, or from
         another source than that of the living node that it names."""
         entry = self._table.get(sender.node)
-        if entry is None or entry.peer != sender or entry.source != source and not self._station.keyed:
+        if entry is None or entry.peer != sender or entry.source != source and not self._endpoint.keyed:
             return self._heard_unfamiliar(entry, sender, counter, source)
         return self._binding.goes_on(entry, counter)
 
@@ -120,7 +120,7 @@ class Neighbors:
 
     def _suspect(self, entry: Neighbor) -> None:
         entry.suspected_at = entry.heard_at
-        self._notices.suspected(entry.peer, entry.tries)
+        self._listener.suspected(entry.peer, entry.tries)
 
     def beacons(self, node: NodeId) -> list[bool]:
         """Which of a neighbor's latest beacons arrived, oldest first, up to the last one that is overdue."""
@@ -134,20 +134,20 @@ class Neighbors:
     # ---- lives ------------------------------------------------------------------------------
     def _heard_unfamiliar(self, entry: Neighbor | None, sender: Peer, counter: int, source: bytes) -> bool:
         now = self._env.now()
-        if sender.node == self._me.node:
+        if sender.node == self._local.node:
             # one of our own that came back is no twin's, several are: a copied card has our epoch, too, and begins
             # to count as we did; a higher counter cannot be our own
             self._strange += 1
-            if sender.epoch != self._me.epoch or counter > self._station.counter or self._strange >= STRANGE:
+            if sender.epoch != self._local.epoch or counter > self._endpoint.counter or self._strange >= STRANGE:
                 self._strange = 0
-                self._binding.conflict(sender.node, self._me.epoch, sender.epoch)
+                self._binding.conflict(sender.node, self._local.epoch, sender.epoch)
             return False
         fresh = Neighbor(sender, counter, now, self._config.hello_interval, source)
         if entry is None:
             if len(self._table) >= PEERS and not self._make_room(now):
                 return False
         elif self._binding.succeeds(fresh, entry):
-            self._down(entry, "restarted" if self._station.keyed or sender.epoch != entry.peer.epoch else "silent")
+            self._down(entry, "restarted" if self._endpoint.keyed or sender.epoch != entry.peer.epoch else "silent")
         else:
             return False
         self._table[sender.node] = fresh
@@ -164,7 +164,7 @@ class Neighbors:
         spare = (e for e in others if not e.two_way or e.heard_at < lately)
         oldest = min(spare, key=lambda e: e.heard_at, default=None)
         if oldest is None or now - oldest.heard_at <= oldest.patience:
-            self._station.limiter.limit_reached("neighbors", PEERS)
+            self._endpoint.limiter.limit_reached("neighbors", PEERS)
         if oldest is None:
             return False
         self._down(oldest, "silent")
@@ -178,10 +178,10 @@ class Neighbors:
         self._timer = self._env.call_later(self._rhythm.next(interval), self._beacon)
         self._sequence += 1
         missed, self._missed = tuple(self._missed), {}
-        digests = tuple(self._notices.digests()[:DIGESTS])
+        digests = tuple(self._listener.digests()[:DIGESTS])
         room = BODY - HELLO_BYTES - DIGEST_BYTES * len(digests) - (MISSED_BYTES + MISSED_ENTRY * len(missed))
         heard, hearing = self._listing(min(LISTED, room // HEARD_BYTES))
-        status = self._notices.tree_status()
+        status = self._listener.tree_status()
         beacon = self._said.form(
             wire.Hello(
                 sequence=self._sequence,
@@ -194,7 +194,7 @@ class Neighbors:
                 digests=digests,
             )
         )
-        self._station.broadcast(beacon, *([wire.Missed(missed)] if missed else []))
+        self._endpoint.broadcast(beacon, *([wire.Missed(missed)] if missed else []))
 
     def _listing(self, most: int) -> tuple[list[tuple[NodeId, Epoch]], int]:
         """Whom we hear now, at most so many and others the next time; and how many they are in all."""
@@ -236,7 +236,7 @@ class Neighbors:
         """Devices send none. Forged ones would make a device a neighbor, which may not attach again."""
         if entry.two_way or not self._attached(entry.peer):
             return False
-        self._station.dropped("misplaced")
+        self._endpoint.dropped("misplaced")
         return True
 
     def _beacon_came(
@@ -261,23 +261,23 @@ class Neighbors:
         elif listed and (entry.beacons & self._window).bit_count() >= self._config.hello_up:
             self._up(entry)
         if entry.two_way and hello is not None:
-            self._notices.hello_received(sender, hello)
+            self._listener.hello_received(sender, hello)
 
     def _missed_ours(self, _sender: Peer, message: wire.Missed) -> None:
-        if self._me.node in message.nodes:
+        if self._local.node in message.nodes:
             self._said.asked = True
 
     def _listed(self, entry: Neighbor, heard: Listing | None) -> bool:
-        me = self._me.node
+        local = self._local.node
         if heard is None and entry.unknown < UNKNOWN:
             return False
         for node, epoch in heard or ():
-            if node == me:
-                if epoch == self._me.epoch:
+            if node == local:
+                if epoch == self._local.epoch:
                     entry.unlisted = 0
                     return True
-                if epoch > self._me.epoch and not self._station.keyed:
-                    self._binding.conflict(me, self._me.epoch, epoch)
+                if epoch > self._local.epoch and not self._endpoint.keyed:
+                    self._binding.conflict(local, self._local.epoch, epoch)
                 break
         entry.unlisted += 1
         return False
@@ -292,14 +292,14 @@ class Neighbors:
     # ---- up and down ------------------------------------------------------------------------
     def _up(self, entry: Neighbor) -> None:
         if len(self.two_way) >= PEERS:  # former devices can leave more entries than that
-            self._station.limiter.limit_reached("neighbors", PEERS)
+            self._endpoint.limiter.limit_reached("neighbors", PEERS)
             return
         entry.two_way = True
         entry.unlisted = 0
         self.two_way[entry.peer.node] = entry.peer
         self._watch(entry)
         self._env.record("neighbor_up", neighbor=entry.peer.node, epoch=entry.peer.epoch)
-        self._notices.neighbor_up(entry.peer)
+        self._listener.neighbor_up(entry.peer)
 
     def _down(self, entry: Neighbor, reason: str) -> None:
         if not entry.two_way:
@@ -311,7 +311,7 @@ class Neighbors:
             entry.timer = None
         del self.two_way[entry.peer.node]
         self._env.record("neighbor_down", neighbor=entry.peer.node, epoch=entry.peer.epoch, reason=reason)
-        self._notices.neighbor_down(entry.peer, reason)
+        self._listener.neighbor_down(entry.peer, reason)
 
     def _watch(self, entry: Neighbor) -> None:
         """Look again when it could be suspected or gone; moving a timer at each datagram would cost more."""
@@ -322,7 +322,7 @@ class Neighbors:
     def _lapses_at(self, entry: Neighbor) -> float:
         """When its last beacon is too old. No device keeps a tree link going, so that counts instead."""
         at = entry.beacon_at + max(ROLE_LAPSES * self._config.hello_interval, entry.patience)
-        return math.inf if self._env.now() + 1e-9 >= at and entry.peer.node in self._notices.linked() else at
+        return math.inf if self._env.now() + 1e-9 >= at and entry.peer.node in self._listener.linked() else at
 
     def _check(self, entry: Neighbor) -> None:
         silence = self._env.now() - entry.heard_at + 1e-9

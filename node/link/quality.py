@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from roamcast.node.interfaces import BeaconHistory, Host, Transmissions
 from roamcast.node.types import LinkId, NodeId
-from roamcast.node.util.containers import Memory
+from roamcast.node.util.containers import BoundedDict
 
 SIGNAL_AHEAD, LOSS_AHEAD = 3.0, 0.5  # s that a trend is followed; a few collisions look like a trend of losses
 SIGNAL_MEMORY, LOSS_MEMORY = 2.0, 4.0  # s in which a sample's weight falls to 1/e
@@ -77,8 +77,8 @@ class Qualities:
     def __init__(self, host: Host, neighbors: BeaconHistory, channels: Transmissions) -> None:
         self._host, self._neighbors, self._channels = host, neighbors, channels
         self._env = host.env
-        self._signals: Memory[NodeId, Trend] = Memory(PEERS)
-        self._retries: Memory[LinkId, _Retries] = Memory(PEERS)
+        self._signals: BoundedDict[NodeId, Trend] = BoundedDict(PEERS)
+        self._retries: BoundedDict[LinkId, _Retries] = BoundedDict(PEERS)
 
     def heard(self, node: NodeId, signal: int) -> None:
         """A datagram of this node arrived with `signal` (dBm)."""
@@ -86,7 +86,7 @@ class Qualities:
             self._host.dropped("bad_signal")
             return
         trend = self._signals.get(node) or Trend(SIGNAL_MEMORY)
-        self._signals.remember(node, trend)
+        self._signals.put(node, trend)
         trend.add(self._env.now(), signal)
 
     def of_neighbor(self, node: NodeId) -> Quality:
@@ -101,11 +101,13 @@ class Qualities:
         """The quality of a tree link, with its retries. Call it regularly: it samples the channel's counts."""
         sent, repeated = self._channels.transmissions(link)
         trend, sent_before, repeated_before = self._retries.get(link) or _Retries(Trend(LOSS_MEMORY), 0, 0)
-        self._retries.remember(link, _Retries(trend, sent, repeated))
+        self._retries.put(link, _Retries(trend, sent, repeated))
         new = max(sent - sent_before, 0)
         trend.add(self._env.now(), (repeated - repeated_before) / max(new, 1), new)
         retries = trend.ahead(LOSS_AHEAD) * trend.weight / (trend.weight + FEW_MESSAGES)
-        return min(self.of_neighbor(link.far_end(self._host.me.node)), Quality(1.0 - retries / WEAK_RETRIES, "retries"))
+        return min(
+            self.of_neighbor(link.other_end(self._host.local.node)), Quality(1.0 - retries / WEAK_RETRIES, "retries")
+        )
 
     def _beacon_loss(self, node: NodeId) -> float:
         came = self._neighbors.beacons(node)

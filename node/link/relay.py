@@ -14,9 +14,9 @@ from collections.abc import Callable
 
 from roamcast.node import wire
 from roamcast.node.environment import Timer
-from roamcast.node.interfaces import HopMessages, Neighborhood, Radio
+from roamcast.node.interfaces import HopHandlers, Neighborhood, Radio
 from roamcast.node.types import Epoch, NodeId, Peer
-from roamcast.node.util.containers import Lately, Memory
+from roamcast.node.util.containers import BoundedDict, ExpiringSet
 
 Misplaced = Callable[[Peer, wire.Message], None]
 
@@ -47,19 +47,21 @@ class _Flight:
 class Relay:
     """One hop of multi-hop messages: repeated until acknowledged, handed on once."""
 
-    def __init__(self, station: Radio, neighbors: Neighborhood) -> None:
-        self._station = station
-        self._env = station.env
+    def __init__(self, endpoint: Radio, neighbors: Neighborhood) -> None:
+        self._endpoint = endpoint
+        self._env = endpoint.env
         self._neighbors = neighbors
-        self._handlers: HopMessages = {}
+        self._handlers: HopHandlers = {}
         self._misplaced: Misplaced | None = None
         self._number = 0
         self._flights: dict[int, _Flight] = {}
-        self._seen: Memory[NodeId, Lately[tuple[Epoch, int]]] = Memory(PEERS)
-        self._unanswered: Memory[NodeId, int] = Memory(PEERS)  # tries since the neighbor's latest acknowledgement
-        self.hop_messages: HopMessages = {wire.Relay: self._relay, wire.RelayAck: self._ack}
+        self._seen: BoundedDict[NodeId, ExpiringSet[tuple[Epoch, int]]] = BoundedDict(PEERS)
+        self._unanswered: BoundedDict[NodeId, int] = BoundedDict(
+            PEERS
+        )  # tries since the neighbor's latest acknowledgement
+        self.hop_handlers: HopHandlers = {wire.Relay: self._relay, wire.RelayAck: self._ack}
 
-    def begin(self, handlers: HopMessages, misplaced: Misplaced | None = None) -> None:
+    def begin(self, handlers: HopHandlers, misplaced: Misplaced | None = None) -> None:
         """To be called once, before anything is sent: who handles what comes in from two-way neighbors, and who
         learns of the rest. The count begins anywhere, so that a past life's acknowledgements do not fit."""
         self._handlers, self._misplaced = handlers, misplaced
@@ -83,15 +85,15 @@ class Relay:
         self._number = (self._number + 1) & 0xFFFFFFFF
         flight = _Flight(to, wire.Relay(self._number, message), failed, WAITS[:tries])
         if not wire.fits(flight.relay):
-            self._station.dropped("oversize")
+            self._endpoint.dropped("oversize")
             return
         if to not in self._neighbors.two_way and not last_word:
             if failed is not None:
                 self._env.call_later(0.0, failed)
             return
         if len(self._flights) >= IN_FLIGHT:
-            self._station.limiter.limit_reached("relay_in_flight", IN_FLIGHT)
-            self._station.dropped("not_relayed")
+            self._endpoint.limiter.limit_reached("relay_in_flight", IN_FLIGHT)
+            self._endpoint.dropped("not_relayed")
             return
         self._flights[self._number] = flight
         self._try(flight)
@@ -108,7 +110,7 @@ class Relay:
 
     def _try(self, flight: _Flight) -> None:
         if flight.tries:
-            self._unanswered.remember(flight.to, self._unanswered.get(flight.to, 0) + 1)
+            self._unanswered.put(flight.to, self._unanswered.get(flight.to, 0) + 1)
         if flight.tries == len(flight.waits):
             self._give_up(flight)
             return
@@ -117,8 +119,8 @@ class Relay:
         flight.tries += 1
         flight.timer = self._env.call_later(wait, lambda: self._try(flight))
         responsive = self._unanswered.get(flight.to, 0) <= UNRESPONSIVE_AFTER
-        if responsive or self._station.limiter.allow("relay_retries", flight.to):
-            self._station.unicast(flight.to, flight.relay)
+        if responsive or self._endpoint.limiter.allow("relay_retries", flight.to):
+            self._endpoint.unicast(flight.to, flight.relay)
 
     def _give_up(self, flight: _Flight) -> None:
         if self._flights.pop(flight.relay.number, None) is None:
@@ -139,20 +141,20 @@ class Relay:
 
     def _relay(self, sender: Peer, message: wire.Relay) -> None:
         if sender.node not in self._neighbors.two_way:
-            self._station.dropped("not_neighbor")  # no acknowledgement: it may find us two-way at the next try
+            self._endpoint.dropped("not_neighbor")  # no acknowledgement: it may find us two-way at the next try
             return
         handler = self._handlers.get(type(message.message))
         if handler is None:
-            self._station.dropped("misplaced")
+            self._endpoint.dropped("misplaced")
             if self._misplaced is not None:
                 self._misplaced(sender, message.message)
             return
-        self._station.unicast(sender.node, wire.RelayAck(message.number))
+        self._endpoint.unicast(sender.node, wire.RelayAck(message.number))
         if self._first(sender, message.number):
             handler(sender, message.message)
 
     def _first(self, sender: Peer, number: int) -> bool:
         """Whether this number of the sender's life has not come lately."""
-        seen = self._seen.get(sender.node) or Lately(WINDOW)
-        self._seen.remember(sender.node, seen)
-        return seen.first_time((sender.epoch, number), self._env.now())
+        seen = self._seen.get(sender.node) or ExpiringSet(WINDOW)
+        self._seen.put(sender.node, seen)
+        return seen.add_if_new((sender.epoch, number), self._env.now())

@@ -14,7 +14,7 @@ from collections import deque
 from functools import partial
 
 from roamcast.node import wire
-from roamcast.node.interfaces import CourierNotices, HopMessages, Host, PacedHop
+from roamcast.node.interfaces import HopHandlers, Host, PacedHop, SourceRouteListener
 from roamcast.node.link.fragments import Parts
 from roamcast.node.routes import Route, place
 from roamcast.node.types import NodeId, Peer
@@ -23,32 +23,32 @@ PACE = 0.002  # s between two looks at whether a part may leave
 WAITING = 512  # parts for all neighbors together
 
 
-class Courier:
-    def __init__(self, station: Host, relay: PacedHop, notices: CourierNotices) -> None:
-        self._station = station
-        self._me = station.me.node
+class SourceRouter:
+    def __init__(self, endpoint: Host, relay: PacedHop, listener: SourceRouteListener) -> None:
+        self._endpoint = endpoint
+        self._local = endpoint.local.node
         self._relay = relay
-        self._notices = notices
-        self._parts = Parts(station.env.now, lambda: station.dropped("incomplete"))
+        self._listener = listener
+        self._parts = Parts(endpoint.env.now, lambda: endpoint.dropped("incomplete"))
         self._waiting: dict[NodeId, deque[deque[wire.Routed]]] = {}  # by first hop: what is left of each message
         self.part_came_at = -math.inf  # s, the latest of a long message for this node
-        self.relayed_messages: HopMessages = {wire.Routed: self._routed}
+        self.relay_handlers: HopHandlers = {wire.Routed: self._routed}
 
     def send(self, route: Route, message: wire.Message) -> None:
         """From this node, the first of the route, to the last."""
         try:
             parts = [wire.Routed(route, part) for part in self._parts.cut(message)]
         except wire.TooLong:
-            self._station.dropped("oversize")
+            self._endpoint.dropped("oversize")
             return
         if len(parts) == 1:
             self._pass_on(1, parts[0])
         elif len(parts) + sum(len(rest) for queue in self._waiting.values() for rest in queue) > WAITING:
-            self._station.limiter.limit_reached("source_route_queue", WAITING)
-            self._station.dropped("not_relayed")
+            self._endpoint.limiter.limit_reached("source_route_queue", WAITING)
+            self._endpoint.dropped("not_relayed")
         else:
             if not self._waiting:
-                self._station.env.call_later(0.0, self._send_parts)
+                self._endpoint.env.call_later(0.0, self._send_parts)
             self._waiting.setdefault(route[1], deque()).append(deque(parts))
 
     def _send_parts(self) -> None:
@@ -60,31 +60,31 @@ class Courier:
             elif not self._relay.waits_for(to):
                 self._relay.send(to, queue[0].popleft(), partial(self._part_failed, queue[0]))
         if self._waiting:
-            self._station.env.call_later(PACE, self._send_parts)
+            self._endpoint.env.call_later(PACE, self._send_parts)
 
     def _part_failed(self, rest: deque[wire.Routed]) -> None:
         """The message cannot become whole any more."""
         rest.clear()
-        self._station.dropped("not_relayed")
+        self._endpoint.dropped("not_relayed")
 
     def _pass_on(self, at: int, message: wire.Routed) -> None:
-        self._relay.send(message.route[at], message, lambda: self._station.dropped("not_relayed"))
+        self._relay.send(message.route[at], message, lambda: self._endpoint.dropped("not_relayed"))
 
     def _routed(self, sender: Peer, message: wire.Routed) -> None:
         route = message.route
-        at = place(route, self._me, sender.node)
+        at = place(route, self._local, sender.node)
         if not at:
-            self._station.dropped("bad_route")
+            self._endpoint.dropped("bad_route")
         elif at + 1 < len(route):
             self._pass_on(at + 1, message)
         elif type(message.message) is wire.Part:
-            self.part_came_at = self._station.env.now()
+            self.part_came_at = self._endpoint.env.now()
             try:
                 whole = self._parts.put(route[0], message.message)
             except wire.Malformed as error:
-                self._station.dropped(error.reason)
+                self._endpoint.dropped(error.reason)
                 return
             if whole is not None:
-                self._notices.routed_message(route, whole)
+                self._listener.routed_message(route, whole)
         else:
-            self._notices.routed_message(route, message.message)
+            self._listener.routed_message(route, message.message)

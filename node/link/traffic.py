@@ -11,7 +11,7 @@ from __future__ import annotations
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Runtime
-from roamcast.node.util.timers import Rhythm
+from roamcast.node.util.timers import DriftFreeSchedule
 
 Counters = dict[type[wire.Message], list[int]]  # type -> [messages, bytes], and filters for those of _FILTERS
 
@@ -41,7 +41,7 @@ class Traffic:
     def __init__(self, config: NodeConfig, env: Runtime) -> None:
         self._interval = config.traffic_interval
         self._env = env
-        self._rhythm = Rhythm(env)
+        self._rhythm = DriftFreeSchedule(env)
         self._reset()
 
     def _reset(self) -> None:

@@ -3,7 +3,7 @@
 jaeger-self-managing-thesis, chapter 5. There is one file per heuristic: ci, mst and mit. They share the protocol of
 section 5.5.4 (consensus) and its helpers: bloom, environment, cycle.
 
-Other parts call the Protocol `Optimizer`. An optimizer calls only its `Surroundings`, so the same code runs over radio
+Other parts call the Protocol `Optimizer`. An optimizer calls only its `Context`, so the same code runs over radio
 and on the scripted tree of the papers' evaluation. It never changes the tree itself.
 """
 
@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import NamedTuple, Protocol
 
-from roamcast.node.interfaces import Channels, Exchanger, Host, LinkMessages
+from roamcast.node.interfaces import Channels, Exchanger, Host, LinkHandlers
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import EventId, LinkId, NodeId
 
@@ -27,10 +27,10 @@ class Costs(Protocol):
         """At this node."""
 
 
-class Surroundings(NamedTuple):
+class Context(NamedTuple):
     """The collaborators that an optimizer may call. It only reads `links` and `table`."""
 
-    station: Host
+    endpoint: Host
     channels: Channels
     links: Collection[LinkId]  # the tree links of this node: a live view
     exchanger: Exchanger
@@ -39,7 +39,7 @@ class Surroundings(NamedTuple):
 
 
 class Optimizer(Protocol):
-    link_messages: LinkMessages
+    link_handlers: LinkHandlers
 
     def start(self) -> None:
         """Called when the node starts, or later: it takes no initiative before."""

@@ -26,13 +26,13 @@ from typing import Any, NamedTuple
 from roamcast.node import wire
 from roamcast.node.filters import Filter
 from roamcast.node.filters.zones import NOWHERE, Size, Zone, ZoneError, measuring, overlapping
-from roamcast.node.interfaces import LinkMessages
-from roamcast.node.optimize import Surroundings
+from roamcast.node.interfaces import LinkHandlers
+from roamcast.node.optimize import Context
 from roamcast.node.routes import Route
 from roamcast.node.routing.table import digest_of
 from roamcast.node.types import EventId, LinkId, NodeId
-from roamcast.node.util.containers import Memory
-from roamcast.node.util.timers import Periodic
+from roamcast.node.util.containers import BoundedDict
+from roamcast.node.util.timers import PeriodicTimer
 from roamcast.node.util.workqueue import Job, Lane
 
 MAX_ZONE = 64  # filters of a zone in a message (schema/messages.toml)
@@ -91,11 +91,11 @@ def listed(zone: Zone) -> tuple[Filter, ...]:
 
 
 class Associativity:
-    def __init__(self, around: Surroundings) -> None:
-        self._around = around
-        self._host, self._env, self._me = around.station, around.station.env, around.station.me.node
-        self._by_share = around.station.config.associativity_metric == "share"
-        self._drop_weakest = around.station.config.associativity_drop == "weakest"
+    def __init__(self, ctx: Context) -> None:
+        self._ctx = ctx
+        self._host, self._env, self._local = ctx.endpoint, ctx.endpoint.env, ctx.endpoint.local.node
+        self._by_share = ctx.endpoint.config.associativity_metric == "share"
+        self._drop_weakest = ctx.endpoint.config.associativity_drop == "weakest"
         self._zone = NOWHERE
         self._stale = True  # the clients may have changed their subscriptions
         self._links: dict[LinkId, None] = {}  # those that know this broker's zone
@@ -104,10 +104,12 @@ class Associativity:
         self._searches: dict[LinkId, Search] = {}
         self._blocked: dict[LinkId, Request] = {}
         self._number = 0  # of this broker's last request
-        self._sizes: Memory[tuple[frozenset[bytes], ...], float] = Memory(SIZES)  # hashes keep no filters alive
-        self._jobs = Lane(around.station.work)
+        self._sizes: BoundedDict[tuple[frozenset[bytes], ...], float] = BoundedDict(
+            SIZES
+        )  # hashes keep no filters alive
+        self._jobs = Lane(ctx.endpoint.work)
         self._waiting = 0  # messages among the jobs
-        self.link_messages: LinkMessages = {
+        self.link_handlers: LinkHandlers = {
             wire.Zone: partial(self._receive, self._on_zone),
             wire.Dreq: partial(self._receive, self._on_dreq),
             wire.Prep: partial(self._receive, self._on_prep),
@@ -115,7 +117,7 @@ class Associativity:
         }
 
     def start(self) -> None:
-        Periodic(self._env, self._host.config.optimize_interval, self._period).set(self._env.random.random())
+        PeriodicTimer(self._env, self._host.config.optimize_interval, self._period).set(self._env.random.random())
 
     def consumed(self, event: EventId) -> None:
         """Only subscriptions count."""
@@ -141,14 +143,14 @@ class Associativity:
 
     def _catch_up(self) -> Job:
         """Follow the tree and the clients. On every link, ZONE thus goes before any request or reply."""
-        for link in [link for link in self._links if link not in self._around.links]:
+        for link in [link for link in self._links if link not in self._ctx.links]:
             for of_links in (self._links, self._zones, self._covered, self._searches, self._blocked):
                 of_links.pop(link, None)
         changed = self._stale and (yield from self._look_at_clients())
-        new = [link for link in self._around.links if link not in self._links]
+        new = [link for link in self._ctx.links if link not in self._links]
         self._links |= dict.fromkeys(new)
         if untold := list(self._links) if changed else new:
-            self._around.channels.send(untold, wire.Zone(listed(self._zone)))
+            self._ctx.channels.send(untold, wire.Zone(listed(self._zone)))
 
     # ---- starting the reconfiguration (4.4, 4.5) ------------------------------------------------------------
     def _trigger(self) -> None:
@@ -172,7 +174,7 @@ class Associativity:
     def _look_at_clients(self) -> Generator[int, None, bool]:
         """Whether this broker's filters have changed. Only a zone that grows triggers a search here."""
         self._stale = False
-        table = self._around.table.by_hop()
+        table = self._ctx.table.by_hop()
         subscribed = {one.plain for hop, filters in table.items() if type(hop) is str for one in filters.values()}
         before, self._zone = self._zone, bounded(subscribed)
         if self._zone != subscribed:
@@ -184,7 +186,7 @@ class Associativity:
     def _look_behind_links(self) -> Job:
         for link in self._zones:
             digest, size = self._covered.get(link, (digest_of(()), 0.0))
-            if digest != (present := self._around.table.digest(link)):
+            if digest != (present := self._ctx.table.digest(link)):
                 self._covered[link] = present, (yield from self._size(self._zone, self._behind(link)))
                 if exceeds(self._covered[link][1], size):
                     self._searches[link] = Search()
@@ -217,7 +219,7 @@ class Associativity:
     def _on_dreq(self, link: LinkId, message: wire.Dreq) -> Job:
         route, zone, known = message.route, frozenset(message.zone), frozenset(message.known)
         if not (
-            route[-1:] == (link.far_end(self._me),)
+            route[-1:] == (link.other_end(self._local),)
             and len(set(route)) == len(route) < MAX_ROUTE
             and 0 <= message.threshold <= 1
             and is_zone(message.zone)
@@ -226,17 +228,17 @@ class Associativity:
             self._host.dropped("bad_discovery")
             return
         refuse = partial(self._refuse, link, route[0], message.number)
-        if not self._host.limiter.allow("discovery_requests", link.far_end(self._me)):
+        if not self._host.limiter.allow("discovery_requests", link.other_end(self._local)):
             self._host.dropped("many_discoveries")
             return refuse(again=True)
-        if self._me in route:  # an exchange has bent its way back here
+        if self._local in route:  # an exchange has bent its way back here
             return refuse(again=True)
         if self._blocking(link) is not None:
             return refuse(again=True)
         if len(route) > 1 and exceeds((yield from self._size(zone, self._zone, known)), message.threshold):
             if self._may_link(route[0]):
-                reply = wire.Prep(message.number, (*route, self._me), listed(self._zone), ())
-                return self._around.channels.send([link], reply)
+                reply = wire.Prep(message.number, (*route, self._local), listed(self._zone), ())
+                return self._ctx.channels.send([link], reply)
             message = message._replace(missed=True)
         onward = None
         if len(route) + 1 < MAX_ROUTE:
@@ -261,15 +263,15 @@ class Associativity:
         return self._env.random.choice([link for link, size in sizes.items() if not exceeds(most, size)])
 
     def _pass_on(self, back: LinkId | None, onward: LinkId, message: wire.Dreq) -> None:
-        route = (*message.route, self._me)
+        route = (*message.route, self._local)
         request = Request(message.number, route, back, onward, self._env.now() + PATIENCE)
         self._blocked |= {link: request for link in (back, onward) if link is not None}
-        self._around.channels.send([onward], message._replace(route=route))
+        self._ctx.channels.send([onward], message._replace(route=route))
 
     def _refuse(self, back: LinkId | None, initiator: int, number: int, again: bool) -> None:
         """A request never waits for another, so none can deadlock."""
         if back in self._links:
-            self._around.channels.send([back], wire.Nrep(number, initiator, again))
+            self._ctx.channels.send([back], wire.Nrep(number, initiator, again))
 
     def _blocking(self, link: LinkId) -> Request | None:
         request = self._blocked.get(link)
@@ -304,7 +306,7 @@ class Associativity:
             return
         if not (
             len(cycle) > 2
-            and cycle[: len(request.route) + 1] == (*request.route, link.far_end(self._me))
+            and cycle[: len(request.route) + 1] == (*request.route, link.other_end(self._local))
             and len(set(cycle)) == len(cycle) == len(request.route) + 1 + len(message.shared)
             and all(0 <= size <= 1 for size in message.shared)
             and is_zone(message.zone)
@@ -316,12 +318,12 @@ class Associativity:
         if request.back is None:
             yield from self._rearrange(link, cycle, zone, shared)
         elif request.back in self._links:
-            self._around.channels.send([request.back], message._replace(shared=shared))
+            self._ctx.channels.send([request.back], message._replace(shared=shared))
 
     # ---- rearrangement (4.5, 5.1) ---------------------------------------------------------------------------
     def _rearrange(self, first: LinkId, cycle: Route, zone: Zone, shared: Sequence[float]) -> Job:
         """Link to the last of `cycle`, whose zone is `zone`. `shared`: the associativity of each link on the way."""
-        if self._around.exchanger.busy or not self._may_link(cycle[-1]):
+        if self._ctx.exchanger.busy or not self._may_link(cycle[-1]):
             return
         if self._by_share and len(self._zones) < len(self._links):
             return  # AS' is not known until a new neighbor has told its zone
@@ -335,7 +337,7 @@ class Associativity:
                 ends = list(cycle[old : old + 2])
                 self._env.record("associativity_proposed", cycle=list(cycle), removed=ends, before=before, after=after)
                 # If it is refused, the search goes on. If it succeeds, the new link triggers the next.
-                self._around.exchanger.exchange(cycle, old)
+                self._ctx.exchanger.exchange(cycle, old)
                 return
 
     def _overall(self, neighbors: Sequence[Zone]) -> Size:
@@ -351,12 +353,12 @@ class Associativity:
         return math.fsum(sizes.values()) / whole
 
     def _may_link(self, other: NodeId) -> bool:
-        return self._around.costs.link_cost(other) is not None
+        return self._ctx.costs.link_cost(other) is not None
 
     # ---- zones ------------------------------------------------------------------------------------------------
     def _behind(self, link: LinkId) -> Zone:
         """The zone that a link covers (3.3)."""
-        return frozenset(one.plain for one in self._around.table.filters_of(link).values())
+        return frozenset(one.plain for one in self._ctx.table.filters_of(link).values())
 
     def _size(self, x: Zone, y: Zone, without: Zone = NOWHERE) -> Size:
         """Zones that cannot be measured are counted, and taken to share nothing."""
@@ -369,5 +371,5 @@ class Associativity:
             except ZoneError:
                 self._host.dropped("intricate_zone")
                 return 0.0
-        self._sizes.remember(key, size)
+        self._sizes.put(key, size)
         return size

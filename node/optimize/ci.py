@@ -5,7 +5,7 @@ jaeger-self-managing-thesis, sections 5.5.2 and 5.5.3.
 
 from __future__ import annotations
 
-from roamcast.node.optimize import Optimizer, Surroundings
+from roamcast.node.optimize import Context, Optimizer
 from roamcast.node.optimize.consensus import Consensus
 from roamcast.node.optimize.cycle import Cycle, Interests
 
@@ -47,5 +47,5 @@ class CostAndInterest:
         return [forwards[(edge - at) % size] + backwards[(at - edge - 1) % size] for edge in range(size)]
 
 
-def optimizer(around: Surroundings) -> Optimizer:
-    return Consensus(around, CostAndInterest())
+def optimizer(ctx: Context) -> Optimizer:
+    return Consensus(ctx, CostAndInterest())

@@ -15,15 +15,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from roamcast.node import wire
-from roamcast.node.interfaces import LinkMessages
-from roamcast.node.optimize import Surroundings
+from roamcast.node.interfaces import LinkHandlers
+from roamcast.node.optimize import Context
 from roamcast.node.optimize.bloom import Cache, Sample
 from roamcast.node.optimize.cycle import Cycle, Heuristic
 from roamcast.node.optimize.environment import BROKERS, Environment
 from roamcast.node.routes import Route, has_come, place
 from roamcast.node.types import EventId, LinkId, NodeId
 from roamcast.node.util.ratelimit import Limit, Rate
-from roamcast.node.util.timers import Periodic
+from roamcast.node.util.timers import PeriodicTimer
 
 DEAREST = 1e12  # of a link or a broker, so that no sum overflows
 DEAREST_ESTIMATE = 1e30
@@ -47,23 +47,23 @@ def edge_to_remove(estimates: Sequence[float]) -> int | None:
 class Consensus:
     """An `Optimizer` that decides by a heuristic."""
 
-    def __init__(self, around: Surroundings, heuristic: Heuristic, cache: Cache | None = None) -> None:
+    def __init__(self, ctx: Context, heuristic: Heuristic, cache: Cache | None = None) -> None:
         """An evaluation may bring a `cache` that it fills in bulk."""
-        self._station, self._channels, self._links, self._exchanger, self._costs, _ = around
-        self._me, self._env = around.station.me.node, around.station.env
-        self._config = config = around.station.config
+        self._endpoint, self._channels, self._links, self._exchanger, self._costs, _ = ctx
+        self._local, self._env = ctx.endpoint.local.node, ctx.endpoint.env
+        self._config = config = ctx.endpoint.config
         self._heuristic = heuristic
         self._cache = cache or Cache(config.optimize_cache, config.optimize_history, config.optimize_filter)
         self.environment = Environment(Sample((), config.optimize_filter), config.optimize_lifetime)
         rate = Rate(burst=2 * BROKERS, per_second=BROKERS / config.optimize_interval)
-        self._station.limiter.configure("cost_broadcasts", Limit(total=rate))
-        self.link_messages: LinkMessages = {
+        self._endpoint.limiter.configure("cost_broadcasts", Limit(total=rate))
+        self.link_handlers: LinkHandlers = {
             wire.CostBroadcast: self._broadcast_received,
             wire.CostRequest: self._request_received,
         }
 
     def start(self) -> None:
-        Periodic(self._env, self._config.optimize_interval, self._broadcast).set(self._env.random.random())
+        PeriodicTimer(self._env, self._config.optimize_interval, self._broadcast).set(self._env.random.random())
 
     def consumed(self, event: EventId) -> None:
         if self._heuristic.compares_interests:
@@ -79,21 +79,21 @@ class Consensus:
         self._spread((), (), (), bloom)
 
     def _spread(self, path: Route, processing: tuple[float, ...], links: tuple[float, ...], bloom: bytes) -> None:
-        onward = [link for link in self._links if link.far_end(self._me) not in path]
+        onward = [link for link in self._links if link.other_end(self._local) not in path]
         if onward and (own := self._processing_cost()) is not None:
-            self._channels.send(onward, wire.CostBroadcast((*path, self._me), (*processing, own), links, bloom))
+            self._channels.send(onward, wire.CostBroadcast((*path, self._local), (*processing, own), links, bloom))
 
     def _broadcast_received(self, link: LinkId, message: wire.CostBroadcast) -> None:
         path, processing, links, bloom = message.path, message.processing, message.links, message.bloom
-        sender = link.far_end(self._me)
-        if len(path) > self._config.optimize_hops or not has_come(path, self._me, sender):
-            self._station.dropped("bad_path")
+        sender = link.other_end(self._local)
+        if len(path) > self._config.optimize_hops or not has_come(path, self._local, sender):
+            self._endpoint.dropped("bad_path")
         elif not (_within(processing, len(path)) and _within(links, len(path) - 1)):
-            self._station.dropped("bad_cost")
+            self._endpoint.dropped("bad_cost")
         elif not self._cache.could_make(bloom):
-            self._station.dropped("bad_bloom")
-        elif not self._station.limiter.allow("cost_broadcasts"):
-            self._station.dropped("many_broadcasts")
+            self._endpoint.dropped("bad_bloom")
+        elif not self._endpoint.limiter.allow("cost_broadcasts"):
+            self._endpoint.dropped("many_broadcasts")
         elif (arrival := self._link_cost(sender)) is not None:
             links = (*links, arrival)
             self.environment.heard(path[0], bloom, self._env.now())
@@ -106,22 +106,22 @@ class Consensus:
         direct, own = self._link_cost(path[0]), self._processing_cost()
         if direct is None or own is None:
             return
-        cycle = Cycle((self._me, *path[::-1]), (own, *processing[::-1]), (*links[::-1], direct))
+        cycle = Cycle((self._local, *path[::-1]), (own, *processing[::-1]), (*links[::-1], direct))
         if self._knows(cycle.brokers) and self._heuristic.proposes(cycle, self.environment):
             self._add_estimates(cycle, 0, (0.0,) * len(cycle.brokers))
 
     # ---- algorithm 18 ---------------------------------------------------------------------------
     def _request_received(self, link: LinkId, message: wire.CostRequest) -> None:
         size = len(message.cycle)
-        at = place(message.cycle, self._me, link.far_end(self._me))
+        at = place(message.cycle, self._local, link.other_end(self._local))
         if not at or not 3 <= size <= self._config.optimize_hops + 1:
-            self._station.dropped("bad_path")
+            self._endpoint.dropped("bad_path")
         elif not (
             _within(message.processing, size)
             and _within(message.links, size)
             and _within(message.estimates, size, DEAREST_ESTIMATE)
         ):
-            self._station.dropped("bad_cost")
+            self._endpoint.dropped("bad_cost")
         elif self._knows(message.cycle):
             self._add_estimates(Cycle(message.cycle, message.processing, message.links), at, message.estimates)
 
@@ -158,7 +158,7 @@ class Consensus:
         if self._heuristic.compares_interests:
             now = self._env.now()
             for node in brokers:
-                if node != self._me and not self.environment.knows(node, now):
+                if node != self._local and not self.environment.knows(node, now):
                     return False
         return True
 
@@ -174,5 +174,5 @@ class Consensus:
     def _checked(self, cost: float | None) -> float | None:
         if cost is None or 0 <= cost <= DEAREST:
             return cost
-        self._station.dropped("bad_cost")
+        self._endpoint.dropped("bad_cost")
         return None

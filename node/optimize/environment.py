@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from roamcast.node.optimize.bloom import Sample
 from roamcast.node.types import NodeId
-from roamcast.node.util.containers import Memory
+from roamcast.node.util.containers import BoundedDict
 
 BROKERS = 512  # the most that are remembered
 
@@ -27,7 +27,7 @@ class Environment:
         """A filter counts for `lifetime` seconds: the thesis's updateInterval."""
         self._own = own
         self._lifetime = lifetime
-        self._heard: Memory[NodeId, _Heard] = Memory(BROKERS)
+        self._heard: BoundedDict[NodeId, _Heard] = BoundedDict(BROKERS)
 
     def __len__(self) -> int:
         return len(self._heard)
@@ -39,7 +39,7 @@ class Environment:
             del self._heard[node]
 
     def heard(self, node: NodeId, bloom: bytes, now: float) -> None:
-        self._heard.remember(node, _Heard(bloom, now))
+        self._heard.put(node, _Heard(bloom, now))
 
     def knows(self, node: NodeId, now: float) -> bool:
         heard = self._heard.get(node)

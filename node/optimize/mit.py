@@ -5,7 +5,7 @@ jaeger-self-managing-thesis, sections 5.4.2 and 5.6.
 
 from __future__ import annotations
 
-from roamcast.node.optimize import Optimizer, Surroundings
+from roamcast.node.optimize import Context, Optimizer
 from roamcast.node.optimize.consensus import Consensus
 from roamcast.node.optimize.cycle import Cycle, Interests
 
@@ -26,5 +26,5 @@ class MaximumInterestTree:
         return lost
 
 
-def optimizer(around: Surroundings) -> Optimizer:
-    return Consensus(around, MaximumInterestTree())
+def optimizer(ctx: Context) -> Optimizer:
+    return Consensus(ctx, MaximumInterestTree())

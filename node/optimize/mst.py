@@ -5,7 +5,7 @@ jaeger-self-managing-thesis, sections 5.4.1 and 5.6.
 
 from __future__ import annotations
 
-from roamcast.node.optimize import Optimizer, Surroundings
+from roamcast.node.optimize import Context, Optimizer
 from roamcast.node.optimize.consensus import Consensus
 from roamcast.node.optimize.cycle import Cycle, Interests
 
@@ -24,5 +24,5 @@ class MinimumSpanningTree:
         return [sum(cycle.links[kept] for kept in own if kept != edge) for edge in range(size)]
 
 
-def optimizer(around: Surroundings) -> Optimizer:
-    return Consensus(around, MinimumSpanningTree())
+def optimizer(ctx: Context) -> Optimizer:
+    return Consensus(ctx, MinimumSpanningTree())

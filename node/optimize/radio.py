@@ -12,9 +12,9 @@ WORST_LOSS = 0.9
 
 
 class RadioCosts:
-    def __init__(self, station: Host, neighbors: LossyNeighborhood, qualities: Qualities) -> None:
+    def __init__(self, endpoint: Host, neighbors: LossyNeighborhood, qualities: Qualities) -> None:
         self._neighbors, self._qualities = neighbors, qualities
-        config = station.config
+        config = endpoint.config
         self._avoids_weak = config.make_before_break == "on"  # which would remove a weak link again
         self._processing = airtime.RECEPTION / airtime.unicast_cost(TYPICAL, config.base_rate, config.data_rate)
 

@@ -38,8 +38,8 @@ class Tap:
         self._optimizer.consumed(id_of(event))
         self._routing.publish(event)
 
-    def told_links(self) -> list[LinkId]:
-        return self._routing.told_links()
+    def synchronized_links(self) -> list[LinkId]:
+        return self._routing.synchronized_links()
 
     def after_announcements(self, action: Callable[[], object]) -> None:
         self._routing.after_announcements(action)

@@ -12,29 +12,37 @@ from __future__ import annotations
 from typing import NamedTuple, Protocol
 
 from roamcast.node import wire
-from roamcast.node.interfaces import HopMessages, LinkMessages, Neighborhood, OneHop, Radio, TreeChannels, TreeNotices
+from roamcast.node.interfaces import (
+    HopHandlers,
+    HopRelay,
+    LinkHandlers,
+    Neighborhood,
+    Radio,
+    TreeChannels,
+    TreeListener,
+)
 from roamcast.node.interfaces import TreeStatus as TreeStatus
 from roamcast.node.routes import Route
 from roamcast.node.types import LinkId, NodeId, Peer
 
 
-class Surroundings(NamedTuple):
+class Context(NamedTuple):
     """The collaborators that a tree may call."""
 
-    station: Radio
+    endpoint: Radio
     neighbors: Neighborhood
-    relay: OneHop
+    relay: HopRelay
     channels: TreeChannels
-    notices: TreeNotices
+    listener: TreeListener
 
 
 class Tree(Protocol):
     """A tree also issues the notice `tree_changed()` when its status changes; the core then queries the status."""
 
     # messages of this tree
-    hop_messages: HopMessages  # by themselves
-    relayed_messages: HopMessages  # brought by node/link/relay.py
-    link_messages: LinkMessages
+    hop_handlers: HopHandlers  # by themselves
+    relay_handlers: HopHandlers  # brought by node/link/relay.py
+    link_handlers: LinkHandlers
 
     @property
     def root_path(self) -> Route:

@@ -67,13 +67,13 @@ from typing import NamedTuple
 
 from roamcast.node import wire
 from roamcast.node.environment import Timer
-from roamcast.node.interfaces import HopMessages
-from roamcast.node.overlay import Surroundings
+from roamcast.node.interfaces import HopHandlers
+from roamcast.node.overlay import Context
 from roamcast.node.overlay.degree import can_add_link
 from roamcast.node.overlay.maodv.position import Position, Standing
 from roamcast.node.routes import Route, place
 from roamcast.node.types import LinkId, NodeId, Peer
-from roamcast.node.util.containers import Memory, Once
+from roamcast.node.util.containers import BoundedDict, SeenSet
 
 ROUTE = 64  # nodes of a route, from the root that asks to the far new end
 WALK = 128  # nodes of a walk; a join that would go further is refused
@@ -125,22 +125,22 @@ def roles(node: NodeId, rid: LinkId | None, route: tuple[NodeId, ...]) -> list[s
 class Join:
     """Joins of this root, and this node's part in the joins of others."""
 
-    def __init__(self, around: Surroundings, tree: Position) -> None:
-        self._station, self._neighbors = around.station, around.neighbors
-        self._relay, self._notices = around.relay, around.notices
-        self._env = self._station.env
-        self._config = self._station.config
-        self._me = self._station.me.node
+    def __init__(self, ctx: Context, tree: Position) -> None:
+        self._endpoint, self._neighbors = ctx.endpoint, ctx.neighbors
+        self._relay, self._listener = ctx.relay, ctx.listener
+        self._env = self._endpoint.env
+        self._config = self._endpoint.config
+        self._local = self._endpoint.local.node
         self._tree = tree
         self._request = self._env.random.getrandbits(31)  # a past life's answers shall not fit
         self._pending: _Pending | None = None
         self._timer: Timer | None = None
         self.sought = False  # another orphan was granted to join this one
         # near end -> (seeker, request) -> its join; one that was granted just now is needed longest
-        self._crossings: Memory[NodeId, Memory[tuple[NodeId, int], _Crossing]] = Memory(NEAR_ENDS)
+        self._crossings: BoundedDict[NodeId, BoundedDict[tuple[NodeId, int], _Crossing]] = BoundedDict(NEAR_ENDS)
         self._closed = False  # to walks
-        self._walked: Once[tuple[NodeId, int]] | None = None  # None: the way was never closed
-        self.relayed: HopMessages = {
+        self._walked: SeenSet[tuple[NodeId, int]] | None = None  # None: the way was never closed
+        self.relayed: HopHandlers = {
             wire.Join: self._join,
             wire.Grant: self._answer,
             wire.Refuse: self._answer,
@@ -155,11 +155,11 @@ class Join:
     def has_room(self, node: NodeId, parent: bool = False) -> bool:
         """Whether a link to this node may open. A parent gets one more, so that no crowd of children keeps it out."""
         links = self._tree.links
-        return node in links or can_add_link(self._station, len(links) - 1 if parent else len(links))
+        return node in links or can_add_link(self._endpoint, len(links) - 1 if parent else len(links))
 
     def close_way(self) -> None:
         """Refuse walks, as a pending root does, and void those that have passed (turn.py)."""
-        self._closed, self._walked = True, Once(WALKED)
+        self._closed, self._walked = True, SeenSet(WALKED)
 
     def open_way(self) -> None:
         self._closed = False
@@ -220,27 +220,27 @@ class Join:
             or len({*route, *walk}) != len(route) + len(walk) - (1 if walk else 0)
             or (walk and walk[0] != route[-1])
         ):
-            self._station.dropped("bad_route")
+            self._endpoint.dropped("bad_route")
         elif not walk:
             self._join_on_route(sender.node, message)
-        elif self._me in walk or self._me in route:
+        elif self._local in walk or self._local in route:
             self._refuse(message, sender.node, "met")
         elif not self._tree.is_child(sender.node) or walk[-1] != sender.node:
             self._refuse(message, sender.node, "gone")
         else:
-            self._walk(message._replace(walk=(*walk, self._me)), sender.node)
+            self._walk(message._replace(walk=(*walk, self._local)), sender.node)
 
     def _join_on_route(self, sender: NodeId, message: wire.Join) -> None:
         route = message.route
-        at = place(route, self._me, sender)
+        at = place(route, self._local, sender)
         if not at:
-            self._station.dropped("bad_route")
+            self._endpoint.dropped("bad_route")
             return
         if at + 1 == len(route) and not self.has_room(sender):
             self._refuse(message, sender, "gone")
         elif at + 1 == len(route):
             self._remember(message, _Crossing(_link(message.rid), message.path or None))
-            self._walk(message._replace(walk=(self._me,), path=()), sender)
+            self._walk(message._replace(walk=(self._local,), path=()), sender)
         elif self._tree.parent != sender or self._next_hop(route, at) is None:
             self._refuse(message, sender, "gone")
         else:
@@ -253,12 +253,12 @@ class Join:
             self._refuse(message, sender, "busy")
             return
         if self._walked is not None:
-            self._walked.first_time((message.route[0], message.request))
+            self._walked.add_if_new((message.route[0], message.request))
         if parent is None:
             seeking = self._tree.standing is Standing.ORPHAN
             if not seeking:
                 self.time_out_after(self._config.join_wait)
-            if self.pending or (seeking and message.route[0] < self._me):
+            if self.pending or (seeking and message.route[0] < self._local):
                 self._refuse(message, sender, "busy")
                 return
             self.sought = self.sought or seeking
@@ -277,11 +277,11 @@ class Join:
     def _back(self, message: wire.Grant | wire.Refuse) -> None:
         """Send an answer on to the node before this one."""
         chain = (*message.route, *message.walk[1:])
-        self._relay.send(chain[chain.index(self._me) - 1], message)
+        self._relay.send(chain[chain.index(self._local) - 1], message)
 
     def _answer(self, sender: Peer, message: wire.Grant | wire.Refuse) -> None:
         chain = (*message.route, *message.walk[1:])
-        at = chain.index(self._me) if self._me in chain else -1
+        at = chain.index(self._local) if self._local in chain else -1
         last = at + 1 == len(chain)
         granted = isinstance(message, wire.Grant)
         if (
@@ -291,12 +291,12 @@ class Join:
             or (last and granted)
             or (not last and chain[at + 1] != sender.node)
         ):
-            self._station.dropped("bad_route")
+            self._endpoint.dropped("bad_route")
         elif at == 0:
             self._conclude(message)
         elif not isinstance(message, wire.Grant):
             self._back(message)
-        elif self._me in message.walk and self._is_void(message):
+        elif self._local in message.walk and self._is_void(message):
             self._back(wire.Refuse(message.request, message.route, message.walk, "busy"))
         else:
             self._grant(message)
@@ -306,12 +306,12 @@ class Join:
 
     def _grant(self, message: wire.Grant) -> None:
         """Pass a grant back; at the far new end, name the link that may be opened."""
-        if self._me != message.route[-1]:
+        if self._local != message.route[-1]:
             self._back(message)
             return
         crossing = self._crossings_from(message.route[-2]).get((message.route[0], message.request))
         if crossing is None or crossing.nonce:
-            self._station.dropped("unasked")
+            self._endpoint.dropped("unasked")
             return
         nonce = self._env.random.randrange(1, 2**32)
         self._remember(message, crossing._replace(nonce=nonce))
@@ -320,7 +320,7 @@ class Join:
     def _conclude(self, message: wire.Grant | wire.Refuse) -> None:
         pending = self._pending
         if pending is None or pending.request != message.request or pending.route != message.route:
-            self._station.dropped("late")  # timed out before: it can never commit
+            self._endpoint.dropped("late")  # timed out before: it can never commit
         elif isinstance(message, wire.Refuse):
             self._end(message.reason if message.reason in ("busy", "met", "far") else "gone")
         elif not message.nonce or self._next_hop(pending.route, 0) is None:
@@ -333,16 +333,16 @@ class Join:
     # ---- activation ---------------------------------------------------------------------------------
     def _activate(self, sender: Peer, message: wire.Activate) -> None:
         route = message.route
-        at = place(route, self._me, sender.node)
+        at = place(route, self._local, sender.node)
         if not at:
-            self._station.dropped("bad_route")
+            self._endpoint.dropped("bad_route")
             return
-        over = LinkId.between(self._me, sender.node, message.over)
+        over = LinkId.between(self._local, sender.node, message.over)
         if at + 1 == len(route):
             self.held_open(sender.node, message.over)
         elif self._tree.parent != sender.node or self._tree.links[sender.node] != over:
             # the sender points here and we no longer there: the link between us is of no use to either
-            self._station.dropped("not_parent")
+            self._endpoint.dropped("not_parent")
             self._tree.lose(over, "crossed")
             self._relay.send(sender.node, wire.Leave(message.over))
         else:
@@ -371,11 +371,11 @@ class Join:
 
     def held_open(self, far: NodeId, nonce: int) -> None:
         """The far end holds this link open: open it too if that was granted, or say that it is closed here."""
-        link = LinkId.between(self._me, far, nonce)
+        link = LinkId.between(self._local, far, nonce)
         if self.granted(link):
             self.opened(link)
         elif self._tree.links.get(far) != link:
-            self._station.dropped("unasked")
+            self._endpoint.dropped("unasked")
             self._relay.send(far, wire.Leave(nonce))
 
     def granted(self, link: LinkId) -> bool:
@@ -387,32 +387,32 @@ class Join:
         key = self._crossing(link)
         if key is None:
             return
-        near = link.far_end(self._me)
+        near = link.other_end(self._local)
         crossing = self._crossings[near].pop(key)
         rid = crossing.rid
-        if rid is not None and self._me in rid[:2]:
+        if rid is not None and self._local in rid[:2]:
             self._tree.lose(rid, "replaced")  # its other end has noticed before we did
-        self._notify(rid, link, crossing.path, (key[0], near, self._me))
+        self._notify(rid, link, crossing.path, (key[0], near, self._local))
         self._tree.gain(near, link.nonce, parent=False)
-        if rid is not None and crossing.path and crossing.path[-1] != self._me:
+        if rid is not None and crossing.path and crossing.path[-1] != self._local:
             self._pass_on(wire.Replaced(rid, link, crossing.path))
 
-    def _crossings_from(self, near: NodeId) -> Memory[tuple[NodeId, int], _Crossing]:
-        return self._crossings.get(near) or Memory(REMEMBERED)
+    def _crossings_from(self, near: NodeId) -> BoundedDict[tuple[NodeId, int], _Crossing]:
+        return self._crossings.get(near) or BoundedDict(REMEMBERED)
 
     def _remember(self, message: wire.Join | wire.Grant, crossing: _Crossing) -> None:
         """Each near end has its own room, or a bystander could displace a join while it walks."""
         near, expires = message.route[-2], self._env.now() + self._memory()
         crossings = self._crossings_from(near)
-        crossings.remember((message.route[0], message.request), crossing._replace(expires=expires))
-        self._crossings.remember(near, crossings)
+        crossings.put((message.route[0], message.request), crossing._replace(expires=expires))
+        self._crossings.put(near, crossings)
 
     def _memory(self) -> float:
         """Seconds that a join is remembered at its far new end: longer than its root waits for it."""
         return self._config.join_wait * (ROUTE + WALK) / PROMPT_HOPS
 
     def _crossing(self, link: LinkId) -> tuple[NodeId, int] | None:
-        far, now = link.far_end(self._me), self._env.now()
+        far, now = link.other_end(self._local), self._env.now()
         if not link.nonce:  # not granted
             return None
         for key, crossing in self._crossings_from(far).items():
@@ -424,26 +424,26 @@ class Join:
     def _notify(
         self, rid: LinkId | None, new: LinkId, path: tuple[NodeId, ...] | None, route: tuple[NodeId, ...]
     ) -> None:
-        for role in roles(self._me, rid, route):
+        for role in roles(self._local, rid, route):
             if rid is not None and (role not in OLD_ENDS or self._tree.had(rid)):
-                self._notices.replaced(rid, rid, new, path, role)
+                self._listener.replaced(rid, rid, new, path, role)
 
     def _replaced(self, sender: Peer, message: wire.Replaced) -> None:
         path = message.path
         rid, new = LinkId(*message.rid), LinkId(*message.new)
-        at = place(path, self._me, sender.node)
+        at = place(path, self._local, sender.node)
         if not at or {path[0], path[-1]} != {rid.low, rid.high}:
-            self._station.dropped("bad_route")
+            self._endpoint.dropped("bad_route")
         elif at + 1 < len(path):
-            self._notices.replaced(rid, rid, new, path, "on_path")
+            self._listener.replaced(rid, rid, new, path, "on_path")
             self._pass_on(message)
         else:
             self._tree.lose(rid, "replaced")
             if self._tree.had(rid):
-                self._notices.replaced(rid, rid, new, path, "old_far")
+                self._listener.replaced(rid, rid, new, path, "old_far")
 
     def _pass_on(self, message: wire.Replaced) -> None:
-        at = message.path.index(self._me) if self._me in message.path else len(message.path)
+        at = message.path.index(self._local) if self._local in message.path else len(message.path)
         if at + 1 < len(message.path):
             self._relay.send(message.path[at + 1], message)
 

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from roamcast.node.interfaces import TreeStatus
-from roamcast.node.overlay import Surroundings
+from roamcast.node.overlay import Context
 from roamcast.node.overlay.static import Still
 
 
 class NoTree(Still):
-    def __init__(self, around: Surroundings) -> None:
+    def __init__(self, ctx: Context) -> None:
         super().__init__()
-        self._me = around.station.me.node
-        self.root_path = (self._me,)
+        self._local = ctx.endpoint.local.node
+        self.root_path = (self._local,)
 
     def status(self) -> TreeStatus:
-        return TreeStatus(self._me, 0, None, False)
+        return TreeStatus(self._local, 0, None, False)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from roamcast.node import wire
-from roamcast.node.interfaces import HopMessages, LinkMessages
+from roamcast.node.interfaces import HopHandlers, LinkHandlers
 from roamcast.node.types import LinkId, Peer
 
 
@@ -11,9 +11,9 @@ class Still:
     """For trees whose links come from elsewhere, or that have none; `status` is theirs to say."""
 
     def __init__(self) -> None:
-        self.hop_messages: HopMessages = {}
-        self.relayed_messages: HopMessages = {}
-        self.link_messages: LinkMessages = {}
+        self.hop_handlers: HopHandlers = {}
+        self.relay_handlers: HopHandlers = {}
+        self.link_handlers: LinkHandlers = {}
 
     def start(self) -> None:
         """Nothing is to be kept."""

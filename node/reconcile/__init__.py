@@ -18,7 +18,7 @@ path. Shared behavior is in helper classes, one per file. A protocol owns its he
 All their state is keyed by the lost link's incarnation (`rid`) or by the new link's, and is discarded with it. A
 neighbor that returns before a timer expires is therefore treated as a separate case.
 
-A protocol calls only its `Surroundings`.
+A protocol calls only its `Context`.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Generic, NamedTuple, Protocol, TypeVar
 
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import Channels, Host, LinkMessages, OffTree, RoutedMessages
+from roamcast.node.interfaces import Channels, Host, LinkHandlers, RoutedHandlers, SourceRouting
 from roamcast.node.routing.table import FilterHash, SubscriptionTable
 from roamcast.node.types import LinkId, NodeId
 
@@ -61,7 +61,7 @@ EVERYTHING = Everything(local=True)
 OTHERS = Everything(local=False)
 
 
-class Links(Protocol):
+class ChannelManager(Protocol):
     """The link operations of every routing strategy (node/routing/strategy.py): the two in figure 2."""
 
     def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
@@ -72,7 +72,7 @@ class Links(Protocol):
         because of them are not withdrawn until `let_go`."""
 
 
-class Routing(Links, Protocol):
+class Routing(ChannelManager, Protocol):
     """Further operations that subscription forwarding offers reconcilers; see node/routing/subscription.py."""
 
     reconfiguring: bool
@@ -102,22 +102,22 @@ class Routing(Links, Protocol):
     def send_snapshot(self, link: LinkId, asked: bool = False) -> None: ...
 
 
-R_co = TypeVar("R_co", bound=Links, covariant=True)
+R_co = TypeVar("R_co", bound=ChannelManager, covariant=True)
 
 
-class Surroundings(NamedTuple, Generic[R_co]):
+class Context(NamedTuple, Generic[R_co]):
     """The collaborators that a protocol may call. The routing owns the table; a protocol only reads it."""
 
-    station: Host
+    endpoint: Host
     channels: Channels
-    courier: OffTree  # the papers' "out of band"; it may get lost
+    source_router: SourceRouting  # the papers' "out of band"; it may get lost
     routing: R_co
     table: SubscriptionTable
 
 
 class Reconciler(Protocol):
-    link_messages: LinkMessages
-    routed_messages: RoutedMessages
+    link_handlers: LinkHandlers
+    routed_handlers: RoutedHandlers
 
     def lost(self, link: LinkId) -> None: ...
     def gained(self, link: LinkId) -> None: ...

@@ -16,10 +16,10 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 
 from roamcast.node import wire
-from roamcast.node.interfaces import LinkMessages
-from roamcast.node.reconcile import Path, Replacement, Routing, Surroundings, crossing
+from roamcast.node.interfaces import LinkHandlers
+from roamcast.node.reconcile import Context, Path, Replacement, Routing, crossing
 from roamcast.node.types import LinkId
-from roamcast.node.util.containers import Once
+from roamcast.node.util.containers import SeenSet
 
 REMEMBERED = 256  # reconfigurations whose FLUSH was here
 
@@ -27,20 +27,20 @@ REMEMBERED = 256  # reconfigurations whose FLUSH was here
 class Flush:
     """Those of a broker; `arrived(rid)` is called once for each that comes."""
 
-    def __init__(self, around: Surroundings[Routing], arrived: Callable[[LinkId], None]) -> None:
-        self._channels, self._routing = around.channels, around.routing
-        self._me, self._how = around.station.me.node, around.station.config.flush
+    def __init__(self, ctx: Context[Routing], arrived: Callable[[LinkId], None]) -> None:
+        self._channels, self._routing = ctx.channels, ctx.routing
+        self._local, self._how = ctx.endpoint.local.node, ctx.endpoint.config.flush
         self._arrived = arrived
-        self._flushed: Once[LinkId] = Once(REMEMBERED)  # a FLUSH goes through a node once
-        self.link_messages: LinkMessages = {wire.Flush: self.received, wire.SubFlush: self.sub_received}
+        self._flushed: SeenSet[LinkId] = SeenSet(REMEMBERED)  # a FLUSH goes through a node once
+        self.link_handlers: LinkHandlers = {wire.Flush: self.received, wire.SubFlush: self.sub_received}
 
     def __contains__(self, rid: LinkId) -> bool:
         """Whether the FLUSH of this reconfiguration was here."""
         return rid in self._flushed
 
-    def first_time(self, rid: LinkId) -> bool:
+    def add_if_new(self, rid: LinkId) -> bool:
         """From now on it was here; False if it was before."""
-        return self._flushed.first_time(rid)
+        return self._flushed.add_if_new(rid)
 
     def begin(self, rid: LinkId) -> None:
         """Subscriptions follow that the FLUSH may ride on."""
@@ -57,13 +57,13 @@ class Flush:
 
     def received(self, link: LinkId, message: wire.Flush) -> None:
         rid = LinkId(*message.rid)
-        if self.first_time(rid):
+        if self.add_if_new(rid):
             self.spread(rid, message.path, link)  # [4]
             self._arrived(rid)  # [5]
 
     def sub_received(self, link: LinkId, message: wire.SubFlush) -> None:
         rid = LinkId(*message.rid)
-        if not self.first_time(rid):
+        if not self.add_if_new(rid):
             self._routing.subscribed(link, message.filters, message.since)
             return
         self._routing.begin_ride(rid)
@@ -74,14 +74,14 @@ class Flush:
     def spread(self, rid: LinkId, path: Path, arrival: LinkId | None, ridden: Collection[LinkId] = ()) -> None:
         """[4]: to the next broker of the path, or to all neighbors but those that have it."""
         links = [link for link in self._routing.links if link != arrival and link not in ridden]
-        if path and self._me in path and arrival is not None:
-            here = path.index(self._me)
-            came = arrival.far_end(self._me)
+        if path and self._local in path and arrival is not None:
+            here = path.index(self._local)
+            came = arrival.other_end(self._local)
             onward = 2 * here - path.index(came) if came in path else -1
             if abs(onward - here) == 1:
                 if not 0 <= onward < len(path):
                     return  # an old end: this was the way
-                confined = [link for link in links if link.far_end(self._me) == path[onward]]
+                confined = [link for link in links if link.other_end(self._local) == path[onward]]
                 if confined:
                     self._send_behind_subscriptions(confined, wire.Flush(rid, path))
                     return

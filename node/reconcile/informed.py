@@ -15,26 +15,26 @@ recorded.
 
 from __future__ import annotations
 
-from roamcast.node.reconcile import ANNOUNCED, NEW_ENDS, OLD_ENDS, OTHERS, Path, Replacement, Routing, Surroundings
+from roamcast.node.reconcile import ANNOUNCED, NEW_ENDS, OLD_ENDS, OTHERS, Context, Path, Replacement, Routing
 from roamcast.node.reconcile.flush import Flush
 from roamcast.node.reconcile.new_end import NewEnd
 from roamcast.node.reconcile.old_end import OldEnd
 from roamcast.node.reconcile.pending import Pending
 from roamcast.node.types import LinkId
-from roamcast.node.util.containers import Memory
+from roamcast.node.util.containers import BoundedDict
 
 
 class Informed:
-    def __init__(self, around: Surroundings[Routing]) -> None:
-        self._me, self._config = around.station.me.node, around.station.config
-        self._routing = around.routing
-        self._announced: Memory[LinkId, Replacement] = Memory(ANNOUNCED)  # by the new link
-        self.pending = Pending(around)
-        self.flush = Flush(around, self._flushed)
-        self.old_end = OldEnd(around)
-        self.new_end = NewEnd(around, self.flush)  # [3] to [5], [7]
-        self.link_messages = self.flush.link_messages
-        self.routed_messages = self.new_end.routed_messages
+    def __init__(self, ctx: Context[Routing]) -> None:
+        self._local, self._config = ctx.endpoint.local.node, ctx.endpoint.config
+        self._routing = ctx.routing
+        self._announced: BoundedDict[LinkId, Replacement] = BoundedDict(ANNOUNCED)  # by the new link
+        self.pending = Pending(ctx)
+        self.flush = Flush(ctx, self._flushed)
+        self.old_end = OldEnd(ctx)
+        self.new_end = NewEnd(ctx, self.flush)  # [3] to [5], [7]
+        self.link_handlers = self.flush.link_handlers
+        self.routed_handlers = self.new_end.routed_handlers
 
     def lost(self, link: LinkId) -> None:
         self.new_end.forget(link)
@@ -46,7 +46,7 @@ class Informed:
     def replaced(self, rid: LinkId, lost: LinkId, new: LinkId, path: Path | None, role: str) -> None:
         """substituteLinkTo(n, new link)"""
         if role in NEW_ENDS:
-            self._announced.remember(new, Replacement(rid, path))
+            self._announced.put(new, Replacement(rid, path))
         elif role in OLD_ENDS and path is not None:
             self.old_end.inform(rid, new, path)  # [2]
 
@@ -59,7 +59,7 @@ class Informed:
         self.new_end.wait(link, replacement, self._config.activate_wait, OTHERS)
         if path is None:
             self.new_end.activate(link, (), "no_path")
-        elif self._me in rid[:2]:
+        elif self._local in rid[:2]:
             self.new_end.activate(link, self.old_end.only(rid), "shared")
         else:
             self.new_end.listen(rid)
@@ -69,5 +69,5 @@ class Informed:
 
     def _flushed(self, rid: LinkId) -> None:
         """[6]"""
-        self.old_end.remember(rid)
+        self.old_end.put(rid)
         self.pending.process(rid, "flush")

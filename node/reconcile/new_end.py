@@ -17,8 +17,8 @@ from typing import NamedTuple
 
 from roamcast.node import wire
 from roamcast.node.environment import Timer
-from roamcast.node.interfaces import RoutedMessages
-from roamcast.node.reconcile import EVERYTHING, Everything, Path, Replacement, Routing, Surroundings
+from roamcast.node.interfaces import RoutedHandlers
+from roamcast.node.reconcile import EVERYTHING, Context, Everything, Path, Replacement, Routing
 from roamcast.node.reconcile.flush import Flush
 from roamcast.node.reconcile.words import Words
 from roamcast.node.routing.table import FilterHash
@@ -33,14 +33,14 @@ class Waiting(NamedTuple):
 
 
 class NewEnd:
-    def __init__(self, around: Surroundings[Routing], flush: Flush) -> None:
-        self._station, self._routing, self._table = around.station, around.routing, around.table
-        self._env, self._config = around.station.env, around.station.config
+    def __init__(self, ctx: Context[Routing], flush: Flush) -> None:
+        self._endpoint, self._routing, self._table = ctx.endpoint, ctx.routing, ctx.table
+        self._env, self._config = ctx.endpoint.env, ctx.endpoint.config
         self._flush = flush
         self._waiting: dict[LinkId, Waiting] = {}
         self._tagged: dict[LinkId, Timer] = {}  # T_s
         self.words = Words()
-        self.routed_messages: RoutedMessages = {wire.InformedActivate: self._activate_received}
+        self.routed_handlers: RoutedHandlers = {wire.InformedActivate: self._activate_received}
 
     def __len__(self) -> int:
         """Links that are not told all yet."""
@@ -86,7 +86,7 @@ class NewEnd:
     def _activate_received(self, route: Path, message: wire.InformedActivate) -> None:
         rid = LinkId(*message.rid)
         if route[0] not in rid[:2] or not message.part < message.parts:
-            self._station.dropped("bad_path")
+            self._endpoint.dropped("bad_path")
         elif self.words.add(rid, message):
             self.listen(rid)
 

@@ -8,23 +8,23 @@ receives it, or else [1] the timer T_u, processes `pending[rId]`.
 
 from __future__ import annotations
 
-from roamcast.node.interfaces import RoutedMessages
-from roamcast.node.reconcile import ANNOUNCED, NEW_ENDS, Path, Replacement, Routing, Surroundings
+from roamcast.node.interfaces import RoutedHandlers
+from roamcast.node.reconcile import ANNOUNCED, NEW_ENDS, Context, Path, Replacement, Routing
 from roamcast.node.reconcile.flush import Flush
 from roamcast.node.reconcile.pending import Pending
 from roamcast.node.types import LinkId
-from roamcast.node.util.containers import Memory
+from roamcast.node.util.containers import BoundedDict
 
 
 class Notified:
-    def __init__(self, around: Surroundings[Routing]) -> None:
-        self._routing = around.routing
-        self._unsubscription_timer = around.station.config.unsubscription_timer
-        self._announced: Memory[LinkId, Replacement] = Memory(ANNOUNCED)  # by the new link
-        self.pending = Pending(around)
-        self.flush = Flush(around, self._flushed)
-        self.link_messages = self.flush.link_messages  # [4]
-        self.routed_messages: RoutedMessages = {}
+    def __init__(self, ctx: Context[Routing]) -> None:
+        self._routing = ctx.routing
+        self._unsubscription_timer = ctx.endpoint.config.unsubscription_timer
+        self._announced: BoundedDict[LinkId, Replacement] = BoundedDict(ANNOUNCED)  # by the new link
+        self.pending = Pending(ctx)
+        self.flush = Flush(ctx, self._flushed)
+        self.link_handlers = self.flush.link_handlers  # [4]
+        self.routed_handlers: RoutedHandlers = {}
 
     def lost(self, link: LinkId) -> None:
         """removeLinkTo(n)"""
@@ -35,7 +35,7 @@ class Notified:
 
     def replaced(self, rid: LinkId, lost: LinkId, new: LinkId, path: Path | None, role: str) -> None:
         if role in NEW_ENDS:
-            self._announced.remember(new, Replacement(rid, path))
+            self._announced.put(new, Replacement(rid, path))
 
     def gained(self, link: LinkId) -> None:
         """addLinkTo(n, rId); no FLUSH where the link replaces none."""

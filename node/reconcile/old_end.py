@@ -7,10 +7,10 @@ towards the lost neighbor only.
 from __future__ import annotations
 
 from roamcast.node import wire
-from roamcast.node.reconcile import Path, Routing, Surroundings, crossing
+from roamcast.node.reconcile import Context, Path, Routing, crossing
 from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
 from roamcast.node.types import LinkId
-from roamcast.node.util.containers import Memory
+from roamcast.node.util.containers import BoundedDict
 
 OVERTAKEN = 64  # reconfigurations
 ROOM = 1080  # bytes of a datagram for the route and the hashes of an ACTIVATE
@@ -18,9 +18,11 @@ ID, HASH = 5, 17  # bytes of one of each at most
 
 
 class OldEnd:
-    def __init__(self, around: Surroundings[Routing]) -> None:
-        self._station, self._courier, self._routing = around.station, around.courier, around.routing
-        self._overtaken: Memory[LinkId, list[FilterHash]] = Memory(OVERTAKEN)  # P of what is processed already
+    def __init__(self, ctx: Context[Routing]) -> None:
+        self._endpoint, self._source_router, self._routing = ctx.endpoint, ctx.source_router, ctx.routing
+        self._overtaken: BoundedDict[LinkId, list[FilterHash]] = BoundedDict(
+            OVERTAKEN
+        )  # P of what is processed already
 
     def only(self, rid: LinkId) -> list[FilterHash]:
         """P: what is wanted towards the lost neighbor only. A liar can leave more than any link is told, and more
@@ -28,23 +30,23 @@ class OldEnd:
         kept = self._routing.kept(rid)[:MAX_FILTERS_PER_LINK]
         return [wanted.hash for wanted in kept if not self._routing.is_wanted(rid, wanted.hash)]
 
-    def remember(self, rid: LinkId) -> None:
+    def put(self, rid: LinkId) -> None:
         """What the link wanted is about to be processed; over radio that may be before the tree names the new link."""
         if only := self.only(rid):
-            self._overtaken.remember(rid, only)
+            self._overtaken.put(rid, only)
 
     def inform(self, rid: LinkId, new: LinkId, path: Path) -> None:
         """[2]; nothing to send where it is a new end too."""
-        me = self._station.me.node
+        local = self._endpoint.local.node
         turn = crossing(path, new)
-        if turn is None or me not in (path[0], path[-1]):
-            self._station.dropped("bad_path")
+        if turn is None or local not in (path[0], path[-1]):
+            self._endpoint.dropped("bad_path")
             return
-        route = path[: turn + 1] if me == path[0] else path[:turn:-1]
+        route = path[: turn + 1] if local == path[0] else path[:turn:-1]
         if len(route) == 1:
             return
         only = self._overtaken.pop(rid, None) or self.only(rid)
         size = min((ROOM - ID * len(route)) // HASH, 256)
         pieces = [tuple(only[i : i + size]) for i in range(0, len(only), size)] or [()]
         for part, piece in enumerate(pieces):
-            self._courier.send(route, wire.InformedActivate(rid, part, len(pieces), piece))
+            self._source_router.send(route, wire.InformedActivate(rid, part, len(pieces), piece))

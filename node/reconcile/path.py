@@ -29,8 +29,8 @@ from typing import NamedTuple
 from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import LinkMessages, RoutedMessages
-from roamcast.node.reconcile import ANNOUNCED, NEW_ENDS, Path, Replacement, Routing, Surroundings, crossing
+from roamcast.node.interfaces import LinkHandlers, RoutedHandlers
+from roamcast.node.reconcile import ANNOUNCED, NEW_ENDS, Context, Path, Replacement, Routing, crossing
 from roamcast.node.reconcile.flush import Flush
 from roamcast.node.reconcile.new_end import NewEnd
 from roamcast.node.reconcile.old_end import OldEnd
@@ -38,7 +38,7 @@ from roamcast.node.reconcile.pending import Pending
 from roamcast.node.reconcile.reservation import Course, Reservation
 from roamcast.node.routing.table import FilterHash
 from roamcast.node.types import LinkId
-from roamcast.node.util.containers import Memory
+from roamcast.node.util.containers import BoundedDict
 
 MAX_REMOVE = 1024  # hashes in a REC (schema/messages.toml)
 MAX_BYTES = 40000  # of its filters, so that REC is one message of a channel
@@ -68,29 +68,29 @@ def _is_large(filters: Sequence[Filter], forwarding: str) -> bool:
 
 
 class ReconfigurationPath:
-    def __init__(self, around: Surroundings[Routing]) -> None:
-        self._station, self._channels, self._courier, self._routing, _ = around
-        self._env, self._config = self._station.env, self._station.config
-        self._me = self._station.me.node
-        self._announced: Memory[LinkId, Replacement] = Memory(ANNOUNCED)  # by the new link
+    def __init__(self, ctx: Context[Routing]) -> None:
+        self._endpoint, self._channels, self._source_router, self._routing, _ = ctx
+        self._env, self._config = self._endpoint.env, self._endpoint.config
+        self._local = self._endpoint.local.node
+        self._announced: BoundedDict[LinkId, Replacement] = BoundedDict(ANNOUNCED)  # by the new link
         # at a far old end, by rid: what informed link activation would do; PATH_REFUSED that overtook the tree's notice
-        self._substituted: Memory[LinkId, Substitute] = Memory(SUBSTITUTED)
-        self._refusals: Memory[LinkId, Path] = Memory(SUBSTITUTED)
+        self._substituted: BoundedDict[LinkId, Substitute] = BoundedDict(SUBSTITUTED)
+        self._refusals: BoundedDict[LinkId, Path] = BoundedDict(SUBSTITUTED)
         self._unanswered: dict[tuple[LinkId, LinkId], Timer] = {}  # RECs, by link and rid
-        self.pending = Pending(around)
-        self.flush = Flush(around, self._flushed)
-        self.old_end = OldEnd(around)
-        self.new_end = NewEnd(around, self.flush)
-        self.reservation = Reservation(around, self.new_end, self._reserved, self._refused, self._broken)
-        self.link_messages: LinkMessages = {
-            **self.flush.link_messages,
+        self.pending = Pending(ctx)
+        self.flush = Flush(ctx, self._flushed)
+        self.old_end = OldEnd(ctx)
+        self.new_end = NewEnd(ctx, self.flush)
+        self.reservation = Reservation(ctx, self.new_end, self._reserved, self._refused, self._broken)
+        self.link_handlers: LinkHandlers = {
+            **self.flush.link_handlers,
             wire.Flush: self._flush_received,
-            **self.reservation.link_messages,
+            **self.reservation.link_handlers,
             wire.Rec: self._rec_received,
             wire.RecAck: self._rec_ack_received,
         }
-        self.routed_messages: RoutedMessages = {
-            **self.new_end.routed_messages,
+        self.routed_handlers: RoutedHandlers = {
+            **self.new_end.routed_handlers,
             wire.PathRefused: self._refusal_received,
         }
 
@@ -108,7 +108,7 @@ class ReconfigurationPath:
     def replaced(self, rid: LinkId, lost: LinkId, new: LinkId, path: Path | None, role: str) -> None:
         """substituteLinkTo(n, RP, rId)"""
         if role in NEW_ENDS:
-            self._announced.remember(new, Replacement(rid, path))
+            self._announced.put(new, Replacement(rid, path))
         elif role == "old_near" and path is not None:
             self._initiate(rid, new, path)
         elif role == "old_near":
@@ -117,7 +117,7 @@ class ReconfigurationPath:
             if self._refusals.pop(rid, None) == path:
                 self._fall_back(rid, new, path)
             else:
-                self._substituted.remember(rid, Substitute(new, path))
+                self._substituted.put(rid, Substitute(new, path))
 
     def gained(self, link: LinkId) -> None:
         replacement = self._announced.pop(link, None)
@@ -139,7 +139,7 @@ class ReconfigurationPath:
     def _initiate(self, rid: LinkId, new: LinkId, path: Path) -> None:
         filters = self._routing.kept(rid)
         turn = crossing(path, new)
-        if turn is None or path[0] != self._me:
+        if turn is None or path[0] != self._local:
             self._refused(rid, new, path, "unknown")
         elif _is_large(filters, self._config.forwarding):
             self._refused(rid, new, path, "large")
@@ -151,25 +151,25 @@ class ReconfigurationPath:
     def _refused(self, rid: LinkId, new: LinkId, path: Path, reason: str) -> None:
         """At the initiator: go on by informed link activation, and have the far old end do the same."""
         self._env.record("path_refused", rid=str(rid), reason=reason)
-        self._courier.send(path, wire.PathRefused(rid))
+        self._source_router.send(path, wire.PathRefused(rid))
         self._fall_back(rid, new, path)
 
     def _refusal_received(self, route: Path, message: wire.PathRefused) -> None:
         rid = LinkId(*message.rid)
         substitute = self._substituted.get(rid)
         if substitute is None:
-            self._refusals.remember(rid, route)
+            self._refusals.put(rid, route)
         elif route == substitute.path:
             del self._substituted[rid]
             self._fall_back(rid, *substitute)
         else:
-            self._station.dropped("bad_path")
+            self._endpoint.dropped("bad_path")
 
     def _fall_back(self, rid: LinkId, new: LinkId, path: Path) -> None:
         self.pending.restart(rid, self._config.unsubscription_timer)
         if new in self.new_end:
             self.new_end.activate(new, (), "refused")
-        elif self._me in new[:2]:
+        elif self._local in new[:2]:
             self.new_end.words.to_self(rid)  # for when the link opens
         else:
             self.old_end.inform(rid, new, path)
@@ -191,7 +191,7 @@ class ReconfigurationPath:
     def _rec_received(self, link: LinkId, message: wire.Rec) -> None:
         course = self.reservation.course
         if _is_large(message.add, self._config.forwarding):  # no broker sends it, and it could outgrow a message
-            self._station.dropped("oversize")
+            self._endpoint.dropped("oversize")
         elif course is None or course.rid != message.rid or course.prev != link or course.begun:
             self._rec_astray(link, message)
         elif course.next is None and not course.last():  # the path is not reserved yet
@@ -255,7 +255,7 @@ class ReconfigurationPath:
         """On the far old end: the lost link's unsubscriptions at last, and FLUSH behind them."""
         self.pending.process(course.rid, "rec")  # [6]
         self._substituted.pop(course.rid, None)
-        self.flush.first_time(course.rid)
+        self.flush.add_if_new(course.rid)
         if course.is_far_new_end():
             self._finish(course)  # [7] FLUSH to self
             return
@@ -293,14 +293,14 @@ class ReconfigurationPath:
         if course is None or course.rid != message.rid or course.next != link or not course.begun:
             self.flush.received(link, message)
         elif course.is_far_new_end():
-            self.flush.first_time(course.rid)
+            self.flush.add_if_new(course.rid)
             self._finish(course)
         else:
             self.flush.received(link, message)
             self.reservation.leave(course)
 
     def _flushed(self, rid: LinkId) -> None:
-        self.old_end.remember(rid)
+        self.old_end.put(rid)
         self.pending.process(rid, "flush")
 
     def _finish(self, course: Course) -> None:

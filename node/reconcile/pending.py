@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from roamcast.node.environment import Timer
-from roamcast.node.reconcile import Routing, Surroundings
+from roamcast.node.reconcile import Context, Routing
 from roamcast.node.types import LinkId
 
 MAX_PENDING = 64  # lost links that wait; beyond them the oldest is processed
@@ -26,8 +26,8 @@ class Lost(NamedTuple):
 
 
 class Pending:
-    def __init__(self, around: Surroundings[Routing]) -> None:
-        self._env, self._routing = around.station.env, around.routing
+    def __init__(self, ctx: Context[Routing]) -> None:
+        self._env, self._routing = ctx.endpoint.env, ctx.routing
         self._lost: dict[LinkId, Lost] = {}  # by the lost link, which is the reconfiguration's id
 
     def __iter__(self) -> Iterator[LinkId]:

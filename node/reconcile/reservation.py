@@ -14,8 +14,8 @@ from collections.abc import Callable
 
 from roamcast.node import wire
 from roamcast.node.environment import Timer
-from roamcast.node.interfaces import LinkMessages
-from roamcast.node.reconcile import Path, Routing, Surroundings, crossing
+from roamcast.node.interfaces import LinkHandlers
+from roamcast.node.reconcile import Context, Path, Routing, crossing
 from roamcast.node.reconcile.new_end import NewEnd
 from roamcast.node.routes import place
 from roamcast.node.types import LinkId
@@ -51,19 +51,19 @@ class Reservation:
 
     def __init__(
         self,
-        around: Surroundings[Routing],
+        ctx: Context[Routing],
         new_end: NewEnd,
         reserved: Callable[[Course], None],
         refused: Callable[[LinkId, LinkId, Path, str], None],
         broken: Callable[[Course, list[LinkId], str], None],
     ) -> None:
-        self._channels, self._routing = around.channels, around.routing
-        self._env, self._config = around.station.env, around.station.config
-        self._me = around.station.me.node
+        self._channels, self._routing = ctx.channels, ctx.routing
+        self._env, self._config = ctx.endpoint.env, ctx.endpoint.config
+        self._local = ctx.endpoint.local.node
         self._new_end = new_end
         self._reserved, self._refused, self._broken = reserved, refused, broken
         self.course: Course | None = None
-        self.link_messages: LinkMessages = {
+        self.link_handlers: LinkHandlers = {
             wire.Reserve: self._reserve_received,
             wire.Reserved: self._reserved_received,
             wire.Broken: self._broken_received,
@@ -134,7 +134,8 @@ class Reservation:
         else:
             onward = course.path[course.at + 1]
             course.next = next(
-                (link for link in self._routing.links if link.far_end(self._me) == onward and link != course.rid), None
+                (link for link in self._routing.links if link.other_end(self._local) == onward and link != course.rid),
+                None,
             )
         if course.next is None:
             self._answer(course, "gone")
@@ -143,7 +144,7 @@ class Reservation:
 
     def _reserve_received(self, link: LinkId, message: wire.Reserve) -> None:
         rid, new, path = LinkId(*message.rid), LinkId(*message.new), message.path
-        at = place(path, self._me, link.far_end(self._me))
+        at = place(path, self._local, link.other_end(self._local))
         turn = crossing(path, new)
         if turn is None or not at or (at == turn + 1) != (link == new) or {path[0], path[-1]} != {rid.low, rid.high}:
             self._channels.send([link], wire.Reserved(rid, "unknown"))

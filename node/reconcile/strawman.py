@@ -7,16 +7,16 @@ lost and a new link belong together.
 
 from __future__ import annotations
 
-from roamcast.node.interfaces import LinkMessages, RoutedMessages
-from roamcast.node.reconcile import Links, Path, Surroundings
+from roamcast.node.interfaces import LinkHandlers, RoutedHandlers
+from roamcast.node.reconcile import ChannelManager, Context, Path
 from roamcast.node.types import LinkId
 
 
 class Strawman:
-    def __init__(self, around: Surroundings[Links]) -> None:
-        self._routing = around.routing
-        self.link_messages: LinkMessages = {}
-        self.routed_messages: RoutedMessages = {}
+    def __init__(self, ctx: Context[ChannelManager]) -> None:
+        self._routing = ctx.routing
+        self.link_handlers: LinkHandlers = {}
+        self.routed_handlers: RoutedHandlers = {}
 
     def lost(self, link: LinkId) -> None:
         """removeLinkTo(n): processUnsubFrom(n, p) for every entry of the link."""

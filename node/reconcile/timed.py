@@ -7,19 +7,19 @@ Needs nothing of the tree but the two ends' own notices. What waits is `pending`
 
 from __future__ import annotations
 
-from roamcast.node.interfaces import LinkMessages, RoutedMessages
-from roamcast.node.reconcile import Path, Routing, Surroundings
+from roamcast.node.interfaces import LinkHandlers, RoutedHandlers
+from roamcast.node.reconcile import Context, Path, Routing
 from roamcast.node.reconcile.pending import Pending
 from roamcast.node.types import LinkId
 
 
 class Timed:
-    def __init__(self, around: Surroundings[Routing]) -> None:
-        self._routing = around.routing
-        self._unsubscription_timer = around.station.config.unsubscription_timer
-        self.pending = Pending(around)
-        self.link_messages: LinkMessages = {}
-        self.routed_messages: RoutedMessages = {}
+    def __init__(self, ctx: Context[Routing]) -> None:
+        self._routing = ctx.routing
+        self._unsubscription_timer = ctx.endpoint.config.unsubscription_timer
+        self.pending = Pending(ctx)
+        self.link_handlers: LinkHandlers = {}
+        self.routed_handlers: RoutedHandlers = {}
 
     def lost(self, link: LinkId) -> None:
         """removeLinkTo(n): when T_u expires, the link's entries are unsubscribed."""

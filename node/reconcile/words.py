@@ -8,7 +8,7 @@ from __future__ import annotations
 from roamcast.node import wire
 from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
 from roamcast.node.types import LinkId
-from roamcast.node.util.containers import Memory
+from roamcast.node.util.containers import BoundedDict
 
 WORDS = 64  # reconfigurations whose ACTIVATE is here; of more the one heard of longest ago is forgotten
 COMPLETE = -1  # beside the numbers of parts
@@ -16,7 +16,7 @@ COMPLETE = -1  # beside the numbers of parts
 
 class Words:
     def __init__(self) -> None:
-        self._words: Memory[LinkId, dict[int, tuple[FilterHash, ...]]] = Memory(WORDS)  # rid -> part -> P
+        self._words: BoundedDict[LinkId, dict[int, tuple[FilterHash, ...]]] = BoundedDict(WORDS)  # rid -> part -> P
 
     def __len__(self) -> int:
         return len(self._words)
@@ -47,5 +47,5 @@ class Words:
 
     def _word_of(self, rid: LinkId) -> dict[int, tuple[FilterHash, ...]]:
         word = self._words.get(rid, {})
-        self._words.remember(rid, word)
+        self._words.put(rid, word)
         return word

@@ -4,7 +4,7 @@ costa-epidemic-reliability, sections 4 and 5. There are four algorithms, each in
 figures 2 and 3: push, subscriber_pull, publisher_pull, and combined (one of the two pulls in each round). They share
 these helpers: cache, lost, counters, covered, answers, interval, digest.
 
-**Interfaces.** Other parts call the Protocol `Recovery`. An algorithm calls only its `Surroundings`, so it works with
+**Interfaces.** Other parts call the Protocol `Recovery`. An algorithm calls only its `Context`, so it works with
 any core that provides them. It never sees a datagram, a link's channel or the radio. The radio, the simulator and the
 papers' overlay differ only in how they carry and lose these messages.
 
@@ -21,18 +21,18 @@ from typing import NamedTuple, Protocol
 
 from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import Channels, Host, LateDelivery, LinkMessages, OffTree, RoutedMessages
+from roamcast.node.interfaces import Channels, Host, LateDelivery, LinkHandlers, RoutedHandlers, SourceRouting
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import LinkId
 
 
-class Surroundings(NamedTuple):
+class Context(NamedTuple):
     """The collaborators that recovery may call. It only reads the routing's table and memory of events."""
 
-    station: Host
+    endpoint: Host
     channels: Channels  # gossip and counters, over tree links. May get lost
-    courier: OffTree  # may get lost. A neighbor is a route of two
+    source_router: SourceRouting  # may get lost. A neighbor is a route of two
     table: SubscriptionTable
     seen: SeenEvents  # what came here over the tree, or began here
     delivery: LateDelivery
@@ -40,18 +40,18 @@ class Surroundings(NamedTuple):
 
 
 class Recovery(Protocol):
-    link_messages: LinkMessages
-    routed_messages: RoutedMessages
+    link_handlers: LinkHandlers
+    routed_handlers: RoutedHandlers
 
     def start(self) -> None:
         """Called when the node starts; begins the gossip rounds."""
 
     def passing(
-        self, event: AnyEvent, arrival: LinkId | None, clients: list[str], born: float | None = None
+        self, event: AnyEvent, arrival: LinkId | None, clients: list[str], published_at: float | None = None
     ) -> tuple[AnyEvent, list[str]]:
         """Called once per event, when it is published here (`arrival` is None) or first arrives over a tree link.
 
-        `clients` are its local recipients; `born` is its publication time (s) if it arrives late. Returns the event to
+        `clients` are its local recipients; `published_at` is its publication time (s) if it arrives late. Returns the event to
         forward instead (tagged at its source; elsewhere, with its route extended by one hop) and the clients to deliver
         it to: none if it was already recovered.
         """

@@ -21,16 +21,16 @@ SOON = 0.25  # gossip intervals until what a link does not know is told
 FILTERS, SOURCES = 32, 64  # in one message (schema/messages.toml)
 ENTRIES = 100  # in one message, which then takes at most three datagrams
 MESSAGES = 8  # to one link at once
-MOST_DUE = 1 << 18  # counters, for all links together; an event that follows still shows the loss
+MAX_DUE = 1 << 18  # counters, for all links together; an event that follows still shows the loss
 
 
 class Adverts:
     def __init__(
-        self, station: Host, channels: Channels, links_for: Callable[[bytes], list[LinkId]], numbers: Numbers
+        self, endpoint: Host, channels: Channels, links_for: Callable[[bytes], list[LinkId]], numbers: Numbers
     ) -> None:
         """`links_for(key)` returns the links that subscribe to the events of a pattern."""
-        self._env, self._limiter = station.env, station.limiter
-        self._interval = station.config.gossip_interval  # s
+        self._env, self._limiter = endpoint.env, endpoint.limiter
+        self._interval = endpoint.config.gossip_interval  # s
         self._channels = channels
         self._links_for = links_for
         self._numbers = numbers
@@ -39,9 +39,9 @@ class Adverts:
         self._timer_at = 0.0
 
     def _is_full(self) -> bool:
-        if sum(map(len, self._due.values())) < MOST_DUE:
+        if sum(map(len, self._due.values())) < MAX_DUE:
             return False
-        self._limiter.limit_reached("pending_counters", MOST_DUE)
+        self._limiter.limit_reached("pending_counters", MAX_DUE)
         return True
 
     def told(self, link: LinkId, key: bytes) -> None:

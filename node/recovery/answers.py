@@ -11,9 +11,9 @@ from collections import deque
 
 from roamcast.node import wire
 from roamcast.node.event import AnyEvent, Key, age_of, key_of, size_of
-from roamcast.node.interfaces import Host, OffTree
+from roamcast.node.interfaces import Host, SourceRouting
 from roamcast.node.types import NodeId
-from roamcast.node.util.containers import Memory
+from roamcast.node.util.containers import BoundedDict
 
 WAITING = 512  # answers that wait
 AT_ONCE, BYTES = 8, 16384  # that leave together, and their bytes ...
@@ -22,26 +22,26 @@ REMEMBERED = 4096  # answers given lately
 
 
 class Answers:
-    def __init__(self, station: Host, courier: OffTree) -> None:
-        self._station = station
-        self._env = station.env
-        self._interval = station.config.gossip_interval  # s
-        self._courier = courier
+    def __init__(self, endpoint: Host, source_router: SourceRouting) -> None:
+        self._endpoint = endpoint
+        self._env = endpoint.env
+        self._interval = endpoint.config.gossip_interval  # s
+        self._source_router = source_router
         self._waiting: deque[tuple[tuple[NodeId, ...], AnyEvent, float]] = deque()
-        self._given: Memory[tuple[NodeId, Key], float] = Memory(REMEMBERED)
+        self._given: BoundedDict[tuple[NodeId, Key], float] = BoundedDict(REMEMBERED)
         self._running = False
 
-    def put(self, route: tuple[NodeId, ...], event: AnyEvent, born: float) -> None:
-        """Send an event that was published at `born` (s) along the route, this node's id first. What went there less
+    def put(self, route: tuple[NodeId, ...], event: AnyEvent, published_at: float) -> None:
+        """Send an event that was published at `published_at` (s) along the route, this node's id first. What went there less
         than a gossip interval ago, and what finds no room, is not sent."""
         now, key = self._env.now(), (route[-1], key_of(*event[:3]))
         if now - self._given.get(key, -self._interval) < self._interval:
             return
-        if len(self._waiting) >= WAITING or not self._station.limiter.allow("gossip_reply_bytes", cost=size_of(event)):
-            self._station.dropped("flooded")
+        if len(self._waiting) >= WAITING or not self._endpoint.limiter.allow("gossip_reply_bytes", cost=size_of(event)):
+            self._endpoint.dropped("flooded")
             return
-        self._given.remember(key, now)
-        self._waiting.append((route, event, born))
+        self._given.put(key, now)
+        self._waiting.append((route, event, published_at))
         if not self._running:
             self._running = True
             self._env.call_later(0.0, self._send)
@@ -49,8 +49,8 @@ class Answers:
     def _send(self) -> None:
         room = BYTES
         for _ in range(min(AT_ONCE, len(self._waiting))):
-            route, event, born = self._waiting.popleft()
-            self._courier.send(route, wire.GossipAnswer(age_of(born, self._env.now()), event))
+            route, event, published_at = self._waiting.popleft()
+            self._source_router.send(route, wire.GossipAnswer(age_of(published_at, self._env.now()), event))
             room -= size_of(event)
             if room < 0:
                 break

@@ -20,7 +20,7 @@ from roamcast.node import wire
 from roamcast.node.event import AnyEvent, Key, id_of, key_of, size_of
 from roamcast.node.filters import Filter
 from roamcast.node.types import Epoch, EventId, NodeId
-from roamcast.node.util.containers import Memory
+from roamcast.node.util.containers import BoundedDict
 
 SCANS = 1024  # filters whose events are remembered
 FOUND = 1 << 16  # events of all of them together; a member can have each filter match the whole cache
@@ -38,7 +38,7 @@ class Entry(NamedTuple):
     size: int  # bytes
     added: float  # s
     serial: int
-    born: float  # s; published, about
+    published_at: float  # s; published, about
 
 
 class Cache:
@@ -52,7 +52,7 @@ class Cache:
         self._numbered: dict[Key, Key] = {}
         self._others = _Pool(eviction, chance)  # neither published nor subscribed here: they go first
         self._ours = _Pool(eviction, chance)
-        self._scans: Memory[bytes, tuple[int, dict[Key, EventId]]] = Memory(SCANS)
+        self._scans: BoundedDict[bytes, tuple[int, dict[Key, EventId]]] = BoundedDict(SCANS)
         self._serial = 0
         self.bytes = 0
 
@@ -60,8 +60,8 @@ class Cache:
         self._expire()
         return len(self._entries)
 
-    def add(self, event: AnyEvent, ours: bool, born: float | None = None) -> None:
-        """Keep an event; `ours` when it was published here or a local client wants it. `born`: when it was published
+    def add(self, event: AnyEvent, ours: bool, published_at: float | None = None) -> None:
+        """Keep an event; `ours` when it was published here or a local client wants it. `published_at`: when it was published
         (s), about; None: just now."""
         name, size = key_of(*event[:3]), size_of(event)
         if name in self._entries or size > self._most:
@@ -73,7 +73,7 @@ class Cache:
             self._drop((self._others or self._ours).victim())
         self._serial += 1
         now = self._now()
-        self._entries[name] = Entry(event, size, now, self._serial, now if born is None else born)
+        self._entries[name] = Entry(event, size, now, self._serial, now if published_at is None else published_at)
         (self._ours if ours else self._others).add(name)
         self.bytes += size
         for number in _numbers(event):
@@ -85,12 +85,12 @@ class Cache:
 
     def _given(self, name: Key) -> AnyEvent | None:
         entry = self._entries.get(name)
-        return None if entry is None or entry.born < self._now() - self._lifetime else entry.event
+        return None if entry is None or entry.published_at < self._now() - self._lifetime else entry.event
 
-    def born(self, name: EventId) -> float | None:
+    def published_at(self, name: EventId) -> float | None:
         """When an event that is kept was published (s), about."""
         entry = self._entries.get(key_of(*name))
-        return entry.born if entry is not None else None
+        return entry.published_at if entry is not None else None
 
     def numbered(self, number: Number) -> AnyEvent | None:
         """The event that carries this number."""
@@ -110,12 +110,12 @@ class Cache:
         for name, entry in reversed(fresh):
             if wanted.matches(entry.event.attributes):
                 found[name] = id_of(entry.event)
-        self._scans.remember(wanted.hash, (self._serial, found))
+        self._scans.put(wanted.hash, (self._serial, found))
         excess = sum([len(one) for _, one in self._scans.values()]) - max(FOUND, len(found))
         while excess > 0:
             excess -= len(self._scans.popitem(last=False)[1][1])
         oldest = self._now() - self._lifetime
-        return [one for name, one in found.items() if self._entries[name].born >= oldest]
+        return [one for name, one in found.items() if self._entries[name].published_at >= oldest]
 
     def _expire(self) -> None:
         """Entries stand in the order in which they came."""

@@ -17,7 +17,7 @@ from collections.abc import Callable, Mapping
 from roamcast.node.filters import Attributes, Filter
 from roamcast.node.routing.duplicates import STALE
 from roamcast.node.types import Epoch, NodeId
-from roamcast.node.util.containers import Memory
+from roamcast.node.util.containers import BoundedDict
 
 ATTACHED = 16  # numbers of one event (schema/messages.toml)
 COUNTED = 8192  # filters that a source counts
@@ -35,7 +35,7 @@ class Published:
     def __init__(self, lifetime: float, now: Callable[[], float]) -> None:
         """`lifetime`: s that a withdrawn filter is counted."""
         self._lifetime, self._now = lifetime, now
-        self._numbers: Memory[bytes, int] = Memory(COUNTED)
+        self._numbers: BoundedDict[bytes, int] = BoundedDict(COUNTED)
         self._withdrawn: OrderedDict[bytes, tuple[Filter, float]] = OrderedDict()  # the earliest first
         self._withdrawn_bytes = 0
         self._count = 0
@@ -45,7 +45,7 @@ class Published:
         number = self._numbers.get(key)
         if number is None:
             number = self._count
-            self._numbers.remember(key, number)
+            self._numbers.put(key, number)
         return number
 
     def withdrawn(self, wanted: Filter) -> None:
@@ -76,7 +76,7 @@ class Published:
         counters = []
         for key in keys:
             number = self.current(key) + 1
-            self._numbers.remember(key, number)
+            self._numbers.put(key, number)
             counters.append((key, number))
         self._count = sequence
         return tuple(counters)
@@ -114,9 +114,9 @@ class Numbers:
             return range(0)
         return range(max(highest + 1, number - GAP), number)
 
-    def refute(self, counter: Counter, number: int, born: float) -> None:
-        """An event with this number was published at `born` (s). Whoever named as high a one long before made it up."""
-        if 0 < number <= self._highest.get(counter, 0) and born - self._since[counter] >= STALE:
+    def refute(self, counter: Counter, number: int, published_at: float) -> None:
+        """An event with this number was published at `published_at` (s). Whoever named as high a one long before made it up."""
+        if 0 < number <= self._highest.get(counter, 0) and published_at - self._since[counter] >= STALE:
             self._highest[counter] = number - 1
 
     def forget(self, key: bytes) -> None:

@@ -20,8 +20,8 @@ from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Attributes, Filter, Index, covers
 from roamcast.node.filters.cover_index import Candidates
-from roamcast.node.interfaces import LinkMessages
-from roamcast.node.recovery import Surroundings
+from roamcast.node.interfaces import LinkHandlers
+from roamcast.node.recovery import Context
 from roamcast.node.routing.table import FilterHash, digest_of, parts
 from roamcast.node.types import LinkId
 
@@ -42,10 +42,10 @@ class CoveredPatterns:
     """One broker's copy of the set. Stays empty and sends nothing unless the routing uses covering."""
 
     def __init__(
-        self, around: Surroundings, on_added: Callable[[FilterHash], None], on_expired: Callable[[Filter], None]
+        self, ctx: Context, on_added: Callable[[FilterHash], None], on_expired: Callable[[Filter], None]
     ) -> None:
-        self._station, self._env = around.station, around.station.env
-        self._channels, self._table, self._tree_links = around.channels, around.table, around.tree_links
+        self._endpoint, self._env = ctx.endpoint, ctx.endpoint.env
+        self._channels, self._table, self._tree_links = ctx.channels, ctx.table, ctx.tree_links
         self._on_added, self._on_expired = on_added, on_expired
         self._leases: dict[FilterHash, Lease] = {}
         self._bytes = 0
@@ -54,7 +54,7 @@ class CoveredPatterns:
         self._compared_links: set[LinkId] = set()
         self._unsent: dict[LinkId, dict[FilterHash, None]] = {}
         self._send_timer: Timer | None = None
-        self.link_messages: LinkMessages = {
+        self.link_handlers: LinkHandlers = {
             wire.Patterns: self._patterns_received,
             wire.PatternDigest: self._digest_received,
         }
@@ -111,7 +111,7 @@ class CoveredPatterns:
         if new := [link for link in self._tree_links() if link not in self._compared_links]:
             self._channels.send(new, wire.PatternDigest(digest_of(self._leases)))
         self._compared_links = set(self._tree_links())
-        self._env.call_later(self._station.config.gossip_interval, self._maintain)
+        self._env.call_later(self._endpoint.config.gossip_interval, self._maintain)
 
     def _renew_if_due(self, pattern: Filter) -> None:
         lease, expires_at = self._leases.get(pattern.hash), self._env.now() + LEASE
@@ -124,7 +124,7 @@ class CoveredPatterns:
         if known is not None and expires_at - known.expires_at < RENEWAL_INTERVAL / 2:
             return  # another copy of the same renewal
         if known is None and (len(self._leases) >= MAX_PATTERNS or self._bytes + len(pattern.key) > MAX_BYTES):
-            self._station.limiter.limit_reached("covered_patterns", len(self._leases))
+            self._endpoint.limiter.limit_reached("covered_patterns", len(self._leases))
             return
         self._leases[key] = Lease(pattern if known is None else known.pattern, expires_at)
         for link in self._tree_links():
@@ -149,7 +149,7 @@ class CoveredPatterns:
     # ---- messages ----
     def _patterns_received(self, link: LinkId, message: wire.Patterns) -> None:
         if self._table.cover is None:
-            self._station.dropped("misplaced")
+            self._endpoint.dropped("misplaced")
             return
         for pattern, lifetime in zip(message.filters, message.lifetimes):
             self._store(pattern, self._env.now() + min(lifetime, LEASE), link)

@@ -12,8 +12,8 @@ from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.event import AnyEvent, id_of, named
 from roamcast.node.filters import Filter, covers
-from roamcast.node.interfaces import LinkMessages, RoutedMessages
-from roamcast.node.recovery import Surroundings
+from roamcast.node.interfaces import LinkHandlers, RoutedHandlers
+from roamcast.node.recovery import Context
 from roamcast.node.recovery.answers import Answers
 from roamcast.node.recovery.cache import Cache
 from roamcast.node.recovery.digest import Digest, too_large
@@ -31,22 +31,22 @@ class Gossip:
     """The common part; see node/recovery/__init__.py for what it offers and calls. An algorithm adds
     `start_round() -> bool`, whether it sent anything, and `asked_for(event)`."""
 
-    def __init__(self, around: Surroundings) -> None:
-        self._station, self._channels, self._courier, self._table, self._seen, self._delivery, _ = around
-        self._me = self._station.me.node
-        self._env, self._config = env, config = self._station.env, self._station.config
+    def __init__(self, ctx: Context) -> None:
+        self._endpoint, self._channels, self._source_router, self._table, self._seen, self._delivery, _ = ctx
+        self._local = self._endpoint.local.node
+        self._env, self._config = env, config = self._endpoint.env, self._endpoint.config
         self._chance = env.random
         self.cache = Cache(config.cache_bytes, config.cache_lifetime, config.cache_eviction, env.now, env.random)
-        self._answers = Answers(self._station, self._courier)
+        self._answers = Answers(self._endpoint, self._source_router)
         # apart from what the tree brought: that must be passed on whatever was recovered
         self._recovered = SeenEvents(env.now, True) if config.signatures else RecoveredEvents(env.now)
         self._interval = Interval(config.gossip_interval, config.gossip_adaptive, env.random)
         self._timer: Timer | None = None
         self._useful = False  # something was missing, here or elsewhere, since the last round
         rate = Rate(burst=HANDLED, per_second=HANDLED / config.gossip_interval)
-        self._station.limiter.configure("gossip_messages", Limit(per_neighbor=rate))
-        self.link_messages: LinkMessages = {}
-        self.routed_messages: RoutedMessages = {wire.GossipAnswer: self._answered}
+        self._endpoint.limiter.configure("gossip_messages", Limit(per_neighbor=rate))
+        self.link_handlers: LinkHandlers = {}
+        self.routed_handlers: RoutedHandlers = {wire.GossipAnswer: self._answered}
 
     # ---- rounds ---------------------------------------------------------------------------------
     def start(self) -> None:
@@ -74,10 +74,10 @@ class Gossip:
 
     # ---- what the routing tells; a pull has more to do in them -----------------------------------------
     def passing(
-        self, event: AnyEvent, arrival: LinkId | None, clients: list[str], born: float | None = None
+        self, event: AnyEvent, arrival: LinkId | None, clients: list[str], published_at: float | None = None
     ) -> tuple[AnyEvent, list[str]]:
-        self.cache.add(event, arrival is None or bool(clients), born)
-        return event, self._not_recovered(event, arrival, clients, born)
+        self.cache.add(event, arrival is None or bool(clients), published_at)
+        return event, self._not_recovered(event, arrival, clients, published_at)
 
     def told(self, link: LinkId, key: bytes) -> None: ...
     def withdrawn(self, wanted: Filter) -> None: ...
@@ -85,10 +85,10 @@ class Gossip:
     def unsubscribed(self, key: bytes) -> None: ...
 
     def _not_recovered(
-        self, event: AnyEvent, arrival: LinkId | None, clients: list[str], born: float | None
+        self, event: AnyEvent, arrival: LinkId | None, clients: list[str], published_at: float | None
     ) -> list[str]:
         """The clients, unless they have had this event from a cache."""
-        if clients and self._recovered.has(*event[:4], born):
+        if clients and self._recovered.has(*event[:4], published_at):
             self._env.record("duplicate", **named(event), link=str(arrival))
             return []
         return clients
@@ -102,7 +102,7 @@ class Gossip:
         """One or more of the links that want the pattern, none of them to who is in the route; none if there are
         none."""
         hops = dict.fromkeys(hop for pattern in self._patterns(key) for hop in self._table.hops_of(pattern))
-        links = [hop for hop in hops if type(hop) is LinkId and hop.far_end(self._me) not in route]
+        links = [hop for hop in hops if type(hop) is LinkId and hop.other_end(self._local) not in route]
         if not links or len(route) >= FARTHEST:
             return []
         first = links[int(self._chance.random() * len(links))]
@@ -125,8 +125,8 @@ class Gossip:
 
     def came_well(self, link: LinkId, route: Route, digest: Digest) -> bool:
         """Whether gossip from this link may be listened to; what may not is counted."""
-        if not has_come(route, self._me, link.far_end(self._me)):
-            self._station.dropped("bad_route")
+        if not has_come(route, self._local, link.other_end(self._local)):
+            self._endpoint.dropped("bad_route")
             return False
         return self.in_bounds(route[-1], digest)
 
@@ -135,29 +135,29 @@ class Gossip:
         if not self.may_ask(sender):
             return False
         if too_large(digest):
-            self._station.dropped("digest")
+            self._endpoint.dropped("digest")
             return False
         return True
 
     def may_ask(self, sender: NodeId) -> bool:
         """Whether this neighbor has sent no more than is handled."""
-        allowed = self._station.limiter.allow("gossip_messages", sender)
+        allowed = self._endpoint.limiter.allow("gossip_messages", sender)
         if not allowed:
-            self._station.dropped("flooded")
+            self._endpoint.dropped("flooded")
         return allowed
 
     # ---- answers ---------------------------------------------------------------------------------------
-    def has_received(self, name: EventId, born: float | None = None) -> bool:
-        """isReceived of figure 2. `born`: when it was published (s); if unknown, as early as caches go back."""
-        born = self._env.now() - self._config.cache_lifetime if born is None else born
-        cached = self.cache.born(name) is not None  # forged numbers can push each other out of the other two
-        return cached or self._seen.contains(*name, born) or self._recovered.contains(*name)
+    def has_received(self, name: EventId, published_at: float | None = None) -> bool:
+        """isReceived of figure 2. `published_at`: when it was published (s); if unknown, as early as caches go back."""
+        published_at = self._env.now() - self._config.cache_lifetime if published_at is None else published_at
+        cached = self.cache.published_at(name) is not None  # forged numbers can push each other out of the other two
+        return cached or self._seen.contains(*name, published_at) or self._recovered.contains(*name)
 
     def answer(self, route: Route, event: AnyEvent) -> None:
         """Send a cached event along a route, this node's id first."""
         self.busy()
-        born = self.cache.born(id_of(event))
-        self._answers.put(route, event, self._env.now() if born is None else born)
+        published_at = self.cache.published_at(id_of(event))
+        self._answers.put(route, event, self._env.now() if published_at is None else published_at)
 
     def asked_for(self, event: AnyEvent) -> tuple[float, int] | None:
         """Since when an event was missed and how many rounds asked for it; None if none did."""
@@ -166,19 +166,19 @@ class Gossip:
     def _answered(self, route: Route, message: wire.GossipAnswer) -> None:
         event = message.event
         if not isinstance(event, (wire.Event, wire.TaggedEvent)):
-            self._station.dropped("misplaced")
+            self._endpoint.dropped("misplaced")
             return
         asked = self.asked_for(event)
-        born = self._env.now() - message.age / 1000
-        if self.has_received(id_of(event), born):
-            self._station.dropped("late")
+        published_at = self._env.now() - message.age / 1000
+        if self.has_received(id_of(event), published_at):
+            self._endpoint.dropped("late")
         elif asked is None:
-            self._station.dropped("unasked")
+            self._endpoint.dropped("unasked")
         else:
-            self._recovered.first_time(*event[:4], born)
+            self._recovered.add_if_new(*event[:4], published_at)
             hops = min(event.hops + len(route) - 1, 255)
             event = event._replace(hops=hops)  # also for whoever recovers it from here
-            self.cache.add(event._replace(route=()) if type(event) is wire.TaggedEvent else event, True, born)
+            self.cache.add(event._replace(route=()) if type(event) is wire.TaggedEvent else event, True, published_at)
             since, rounds = asked
             self._env.record(
                 "event_recovered",
@@ -187,4 +187,4 @@ class Gossip:
                 rounds=rounds,
                 seconds=round(self._env.now() - since, 6),
             )
-            self._delivery.deliver_recovered(event, born)
+            self._delivery.deliver_recovered(event, published_at)

@@ -8,12 +8,12 @@ digest, as the paper's text has it ("by the first dispatcher holding the desired
 from __future__ import annotations
 
 from roamcast.node import wire
-from roamcast.node.recovery import Surroundings
+from roamcast.node.recovery import Context
 from roamcast.node.recovery.digest import grouped, items
 from roamcast.node.recovery.pull import Pull
 from roamcast.node.routes import place
 from roamcast.node.types import NodeId
-from roamcast.node.util.containers import Memory
+from roamcast.node.util.containers import BoundedDict
 
 SOURCES = 1024  # to which a route is known
 
@@ -21,13 +21,13 @@ SOURCES = 1024  # to which a route is known
 class PublisherPull(Pull):
     routes = True
 
-    def __init__(self, around: Surroundings) -> None:
-        super().__init__(around)
-        self._routes: Memory[NodeId, tuple[NodeId, ...]] = Memory(SOURCES)  # from here to the source
-        self.routed_messages |= {wire.PublisherPull: self._pull_received}
+    def __init__(self, ctx: Context) -> None:
+        super().__init__(ctx)
+        self._routes: BoundedDict[NodeId, tuple[NodeId, ...]] = BoundedDict(SOURCES)  # from here to the source
+        self.routed_handlers |= {wire.PublisherPull: self._pull_received}
 
     def learned(self, source: NodeId, route: tuple[NodeId, ...]) -> None:
-        self._routes.remember(source, (self._me, *route[::-1]))
+        self._routes.put(source, (self._local, *route[::-1]))
 
     def start_round(self) -> bool:
         # startGossipRound: a publisher, of those with lost events and a route
@@ -44,9 +44,9 @@ class PublisherPull(Pull):
     def _pull_received(self, hop: tuple[NodeId, ...], message: wire.PublisherPull) -> None:
         # handleGossipMsg
         route = message.route
-        at = place(route, self._me, hop[0])
+        at = place(route, self._local, hop[0])
         if not at:
-            self._station.dropped("bad_route")
+            self._endpoint.dropped("bad_route")
             return
         if not self.in_bounds(hop[0], message.lost):
             return
@@ -62,4 +62,4 @@ class PublisherPull(Pull):
 
     def _pass_on(self, at: int, message: wire.PublisherPull) -> None:
         """To the next of the route; each of its brokers looks into its cache."""
-        self._courier.send(message.route[at : at + 2], message)
+        self._source_router.send(message.route[at : at + 2], message)

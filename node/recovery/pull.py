@@ -10,7 +10,7 @@ from __future__ import annotations
 from roamcast.node import wire
 from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter
-from roamcast.node.recovery import Surroundings
+from roamcast.node.recovery import Context
 from roamcast.node.recovery.adverts import Adverts
 from roamcast.node.recovery.cache import Number
 from roamcast.node.recovery.counters import Counter, Numbers, Published
@@ -26,18 +26,18 @@ NOTICED = 1024  # losses in one input, and those of one counter more
 class Pull(Gossip):
     routes = False  # whether events record the brokers that they meet
 
-    def __init__(self, around: Surroundings) -> None:
-        super().__init__(around)
+    def __init__(self, ctx: Context) -> None:
+        super().__init__(ctx)
         config, now = self._config, self._env.now
         self.lost = Lost(config.lost_patience, now)
         self._published = Published(config.cache_lifetime, now)
         self._latest = Numbers(now)  # of whatever passes here
         self._expected = Numbers(now)  # of what local clients want
         self._noticed, self._noticed_at = 0, 0.0
-        self._covered = CoveredPatterns(around, self._covered_pattern_added, self.withdrawn)
-        self._adverts = Adverts(self._station, self._channels, self._covered.links_for, self._latest)
-        self.link_messages |= {wire.Counters: self._counters_received}
-        self.link_messages |= self._covered.link_messages
+        self._covered = CoveredPatterns(ctx, self._covered_pattern_added, self.withdrawn)
+        self._adverts = Adverts(self._endpoint, self._channels, self._covered.links_for, self._latest)
+        self.link_handlers |= {wire.Counters: self._counters_received}
+        self.link_handlers |= self._covered.link_handlers
 
     def start(self) -> None:
         super().start()
@@ -49,23 +49,29 @@ class Pull(Gossip):
 
     # ---- events on their way -----------------------------------------------------------------------
     def passing(
-        self, event: AnyEvent, arrival: LinkId | None, clients: list[str], born: float | None = None
+        self, event: AnyEvent, arrival: LinkId | None, clients: list[str], published_at: float | None = None
     ) -> tuple[AnyEvent, list[str]]:
-        if arrival is None and event.source == self._me:  # a device's are not counted: its next broker would start anew
+        if (
+            arrival is None and event.source == self._local
+        ):  # a device's are not counted: its next broker would start anew
             event = self._tagged(event)
         elif type(event) is wire.TaggedEvent:
             # An event can outlive the link that brought it, during a planned exchange.
             event = event._replace(route=()) if arrival is None else self._met(event, arrival)
             for numbers in (self._latest, self._expected):
                 for key, number in event.counters:
-                    numbers.refute((key, event.source, event.epoch), number, self._env.now() if born is None else born)
+                    numbers.refute(
+                        (key, event.source, event.epoch),
+                        number,
+                        self._env.now() if published_at is None else published_at,
+                    )
             self._take(event, arrival)
         self.cache.add(
             event._replace(route=()) if type(event) is wire.TaggedEvent else event,
             arrival is None or bool(clients),
-            born,
+            published_at,
         )
-        return event, self._not_recovered(event, arrival, clients, born)
+        return event, self._not_recovered(event, arrival, clients, published_at)
 
     def _tagged(self, event: AnyEvent) -> wire.TaggedEvent:
         """An event of this node with the numbers that others will miss it by."""
@@ -76,19 +82,19 @@ class Pull(Gossip):
         counters = self._published.attach(event.sequence, event.attributes, live)
         for key, number in counters:
             self._heard((key, event.source, event.epoch), number, None)
-        return wire.TaggedEvent(*event[:7], counters, (self._me,) if self.routes else (), event.signature)
+        return wire.TaggedEvent(*event[:7], counters, (self._local,) if self.routes else (), event.signature)
 
     def _met(self, event: wire.TaggedEvent, arrival: LinkId) -> wire.TaggedEvent:
         """The event with this broker on its route; with none if that is not the way it can have come."""
         route = event.route
         if not route:
             return event
-        if route[0] != event.source or not has_come(route, self._me, arrival.far_end(self._me)):
-            self._station.dropped("bad_route")
+        if route[0] != event.source or not has_come(route, self._local, arrival.other_end(self._local)):
+            self._endpoint.dropped("bad_route")
             return event._replace(route=())
         if len(route) < FARTHEST:
             self.learned(event.source, route)
-        return event._replace(route=(*route, self._me) if len(route) < FARTHEST else ())
+        return event._replace(route=(*route, self._local) if len(route) < FARTHEST else ())
 
     def learned(self, source: int, route: tuple[int, ...]) -> None:
         """The way that an event of this source came, up to the neighbor that sent it."""
@@ -108,12 +114,12 @@ class Pull(Gossip):
             self._adverts.grown(counter, arrival, soon=False)
 
     def _counters_received(self, link: LinkId, message: wire.Counters) -> None:
-        if not self.may_ask(link.far_end(self._me)):
+        if not self.may_ask(link.other_end(self._local)):
             return
         for key, rows in message.latest:
             for source, epoch, number in rows:
                 counter = key, source, epoch
-                if source == self._me or self._latest.heard(counter, number) is None:
+                if source == self._local or self._latest.heard(counter, number) is None:
                     continue
                 self._adverts.grown(counter, link, soon=True)
                 self._notice(counter, number, number + 1)
@@ -154,7 +160,7 @@ class Pull(Gossip):
 
     def _send_counters(self, link: LinkId, key: bytes) -> None:
         """Where this node's own counter stands is told with the others': the baseline of a new subscriber."""
-        self._latest.heard((key, *self._station.me), self._published.current(key))
+        self._latest.heard((key, *self._endpoint.local), self._published.current(key))
         self._adverts.told(link, key)
 
     def withdrawn(self, wanted: Filter) -> None:

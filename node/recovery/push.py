@@ -11,7 +11,7 @@ from collections import OrderedDict
 
 from roamcast.node import wire
 from roamcast.node.event import AnyEvent, id_of
-from roamcast.node.recovery import Surroundings
+from roamcast.node.recovery import Context
 from roamcast.node.recovery.digest import chosen, grouped, items
 from roamcast.node.recovery.gossip import Gossip
 from roamcast.node.routes import Route
@@ -34,23 +34,23 @@ class Missed:
 
 
 class Push(Gossip):
-    def __init__(self, around: Surroundings) -> None:
-        super().__init__(around)
+    def __init__(self, ctx: Context) -> None:
+        super().__init__(ctx)
         # Those asked for lately last. By the id's text, whose hash is salted: a member can give all tuples one hash.
         self._missed: OrderedDict[str, Missed] = OrderedDict()
-        self.link_messages |= {wire.PushGossip: self._gossip_received}
-        self.routed_messages |= {wire.GossipRequest: self._request_received}
+        self.link_handlers |= {wire.PushGossip: self._gossip_received}
+        self.routed_handlers |= {wire.GossipRequest: self._request_received}
 
     def start_round(self) -> bool:
         # startGossipRound: a pattern from the whole table, not only of local clients
         table = self._table
         patterns = list(table)
         for key, wanted in self._chance.sample(patterns, min(DRAWS, len(patterns))):
-            links = self.towards(key, (self._me,))
+            links = self.towards(key, (self._local,))
             found = self.cache.matching(wanted) if links else []
             if found:
                 digest = grouped(chosen(found, self._chance))
-                self._channels.send(links, wire.PushGossip((self._me,), key, digest))
+                self._channels.send(links, wire.PushGossip((self._local,), key, digest))
                 return True
         return False
 
@@ -62,12 +62,12 @@ class Push(Gossip):
             missing = [name for name in map(EventId._make, items(message.digest)) if not self.has_received(name)]
             wanted = self._to_ask(missing)
             if wanted:
-                back = (self._me, *message.route[::-1])
-                self._courier.send(back, wire.GossipRequest(grouped(wanted)))
+                back = (self._local, *message.route[::-1])
+                self._source_router.send(back, wire.GossipRequest(grouped(wanted)))
         if self._chance.random() < self._config.gossip_forward:
-            links = self.towards(message.pattern, (*message.route, self._me))
+            links = self.towards(message.pattern, (*message.route, self._local))
             if links:
-                self._channels.send(links, message._replace(route=(*message.route, self._me)))
+                self._channels.send(links, message._replace(route=(*message.route, self._local)))
 
     def _request_received(self, route: Route, message: wire.GossipRequest) -> None:
         # handleReqMsg
@@ -82,7 +82,7 @@ class Push(Gossip):
         """Those that no other gossiper is being asked for; an answer takes less than half an interval. Long ones
         take more, and each further gossiper would send them all once more, so their parts put off asking again."""
         now, pause = self._env.now(), self._config.gossip_interval / 2
-        again = max(pause, ARRIVING) if now - self._courier.part_came_at < pause else pause
+        again = max(pause, ARRIVING) if now - self._source_router.part_came_at < pause else pause
         wanted = []
         for name in missing:
             missed = self._missed.get(key := str(name))

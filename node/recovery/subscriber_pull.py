@@ -7,26 +7,26 @@ passes the gossip on; the figure passes it on whole, and every cache on the way 
 from __future__ import annotations
 
 from roamcast.node import wire
-from roamcast.node.recovery import Surroundings
+from roamcast.node.recovery import Context
 from roamcast.node.recovery.digest import grouped, items
 from roamcast.node.recovery.pull import Pull
 from roamcast.node.types import LinkId
 
 
 class SubscriberPull(Pull):
-    def __init__(self, around: Surroundings) -> None:
-        super().__init__(around)
-        self.link_messages |= {wire.SubscriberPull: self._gossip_received}
+    def __init__(self, ctx: Context) -> None:
+        super().__init__(ctx)
+        self.link_handlers |= {wire.SubscriberPull: self._gossip_received}
 
     def start_round(self) -> bool:
         # startGossipRound: a pattern of a local client, of those with lost events
         for key in self._chance.sample(patterns := self.lost.patterns(), len(patterns)):
-            links = self.towards(key, (self._me,))
+            links = self.towards(key, (self._local,))
             if links:
                 numbers = self.lost.of_pattern(key)
                 digest = grouped(number[1:] for number in reversed(numbers))
                 self.lost.asked((key, *item) for item in items(digest))
-                self._channels.send(links, wire.SubscriberPull((self._me,), key, digest))
+                self._channels.send(links, wire.SubscriberPull((self._local,), key, digest))
                 return True
         return False
 
@@ -39,13 +39,13 @@ class SubscriberPull(Pull):
         for source, epoch, number in items(message.lost):
             event = self.cache.numbered((key, source, epoch, number))
             if event is not None:
-                self.answer((self._me, *route[::-1]), event)
+                self.answer((self._local, *route[::-1]), event)
             else:
                 left.append((source, epoch, number))
         if not left:
             return
         # a broker on the way passes it on always, a subscriber with probability P_forward
         if not self.subscribed(key) or self._chance.random() < self._config.gossip_forward:
-            links = self.towards(key, (*route, self._me))
+            links = self.towards(key, (*route, self._local))
             if links:
-                self._channels.send(links, wire.SubscriberPull((*route, self._me), key, grouped(left)))
+                self._channels.send(links, wire.SubscriberPull((*route, self._local), key, grouped(left)))

@@ -63,20 +63,20 @@ class Heard:
 class Beacons:
     """The brokers in range of a device."""
 
-    def __init__(self, station: Radio) -> None:
-        self._station = station
-        self._env, self._config = station.env, station.config
+    def __init__(self, endpoint: Radio) -> None:
+        self._endpoint = endpoint
+        self._env, self._config = endpoint.env, endpoint.config
         self._of: dict[NodeId, Heard] = {}
-        self._binding = Binding(station, lambda entry: entry.beacons != 0)
+        self._binding = Binding(endpoint, lambda entry: entry.beacons != 0)
         self._better_since: tuple[NodeId, float] | None = None
 
     def heard(self, sender: Peer, counter: int, source: bytes) -> bool:
         """Note a sound datagram; False if it is to be dropped: replayed, of a past life, of our own id, or from another
         source than that of the living node that it names."""
-        if sender.node == self._station.me.node:
+        if sender.node == self._endpoint.local.node:
             return False
         known, now = self._of.get(sender.node), self._env.now()
-        if known is not None and known.peer == sender and (known.entry.source == source or self._station.keyed):
+        if known is not None and known.peer == sender and (known.entry.source == source or self._endpoint.keyed):
             return self._binding.goes_on(known.entry, counter)
         fresh = Neighbor(sender, counter, now, self._config.hello_interval, source)
         if known is not None and not self._binding.succeeds(fresh, known.entry):

@@ -27,12 +27,12 @@ Dropped = Callable[[list["Entry"], str], object]  # told of the events that are 
 class Entry:
     """A buffered event. Stored encoded, because decoded attributes can take many times the memory."""
 
-    __slots__ = ("_encoded", "born", "end", "late", "serial", "since", "version")
+    __slots__ = ("_encoded", "published_at", "end", "late", "serial", "since", "version")
 
     def __init__(self, held: Held, since: float = 0.0, late: bool = False) -> None:
         self._encoded = wire.encode_message(held.event)
         self.version = version_of(held.event)
-        self.born = held.born
+        self.published_at = held.published_at
         self.since = since  # s, when it entered the buffer
         self.late = late  # later events of its publisher may have been delivered already
         self.serial = 0  # of its transmission; 0 until it is sent
@@ -51,7 +51,7 @@ class Entry:
 
     @property
     def held(self) -> Held:
-        return Held(self.event, self.born)
+        return Held(self.event, self.published_at)
 
 
 class Buffer:

@@ -21,9 +21,9 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment
 from roamcast.node.event import held, named
 from roamcast.node.filters import Attributes, Filter
-from roamcast.node.interfaces import HopMessages
-from roamcast.node.link.channels import Links
-from roamcast.node.link.endpoint import Decode, Station
+from roamcast.node.interfaces import HopHandlers
+from roamcast.node.link.channels import ChannelManager
+from roamcast.node.link.endpoint import Decode, Endpoint
 from roamcast.node.local_clients import Clients, Deliver
 from roamcast.node.roaming.broker_selection import Beacons
 from roamcast.node.roaming.keepalive import Question
@@ -118,25 +118,25 @@ class Device:
             raise ValueError(f"a session token has {TOKEN_BYTES} bytes, not {len(token)}")
         self.config = config
         self.env = env
-        self.station = Station(node, epoch, config, env, decode, keys, self.relies_on)
-        self.me = self.station.me
+        self.endpoint = Endpoint(node, epoch, config, env, decode, keys, self.relies_on)
+        self.local = self.endpoint.local
         self._token = token
         self._resting = False  # moved out by its program: attach to nobody
-        self.links = Links(self.station, Nobody(), self)
-        self.uplink = Uplink(self.station, self.links, self)
-        self.signatures = Signatures(self.station, signing) if config.signatures else None
-        self.clients = Clients(self.station, self.uplink, signer=self.signatures)
+        self.links = ChannelManager(self.endpoint, Nobody(), self)
+        self.uplink = Uplink(self.endpoint, self.links, self)
+        self.signatures = Signatures(self.endpoint, signing) if config.signatures else None
+        self.clients = Clients(self.endpoint, self.uplink, signer=self.signatures)
         self.on_denied: Callable[[str, Filter], object] = lambda client, wanted: None  # the shell tells the program
-        self._beacons = Beacons(self.station)
+        self._beacons = Beacons(self.endpoint)
         self._question = Question(
-            config, env, self._beacons, self.station.unicast, self._unanswered, self.uplink.digest
+            config, env, self._beacons, self.endpoint.unicast, self._unanswered, self.uplink.digest
         )
         self._at: Attachment | None = None
         self._turn = 0
         self._holders: list[Holding] = []  # earliest first
         self._left_at: float | None = None
-        self._hop: HopMessages = {
-            **self.links.hop_messages,
+        self._hop: HopHandlers = {
+            **self.links.hop_handlers,
             wire.Hello: self._beacons.hello,
             wire.News: self._beacons.short,
             wire.Beat: self._beacons.short,
@@ -154,29 +154,29 @@ class Device:
     # ---- inputs ---------------------------------------------------------------------------
     def start(self) -> None:
         """Begin this life: listen for beacons."""
-        self.station.start()
-        self.station.traffic.start()
+        self.endpoint.start()
+        self.endpoint.traffic.start()
         self.env.call_later(self.config.hello_interval * self.env.random.uniform(0.25, 0.5), self._look)
 
     def stop(self) -> None:
         """End this life in order: the broker is told that the device does not come back."""
-        if not self.station.running:
+        if not self.endpoint.running:
             return
         if self._at is not None and self._at.is_open:
-            self.station.unicast(self._at.broker.node, wire.MoveOut(self._at.nonce, True))
+            self.endpoint.unicast(self._at.broker.node, wire.MoveOut(self._at.nonce, True))
             self._leave(self._at, Phase.OVER, "stopped", announced=True)
         self.uplink.stop()
-        self.station.stop()
+        self.endpoint.stop()
 
     def flush_records(self) -> None:
-        self.station.flush_records()
+        self.endpoint.flush_records()
 
     def rekey(self, keys: Keyring) -> None:
-        self.station.rekey(keys)
+        self.endpoint.rekey(keys)
 
     def datagram_received(self, datagram: bytes, signal: int | None = None, source: bytes = b"") -> bool:
         """What the radio heard. Most of it is between brokers, and nothing to a device; nor does it use the signal."""
-        opened = self.station.received(datagram, source, self._beacons.heard)
+        opened = self.endpoint.received(datagram, source, self._beacons.heard)
         if opened is None:
             return False
         sender, _, messages = opened
@@ -238,7 +238,7 @@ class Device:
     def link_message(self, link: LinkId, message: wire.Message) -> None:
         handler, at = self._link.get(type(message)), self._at
         if handler is None or at is None or not at.is_open or at.link != link:
-            self.station.dropped("misplaced")
+            self.endpoint.dropped("misplaced")
         else:
             handler(at, message)
 
@@ -260,15 +260,15 @@ class Device:
     def link_heard(self, link: LinkId) -> None:
         """The broker sends it again once the answer is here."""
 
-    def wanted_at(self, client: str, attributes: Attributes, born: float) -> bool:
-        return self.clients.wanted_at(client, attributes, born)
+    def wanted_at(self, client: str, attributes: Attributes, published_at: float) -> bool:
+        return self.clients.wanted_at(client, attributes, published_at)
 
     def deliver(self, client: str, event: wire.Event, recovered: bool = False) -> None:
         self.clients.deliver(client, event, recovered)
 
     def denied(self, keys: Iterable[bytes]) -> None:
         if self.broker is not None and (news := self.uplink.denied(keys)):
-            self.station.limiter.limit_reached("filters_at_broker", self.uplink.requested, f"broker {self.broker}")
+            self.endpoint.limiter.limit_reached("filters_at_broker", self.uplink.requested, f"broker {self.broker}")
             for client, wanted in news:
                 self.on_denied(client, wanted)
 
@@ -302,7 +302,7 @@ class Device:
     def _ask(self, broker: Peer) -> None:
         self._turn += 1
         nonce = self.env.random.getrandbits(32)
-        link = LinkId.between(self.me.node, broker.node, nonce)
+        link = LinkId.between(self.local.node, broker.node, nonce)
         self._at = Attachment(broker, self._turn, nonce, link, self.env.now())
         holders = tuple((one.broker, one.session, one.had) for one in self._holders)
         paths = tuple(one.path for one in self._holders)
@@ -315,7 +315,7 @@ class Device:
             self._beacons.bar(at.broker.node)
             self._end(at)
             return
-        self.station.unicast(at.broker.node, request)
+        self.endpoint.unicast(at.broker.node, request)
         wait = ASK_WAITS[tries] * self.env.random.uniform(0.85, 1.15)
         self.env.call_later(wait, lambda: self._ask_again(at, request, tries + 1))
 
@@ -324,7 +324,7 @@ class Device:
         if at is None or at.phase is not Phase.ASKING or (sender, message.nonce) != (at.broker, at.nonce):
             return  # the answer to a repetition, or to what is over
         if message.refused:
-            self.station.dropped("refused")
+            self.endpoint.dropped("refused")
             self._beacons.bar(sender.node)
             self._end(at)
             return
@@ -369,7 +369,7 @@ class Device:
     def _handed_out(self, at: Attachment, message: wire.HandOut) -> None:
         one = held(message.event, self.env.now())
         if one is None:
-            self.station.dropped("misplaced")
+            self.endpoint.dropped("misplaced")
             return
         at.holding.had = message.serial
         if self.signatures is not None and not self.signatures.admits(one.event, at.broker.node):
@@ -411,7 +411,7 @@ class Device:
         if tries > len(LEAVE_WAITS):
             self._gone(at)
             return
-        self.station.unicast(at.broker.node, wire.MoveOut(at.nonce, False))
+        self.endpoint.unicast(at.broker.node, wire.MoveOut(at.nonce, False))
         wait = LEAVE_WAITS[min(tries, len(LEAVE_WAITS) - 1)]
         self.env.call_later(wait, lambda: self._goodbye_again(at, tries + 1))
 

@@ -19,13 +19,13 @@ from typing import Protocol
 
 from roamcast.node import wire
 from roamcast.node.event import held
-from roamcast.node.interfaces import DeviceChannels, FencedRouter, LinkMessages, Placed, Radio, Verifier
+from roamcast.node.interfaces import DeviceChannels, FencedRouter, LinkHandlers, Placed, Radio, Verifier
 from roamcast.node.roaming.buffer import Entry, record_dropped
 from roamcast.node.roaming.fetching import Handoff, Holder
 from roamcast.node.roaming.session import Session
 from roamcast.node.routes import Route, between, has_come, place
 from roamcast.node.types import LinkId, NodeId, Peer
-from roamcast.node.util.containers import Memory, Once
+from roamcast.node.util.containers import BoundedDict, SeenSet
 
 PART_BYTES, PART_EVENTS = 16384, 64  # of events in one HANDED; a larger event goes alone
 LONGEST_ROUTE = 64  # brokers, schema/messages.toml
@@ -59,28 +59,28 @@ class Handoffs:
 
     def __init__(
         self,
-        station: Radio,
+        endpoint: Radio,
         channels: DeviceChannels,
         routing: FencedRouter,
         tree: Placed,
         sessions: Owner,
         verifier: Verifier | None = None,
     ) -> None:
-        self._station = station
-        self._env, self._config = station.env, station.config
+        self._endpoint = endpoint
+        self._env, self._config = endpoint.env, endpoint.config
         self._channels = channels
         self._routing = routing
         self._tree = tree
         self._sessions = sessions
         self._verifier = verifier
-        self._me = station.me.node
+        self._local = endpoint.local.node
         self._open: dict[NodeId, Handoff] = {}
         self._max_buffers = max(self._config.max_devices, MIN_BUFFERS)
-        self._stopped: Memory[NodeId, Stopped] = Memory(self._max_buffers)
-        self._came: Once[wire.Stop] = Once(REMEMBERED)
+        self._stopped: BoundedDict[NodeId, Stopped] = BoundedDict(self._max_buffers)
+        self._came: SeenSet[wire.Stop] = SeenSet(REMEMBERED)
         # of the latest STOP; drawn at the first, or all that is drawn would be another
         self._request: int | None = None
-        self.link_messages: LinkMessages = {wire.Stop: self._stop, wire.Handed: self._handed, wire.Fetch: self._fetch}
+        self.link_handlers: LinkHandlers = {wire.Stop: self._stop, wire.Handed: self._handed, wire.Fetch: self._fetch}
 
     # ---- the new broker ---------------------------------------------------------------------------
     def begin(self, session: Session) -> None:
@@ -117,10 +117,10 @@ class Handoffs:
         self._request = self._request + 1 & 0xFFFFFFFF
         ways = [] if handoff.requests else self._ways(session)
         handoff.requests.append(self._request)
-        message = handoff.stop._replace(request=self._request, route=(self._me,))
+        message = handoff.stop._replace(request=self._request, route=(self._local,))
         if not ways:
             handoff.asked_all = True
-            self._routing.after_announcements(lambda: self._channels.send(self._routing.told_links(), message))
+            self._routing.after_announcements(lambda: self._channels.send(self._routing.synchronized_links(), message))
         for way in ways:
             self._send_on(message._replace(way=way), 0)
 
@@ -134,7 +134,7 @@ class Handoffs:
 
     def _next(self, node: NodeId) -> LinkId | None:
         """The link to a tree neighbor, if all has been told over it."""
-        return next((link for link in self._routing.told_links() if link.far_end(self._me) == node), None)
+        return next((link for link in self._routing.synchronized_links() if link.other_end(self._local) == node), None)
 
     def _send_on(self, message: wire.Stop, at: int) -> bool:
         """From this broker, at this place of its way, to the next one; False where there is no link to it."""
@@ -163,20 +163,20 @@ class Handoffs:
 
     def _handed(self, link: LinkId, message: wire.Handed) -> None:
         if any(held(one, 0.0) is None for one in message.events):  # it may be nested too deep for the next link
-            self._station.dropped("misplaced")
+            self._endpoint.dropped("misplaced")
             return
         if not self._along(link, message):
             return
         handoff = self._open.get(message.device)
         if handoff is None or message.request not in handoff.requests:
-            self._station.dropped("unasked")
+            self._endpoint.dropped("unasked")
             return
         holder = handoff.holders.get(message.route[0])
         if message.status == "astray":
             if not handoff.asked_all and handoff.open:
                 self._stop_others(handoff)
         elif holder is None or holder.outcome:
-            self._station.dropped("unasked")
+            self._endpoint.dropped("unasked")
         elif message.status == "unknown":
             self._settle(handoff, holder, "unknown")
         else:
@@ -195,7 +195,7 @@ class Handoffs:
             entries = [Entry(one) for event in valid if (one := held(event, now)) is not None]
             size = sum(entry.size for entry in entries)
             if not self._has_capacity(holder, size):
-                self._station.dropped("too_much")
+                self._endpoint.dropped("too_much")
                 self._settle(handoff, holder, "unknown")
                 return
             holder.events += entries
@@ -212,7 +212,7 @@ class Handoffs:
         total = sum(one.bytes for handoff in self._open.values() for one in handoff.open)
         for used, buffers in ((holder.bytes, 2), (total, self._max_buffers)):
             if used + size > (limit := buffers * self._config.client_buffer):
-                self._station.limiter.limit_reached("handoff_bytes", limit, f"broker {holder.broker}")
+                self._endpoint.limiter.limit_reached("handoff_bytes", limit, f"broker {holder.broker}")
                 return False
         return True
 
@@ -262,20 +262,22 @@ class Handoffs:
     # ---- every broker: STOP along the tree, or through all of it ---------------------------------------------
     def _stop(self, link: LinkId, message: wire.Stop) -> None:
         route = message.route
-        if not has_come(route, self._me, link.far_end(self._me)) or len(route) == LONGEST_ROUTE:  # no room to answer
-            self._station.dropped("bad_route")
+        if (
+            not has_come(route, self._local, link.other_end(self._local)) or len(route) == LONGEST_ROUTE
+        ):  # no room to answer
+            self._endpoint.dropped("bad_route")
             return
-        way, here = message.way, (*route, self._me)
+        way, here = message.way, (*route, self._local)
         if way and way[: len(here)] != here:
-            self._station.dropped("bad_route")
+            self._endpoint.dropped("bad_route")
             return
         question = message._replace(route=route[:1], way=way[-1:])
         if question in self._came:
             return
-        if not self._station.limiter.allow("handoff_requests", route[-1]):
-            self._station.dropped("too_often")
+        if not self._endpoint.limiter.allow("handoff_requests", route[-1]):
+            self._endpoint.dropped("too_often")
             return
-        self._came.first_time(question)
+        self._came.add_if_new(question)
         if way:
             if way == here:
                 self._asked(message)
@@ -283,29 +285,31 @@ class Handoffs:
                 self._answer(message, "astray")
             return
         if len(here) < LONGEST_ROUTE:
-            self._relay([other for other in self._routing.told_links() if other != link], message._replace(route=here))
+            self._relay(
+                [other for other in self._routing.synchronized_links() if other != link], message._replace(route=here)
+            )
         self._asked(message)
 
     # ---- the former broker --------------------------------------------------------------------------
     def _asked(self, message: wire.Stop) -> None:
         """What a STOP means for what is held here."""
         session, stopped = self._sessions.of.get(message.device), self._stopped.get(message.device)
-        named = [(held, had) for node, held, had in message.holders if node == self._me]
+        named = [(held, had) for node, held, had in message.holders if node == self._local]
         known = session or stopped
         if known is None or known.token != message.token:
             if session is not None and session.link is not None:
-                self._station.limiter.limit_reached("devices_per_id", 1, f"device {message.device}")
+                self._endpoint.limiter.limit_reached("devices_per_id", 1, f"device {message.device}")
             if named:
                 self._answer(message, "unknown")
         elif self._is_late(message, known, bool(named)):
-            self._station.dropped("late")  # the device has moved on to this broker meanwhile
+            self._endpoint.dropped("late")  # the device has moved on to this broker meanwhile
         else:
             if session is not None:
                 self._freeze(session, message, named)
             self._hand(message, named)
 
     def _is_late(self, message: wire.Stop, known: Session | Stopped, named: bool) -> bool:
-        if self._station.keyed and message.epoch != known.epoch:
+        if self._endpoint.keyed and message.epoch != known.epoch:
             return named  # random epochs have no order, but a life that names us was here before the one we know
         if isinstance(known, Session):
             return (message.epoch, message.turn) <= (known.epoch, known.turn)
@@ -323,7 +327,7 @@ class Handoffs:
         session.buffer.expire(self._env.now())
         events = self._sessions.release(session, "stopped")
         stopped = Stopped(session, message.epoch, message.turn, events, self._env.now(), self._config.client_age)
-        forgotten = self._stopped.remember(session.device, stopped)
+        forgotten = self._stopped.put(session.device, stopped)
         if forgotten is not None:
             self._drop(*forgotten, "room")
         self._env.call_later(self._config.client_age, self._expire)
@@ -332,7 +336,7 @@ class Handoffs:
         stopped = self._stopped.get(message.device)
         if stopped is not None and named:
             stopped.epoch, stopped.turn = message.epoch, message.turn
-            self._part(stopped, message.device, message.request, 0, (*message.route, self._me))
+            self._part(stopped, message.device, message.request, 0, (*message.route, self._local))
         elif named:
             self._answer(message, "unknown")
         elif stopped is not None:
@@ -352,7 +356,7 @@ class Handoffs:
         self._pass_on(wire.Handed(device, request, "events", serial, last, tuple(events), tuple(reversed(route))), 0)
 
     def _answer(self, message: wire.Stop, status: str) -> None:
-        route = self._me, *reversed(message.route)
+        route = self._local, *reversed(message.route)
         self._pass_on(wire.Handed(message.device, message.request, status, 0, True, (), route), 0)
 
     def _fetch(self, link: LinkId, message: wire.Fetch) -> None:
@@ -360,7 +364,7 @@ class Handoffs:
             return
         stopped, new = self._stopped.get(message.device), message.route[0]
         if stopped is None or stopped.turn != message.turn:
-            self._station.dropped("unasked")
+            self._endpoint.dropped("unasked")
         elif message.serial < len(stopped.events):
             self._part(stopped, message.device, message.request, message.serial, message.route)
         else:
@@ -394,9 +398,9 @@ class Handoffs:
     def _along(self, link: LinkId, message: wire.Handed | wire.Fetch) -> bool:
         """Whether a message is for this broker, the last of its route; pass it on if it is not."""
         route = message.route
-        at = place(route, self._me, link.far_end(self._me))
+        at = place(route, self._local, link.other_end(self._local))
         if not at:
-            self._station.dropped("bad_route")
+            self._endpoint.dropped("bad_route")
             return False
         if at + 1 < len(route):
             self._pass_on(message, at)
@@ -409,7 +413,7 @@ class Handoffs:
         """Over the links that exist and have room. On the others it is lost, and asked for again."""
         onward = [link for link in links if link is not None and self._channels.has_room(link)]
         if len(onward) < len(links):
-            self._station.dropped("not_relayed")
+            self._endpoint.dropped("not_relayed")
         if onward and type(message) is wire.Stop:
             self._routing.after_announcements(lambda: self._channels.send(onward, message))
         elif onward:

@@ -4,7 +4,7 @@ cugola-murphy-picco-mobile-environment, section 4 leaves it to the client to kno
 asks every ALIVE_BEACONS beacon intervals, which tells the broker that the device is there, too; and at once when
 a beacon is missing. A question is repeated until it is answered, or until the missing beacons and answers are
 rarer than RUN_ODDS for a broker in range, by the share of beacons that get lost: then the device is on its own. That
-takes MOST_TRIES at most.
+takes MAX_TRIES at most.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from roamcast.node.types import NodeId, Peer
 from roamcast.node.util.fsm import Changes, State, changed
 
 ALIVE_BEACONS = 4  # beacon intervals between two questions
-MOST_TRIES = 32  # of one question: 5 s
+MAX_TRIES = 32  # of one question: 5 s
 
 
 class Phase(State):
@@ -123,4 +123,4 @@ class Question:
         """A broker that is heard is asked for as long as a channel to it would try: it may be busy."""
         if not self._beacons.is_suspected(node) and self._env.now() - self._since < self._config.channel_give_up:
             return False
-        return self._tries >= MOST_TRIES or self._beacons.odds(node, self._tries) <= RUN_ODDS
+        return self._tries >= MAX_TRIES or self._beacons.odds(node, self._tries) <= RUN_ODDS

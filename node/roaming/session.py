@@ -17,7 +17,7 @@ from roamcast.node.roaming.audit import Audit
 from roamcast.node.roaming.buffer import Buffer, Entry, record_dropped
 from roamcast.node.routes import Route
 from roamcast.node.types import PREFIX, Epoch, LinkId, NodeId
-from roamcast.node.util.containers import Once
+from roamcast.node.util.containers import SeenSet
 from roamcast.node.util.fsm import Changes, State, changed
 
 # events that went into a session and are remembered, so that a holder's copies are known for what they are
@@ -44,8 +44,8 @@ CHANGES: Changes[Phase] = {
 class Session:
     """One device at one broker. It is attached while `link` is set."""
 
-    def __init__(self, station: Host, channels: DeviceChannels, device: NodeId, epoch: Epoch, token: bytes) -> None:
-        self._env, config = station.env, station.config
+    def __init__(self, endpoint: Host, channels: DeviceChannels, device: NodeId, epoch: Epoch, token: bytes) -> None:
+        self._env, config = endpoint.env, endpoint.config
         self._channels = channels
         self.device = device
         self.epoch = epoch
@@ -68,7 +68,7 @@ class Session:
         dropped = partial(record_dropped, self._env, device)
         self.buffer = Buffer(config.client_buffer, config.client_age, dropped)
         self._serial = 0  # of the event sent last
-        self._recent: Once[Version] = Once(RECENT)
+        self._recent: SeenSet[Version] = SeenSet(RECENT)
 
     def enter(self, phase: Phase) -> None:
         self.phase = changed(CHANGES, self.phase, phase)
@@ -82,23 +82,23 @@ class Session:
         return self.phase in (Phase.SERVED, Phase.EARLY)
 
     # ---- events -----------------------------------------------------------------------------------
-    def deliver(self, event: wire.Event, born: float | None = None, late: bool = False) -> bool:
-        """An event that the device wants; False if it went this way before, or is the device's own. `born`: when it was
+    def deliver(self, event: wire.Event, published_at: float | None = None, late: bool = False) -> bool:
+        """An event that the device wants; False if it went this way before, or is the device's own. `published_at`: when it was
         published (s) if it comes late; the device knows what it wanted then. `late`: later ones of its publisher may
         have gone before."""
         name = version_of(event)
         if name in self._recent or event.source == self.device:
             return False
-        self._recent.remember(name, None)
+        self._recent.put(name, None)
         self.buffer.expire(self._env.now())
-        self.buffer.add(Held(event, born), self._env.now(), late or born is not None)
+        self.buffer.add(Held(event, published_at), self._env.now(), late or published_at is not None)
         self.pump()
         return True
 
     def merge(self, earlier: list[Entry]) -> int:
         """Put what the holders had before all that came here; how many of those came here too."""
         for one in earlier[-RECENT:]:
-            self._recent.remember(one.version, None)
+            self._recent.put(one.version, None)
         return self.buffer.put_before(earlier, self._env.now())
 
     def pump(self) -> None:

@@ -12,8 +12,8 @@ from roamcast.node.filters import Filter
 from roamcast.node.interfaces import (
     DeviceChannels,
     FencedRouter,
-    HopMessages,
-    LinkMessages,
+    HopHandlers,
+    LinkHandlers,
     Neighborhood,
     Placed,
     Radio,
@@ -38,16 +38,16 @@ class Sessions:
 
     def __init__(
         self,
-        station: Radio,
+        endpoint: Radio,
         neighbors: Neighborhood,
         channels: DeviceChannels,
         routing: FencedRouter,
         tree: Placed,
         verifier: Verifier | None = None,
     ) -> None:
-        self._station = station
-        self._env, self._config = station.env, station.config
-        self._me = station.me.node
+        self._endpoint = endpoint
+        self._env, self._config = endpoint.env, endpoint.config
+        self._local = endpoint.local.node
         self._neighbors = neighbors
         self._channels = channels
         self._routing = routing
@@ -58,24 +58,24 @@ class Sessions:
         self.hops: dict[str, Session] = {}
         self._sweeping = False
         self._watcher: Watcher = lambda *_: None
-        self.handoffs = Handoffs(station, channels, routing, tree, self, verifier)
-        self.hop_messages: HopMessages = {
+        self.handoffs = Handoffs(endpoint, channels, routing, tree, self, verifier)
+        self.hop_handlers: HopHandlers = {
             wire.Attach: self._attach,
             wire.Alive: self._alive,
             wire.MoveOut: self._move_out,
         }
-        self.device_messages: LinkMessages = {
+        self.device_handlers: LinkHandlers = {
             wire.Want: self._want,
             wire.Unwant: self._unwant,
             wire.MoveIn: self._move_in,
             wire.Publish: self._publish,
         }
-        self.link_messages = self.handoffs.link_messages
+        self.link_handlers = self.handoffs.link_handlers
 
     def stop(self) -> None:
         """The broker ends its life in order: attached devices are told, and what it holds for any is lost."""
         for link, session in self.links.items():
-            self._station.unicast(session.device, wire.Reset(link.nonce))
+            self._endpoint.unicast(session.device, wire.Reset(link.nonce))
         for session in self.of.values():
             record_dropped(self._env, session.device, session.buffer.clear(), "broker_stopped")
         self.handoffs.stop()
@@ -96,11 +96,11 @@ class Sessions:
             # our answer was lost
             self._answer(device, message, session.id)
             return
-        if not self._station.limiter.allow("attachments"):
+        if not self._endpoint.limiter.allow("attachments"):
             return
         refused = self._refusal(sender, message, session)
         if refused:
-            self._station.dropped(f"attach_{refused}")
+            self._endpoint.dropped(f"attach_{refused}")
             self._answer(device, message, 0, refused)
             return
         if session is not None and (sender.epoch, message.token) != (session.epoch, session.token):
@@ -115,20 +115,20 @@ class Sessions:
         self._open(session, message)
 
     def _begin(self, device: Peer, token: bytes) -> Session:
-        session = Session(self._station, self._channels, device.node, device.epoch, token)
+        session = Session(self._endpoint, self._channels, device.node, device.epoch, token)
         self.of[device.node] = self.hops[session.hop] = session
         return session
 
     def _answer(self, device: NodeId, message: wire.Attach, session: int, refused: str = "") -> None:
-        self._station.unicast(device, wire.Attached(message.nonce, session, refused, () if refused else self._path()))
+        self._endpoint.unicast(device, wire.Attached(message.nonce, session, refused, () if refused else self._path()))
 
     def _refusal(self, sender: Peer, message: wire.Attach, session: Session | None) -> str:
         """Return the reason why a device may not attach, or "" if it may."""
-        if self._station.config.advertisements == "on":  # a handoff does not carry them
+        if self._endpoint.config.advertisements == "on":  # a handoff does not carry them
             return "advertisements"
         if sender.node in self._neighbors.two_way:
             return "identity"
-        link = LinkId.between(self._me, sender.node, message.nonce)
+        link = LinkId.between(self._local, sender.node, message.nonce)
         if link not in self.links and self._channels.is_open(link):  # for the tree or an exchange
             return "identity"
         if session is None:
@@ -137,7 +137,9 @@ class Sessions:
             return ""
         if message.token != session.token:
             return "identity"
-        restarted = self._station.keyed and sender.epoch != session.epoch  # a challenge has shown which life is current
+        restarted = (
+            self._endpoint.keyed and sender.epoch != session.epoch
+        )  # a challenge has shown which life is current
         if not restarted and (sender.epoch, message.turn) <= (session.epoch, session.turn):
             return "moved"
         return ""
@@ -148,26 +150,26 @@ class Sessions:
         if away:
             self.end(min(away, key=lambda session: session.away_since), "room")
             return True
-        self._station.limiter.limit_reached("max_devices", self._config.max_devices)
+        self._endpoint.limiter.limit_reached("max_devices", self._config.max_devices)
         return False
 
     def _begin_again(self, session: Session, message: wire.Attach) -> None:
         """The device is back at the broker that holds its session."""
         self._close_channel(session)
-        had = next((had for node, held, had in message.holders if (node, held) == (self._me, session.id)), 0)
+        had = next((had for node, held, had in message.holders if (node, held) == (self._local, session.id)), 0)
         session.buffer.trim(had)
         session.resumed = True
 
     def _open(self, session: Session, message: wire.Attach) -> None:
-        me = self._me
+        local = self._local
         session.turn, session.nonce = message.turn, message.nonce
-        session.holders = tuple(one for one in message.holders if one[0] != me)
+        session.holders = tuple(one for one in message.holders if one[0] != local)
         session.paths = {one[0]: path for one, path in zip(message.holders, message.paths)}
         session.heard_at = session.alive_at = session.attached_at = self._env.now()
         session.enter(Phase.TELLING)
         session.told = set()
         session.audit = audit.Audit()
-        session.link = LinkId.between(me, session.device, message.nonce)
+        session.link = LinkId.between(local, session.device, message.nonce)
         self.links[session.link] = session
         self._channels.open(session.link, session)
         self._env.record(
@@ -180,7 +182,7 @@ class Sessions:
         )
         self._answer(session.device, message, session.id)
         for node, held, _ in message.holders:
-            if node == me and held != session.id:
+            if node == local and held != session.id:
                 self._channels.send([session.link], wire.Settled(node, held))
         if not self._sweeping:
             self._sweeping = True
@@ -194,7 +196,7 @@ class Sessions:
         """All filters have been told, and the routing has told them on: now the former brokers may stop."""
         session = self.links[link]
         if not session.is_telling:
-            self._station.dropped("misplaced")
+            self._endpoint.dropped("misplaced")
             return
         self._take_back(session, [key for key in session.filters if key not in session.told])
         session.enter(Phase.SERVED if session.is_served else Phase.FETCHING)
@@ -238,20 +240,20 @@ class Sessions:
         if session.is_telling:
             session.told.update(wanted.hash for wanted in message.filters if wanted.hash in session.filters)
         if denied:
-            self._station.dropped("too_many_filters")
+            self._endpoint.dropped("too_many_filters")
             self._channels.send([link], wire.Denied(tuple(denied)))
             session.audit.position = self._channels.sent_position(link)
 
     def _admits(self, session: Session, wanted: Filter) -> bool:
         """Return whether one more filter fits. At the broker's limits, larger sessions of absent devices give way."""
         if len(session.filters) >= capacity.FILTERS_PER_CLIENT:
-            self._station.limiter.limit_reached(
+            self._endpoint.limiter.limit_reached(
                 "device_filters", capacity.FILTERS_PER_CLIENT, f"device {session.device}"
             )
             return False
         while exceeded := self._quota.exceeded_by(wanted):
             unit, limit = exceeded
-            self._station.limiter.limit_reached("session_filters", limit, f"{unit}, device {session.device}")
+            self._endpoint.limiter.limit_reached("session_filters", limit, f"{unit}, device {session.device}")
             away = (one for one in self.of.values() if one.link is None)
             largest = max([session, *away], key=lambda one: one.filter_bytes)
             if largest is session:
@@ -275,9 +277,9 @@ class Sessions:
     def _publish(self, link: LinkId, message: wire.Publish) -> None:
         session, event = self.links[link], message.event
         if type(event) is not wire.Event or not session.is_served:
-            self._station.dropped("misplaced")
+            self._endpoint.dropped("misplaced")
         elif (event.source, event.epoch, event.hops) != (session.device, session.epoch, 0):
-            self._station.dropped("not_its_own")
+            self._endpoint.dropped("not_its_own")
         else:
             self._routing.publish(event)
 
@@ -285,13 +287,13 @@ class Sessions:
     def _alive(self, sender: Peer, message: wire.Alive) -> None:
         session = self.of.get(sender.node)
         if session is None or session.link is None or session.nonce != message.nonce or session.epoch != sender.epoch:
-            self._station.answer(sender.node, wire.Reset(message.nonce))
+            self._endpoint.answer(sender.node, wire.Reset(message.nonce))
         elif message.digest and self._disagrees(session, session.link, message.digest):
-            self._station.unicast(sender.node, wire.Reset(message.nonce))
+            self._endpoint.unicast(sender.node, wire.Reset(message.nonce))
             self._away(session, "digest")
         else:
             session.heard_at = session.alive_at = self._env.now()
-            self._station.unicast(sender.node, wire.Served(message.nonce, self._path()))
+            self._endpoint.unicast(sender.node, wire.Served(message.nonce, self._path()))
 
     def _disagrees(self, session: Session, link: LinkId, digest: bytes) -> bool:
         """Whether the device must attach again. Repetitions of one ALIVE neither count nor cost a digest."""
@@ -308,7 +310,7 @@ class Sessions:
                 self.end(session, "left")
             else:
                 self._away(session, "moved_out")
-        self._station.answer(sender.node, wire.MovedOut(message.nonce))
+        self._endpoint.answer(sender.node, wire.MovedOut(message.nonce))
 
     def link_failed(self, link: LinkId, reason: str) -> None:
         """The channel to a device gave up, or the device reset it."""
@@ -360,7 +362,7 @@ class Sessions:
         linked = session.link
         self._close_channel(session)
         if linked is not None and reason != "left":
-            self._station.unicast(session.device, wire.Reset(linked.nonce))
+            self._endpoint.unicast(session.device, wire.Reset(linked.nonce))
         self._take_back(session, list(session.filters))
         del self.of[session.device], self.hops[session.hop]
         self.handoffs.forget(session)

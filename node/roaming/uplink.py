@@ -27,7 +27,7 @@ RETRY = 10  # beacon intervals between two messages that ask for denied filters 
 
 
 class Delivery(Protocol):
-    def wanted_at(self, client: str, attributes: Attributes, born: float) -> bool: ...
+    def wanted_at(self, client: str, attributes: Attributes, published_at: float) -> bool: ...
     def deliver(self, client: str, event: wire.Event, recovered: bool = False) -> None: ...
     def denied(self, keys: Iterable[bytes]) -> None: ...
 
@@ -35,8 +35,8 @@ class Delivery(Protocol):
 class Uplink:
     """The routing of a device, as its clients see it (`seams.Router`)."""
 
-    def __init__(self, station: Host, channels: DeviceChannels, delivery: Delivery) -> None:
-        self._env, config = station.env, station.config
+    def __init__(self, endpoint: Host, channels: DeviceChannels, delivery: Delivery) -> None:
+        self._env, config = endpoint.env, endpoint.config
         self._channels = channels
         self._delivery = delivery
         self._table = SubscriptionTable()
@@ -157,11 +157,11 @@ class Uplink:
     def receive(self, held: Held, late: bool = False) -> bool:
         """Deliver an event to the clients that want it, and wanted it when it was published if it comes late; False if
         it was here before."""
-        event, born = held
-        if not self._seen.first_time(*event[:4], born):
+        event, published_at = held
+        if not self._seen.add_if_new(*event[:4], published_at):
             return False
         for client in self._table.match(event.attributes)[1]:
-            if born is None or self._delivery.wanted_at(client, event.attributes, born):
+            if published_at is None or self._delivery.wanted_at(client, event.attributes, published_at):
                 self._delivery.deliver(client, event, late)
         return True
 

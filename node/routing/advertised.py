@@ -19,7 +19,7 @@ from roamcast.node.reconcile import Everything
 from roamcast.node.routing.advertisements import AdvertisementForwarding
 from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.resync import MAX_DIGESTS
-from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import FilterHash
 from roamcast.node.types import LinkId, NodeId
@@ -28,10 +28,10 @@ from roamcast.node.types import LinkId, NodeId
 class AdvertisedForwarding(SubscriptionForwarding):
     """The subscription layer. It owns the advertisement layer and passes every change of the tree on to it."""
 
-    def __init__(self, around: Surroundings) -> None:
-        super().__init__(around)
-        self.advertisements = AdvertisementForwarding(around, self._pull, self._withdrawn)
-        self.link_messages |= dict.fromkeys(self.advertisements.link_messages, self._advertisements_received)
+    def __init__(self, ctx: Context) -> None:
+        super().__init__(ctx)
+        self.advertisements = AdvertisementForwarding(ctx, self._pull, self._withdrawn)
+        self.link_handlers |= dict.fromkeys(self.advertisements.link_handlers, self._advertisements_received)
         self._beacons = 0
         self._gone = False  # whether the current message has withdrawn an advertisement
 
@@ -43,7 +43,7 @@ class AdvertisedForwarding(SubscriptionForwarding):
         self.advertisements.unsubscribe(PUBLISHERS, key)
 
     def _advertisements_received(self, link: LinkId, message: wire.Message) -> None:
-        self.advertisements.link_messages[type(message)](link, message)
+        self.advertisements.link_handlers[type(message)](link, message)
         if self._gone:
             self._gone = False
             self._announcers[link].remove_unneeded()  # compares all with all, so only once per message

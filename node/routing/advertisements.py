@@ -13,7 +13,7 @@ from roamcast.node import wire
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import Digest
 from roamcast.node.routing.rewriting import Rewriting
-from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.types import LinkId, NodeId
@@ -24,15 +24,15 @@ Notice = Callable[[LinkId, Filter], None]
 class AdvertisementForwarding(SubscriptionForwarding):
     """`added` and `removed` are called after each change to the entries of a link."""
 
-    def __init__(self, around: Surroundings, added: Notice, removed: Notice) -> None:
-        config = replace(around.station.config, replay_window=0.0)  # no events pass through here
+    def __init__(self, ctx: Context, added: Notice, removed: Notice) -> None:
+        config = replace(ctx.endpoint.config, replay_window=0.0)  # no events pass through here
         if config.forwarding == "simple":  # an advertisement does not name its publisher
             config = replace(config, forwarding="identity")
-        own = around._replace(channels=_Renaming(around.channels), table=SubscriptionTable(), recovery=None)
+        own = ctx._replace(channels=_Renaming(ctx.channels), table=SubscriptionTable(), recovery=None)
         super().__init__(own, config)
         self._added, self._removed = added, removed
-        handlers = self.link_messages
-        self.link_messages = {
+        handlers = self.link_handlers
+        self.link_handlers = {
             wire.Adv: lambda link, message: self.subscribed(link, message.filters, None),
             wire.Unadv: handlers[wire.Unsub],
             wire.AdvResync: handlers[wire.Resync],

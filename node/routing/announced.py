@@ -25,7 +25,7 @@ def earliest(first: float | None, second: float | None) -> float | None:
     return second if first is None else first if second is None else min(first, second)
 
 
-class Told:
+class AnnouncedFilters:
     """One link: what its far end was told, and what is still to be sent."""
 
     def __init__(

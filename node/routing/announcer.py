@@ -14,7 +14,7 @@ from typing import Protocol
 from roamcast.node import capacity
 from roamcast.node.filters import Filter, cost, overlaps, weight
 from roamcast.node.interfaces import Host
-from roamcast.node.routing.announced import Told, earliest
+from roamcast.node.routing.announced import AnnouncedFilters, earliest
 from roamcast.node.routing.table import FilterHash, SubscriptionTable
 from roamcast.node.types import LinkId
 from roamcast.node.util.workqueue import Job, Lane
@@ -43,7 +43,7 @@ class Announcer:
         self,
         host: Host,
         link: LinkId,
-        announced: Told,
+        announced: AnnouncedFilters,
         demand: Demand,
         has_room: Callable[[LinkId], bool],
         on_progress: Callable[[LinkId], None],

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from roamcast.node import wire
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import Channels
-from roamcast.node.routing.announced import Told
+from roamcast.node.routing.announced import AnnouncedFilters
 from roamcast.node.routing.table import FilterHash, parts
 from roamcast.node.types import LinkId
 
@@ -18,7 +18,7 @@ Keys = tuple[FilterHash, ...]
 
 def send_differences(
     channels: Channels,
-    unsent: Mapping[LinkId, Told],
+    unsent: Mapping[LinkId, AnnouncedFilters],
     since_of: Callable[[float | None], int | None],
     rider: LinkId | None,
 ) -> list[LinkId]:
@@ -34,7 +34,7 @@ def send_differences(
 
 
 def differences(
-    unsent: Mapping[LinkId, Told], since_of: Callable[[float | None], int | None], rider: LinkId | None
+    unsent: Mapping[LinkId, AnnouncedFilters], since_of: Callable[[float | None], int | None], rider: LinkId | None
 ) -> Iterator[tuple[list[LinkId], wire.Message]]:
     """Take what is due, as messages with their links: SUB before UNSUB. `since_of` turns a time into a SUB's `since`.
     The last SUB of each link carries the FLUSH of the `rider`."""

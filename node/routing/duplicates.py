@@ -25,7 +25,7 @@ from collections.abc import Callable
 
 from roamcast.node import capacity
 from roamcast.node.types import Epoch, NodeId
-from roamcast.node.util.containers import Once
+from roamcast.node.util.containers import SeenSet
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.window import slid
 
@@ -104,28 +104,28 @@ class SeenEvents:
         self._now = now
         self._sources: OrderedDict[int, _Source] = OrderedDict()  # least recently used first
         self._limiter = limiter
-        self._rivals: Once[bytes] = Once(MAX_RIVALS)
+        self._rivals: SeenSet[bytes] = SeenSet(MAX_RIVALS)
         self._marks = 0
 
-    def first_time(
-        self, source: NodeId, epoch: Epoch, sequence: int, published: float, born: float | None = None
+    def add_if_new(
+        self, source: NodeId, epoch: Epoch, sequence: int, published: float, published_at: float | None = None
     ) -> bool:
         """Remember the event; False if it was seen or is too old to tell.
 
-        `born`: about when it was published (s by our clock), if it comes from a cache or a replay."""
+        `published_at`: about when it was published (s by our clock), if it comes from a cache or a replay."""
         key = _life(source, epoch)
         known = self._sources[key] = self._sources.get(key) or _Source(sequence)
         self._sources.move_to_end(key)
         window = known.window_of(sequence)
         if window is None:
-            if self._too_old(known, sequence, born):
+            if self._too_old(known, sequence, published_at):
                 return False
             window = self._start_window(known, sequence)
         mark = hash(published) % PRIME
         more = window.add(sequence, mark)
         if more is None:
             place = window.place(sequence)
-            return window.marks[place] != mark and self._rivals.first_time(_version(key, sequence, published))
+            return window.marks[place] != mark and self._rivals.add_if_new(_version(key, sequence, published))
         if window is known.window:  # or true events would keep a forged window fresh, until they run into it
             known.heard = self._now()
         self._marks += more
@@ -135,33 +135,38 @@ class SeenEvents:
                 self._limiter.limit_reached("duplicate_filter_sources", len(self._sources))
         return True
 
-    def has(self, source: NodeId, epoch: Epoch, sequence: int, published: float, born: float | None = None) -> bool:
-        """Whether `first_time` would say False; changes nothing."""
+    def has(
+        self, source: NodeId, epoch: Epoch, sequence: int, published: float, published_at: float | None = None
+    ) -> bool:
+        """Whether `add_if_new` would say False; changes nothing."""
         known = self._sources.get(key := _life(source, epoch))
         if known is None:
             return False
         window = known.window_of(sequence)
         if window is None:
-            return self._too_old(known, sequence, born)
+            return self._too_old(known, sequence, published_at)
         return window.holds(sequence) and (
             window.marks[window.place(sequence)] == hash(published) % PRIME
             or _version(key, sequence, published) in self._rivals
         )
 
-    def contains(self, source: NodeId, epoch: Epoch, sequence: int, born: float = -math.inf) -> bool:
-        """Whether an event with this id was seen, or is too old to tell if it was published at `born` (s)."""
+    def contains(self, source: NodeId, epoch: Epoch, sequence: int, published_at: float = -math.inf) -> bool:
+        """Whether an event with this id was seen, or is too old to tell if it was published at `published_at` (s)."""
         known = self._sources.get(_life(source, epoch))
         if known is None:
             return False
         window = known.window_of(sequence)
-        return self._too_old(known, sequence, born) if window is None else window.holds(sequence)
+        return self._too_old(known, sequence, published_at) if window is None else window.holds(sequence)
 
     def is_guess(self, source: NodeId, epoch: Epoch, sequence: int) -> bool:
-        """Of an event that `first_time` has just turned away: whether it was only too old to tell."""
+        """Of an event that `add_if_new` has just turned away: whether it was only too old to tell."""
         return self._sources[_life(source, epoch)].window_of(sequence) is None
 
-    def _too_old(self, known: _Source, sequence: int, born: float | None) -> bool:
-        return sequence < known.window.highest and (self._now() if born is None else born) - known.heard < self._stale
+    def _too_old(self, known: _Source, sequence: int, published_at: float | None) -> bool:
+        return (
+            sequence < known.window.highest
+            and (self._now() if published_at is None else published_at) - known.heard < self._stale
+        )
 
     def _start_window(self, known: _Source, sequence: int) -> _Window:
         self._marks -= known.size()
@@ -182,5 +187,5 @@ class RecoveredEvents(SeenEvents):
     """Unsigned events that came from caches. Here nothing is too old to tell, so a forged answer affects only its
     own id; the memory of what the tree brought judges that."""
 
-    def _too_old(self, known: _Source, sequence: int, born: float | None) -> bool:
+    def _too_old(self, known: _Source, sequence: int, published_at: float | None) -> bool:
         return False

@@ -11,10 +11,10 @@ from __future__ import annotations
 
 from roamcast.node import wire
 from roamcast.node.event import AnyEvent, Version, id_of, named, version_of
-from roamcast.node.routing.strategy import MAX_HOPS, Strategy, Surroundings
+from roamcast.node.routing.strategy import MAX_HOPS, Context, Strategy
 from roamcast.node.schema.words import FLOOD_RATE
 from roamcast.node.types import LinkId, Peer
-from roamcast.node.util.containers import Once
+from roamcast.node.util.containers import SeenSet
 from roamcast.node.util.ratelimit import Limit, Rate
 
 MAX_EVENT = 1150  # bytes; broadcasts are not fragmented
@@ -31,13 +31,13 @@ def rebroadcast_rate(flood_rate: int) -> Rate:
 class Flooding(Strategy):
     """Delivers and rebroadcasts each new event. Events beyond the setting `flood_rate` are only delivered."""
 
-    def __init__(self, around: Surroundings) -> None:
-        super().__init__(around)
-        self._limiter, rate = around.station.limiter, around.station.config.flood_rate
+    def __init__(self, ctx: Context) -> None:
+        super().__init__(ctx)
+        self._limiter, rate = ctx.endpoint.limiter, ctx.endpoint.config.flood_rate
         self._limiter.configure(FLOOD_RATE, Limit(total=rebroadcast_rate(rate) if rate else None))
-        self._recent_events: Once[Version] = Once(RECENT_EVENTS)
-        self.link_messages = {}
-        self.hop_messages = {wire.Flood: self._flood_received}
+        self._recent_events: SeenSet[Version] = SeenSet(RECENT_EVENTS)
+        self.link_handlers = {}
+        self.hop_handlers = {wire.Flood: self._flood_received}
 
     def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
         return [], self.table.match(event.attributes)[1]
@@ -47,23 +47,23 @@ class Flooding(Strategy):
         if (size := wire.encoded_size(message)) > MAX_EVENT:
             self._limiter.limit_reached(TOO_LARGE, MAX_EVENT, f"{size} bytes", event=str(id_of(event)))
         else:
-            self._station.broadcast(message)
+            self._endpoint.broadcast(message)
         super().publish(event)
 
     def _flood_received(self, sender: Peer, message: wire.Flood) -> None:
         event = message.event
         if type(event) is not wire.Event:
-            self._station.dropped("misplaced")
+            self._endpoint.dropped("misplaced")
             return
-        if not self._recent_events.first_time(version_of(event)):
+        if not self._recent_events.add_if_new(version_of(event)):
             return  # every neighbor rebroadcasts it, so this needs no record
-        if not self._seen.first_time(*event[:4]):
+        if not self._seen.add_if_new(*event[:4]):
             if self._seen.is_guess(*event[:3]):
                 self._env.record("duplicate", **named(event), link=None)
             return
         self._route(event, None)
         if event.hops < self._hop_limit and self._limiter.allow(FLOOD_RATE):
             onward = wire.Flood(event._replace(hops=min(event.hops + 1, MAX_HOPS)))
-            self._env.call_later(JITTER * self._env.random.random(), lambda: self._station.broadcast(onward))
+            self._env.call_later(JITTER * self._env.random.random(), lambda: self._endpoint.broadcast(onward))
         else:
-            self._station.dropped("not_repeated")
+            self._endpoint.dropped("not_repeated")

@@ -13,8 +13,8 @@ from collections.abc import Iterable
 from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter, parse
 from roamcast.node.reconcile import Everything
-from roamcast.node.routing.announced import Told
-from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.announced import AnnouncedFilters
+from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import FilterHash
 from roamcast.node.types import LinkId
@@ -25,9 +25,9 @@ EVERYTHING = parse("*")
 class HierarchicalForwarding(SubscriptionForwarding):
     """It also asks the tree for the parent, at each notice `tree_changed`."""
 
-    def __init__(self, around: Surroundings) -> None:
-        super().__init__(around)
-        self._tree = around.tree
+    def __init__(self, ctx: Context) -> None:
+        super().__init__(ctx)
+        self._tree = ctx.tree
         self._parent: int | None = None
 
     def tree_changed(self) -> None:
@@ -36,7 +36,7 @@ class HierarchicalForwarding(SubscriptionForwarding):
             return
         self._parent = parent
         for link, state in self.links.items():
-            if link.far_end(self._me) == parent:
+            if link.other_end(self._local) == parent:
                 self._tell_wanted(link, state, [key for key, _ in self.table])
             else:
                 self._withdraw_unwanted(link, state.filters)
@@ -56,15 +56,15 @@ class HierarchicalForwarding(SubscriptionForwarding):
 
     def _up(self) -> LinkId | None:
         """The link to the parent."""
-        return next((link for link in self.links if link.far_end(self._me) == self._parent), None)
+        return next((link for link in self.links if link.other_end(self._local) == self._parent), None)
 
     def is_wanted(self, link: LinkId, key: FilterHash) -> bool:
-        return link.far_end(self._me) == self._parent and super().is_wanted(link, key)
+        return link.other_end(self._local) == self._parent and super().is_wanted(link, key)
 
     def more_wanted(
-        self, link: LinkId, state: Told, key: FilterHash, wanted: Filter, since: float | None = None
+        self, link: LinkId, state: AnnouncedFilters, key: FilterHash, wanted: Filter, since: float | None = None
     ) -> None:
-        if link.far_end(self._me) == self._parent:
+        if link.other_end(self._local) == self._parent:
             super().more_wanted(link, state, key, wanted, since)
 
     def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:

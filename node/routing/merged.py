@@ -12,14 +12,14 @@ from collections.abc import Callable, Mapping
 from roamcast.node.capacity import FilterQuota
 from roamcast.node.filters import Filter
 from roamcast.node.filters.merging import Group, Known, merging
-from roamcast.node.routing.announced import Told
+from roamcast.node.routing.announced import AnnouncedFilters
 from roamcast.node.routing.table import FilterHash
 from roamcast.node.util.workqueue import Job, Lane, WorkQueue
 
 MAX_WITHDRAWN = 512  # filter values withdrawn during one merge, which keeps them in memory; further changes wait
 
 
-class MergedTold(Told):
+class MergedTold(AnnouncedFilters):
     """`filters` are the constituents. Messages and the digest are about their mergers.
 
     `on_progress` is called after deferred merging, and must send the changes.

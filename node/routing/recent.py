@@ -25,11 +25,11 @@ from roamcast.node.util.ratelimit import RateLimiter
 class Passed:
     """An event that came through here."""
 
-    __slots__ = ("arrived", "born", "event", "kept", "links", "size")
+    __slots__ = ("arrived", "published_at", "event", "kept", "links", "size")
 
-    def __init__(self, event: AnyEvent, arrived: float, born: float, links: set[LinkId]) -> None:
+    def __init__(self, event: AnyEvent, arrived: float, published_at: float, links: set[LinkId]) -> None:
         self.event = event
-        self.arrived, self.born = arrived, born  # s, by this node's clock; born: published, about
+        self.arrived, self.published_at = arrived, published_at  # s, by this node's clock; born: published, about
         self.links = links  # that it came or went over, and that are still open
         self.size = size_of(event)
         self.kept = True  # by `Recent`; what waits longer is given up
@@ -47,10 +47,10 @@ class Recent:
         self._bytes = 0
 
     def passed(
-        self, event: AnyEvent, now: float, born: float, arrival: LinkId | None, links: Collection[LinkId]
+        self, event: AnyEvent, now: float, published_at: float, arrival: LinkId | None, links: Collection[LinkId]
     ) -> None:
         """Remember an event that came by `arrival` and goes on over `links`."""
-        one = Passed(event, now, born, {*links} if arrival is None else {arrival, *links})
+        one = Passed(event, now, published_at, {*links} if arrival is None else {arrival, *links})
         self._events.append(one)
         self._bytes += one.size
         self.forget_old(now)

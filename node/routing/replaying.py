@@ -10,9 +10,9 @@ from roamcast.node.filters import Filter
 from roamcast.node.routing.announced import UMBRELLA
 from roamcast.node.routing.backfill import Replay
 from roamcast.node.routing.recent import Recent
-from roamcast.node.routing.strategy import Strategy, Surroundings
+from roamcast.node.routing.strategy import Context, Strategy
 from roamcast.node.types import LinkId
-from roamcast.node.util.containers import Once
+from roamcast.node.util.containers import SeenSet
 
 TABLES = {"wrapped": 2, "colored": 3}  # strategies with more than one subscription table
 MAX_REPAIRS = 64  # links known to replace others
@@ -24,27 +24,27 @@ LONGEST_AGO = 65535
 class Replaying(Strategy):
     """Remembers recent events, and works out how far back a link needs them."""
 
-    def __init__(self, around: Surroundings, window: float) -> None:
+    def __init__(self, ctx: Context, window: float) -> None:
         """`window`: how far back to replay (s); 0 for no replay."""
-        super().__init__(around)
+        super().__init__(ctx)
         self._window = window
-        config = around.station.config
+        config = ctx.endpoint.config
         tables = TABLES.get(config.strategy, 1) * (2 if config.advertisements == "on" else 1)
         self.table.share_capacity(tables)
         self._announced_quota = capacity.FilterQuota(capacity.ANNOUNCED_FILTERS.divided(tables))
-        self._has_room = around.has_room
+        self._has_room = ctx.has_room
         # Links with a wildcard entry because the table was full. Their peers do not know, so no UNSUB removes it.
         self._fallback_links: set[LinkId] = set()
         self._begun = -math.inf  # s; nothing was missed before
-        self._repairs: Once[LinkId] = Once(MAX_REPAIRS)  # links that take the place of a lost one
+        self._repairs: SeenSet[LinkId] = SeenSet(MAX_REPAIRS)  # links that take the place of a lost one
         self._replay: Replay | None = None
         if self._window:
-            self._recent = Recent(self._window, around.station.limiter)
+            self._recent = Recent(self._window, ctx.endpoint.limiter)
             self._replay = Replay(
                 self._env,
-                around.channels,
+                ctx.channels,
                 self._recent,
-                lambda link, one: self._forward(one.event, None, [link], one.born),
+                lambda link, one: self._forward(one.event, None, [link], one.published_at),
             )
 
     def start(self) -> None:
@@ -56,7 +56,7 @@ class Replaying(Strategy):
 
     def replaces(self, link: LinkId) -> None:
         """This link, which is about to open, takes the place of one that was lost just now."""
-        self._repairs.first_time(link)
+        self._repairs.add_if_new(link)
 
     def replay(self, link: LinkId, entered: Collection[Filter], since: float | None) -> None:
         """Send over the link what it has come to want and may have missed."""
@@ -73,7 +73,7 @@ class Replaying(Strategy):
         if exceeded is None or subscription.hash == UMBRELLA.hash:
             return True
         unit, limit = exceeded
-        self._station.limiter.limit_reached("wildcard_table_full", limit, f"{unit}, link {link}")
+        self._endpoint.limiter.limit_reached("wildcard_table_full", limit, f"{unit}, link {link}")
         self._fallback_links.add(link)
         return False
 

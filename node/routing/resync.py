@@ -20,7 +20,7 @@ from typing import Protocol
 from roamcast.node import wire
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import AcknowledgedChannels, Digest, Host
-from roamcast.node.routing.announced import UMBRELLA, Told
+from roamcast.node.routing.announced import UMBRELLA, AnnouncedFilters
 from roamcast.node.routing.table import FilterHash, SubscriptionTable, parts
 from roamcast.node.types import LinkId, NodeId
 
@@ -61,7 +61,7 @@ class Telling(Protocol):
     """The table's owner."""
 
     @property
-    def links(self) -> Mapping[LinkId, Told]: ...
+    def links(self) -> Mapping[LinkId, AnnouncedFilters]: ...
     def is_fenced(self, link: LinkId) -> bool: ...
     def mark(self, link: LinkId) -> None: ...
     def admit(self, link: LinkId, filters: Iterable[Filter]) -> int: ...
@@ -72,11 +72,11 @@ class Resync:
     """Per link: what is compared, asked and answered."""
 
     def __init__(
-        self, station: Host, channels: AcknowledgedChannels, table: SubscriptionTable, routing: Telling
+        self, endpoint: Host, channels: AcknowledgedChannels, table: SubscriptionTable, routing: Telling
     ) -> None:
-        self._station = station
-        self._env = station.env
-        self._me = station.me.node
+        self._endpoint = endpoint
+        self._env = endpoint.env
+        self._local = endpoint.local.node
         self._channels = channels
         self._table = table
         self._routing = routing
@@ -101,11 +101,11 @@ class Resync:
     def digests(self) -> list[Digest]:
         """For the next beacon. Links that have gone unchecked for too long ask for a snapshot now."""
         told = self._routing.links
-        overdue = self._env.now() - max(UNCONFIRMED * self._station.config.hello_interval, LAST_PAUSE)
+        overdue = self._env.now() - max(UNCONFIRMED * self._endpoint.config.hello_interval, LAST_PAUSE)
         for link in [link for link in told if self._state(link).checked_at < overdue]:
             self._ask(link, ANY_POSITION)
         links = told if len(told) <= MAX_DIGESTS else self._longest_waiting()
-        return [(link.far_end(self._me), link.nonce, told[link].position, told[link].digest) for link in links]
+        return [(link.other_end(self._local), link.nonce, told[link].position, told[link].digest) for link in links]
 
     def _longest_waiting(self) -> list[LinkId]:
         """New links queue at the back, so those that come and go cannot decide which is passed over."""
@@ -115,11 +115,11 @@ class Resync:
         return turns[:MAX_DIGESTS]
 
     def digests_received(self, node: NodeId, digests: Sequence[Digest]) -> None:
-        me = self._me
+        local = self._local
         for neighbor, nonce, position, digest in digests:
-            if neighbor != me:
+            if neighbor != local:
                 continue
-            link = LinkId.between(node, me, nonce)
+            link = LinkId.between(node, local, nonce)
             if link in self._routing.links:
                 self._compare(link, position, digest)
 
@@ -189,7 +189,7 @@ class Resync:
 
     def snapshot_received(self, link: LinkId, message: wire.Snapshot) -> None:
         if link not in self._routing.links:
-            self._station.dropped("dead_link")
+            self._endpoint.dropped("dead_link")
             return
         state = self._state(link)
         snapshot, state.snapshot = _Snapshot() if message.part == 0 else state.snapshot, None

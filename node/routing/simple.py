@@ -12,7 +12,7 @@ from hashlib import blake2s
 from roamcast.node import wire
 from roamcast.node.filters import Filter
 from roamcast.node.filters.language import HASH_BYTES
-from roamcast.node.interfaces import AcknowledgedChannels, Host, LinkMessages
+from roamcast.node.interfaces import AcknowledgedChannels, Host, LinkHandlers
 from roamcast.node.routing.rewriting import Rewriting
 from roamcast.node.routing.table import FilterHash
 from roamcast.node.types import LinkId
@@ -38,10 +38,10 @@ class Subscription(Filter):
 class Owners(Rewriting):
     """Sits between forwarding and the channels, and carries each subscription's owner across."""
 
-    def __init__(self, station: Host, channels: AcknowledgedChannels, handlers: LinkMessages) -> None:
+    def __init__(self, endpoint: Host, channels: AcknowledgedChannels, handlers: LinkHandlers) -> None:
         """`handlers` is the live table of the forwarding's message handlers."""
         super().__init__(channels)
-        self._station = station
+        self._endpoint = endpoint
         self._handlers = handlers
 
     def subscription(self, client: str, wanted: Filter) -> Subscription:
@@ -53,7 +53,7 @@ class Owners(Rewriting):
         return _key(filter_hash, self._owner(client))
 
     def _owner(self, client: str) -> bytes:
-        return blake2s(ascii((self._station.me.node, client)).encode(), digest_size=OWNER_BYTES).digest()
+        return blake2s(ascii((self._endpoint.local.node, client)).encode(), digest_size=OWNER_BYTES).digest()
 
     def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
         self._channels.send(links, owned(message) if isinstance(message, (wire.Sub, wire.Snapshot)) else message)
@@ -65,7 +65,7 @@ class Owners(Rewriting):
             or type(message) not in self._handlers  # leased routing has no snapshots
             or len(message.filters) != len(owned.owners)
         ):
-            self._station.dropped("misplaced")
+            self._endpoint.dropped("misplaced")
             return
         filters = tuple(Subscription(one, owner) if owner else one for one, owner in zip(message.filters, owned.owners))
         self._handlers[type(message)](link, message._replace(filters=filters))

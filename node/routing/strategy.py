@@ -17,15 +17,15 @@ from roamcast.node.interfaces import (
     AcknowledgedChannels,
     Delivery,
     Digest,
-    HopMessages,
-    LinkMessages,
+    HopHandlers,
+    LinkHandlers,
     Neighborhood,
     Rooted,
     Sender,
 )
 from roamcast.node.reconcile import Everything
 from roamcast.node.recovery import Recovery
-from roamcast.node.routing.announced import Told
+from roamcast.node.routing.announced import AnnouncedFilters
 from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.recent import Recent
@@ -35,10 +35,10 @@ from roamcast.node.types import LinkId, NodeId
 MAX_HOPS = 255  # an event's hop count is a u8
 
 
-class Surroundings(NamedTuple):
+class Context(NamedTuple):
     """The collaborators that a strategy may call. It shares the table and the memory of events with recovery."""
 
-    station: Sender
+    endpoint: Sender
     channels: AcknowledgedChannels
     tree: Rooted
     delivery: Delivery
@@ -57,33 +57,33 @@ class Surroundings(NamedTuple):
 class Strategy:
     """One node's routing. Recovery, if enabled, sees each passing event once."""
 
-    def __init__(self, around: Surroundings) -> None:
-        self._station = around.station
-        self._env = around.station.env
-        self._me = around.station.me.node
-        self._channels = around.channels
-        self._delivery = around.delivery
-        self._recovery = around.recovery
-        self._seen = around.seen
-        self._quiet = around.quiet
+    def __init__(self, ctx: Context) -> None:
+        self._endpoint = ctx.endpoint
+        self._env = ctx.endpoint.env
+        self._local = ctx.endpoint.local.node
+        self._channels = ctx.channels
+        self._delivery = ctx.delivery
+        self._recovery = ctx.recovery
+        self._seen = ctx.seen
+        self._quiet = ctx.quiet
         # No signature covers the count, so a member could end a true event's way with a copy that arrives first.
-        self._hop_limit = MAX_HOPS + 1 if around.station.config.signatures else MAX_HOPS
+        self._hop_limit = MAX_HOPS + 1 if ctx.endpoint.config.signatures else MAX_HOPS
         self._recent: Recent | None = None  # where links may ask for what they missed
         self.barred: LinkId | None = None  # the link that events may not cross right now (node/exchange/colors.py)
-        self.table = around.table
-        self.links: dict[LinkId, Told] = {}  # what was told over each: nothing, by most strategies
-        self.link_messages: LinkMessages = {
+        self.table = ctx.table
+        self.links: dict[LinkId, AnnouncedFilters] = {}  # what was told over each: nothing, by most strategies
+        self.link_handlers: LinkHandlers = {
             **dict.fromkeys(wire.EVENTS, self._event_received),
             wire.Late: self._late_received,
         }
-        self.hop_messages: HopMessages = {}
+        self.hop_handlers: HopHandlers = {}
 
     def start(self) -> None:
         """Called when the node starts."""
 
     # ---- links come and go: what reconcilers ask ------------------------------------------------
     def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
-        self.links.setdefault(link, Told())
+        self.links.setdefault(link, AnnouncedFilters())
 
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
         self.links.pop(link, None)
@@ -95,7 +95,7 @@ class Strategy:
         """Whether filters are still held back from this link, so that a message sent over it cannot act as a fence."""
         return False
 
-    def told_links(self) -> list[LinkId]:
+    def synchronized_links(self) -> list[LinkId]:
         """The links on which no filter is held back; see also `after_announcements`."""
         return [link for link in self.links if not self.holds_back(link)]
 
@@ -141,8 +141,8 @@ class Strategy:
 
     def _is_unpublished(self, event: AnyEvent) -> bool:
         """Forged numbers can make a new event look old. It is then lost, which must leave a record."""
-        new = self._seen.first_time(*event[:4])
-        if not new and (event.source == self._me or self._seen.is_guess(*event[:3])):
+        new = self._seen.add_if_new(*event[:4])
+        if not new and (event.source == self._local or self._seen.is_guess(*event[:3])):
             self._env.record("duplicate", **named(event), link=None)
         return new
 
@@ -195,38 +195,40 @@ class Strategy:
     def _late_received(self, link: LinkId, message: wire.Late) -> None:
         event = message.event
         if not isinstance(event, (wire.Event, wire.TaggedEvent)):
-            self._station.dropped("misplaced")
+            self._endpoint.dropped("misplaced")
             return
         self._event_received(link, event, self._env.now() - message.age / 1000)
 
-    def _event_received(self, link: LinkId, event: AnyEvent, born: float | None = None) -> None:
-        """`born`: when it was published (s), about, if it comes late; None: just now."""
+    def _event_received(self, link: LinkId, event: AnyEvent, published_at: float | None = None) -> None:
+        """`published_at`: when it was published (s), about, if it comes late; None: just now."""
         if link not in self.links:
-            self._station.dropped("dead_link")
+            self._endpoint.dropped("dead_link")
             return
-        if not self._seen.first_time(event[0], event[1], event[2], event[3], born):
+        if not self._seen.add_if_new(event[0], event[1], event[2], event[3], published_at):
             if not self._quiet:
                 self._env.record("duplicate", **named(event), link=str(link))
             return
-        self._route(event, link, born)
+        self._route(event, link, published_at)
 
-    def _route(self, event: AnyEvent, arrival: LinkId | None, born: float | None = None) -> None:
+    def _route(self, event: AnyEvent, arrival: LinkId | None, published_at: float | None = None) -> None:
         links, clients = self.next_hops(event, arrival)
         if arrival in links:
             links.remove(arrival)
-        if self.barred is not None and born is None and self.barred in links:
+        if self.barred is not None and published_at is None and self.barred in links:
             links.remove(self.barred)
         if self._recovery is not None:
-            event, clients = self._recovery.passing(event, arrival, clients, born)
+            event, clients = self._recovery.passing(event, arrival, clients, published_at)
         if self._recent is not None:
             now = self._env.now()
-            self._recent.passed(event, now, now if born is None else born, arrival, links)
+            self._recent.passed(event, now, now if published_at is None else published_at, arrival, links)
         if links:
-            self._forward(event, arrival, links, born)
+            self._forward(event, arrival, links, published_at)
         for client in clients:
-            self._delivery.deliver(client, event, born)
+            self._delivery.deliver(client, event, published_at)
 
-    def _forward(self, event: AnyEvent, arrival: LinkId | None, links: list[LinkId], born: float | None = None) -> None:
+    def _forward(
+        self, event: AnyEvent, arrival: LinkId | None, links: list[LinkId], published_at: float | None = None
+    ) -> None:
         record = self._env.record
         if event.hops >= self._hop_limit:
             for link in links:
@@ -243,6 +245,6 @@ class Strategy:
                 },
             )
         onward: wire.Message = event._replace(hops=min(event.hops + 1, MAX_HOPS))
-        if born is not None:
-            onward = wire.Late(age_of(born, self._env.now()), onward)
+        if published_at is not None:
+            onward = wire.Late(age_of(published_at, self._env.now()), onward)
         self._channels.send(links, onward)

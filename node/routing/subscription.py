@@ -26,7 +26,7 @@ from roamcast.node.filters.cover_index import Candidates
 from roamcast.node.interfaces import Digest
 from roamcast.node.reconcile import EVERYTHING, Everything
 from roamcast.node.routing import barrier
-from roamcast.node.routing.announced import UMBRELLA, Told
+from roamcast.node.routing.announced import UMBRELLA, AnnouncedFilters
 from roamcast.node.routing.announcer import Announcer
 from roamcast.node.routing.differences import send_differences
 from roamcast.node.routing.holding import Holding
@@ -34,7 +34,7 @@ from roamcast.node.routing.merged import MergedTold
 from roamcast.node.routing.replaying import Replaying
 from roamcast.node.routing.resync import Resync
 from roamcast.node.routing.simple import Owners, owned
-from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.table import FilterHash, Hop, parts
 from roamcast.node.types import LinkId, NodeId
 
@@ -45,10 +45,10 @@ class SubscriptionForwarding(Replaying):
     """Besides what all strategies have: what tree neighbors were told. What reconcilers except from that is in
     `holding`, what heals a difference that is left in `resync`."""
 
-    def __init__(self, around: Surroundings, config: NodeConfig | None = None) -> None:
+    def __init__(self, ctx: Context, config: NodeConfig | None = None) -> None:
         """`config` replaces the node's `forwarding` and `replay_window`."""
-        config = config or around.station.config
-        super().__init__(around, config.replay_window)
+        config = config or ctx.endpoint.config
+        super().__init__(ctx, config.replay_window)
         forwarding = config.forwarding
         self._covering = forwarding in ("covering", "merging")
         self._merging = forwarding == "merging"
@@ -57,33 +57,33 @@ class SubscriptionForwarding(Replaying):
         self._announcers: dict[LinkId, Announcer] = {}
         self._late: dict[LinkId, Announcer] = {}
         self._barrier = barrier.Barrier(self._env, self._end_waiting)
-        self._may_wait = around.announcements_may_wait
+        self._may_wait = ctx.announcements_may_wait
         self._retry_timer: Timer | None = None
         self._owners: Owners | None = None
         if forwarding == "simple":
-            self._channels = self._owners = Owners(around.station, around.channels, self.link_messages)
-            self.link_messages[wire.Owned] = self._owners.received
+            self._channels = self._owners = Owners(ctx.endpoint, ctx.channels, self.link_handlers)
+            self.link_handlers[wire.Owned] = self._owners.received
         self.holding = Holding(self.table.quota)
         self.reconfiguring = False  # a lock, held by one planned exchange or one reconfiguration path
-        self.unsent: dict[LinkId, Told] = {}  # what `flush` sends
+        self.unsent: dict[LinkId, AnnouncedFilters] = {}  # what `flush` sends
         self._rider: LinkId | None = None
         self._ridden: set[LinkId] = set()
-        self._resync = Resync(around.station, self._channels, self.table, self)
-        self.link_messages |= {
+        self._resync = Resync(ctx.endpoint, self._channels, self.table, self)
+        self.link_handlers |= {
             wire.Sub: self._sub_received,
             wire.Unsub: self._unsub_received,
             wire.Resync: self._resync.requested,
             wire.Snapshot: self._resync.snapshot_received,
         }
 
-    def _open(self, link: LinkId, missed_since: float | None) -> Told:
+    def _open(self, link: LinkId, missed_since: float | None) -> AnnouncedFilters:
         if self._merging:
             progressed = partial(self._progressed, link)
-            state: Told = MergedTold(missed_since, self._announced_quota, self._station.work, progressed)
+            state: AnnouncedFilters = MergedTold(missed_since, self._announced_quota, self._endpoint.work, progressed)
         else:
-            state = Told(missed_since, self._covering, self._announced_quota)
+            state = AnnouncedFilters(missed_since, self._covering, self._announced_quota)
         self.links[link] = state
-        self._announcers[link] = Announcer(self._station, link, state, self, self._has_room, self._progressed)
+        self._announcers[link] = Announcer(self._endpoint, link, state, self, self._has_room, self._progressed)
         return state
 
     # ---- links come and go: what reconcilers ask ------------------------------------------------
@@ -96,7 +96,7 @@ class SubscriptionForwarding(Replaying):
         if held is not EVERYTHING:
             self._tell_all(link, state)
 
-    def _tell_all(self, link: LinkId, state: Told) -> None:
+    def _tell_all(self, link: LinkId, state: AnnouncedFilters) -> None:
         self._tell_wanted(link, state, [key for key, _ in self.table])
         self.flush()
 
@@ -131,7 +131,7 @@ class SubscriptionForwarding(Replaying):
         self._tell_wanted(link, state, [key for key, _ in self.table] if isinstance(held, Everything) else sorted(held))
         self.flush()
 
-    def _tell_wanted(self, link: LinkId, state: Told, keys: Sequence[FilterHash]) -> None:
+    def _tell_wanted(self, link: LinkId, state: AnnouncedFilters, keys: Sequence[FilterHash]) -> None:
         """Tell the link those of these filters that it needs."""
         for key in keys:
             if self.is_wanted(link, key):
@@ -293,7 +293,7 @@ class SubscriptionForwarding(Replaying):
     def subscribed(self, link: LinkId, filters: Iterable[Filter], ago: int | None) -> None:
         """The far end of the link wants these, and what it may have missed since then, `ago` in AGO."""
         if link not in self.links:
-            self._station.dropped("dead_link")
+            self._endpoint.dropped("dead_link")
             return
         since = self._since(ago)
         filters = [
@@ -305,7 +305,7 @@ class SubscriptionForwarding(Replaying):
 
     def _unsub_received(self, link: LinkId, message: wire.Unsub) -> None:
         if link not in self.links:
-            self._station.dropped("dead_link")
+            self._endpoint.dropped("dead_link")
             return
         self.erase(link, message.filters)
         self.flush()
@@ -412,7 +412,7 @@ class SubscriptionForwarding(Replaying):
         return len(hops) > (link in hops)
 
     def more_wanted(
-        self, link: LinkId, state: Told, key: FilterHash, wanted: Filter, since: float | None = None
+        self, link: LinkId, state: AnnouncedFilters, key: FilterHash, wanted: Filter, since: float | None = None
     ) -> None:
         """The filter became wanted on the link."""
         if self.holding.back and self.is_held(link, key):
@@ -435,7 +435,7 @@ class SubscriptionForwarding(Replaying):
         held = self.holding.back.get(link, ())
         return key in held and (held is EVERYTHING or not self.table.is_local(key))
 
-    def less_wanted(self, link: LinkId, state: Told, key: FilterHash) -> None:
+    def less_wanted(self, link: LinkId, state: AnnouncedFilters, key: FilterHash) -> None:
         """The filter is no longer wanted on the link."""
         self.holding.no_more_wanted(link, key)
         self._announcers[link].remove(key)
@@ -491,7 +491,7 @@ class SubscriptionForwarding(Replaying):
     def _enable_wildcards(self) -> None:
         for link, announcer in list(self._late.items()):
             waited = barrier.TIMEOUT if self._may_wait else 0
-            self._station.limiter.limit_reached("wildcard_announcement_delay", waited, f"seconds, link {link}")
+            self._endpoint.limiter.limit_reached("wildcard_announcement_delay", waited, f"seconds, link {link}")
             announcer.enable_wildcard()
             self._note_changes(link)
 

@@ -20,7 +20,7 @@ LINK_LOST = {
     "overflow": "the channel held more changes of filters than the far end would take soon",
     "no_leader": "the parent forwarded no leader beacon, or no RECOLOR, for too long",
     "no_channel": "a liar gave the link the channel of a device or of an exchange, which was then closed",
-    "far_end": "the far end is already looking for a replacement for this link",
+    "other_end": "the far end is already looking for a replacement for this link",
     "replaced": "the tree has already replaced this link",
     "superseded": "a newer link took its place: to the same neighbor, or to another at a full broker",
     "crossed": "the link was unusable: each end treated the other as its parent, or neither did",

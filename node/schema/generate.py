@@ -66,7 +66,7 @@ class Keys:
 
 def files() -> dict[Path, str]:
     """What each written file has to say."""
-    return {NODE / "messages.pyi": _messages(), FOLDER / "keys.py": _keys()}
+    return {NODE / "wire" / "messages.pyi": _messages(), FOLDER / "config_types.py": _keys()}
 
 
 def write() -> list[Path]:

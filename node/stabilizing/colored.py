@@ -19,7 +19,7 @@ from roamcast.node.filters import Filter
 from roamcast.node.interfaces import COLORS, Colored
 from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.rewriting import Rewriting
-from roamcast.node.routing.strategy import Strategy, Surroundings
+from roamcast.node.routing.strategy import Context, Strategy
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.stabilizing.waiting import Waiting
@@ -31,11 +31,11 @@ CONTROL = (wire.Sub, wire.Unsub, wire.Owned)
 class Table(Rewriting):
     """The forwarding of one color. It also serves as that forwarding's channels, and colors what it sends."""
 
-    def __init__(self, around: Surroundings, config: NodeConfig) -> None:
-        super().__init__(around.channels)
+    def __init__(self, ctx: Context, config: NodeConfig) -> None:
+        super().__init__(ctx.channels)
         self.color = 0
         self.retired = False  # the old table starts nothing, because its color may be the new one on arrival
-        self.inner = SubscriptionForwarding(around._replace(channels=self, table=SubscriptionTable()), config)
+        self.inner = SubscriptionForwarding(ctx._replace(channels=self, table=SubscriptionTable()), config)
 
     def follow(self, links: Sequence[LinkId]) -> None:
         staying = set(links)
@@ -47,7 +47,7 @@ class Table(Rewriting):
     def receive(self, link: LinkId, message: wire.Message) -> None:
         """Even the old table passes this on: it set out in a current color, so it arrives in time, like an event."""
         retired, self.retired = self.retired, False
-        self.inner.link_messages[type(message)](link, message)
+        self.inner.link_handlers[type(message)](link, message)
         self.retired = retired
 
     def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
@@ -67,12 +67,12 @@ class Brush(Rewriting):
 class ColoredRouting(Strategy):
     """Needs the colored tree. The core must renew subscriptions once per refresh period."""
 
-    def __init__(self, around: Surroundings) -> None:
-        self._brush = Brush(around.channels)
-        super().__init__(around._replace(channels=self._brush))
-        self._config = config = around.station.config
-        self._tree = cast(Colored, around.tree)  # config.toml refuses any other tree
-        self._empty = partial(Table, around, replace(config, replay_window=0.0))
+    def __init__(self, ctx: Context) -> None:
+        self._brush = Brush(ctx.channels)
+        super().__init__(ctx._replace(channels=self._brush))
+        self._config = config = ctx.endpoint.config
+        self._tree = cast(Colored, ctx.tree)  # config.toml refuses any other tree
+        self._empty = partial(Table, ctx, replace(config, replay_window=0.0))
         self.old, self.current, self.new = self._empty(), self._empty(), self._empty()
         self._turn = 0
         self._renewed: dict[tuple[str, FilterHash], Filter] = {}  # for the empty tables after a join
@@ -82,7 +82,7 @@ class ColoredRouting(Strategy):
         self.drain = 2 * config.diameter * config.hop_delay_max
         self._waiting: dict[LinkId | None, Waiting] = {}  # None: at the publisher
         self._home = self.current  # routes the events that have waited at the publisher
-        self.link_messages = {wire.InColor: self._colored_received, wire.ForTable: self._control_received}
+        self.link_handlers = {wire.InColor: self._colored_received, wire.ForTable: self._control_received}
 
     @property
     def tables(self) -> tuple[Table, Table, Table]:
@@ -128,7 +128,7 @@ class ColoredRouting(Strategy):
             places = [None]
         elif self._config.order == "fifo":
             places = [link for link in self.current.inner.links if link not in self.old.inner.links]
-        self._waiting = {place: Waiting(self._station, self.drain) for place in places}
+        self._waiting = {place: Waiting(self._endpoint, self.drain) for place in places}
 
     # ---- subscriptions --------------------------------------------------------------------------
     def subscribe(self, client: str, wanted: Filter) -> None:
@@ -162,14 +162,14 @@ class ColoredRouting(Strategy):
             self._early.append((link, message))
             self._early_bytes += len(wire.encode_message(message))
         else:
-            self._station.limiter.limit_reached("early_control_bytes", capacity.EARLY_CONTROL_BYTES, f"link {link}")
+            self._endpoint.limiter.limit_reached("early_control_bytes", capacity.EARLY_CONTROL_BYTES, f"link {link}")
 
     def _apply(self, link: LinkId, message: wire.ForTable) -> None:
         table, kind = self._table(message.tag, link), type(message.message)
         if table is None:
-            self._station.dropped("unknown_table")
-        elif kind not in CONTROL or kind not in table.inner.link_messages:
-            self._station.dropped("misplaced")
+            self._endpoint.dropped("unknown_table")
+        elif kind not in CONTROL or kind not in table.inner.link_handlers:
+            self._endpoint.dropped("misplaced")
         else:
             table.receive(link, message.message)
 
@@ -185,10 +185,10 @@ class ColoredRouting(Strategy):
     def _colored_received(self, link: LinkId, message: wire.InColor) -> None:
         table, event = self._table(message.color, link), message.message
         if not isinstance(event, wire.Event):
-            self._station.dropped("misplaced")
+            self._endpoint.dropped("misplaced")
         elif table is None:
-            self._station.dropped("unknown_table")
-        elif self._seen.first_time(*event[:4]):
+            self._endpoint.dropped("unknown_table")
+        elif self._seen.add_if_new(*event[:4]):
             self._route_by(table, event, link)
         else:
             self._env.record("duplicate", **named(event), link=str(link))

@@ -4,7 +4,7 @@ jaeger-self-managing-thesis, section 3.3. leases.py holds the entries and their 
 over each link. A lease has no duration or timestamp that could be corrupted: it ends at the second overrun of this
 broker's clock. An entry that expires is withdrawn from the neighbors like any other.
 
-While a channel has no room, its renewals and changes accumulate in `Told`, where repetitions cancel out.
+While a channel has no room, its renewals and changes accumulate in `AnnouncedFilters`, where repetitions cancel out.
 """
 
 from __future__ import annotations
@@ -17,42 +17,42 @@ from roamcast.node.capacity import FilterQuota
 from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter
 from roamcast.node.reconcile import Everything
-from roamcast.node.routing.announced import UMBRELLA, Told
+from roamcast.node.routing.announced import UMBRELLA, AnnouncedFilters
 from roamcast.node.routing.damage import Damage
 from roamcast.node.routing.differences import send_differences
 from roamcast.node.routing.hierarchical import EVERYTHING
 from roamcast.node.routing.replaying import Replaying
 from roamcast.node.routing.simple import Owners
-from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.table import FilterHash, Hop
 from roamcast.node.stabilizing.cover_summary import Summary
 from roamcast.node.stabilizing.leases import Leases
 from roamcast.node.stabilizing.renewals import CoveringRenewals, Renewals
 from roamcast.node.types import LinkId
-from roamcast.node.util.timers import Periodic
+from roamcast.node.util.timers import PeriodicTimer
 from roamcast.node.util.workqueue import SLICE_INTERVAL, Lane
 
 
 class Leased(Replaying):
     """The core must call `start`, and renew its clients' subscriptions once per refresh period with `refresh`."""
 
-    def __init__(self, around: Surroundings) -> None:
-        super().__init__(around, around.station.config.replay_window)
-        self._config = config = around.station.config
-        self._tree = around.tree
+    def __init__(self, ctx: Context) -> None:
+        super().__init__(ctx, ctx.endpoint.config.replay_window)
+        self._config = config = ctx.endpoint.config
+        self._tree = ctx.tree
         self._flooding = config.forwarding == "flooding"
         self.leases = Leases(self.table)
         self.renewals: dict[LinkId, Renewals] = {}  # of the links that subscriptions are forwarded over
         self._summary_quota = FilterQuota(self._announced_quota.limit)  # of all links together
         self._flush_scheduled = False
-        self.clock = Periodic(self._env, config.lease, self._overrun)
-        self.rounds = Periodic(self._env, config.refresh, self._next_round)
+        self.clock = PeriodicTimer(self._env, config.lease, self._overrun)
+        self.rounds = PeriodicTimer(self._env, config.refresh, self._next_round)
         if not self._flooding:
-            self.link_messages |= {wire.Sub: self._sub_received, wire.Unsub: self._unsub_received}
+            self.link_handlers |= {wire.Sub: self._sub_received, wire.Unsub: self._unsub_received}
         self._owners: Owners | None = None
         if config.forwarding == "simple":
-            self._channels = self._owners = Owners(around.station, around.channels, self.link_messages)
-            self.link_messages[wire.Owned] = self._owners.received
+            self._channels = self._owners = Owners(ctx.endpoint, ctx.channels, self.link_handlers)
+            self.link_handlers[wire.Owned] = self._owners.received
 
     def start(self) -> None:
         super().start()
@@ -61,7 +61,7 @@ class Leased(Replaying):
 
     # ---- links come and go ----------------------------------------------------------------------
     def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
-        self.links.setdefault(link, Told(self._missed_since(link), shared=self._announced_quota))
+        self.links.setdefault(link, AnnouncedFilters(self._missed_since(link), shared=self._announced_quota))
         self.tree_changed()
 
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
@@ -88,17 +88,17 @@ class Leased(Replaying):
     def _forwards_over(self, link: LinkId) -> bool:
         if self._flooding:
             return False
-        return not self._config.hierarchical or link.far_end(self._me) == self._tree.status().parent
+        return not self._config.hierarchical or link.other_end(self._local) == self._tree.status().parent
 
-    def _open(self, link: LinkId, told: Told) -> None:
+    def _open(self, link: LinkId, told: AnnouncedFilters) -> None:
         """Send all subscriptions now, so that a repaired tree does not wait for the next refresh."""
         if self._config.forwarding in ("covering", "merging"):
-            lane = Lane(self._station.work, partial(self._progressed, link))
+            lane = Lane(self._endpoint.work, partial(self._progressed, link))
             quota = FilterQuota(self._summary_quota.limit, self._summary_quota)
             summary = Summary(self._config.forwarding == "merging", lane, quota)
-            self.renewals[link] = CoveringRenewals(self._station, link, told, self.leases, summary)
+            self.renewals[link] = CoveringRenewals(self._endpoint, link, told, self.leases, summary)
         else:
-            self.renewals[link] = Renewals(self._station, link, told, self.leases)
+            self.renewals[link] = Renewals(self._endpoint, link, told, self.leases)
         self.renewals[link].open()
         if self._config.hierarchical:  # a parent gets all events without asking
             self.replay(link, [EVERYTHING], told.missed_since)
@@ -125,7 +125,7 @@ class Leased(Replaying):
     # ---- messages from tree neighbors -----------------------------------------------------------
     def _sub_received(self, link: LinkId, message: wire.Sub) -> None:
         if link not in self.links:
-            self._station.dropped("dead_link")
+            self._endpoint.dropped("dead_link")
             return
         new, renewed, since = [], [], self._since(message.since)
         for wanted in message.filters:
@@ -142,7 +142,7 @@ class Leased(Replaying):
             stays = UMBRELLA.hash if link in self._fallback_links else None
             self._remove(link, [key for key in message.filters if key != stays])
         else:
-            self._station.dropped("dead_link")
+            self._endpoint.dropped("dead_link")
 
     # ---- entries are renewed, removed, or expire --------------------------------------------------
     def _pass_on(

@@ -19,11 +19,11 @@ from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.hierarchical import HierarchicalForwarding
 from roamcast.node.routing.replaying import Replaying
 from roamcast.node.routing.rewriting import Rewriting
-from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.types import LinkId
-from roamcast.node.util.timers import Periodic
+from roamcast.node.util.timers import PeriodicTimer
 
 OLDER, NEWER = 0, 1  # on a new link, the tags of the two tables that already exist
 TAGS = range(2, 2**32)  # for SWITCH
@@ -32,13 +32,13 @@ TAGS = range(2, 2**32)  # for SWITCH
 class Table(Rewriting):
     """One instance of the inner strategy. It also serves as that instance's channels, and tags what it sends."""
 
-    def __init__(self, around: Surroundings, wrapper: Wrapped) -> None:
-        super().__init__(around.channels)
-        self.begun = around.station.env.now()  # s
+    def __init__(self, ctx: Context, wrapper: Wrapped) -> None:
+        super().__init__(ctx.channels)
+        self.begun = ctx.endpoint.env.now()  # s
         self.tags: dict[LinkId, int] = {}  # the name of this table on each link
         self.subscriptions: dict[tuple[str, FilterHash], Filter] = {}  # of local clients
         self.advertisements: dict[FilterHash, Filter] = {}  # likewise
-        self.inner = _inner(around._replace(channels=self, table=SubscriptionTable()))
+        self.inner = _inner(ctx._replace(channels=self, table=SubscriptionTable()))
         self.inner.share_replay(wrapper)
         self.inner.tree_changed()
 
@@ -59,11 +59,11 @@ class Table(Rewriting):
             self._channels.send([link for link in links if self.tags[link] == tag], wire.ForTable(tag, message))
 
 
-def _inner(around: Surroundings) -> SubscriptionForwarding:
-    config = around.station.config
+def _inner(ctx: Context) -> SubscriptionForwarding:
+    config = ctx.endpoint.config
     if config.hierarchical:
-        return HierarchicalForwarding(around)
-    return AdvertisedForwarding(around) if config.advertisements == "on" else SubscriptionForwarding(around)
+        return HierarchicalForwarding(ctx)
+    return AdvertisedForwarding(ctx) if config.advertisements == "on" else SubscriptionForwarding(ctx)
 
 
 def _united(older: Entries, newer: Entries) -> Entries:
@@ -73,14 +73,14 @@ def _united(older: Entries, newer: Entries) -> Entries:
 class Wrapped(Replaying):
     """The core must call `start`, and renew subscriptions and advertisements once per refresh period."""
 
-    def __init__(self, around: Surroundings) -> None:
-        super().__init__(around, around.station.config.replay_window)
-        self._around = around
-        self._config = config = around.station.config
-        self._tree = around.tree
-        self.older, self.newer = Table(around, self), Table(around, self)
-        self.clock = Periodic(self._env, config.lease, self._overrun)
-        self.link_messages |= {wire.Switch: self._switch_received, wire.ForTable: self._control_received}
+    def __init__(self, ctx: Context) -> None:
+        super().__init__(ctx, ctx.endpoint.config.replay_window)
+        self._ctx = ctx
+        self._config = config = ctx.endpoint.config
+        self._tree = ctx.tree
+        self.older, self.newer = Table(ctx, self), Table(ctx, self)
+        self.clock = PeriodicTimer(self._env, config.lease, self._overrun)
+        self.link_handlers |= {wire.Switch: self._switch_received, wire.ForTable: self._control_received}
 
     @property
     def tables(self) -> tuple[Table, Table]:
@@ -100,9 +100,9 @@ class Wrapped(Replaying):
 
     def _switch_received(self, link: LinkId, message: wire.Switch) -> None:
         if link not in self.links:
-            self._station.dropped("dead_link")
-        elif link.far_end(self._me) != self._tree.status().parent or message.tag not in TAGS:
-            self._station.dropped("bad_switch")
+            self._endpoint.dropped("dead_link")
+        elif link.other_end(self._local) != self._tree.status().parent or message.tag not in TAGS:
+            self._endpoint.dropped("bad_switch")
         else:
             self.clock.set(0)  # if this broker becomes the root, it keeps the rhythm
             self._switch(message.tag, link)
@@ -111,7 +111,7 @@ class Wrapped(Replaying):
         if self._env.now() - self.newer.begun < self._config.refresh:
             self._catch_up()
         self.older.inner.discard()
-        self.older, self.newer = self.newer, Table(self._around, self)
+        self.older, self.newer = self.newer, Table(self._ctx, self)
         if onward := [link for link in self.links if link != arrival]:
             self._channels.send(onward, wire.Switch(tag))
         for link in self.links:
@@ -127,11 +127,11 @@ class Wrapped(Replaying):
         kind = type(tagged.message)
         table = next((one for one in (self.newer, self.older) if one.tags.get(link) == tagged.tag), None)
         if table is None:
-            self._station.dropped("unknown_table")
-        elif kind in self.link_messages or kind not in table.inner.link_messages:
-            self._station.dropped("misplaced")
+            self._endpoint.dropped("unknown_table")
+        elif kind in self.link_handlers or kind not in table.inner.link_handlers:
+            self._endpoint.dropped("misplaced")
         else:
-            table.inner.link_messages[kind](link, tagged.message)
+            table.inner.link_handlers[kind](link, tagged.message)
 
     # ---- the tree -------------------------------------------------------------------------------
     def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:

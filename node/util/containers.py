@@ -11,7 +11,7 @@ V = TypeVar("V")
 LATELY = 5.0  # s; far longer than a copy of a message is under way
 
 
-class Memory(OrderedDict[K, V]):
+class BoundedDict(OrderedDict[K, V]):
     """A dict of at most `most` entries, the one remembered longest ago first. (A plain dict that loses its first
     entries is slow to find the next one.)"""
 
@@ -19,31 +19,31 @@ class Memory(OrderedDict[K, V]):
         super().__init__()
         self.most = most
 
-    def remember(self, key: K, value: V) -> tuple[K, V] | None:
+    def put(self, key: K, value: V) -> tuple[K, V] | None:
         """Enter it, or enter it anew; what had to be forgotten for it."""
         self[key] = value
         self.move_to_end(key)
         return self.popitem(last=False) if len(self) > self.most else None
 
 
-class Once(Memory[K, None]):
+class SeenSet(BoundedDict[K, None]):
     """What has come before."""
 
-    def first_time(self, key: K) -> bool:
+    def add_if_new(self, key: K) -> bool:
         """Remember it; False if it has come before, as far back as is remembered."""
         if key in self:
             return False
-        self.remember(key, None)
+        self.put(key, None)
         return True
 
 
-class Lately(Memory[K, float]):
-    """What has come within LATELY seconds. For numbers that count up: a forger can claim them in advance, and `Once`
+class ExpiringSet(BoundedDict[K, float]):
+    """What has come within LATELY seconds. For numbers that count up: a forger can claim them in advance, and `SeenSet`
     would keep his claims until their owner gets there."""
 
-    def first_time(self, key: K, now: float) -> bool:
+    def add_if_new(self, key: K, now: float) -> bool:
         """Remember it; False if it has come lately, as far back as is remembered."""
         if key in self and now - self[key] < LATELY:
             return False
-        self.remember(key, now)
+        self.put(key, now)
         return True

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from roamcast.node.environment import Runtime
 from roamcast.node.types import NodeId
-from roamcast.node.util.containers import Memory
+from roamcast.node.util.containers import BoundedDict
 
 LOG_INTERVAL = 60.0  # s between two records with the same key
 MAX_TRACKED = 1024  # per-neighbor buckets, and log keys; the least recently used are evicted
@@ -95,8 +95,8 @@ class RateLimiter:
         self._env = env
         self._limits = dict(limits)
         self._total: dict[str, TokenBucket] = {}
-        self._per_neighbor: Memory[tuple[str, NodeId], TokenBucket] = Memory(MAX_TRACKED)
-        self._logged_at: Memory[Hashable, float] = Memory(MAX_TRACKED)
+        self._per_neighbor: BoundedDict[tuple[str, NodeId], TokenBucket] = BoundedDict(MAX_TRACKED)
+        self._logged_at: BoundedDict[Hashable, float] = BoundedDict(MAX_TRACKED)
 
     def configure(self, name: str, limit: Limit) -> None:
         """Add a message class whose rates depend on the node's settings. Call this before the class is used."""
@@ -131,7 +131,7 @@ class RateLimiter:
         now = self._env.now()
         if now - self._logged_at.get(key, -math.inf) < LOG_INTERVAL:
             return False
-        self._logged_at.remember(key, now)
+        self._logged_at.put(key, now)
         return True
 
     def _buckets(self, name: str, neighbor: NodeId | None) -> list[TokenBucket]:
@@ -139,7 +139,7 @@ class RateLimiter:
         buckets = []
         if limit.per_neighbor is not None and neighbor is not None:
             bucket = self._per_neighbor.get((name, neighbor)) or TokenBucket(limit.per_neighbor, now)
-            self._per_neighbor.remember((name, neighbor), bucket)
+            self._per_neighbor.put((name, neighbor), bucket)
             buckets.append(bucket)
         if limit.total is not None:
             if name not in self._total:

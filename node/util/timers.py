@@ -12,7 +12,7 @@ from collections.abc import Callable
 from roamcast.node.environment import Runtime, Timer
 
 
-class Rhythm:
+class DriftFreeSchedule:
     """The times of one repeated action, one after the other."""
 
     __slots__ = ("_due", "_env")
@@ -36,14 +36,14 @@ class Rhythm:
         return delay
 
 
-class Periodic:
+class PeriodicTimer:
     """A modulo clock: once it is set, it runs `action` every `period` seconds."""
 
     def __init__(self, env: Runtime, period: float, action: Callable[[], None]) -> None:
         self._env = env
         self._period = period
         self._action = action
-        self._rhythm = Rhythm(env)
+        self._rhythm = DriftFreeSchedule(env)
         self._timer: Timer | None = None
 
     def set(self, elapsed: float) -> None:

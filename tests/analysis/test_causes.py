@@ -26,7 +26,7 @@ LIMITS = {"medium": 60, "nodes": 60, "positions": 60, "host": 60, "stall": 60, "
 
 def distrusting(host: int, use=Signatures.use):
     """A scenario cannot give one host another roster."""
-    return lambda self, given: use(self, Signing(given.private, {}) if self._station.me.node == host else given)
+    return lambda self, given: use(self, Signing(given.private, {}) if self._station.local.node == host else given)
 
 
 def lost(

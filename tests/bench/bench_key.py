@@ -19,7 +19,7 @@ from typing import Any
 
 from roamcast.emulation.reproduction import simulators
 from roamcast.node import wire
-from roamcast.node.link.endpoint import Station
+from roamcast.node.link.endpoint import Endpoint
 from tests.bench import measured
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -59,9 +59,9 @@ def numbers(changes: dict[str, object]) -> dict[str, Any]:
 def counting() -> Iterator[Counter[str]]:
     """The bytes that keyed nodes send meanwhile, after the warm-up and by cause."""
     sent: Counter[str] = Counter()
-    encoded, handshake = Station._datagram, (wire.Challenge, wire.Reply)
+    encoded, handshake = Endpoint._datagram, (wire.Challenge, wire.Reply)
 
-    def counted(station: Station, messages: tuple[wire.Message, ...], *more: Any) -> bytes | None:
+    def counted(station: Endpoint, messages: tuple[wire.Message, ...], *more: Any) -> bytes | None:
         datagram = encoded(station, messages, *more)
         if datagram is None or station.env.now() < SCENARIO["run"]["warm_up"]:
             return datagram
@@ -73,11 +73,11 @@ def counting() -> Iterator[Counter[str]]:
             sent.update({TAGS: tag, CALLS: riders, REST: len(datagram) - tag - riders})
         return datagram
 
-    Station._datagram = counted
+    Endpoint._datagram = counted
     try:
         yield sent
     finally:
-        Station._datagram = encoded
+        Endpoint._datagram = encoded
 
 
 def causes_line(name: str, runs: list[Counter[str]]) -> str:

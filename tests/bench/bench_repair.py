@@ -25,7 +25,7 @@ def _fragment(world, node):
     while todo:
         at = todo.pop()
         for link in world.nodes[at].open:
-            far = link.far_end(at)
+            far = link.other_end(at)
             if far not in seen and world.exists(link):
                 seen.add(far)
                 todo.append(far)

@@ -192,9 +192,9 @@ def test_parts_from_outside_run_and_run_again_from_the_very_same_text(folder):
             "node/reconcile/__init__.py)",
         ),
         (
-            ("self.link_messages, self.routed_messages = {}, {}", "self.link_messages = {}"),
+            ("self.link_handlers, self.routed_handlers = {}, {}", "self.link_handlers = {}"),
             "hasty.py",
-            "hasty.py: hasty: Hasty has no routed_messages",
+            "hasty.py: hasty: Hasty has no routed_handlers",
         ),
         (("around.station.config", "around.config"), "hasty.py", "a node with it cannot start (AttributeError:"),
         (

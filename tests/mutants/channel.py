@@ -162,7 +162,7 @@ MUTANTS = [
     _in(
         "links",
         "ACK of another",
-        "if message.to != self._me:\n            return  # rides",
+        "if message.to != self._local:\n            return  # rides",
         "if False:\n            return  # rides",
         "an ACK for another counts",
     ),
@@ -183,21 +183,21 @@ MUTANTS = [
     _in(
         "links",
         "overflow of control",
-        "type(message) not in LOOSE or ",
+        "type(message) not in DROPPABLE or ",
         "",
         "a link goes on although a message of it was dropped",
     ),
     _in(
         "links",
         "overflow of events",
-        "type(message) not in LOOSE or ",
+        "type(message) not in DROPPABLE or ",
         "True or ",
         "a link fails for one event too many",
     ),
     _in(
         "links",
         "anything once",
-        "if type(message.message) not in LOOSE:",
+        "if type(message.message) not in DROPPABLE:",
         "if False:",
         "what needs its order is taken beside the channel",
     ),
@@ -247,7 +247,11 @@ MUTANTS = [
         "a channel fails more than once",
     ),
     _in(
-        "links", "pending is dead", "if self._notices.link_pending(link):", "if False:", "a link about to open is reset"
+        "links",
+        "pending is dead",
+        "if self._listener.link_pending(link):",
+        "if False:",
+        "a link about to open is reset",
     ),
     # ---- neighbors that never stop
     _in(

@@ -22,7 +22,7 @@ TURN_MUTANTS = listed(
         ],
         "trees/join": [
             ("an earlier walk is granted", " and self._is_void(message)", " and False"),
-            ("a later walk is void too", "self._walked.first_time((message.route[0], message.request))", "pass"),
+            ("a later walk is void too", "self._walked.add_if_new((message.route[0], message.request))", "pass"),
         ],
     }
 )
@@ -47,7 +47,7 @@ MUTANTS = listed(
             ("the worst spare wins", "max(search.spares)", "min(search.spares)"),
             ("depth is ignored", "HOP * (message.depth + old)", "0"),
             ("the weak link need not be on the cycle", " or cycle[: len(way)] != way", ""),
-            ("every scout is served", 'if self._station.limiter.allow("scout_replies"):', "if True:"),
+            ("every scout is served", 'if self._endpoint.limiter.allow("scout_replies"):', "if True:"),
             ("every spare is kept", "len(search.spares) >= SPARES", "False"),
             ("anybody may start an exchange", "(route[0], message.request) not in self._passed", "False"),
         ],

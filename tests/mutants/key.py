@@ -23,7 +23,7 @@ MUTANTS = listed(
             ("replies are unlimited", "immediate = verified or", "immediate = True or"),
             ("challenges have no backoff", "if waited < pending.backoff:", "if False:"),
             ("no broadcast for suppressed challenges", "self._rate_limited = True", "pass"),
-            ("a broadcast nonce counts twice", " and broadcast.answered.first_time(node)", ""),
+            ("a broadcast nonce counts twice", " and broadcast.answered.add_if_new(node)", ""),
             ("a broadcast nonce never expires", " and broadcast.created_at >= oldest", ""),
             ("deferred replies are lost", "tuple(self._deferred_replies.values())", "()"),
         ],

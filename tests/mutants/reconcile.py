@@ -42,7 +42,7 @@ MUTANTS = [
     _in(
         "flush",
         "flush more than once",
-        "return self._flushed.first_time(rid)",
+        "return self._flushed.add_if_new(rid)",
         "return True",
         "each FLUSH is passed on, though one was here before",
     ),
@@ -63,8 +63,8 @@ MUTANTS = [
     _in(
         "flush",
         "repeated rider dropped",
-        "if not self.first_time(rid):\n            self._routing.subscribed(link, message.filters, message.since)",
-        "if not self.first_time(rid):",
+        "if not self.add_if_new(rid):\n            self._routing.subscribed(link, message.filters, message.since)",
+        "if not self.add_if_new(rid):",
         "the subscriptions on which a second FLUSH rides are lost",
     ),
     _in(
@@ -375,7 +375,7 @@ MUTANTS = [
     _in(
         "path",
         "the far old end is not told",
-        "self._courier.send(path, wire.PathRefused(rid))",
+        "self._source_router.send(path, wire.PathRefused(rid))",
         "pass",
         "after a refusal the far old end waits for REC",
     ),

@@ -20,7 +20,7 @@ MUTANTS = [
     _in(
         "gossip",
         "recovered forgotten",
-        "self._recovered.first_time(*event[:4], born)",
+        "self._recovered.add_if_new(*event[:4], born)",
         "pass",
         "a second answer is delivered again",
     ),
@@ -37,7 +37,7 @@ MUTANTS = [
     _in(
         "gossip",
         "back to where it was",
-        "if type(hop) is LinkId and hop.far_end(self._me) not in route]",
+        "if type(hop) is LinkId and hop.other_end(self._local) not in route]",
         "]",
         "gossip goes back",
     ),
@@ -84,7 +84,7 @@ MUTANTS = [
     _in(
         "pull",
         "own baseline untold",
-        "self._latest.heard((key, *self._station.me), self._published.current(key))",
+        "self._latest.heard((key, *self._endpoint.local), self._published.current(key))",
         "pass",
         "a new subscriber has no baseline until the source publishes",
     ),
@@ -218,8 +218,8 @@ MUTANTS = [
     _in(
         "subscriber_pull",
         "answered and asked on",
-        "if event is not None:\n                self.answer((self._me, *route[::-1]), event)\n            else:",
-        "if event is not None:\n                self.answer((self._me, *route[::-1]), event)\n            if True:",
+        "if event is not None:\n                self.answer((self._local, *route[::-1]), event)\n            else:",
+        "if event is not None:\n                self.answer((self._local, *route[::-1]), event)\n            if True:",
         "what is answered is asked for further on",
     ),
     _in(
@@ -232,7 +232,7 @@ MUTANTS = [
     _in(
         "publisher_pull",
         "no route learned",
-        "self._routes.remember(source, (self._me, *route[::-1]))",
+        "self._routes.put(source, (self._local, *route[::-1]))",
         "pass",
         "no publisher can be asked",
     ),

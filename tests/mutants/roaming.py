@@ -98,7 +98,7 @@ MUTANTS = [
     _in(
         "session",
         "merged events not remembered",
-        "for one in earlier[-RECENT:]:\n            self._recent.remember(one.version, None)",
+        "for one in earlier[-RECENT:]:\n            self._recent.put(one.version, None)",
         "for one in ():\n            pass",
         "what was merged is delivered again when the tree brings it",
     ),
@@ -195,14 +195,14 @@ MUTANTS = [
     _in(
         "handoff",
         "STOP back and forth",
-        "[other for other in self._routing.told_links() if other != link]",
-        "list(self._routing.told_links())",
+        "[other for other in self._routing.synchronized_links() if other != link]",
+        "list(self._routing.synchronized_links())",
         "STOP goes back to its sender",
     ),
     _in(
         "handoff",
         "STOPs without limit",
-        'if not self._station.limiter.allow("handoff_requests", route[-1]):',
+        'if not self._endpoint.limiter.allow("handoff_requests", route[-1]):',
         "if False:",
         "a broker passes on any number of STOPs",
     ),
@@ -310,7 +310,7 @@ MUTANTS = [
     _in(
         "device",
         "no goodbye",
-        "self.station.unicast(at.broker.node, wire.MoveOut(at.nonce, False))",
+        "self.endpoint.unicast(at.broker.node, wire.MoveOut(at.nonce, False))",
         "pass",
         "a broker that is left is not told",
     ),
@@ -345,8 +345,8 @@ MUTANTS = [
     _in(
         "uplink",
         "delivered twice",
-        "if not self._seen.first_time(*event[:4], born):",
-        "self._seen.first_time(*event[:4], born)\n        if False:",
+        "if not self._seen.add_if_new(*event[:4], born):",
+        "self._seen.add_if_new(*event[:4], born)\n        if False:",
         "an event that comes twice is delivered twice",
     ),
     _in(

@@ -71,7 +71,7 @@ MUTANTS = [
         "forwarding",
         "SUB over a dead link",
         "if link not in self.links:\n            "
-        'self._station.dropped("dead_link")\n            return\n        since =',
+        'self._endpoint.dropped("dead_link")\n            return\n        since =',
         "since =",
         "a subscription of a dead incarnation counts",
     ),
@@ -209,7 +209,7 @@ MUTANTS = [
     _in(
         "hierarchical",
         "told below",
-        "return link.far_end(self._me) == self._parent and super().is_wanted(link, key)",
+        "return link.other_end(self._local) == self._parent and super().is_wanted(link, key)",
         "return super().is_wanted(link, key)",
         "children are told what is wanted above",
         "more_wanted alone decides what is told, and less_wanted finds nothing told",

@@ -28,14 +28,14 @@ MUTANTS = [
     _in(
         "join",
         "a pending root grants",
-        "if self.pending or (seeking and message.route[0] < self._me):",
-        "if seeking and message.route[0] < self._me:",
+        "if self.pending or (seeking and message.route[0] < self._local):",
+        "if seeking and message.route[0] < self._local:",
         "two roots that wait for each other join each other",
     ),
     _in(
         "join",
         "an orphan grants lower ids",
-        "if self.pending or (seeking and message.route[0] < self._me):",
+        "if self.pending or (seeking and message.route[0] < self._local):",
         "if self.pending:",
         "two orphans may wait for each other",
     ),
@@ -49,7 +49,7 @@ MUTANTS = [
     _in(
         "join",
         "met and let pass",
-        "elif self._me in walk or self._me in route:",
+        "elif self._local in walk or self._local in route:",
         "elif False:",
         "a walk may meet itself",
     ),
@@ -103,10 +103,10 @@ MUTANTS = [
     _in(
         "join",
         "gained before replaced, far",
-        "self._notify(rid, link, crossing.path, (key[0], near, self._me))\n        "
+        "self._notify(rid, link, crossing.path, (key[0], near, self._local))\n        "
         "self._tree.gain(near, link.nonce, parent=False)",
         "self._tree.gain(near, link.nonce, parent=False)\n        self._notify(rid, link, crossing.path, "
-        "(key[0], near, self._me))",
+        "(key[0], near, self._local))",
         "likewise at the far new end",
     ),
     _in(
@@ -133,8 +133,8 @@ MUTANTS = [
     _in(
         "join",
         "no LEAVE for a closed link",
-        'self._station.dropped("unasked")\n            self._relay.send(far, wire.Leave(nonce))',
-        'self._station.dropped("unasked")',
+        'self._endpoint.dropped("unasked")\n            self._relay.send(far, wire.Leave(nonce))',
+        'self._endpoint.dropped("unasked")',
         "who holds a link open that is closed here never learns it",
     ),
     _in(
@@ -219,7 +219,7 @@ MUTANTS = [
     _in(
         "search",
         "abandoned in silence",
-        "self._notices.abandoned(rid)",
+        "self._listener.abandoned(rid)",
         "pass",
         "who elects itself does not say that nothing replaces the link",
     ),
@@ -256,7 +256,7 @@ MUTANTS = [
     _in(
         "maodv",
         "LEAVE ignored",
-        'self.lose(LinkId.between(self.me, sender.node, message.nonce), "left")',
+        'self.lose(LinkId.between(self.local, sender.node, message.nonce), "left")',
         "pass",
         "who is left by its neighbor does not notice",
     ),

@@ -20,7 +20,7 @@ _WRAPPER = {  # file -> (what is wrong, old text, new text)
         ("the root switches too rarely", "config.lease, self._overrun", "1.1 * config.lease, self._overrun"),
         ("a new root ignores the last switch", "self.clock.set(0)  # if", "# if"),
         ("tags repeat", "self._env.random.randrange(TAGS.start, TAGS.stop)", "TAGS.start"),
-        ("a child can switch", "link.far_end(self._me) != self._tree.status().parent or ", ""),
+        ("a child can switch", "link.other_end(self._local) != self._tree.status().parent or ", ""),
         ("a reserved tag is accepted", " or message.tag not in TAGS", ""),
         ("SWITCH is not forwarded", "if link != arrival]", "if arrival is None]"),
         ("SWITCH is sent back", " if link != arrival]", "]"),
@@ -31,11 +31,11 @@ _WRAPPER = {  # file -> (what is wrong, old text, new text)
         ("an early switch revives subscriptions", "table.subscriptions.pop((client, key), None)", "pass"),
         ("an early switch revives advertisements", "table.advertisements.pop(key, None)", "pass"),
         ("tags are ignored", " if one.tags.get(link) == tagged.tag", ""),
-        ("an event can be sent to one table", "kind in self.link_messages or ", ""),
+        ("an event can be sent to one table", "kind in self.link_handlers or ", ""),
         (
             "UNSUB applies to both tables, as in the thesis",
-            "table.inner.link_messages[kind](link, tagged.message)",
-            "[one.inner.link_messages[kind](link, tagged.message)"
+            "table.inner.link_handlers[kind](link, tagged.message)",
+            "[one.inner.link_handlers[kind](link, tagged.message)"
             " for one in (self.tables if kind is wire.Unsub else [table])]",
         ),
         ("unsubscribing spares the older table", "table.inner.unsubscribe", "self.newer.inner.unsubscribe"),
@@ -66,8 +66,8 @@ _FORWARDINGS = {
         ("a merger asks for replay only when it is new", "since is not None and any", "False and any"),
     ],
     "routing/simple": [
-        ("clients share an owner", "(self._station.me.node, client)", "self._station.me.node"),
-        ("brokers share an owner", "(self._station.me.node, client)", "client"),
+        ("clients share an owner", "(self._endpoint.local.node, client)", "self._endpoint.local.node"),
+        ("brokers share an owner", "(self._endpoint.local.node, client)", "client"),
         (
             "snapshots have no owners",
             "if isinstance(message, (wire.Sub, wire.Snapshot))",

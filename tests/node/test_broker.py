@@ -32,7 +32,7 @@ def assert_one_tree(world):
     links = world.tree_links()
     for node, own in links.items():
         for link in own:
-            assert link in links[link.far_end(node)], f"{link} is open at {node} alone"
+            assert link in links[link.other_end(node)], f"{link} is open at {node} alone"
         assert own == set(world.brokers[node].tree.links.values())
     assert len(set().union(*links.values())) == len(links) - 1
     assert len(world.leaders()) == 1
@@ -209,7 +209,7 @@ def told(world, subscribed, node, to):
     """What `node` should have told its tree neighbor `to`, from scratch."""
     wanted = {f.hash: f for f in subscribed[node]}
     for link in world.brokers[node].routing.links:
-        other = link.far_end(node)
+        other = link.other_end(node)
         if other != to:
             wanted |= told(world, subscribed, other, node)
     return minimal_cover(wanted) if world.config.forwarding == "covering" else wanted
@@ -244,7 +244,7 @@ def test_tables_equal_those_from_scratch_after_walking_about(seed, forwarding):
     assert len(world.of_kind("link_lost")) > 5, "they hardly moved"
     for node, broker in world.brokers.items():
         for link in broker.routing.links:
-            far = link.far_end(node)
+            far = link.other_end(node)
             assert broker.routing.table.filters_of(link) == told(world, subscribed, far, node)
     delivered = Counter((record["node"], record["event"]) for record in world.of_kind("delivered"))
     assert max(delivered.values()) == 1, "nothing twice"
@@ -279,7 +279,7 @@ def test_malformed_and_replayed_datagrams_are_counted_and_change_nothing():
     broker.datagram_received = lambda datagram: (heard.append(datagram), arrive(datagram))
     world.run(2.0)
     broker.datagram_received = arrive
-    before, dropped, sent = state_of(broker), drops(world, 0), broker.station.counter
+    before, dropped, sent = state_of(broker), drops(world, 0), broker.endpoint.counter
     chance = random.Random(1)
     bad = [b"", b"Rc", chance.randbytes(5000)] + [chance.randbytes(50) for _ in range(50)]
     bad += [heard[-1][:cut] for cut in range(len(heard[-1]))]
@@ -287,7 +287,7 @@ def test_malformed_and_replayed_datagrams_are_counted_and_change_nothing():
         broker.datagram_received(datagram)
     for datagram in heard:
         broker.datagram_received(datagram)
-    assert state_of(broker) == before and broker.station.counter == sent
+    assert state_of(broker) == before and broker.endpoint.counter == sent
     world.run(1.5)
     new = drops(world, 0) - dropped
     assert new["stale"] == len(heard) and new.total() == len(bad) + len(heard)
@@ -303,7 +303,7 @@ class Hostile:
         for node, broker in world.brokers.items():
             for link in broker.routing.links:
                 self.numbers += [link.nonce, broker.links.received_position(link)]
-                if link.far_end(node) == sender:
+                if link.other_end(node) == sender:
                     self.channels.append((node, link.nonce, broker.links.received_position(link)))
         self.filters = [parse(text) for text in ("*", "x > 1", 'kind = "a"')]
         self.inside = [table for table in schema.messages().values() if table.inside]
@@ -346,7 +346,7 @@ def test_a_hostile_tree_neighbor_neither_crashes_a_node_nor_keeps_it_from_healin
     for _ in range(2000):
         try:
             message = Hostile(chance, world, 1).message(chance.choice(tables))
-            world.brokers[1].station.broadcast(message)
+            world.brokers[1].endpoint.broadcast(message)
             sent += 1
         except ValueError:
             continue  # out of bounds: the codec would not have let it in either
@@ -360,18 +360,18 @@ def test_a_hostile_tree_neighbor_neither_crashes_a_node_nor_keeps_it_from_healin
         local = {f"x = {node}" for node in range(4)}
         assert {str(f) for _, f in broker.routing.table} == local
         for link, told in broker.routing.links.items():
-            far = world.brokers[link.far_end(broker.me.node)]
+            far = world.brokers[link.other_end(broker.local.node)]
             assert told.filters == far.routing.table.filters_of(link)
 
 
 def test_a_life_that_has_sent_all_its_datagrams_falls_silent_and_says_so():
     world = chain(2)
     settle(world)
-    world.brokers[1].station.counter = 2**32 - 1 - 3
+    world.brokers[1].endpoint.counter = 2**32 - 1 - 3
     world.run(12.0)
     (record,) = world.of_kind("limit_reached")
     assert (record["node"], record["name"], record["limit"]) == (1, "datagram_counter", 2**32 - 1)
-    assert world.brokers[1].station.counter == 2**32 - 1
+    assert world.brokers[1].endpoint.counter == 2**32 - 1
     assert [record["neighbor"] for record in world.of_kind("neighbor_down", 0)] == [1]
     world.brokers[1].stop()
 

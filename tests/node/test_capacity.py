@@ -49,7 +49,7 @@ class FullBroker:
         for link in self.links:
             self.broker.gained(link)
         for device in range(1000, 1000 + defaults.max_devices):
-            self.broker.sessions.hop_messages[wire.Attach](Peer(device, 1), wire.Attach(1, 1, bytes(16), (), ()))
+            self.broker.sessions.hop_handlers[wire.Attach](Peer(device, 1), wire.Attach(1, 1, bytes(16), (), ()))
         self.device_links = list(self.broker.sessions.links)
         assert len(self.device_links) == defaults.max_devices
 
@@ -100,7 +100,7 @@ class FullBroker:
         for link in self.links + self.device_links:
             for sequence in (*range(pieces), *range(pieces + 1, pieces + SPAN)):
                 fragment = wire.Fragment(((0, link.nonce, sequence),), False, bytes(PIECE))
-                channels.hop_messages[wire.Fragment](Peer(link.high, 1), fragment)
+                channels.hop_handlers[wire.Fragment](Peer(link.high, 1), fragment)
         while "queued_bytes" not in self.reached:
             for link in self.links:
                 channels.send([link], wire.Publish(self.event()._replace(payload=bytes(16384))))

@@ -15,7 +15,7 @@ from roamcast.node.event import id_of, plain
 from roamcast.node.overlay.maodv import merge
 from roamcast.node.routes import has_come, place
 from roamcast.node.types import EventId
-from roamcast.node.util.containers import Memory, Once
+from roamcast.node.util.containers import BoundedDict, SeenSet
 from roamcast.node.util.fsm import State, changed
 from roamcast.node.util.window import slid
 from tests.node.overlay.test_crowd_searches import pause_before_merge
@@ -65,18 +65,18 @@ def test_the_route_by_which_a_message_has_come(route, sender, can):
 # ---- memories --------------------------------------------------------------------------------------
 @given(st.lists(st.integers(0, 9), max_size=60), st.integers(1, 5))
 def test_a_memory_holds_the_latest(keys, most):
-    memory, model = Memory(most), []
+    memory, model = BoundedDict(most), []
     for number, key in enumerate(keys):
-        forgotten = memory.remember(key, number)
+        forgotten = memory.put(key, number)
         model = [one for one in model if one[0] != key] + [(key, number)]
         gone = model.pop(0) if len(model) > most else None
         assert forgotten == gone and list(memory.items()) == model
 
 
 def test_what_has_come_once_is_known_until_it_is_forgotten():
-    once = Once(2)
-    assert [once.first_time(key) for key in "abab"] == [True, True, False, False]
-    assert once.first_time("c") and not once.first_time("b") and once.first_time("a")
+    once = SeenSet(2)
+    assert [once.add_if_new(key) for key in "abab"] == [True, True, False, False]
+    assert once.add_if_new("c") and not once.add_if_new("b") and once.add_if_new("a")
 
 
 # ---- windows ---------------------------------------------------------------------------------------

@@ -21,13 +21,13 @@ from roamcast.node import reconcile, recovery, wire
 from roamcast.node.broker import RECONCILERS, RECOVERIES, STRATEGIES
 from roamcast.node.config import NodeConfig
 from roamcast.node.event import AnyEvent
-from roamcast.node.interfaces import LinkMessages, RoutedMessages, TreeStatus
+from roamcast.node.interfaces import LinkHandlers, RoutedHandlers, TreeStatus
 from roamcast.node.reconcile import Reconciler, Routing
 from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.recovery import Recovery
 from roamcast.node.routes import Route
 from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
@@ -60,7 +60,7 @@ class Variant(NamedTuple):
     """Replacements for the node's routing and reconciler. None keeps the node's own."""
 
     routing: type[SubscriptionForwarding] | None = None
-    reconciler: Callable[[reconcile.Surroundings[Routing]], Reconciler] | None = None
+    reconciler: Callable[[reconcile.Context[Routing]], Reconciler] | None = None
 
 
 DEFAULT_VARIANT = Variant()
@@ -105,32 +105,32 @@ class Dispatcher:
         rng: random.Random,
         variant: Variant = DEFAULT_VARIANT,
     ) -> None:
-        self.me = Peer(node, 1)
+        self.local = Peer(node, 1)
         self.config = config
         self.env = Env(network, records, rng)
         self.ends: dict[LinkId, End] = {}
         self._network = network
         self._bit = 1 << node
-        courier, seen = OutOfBand(network, peers), SeenEvents()
+        source_router, seen = OutOfBand(network, peers), SeenEvents()
         self.table = table = PatternTable()
         self.recovery: Recovery | None = None
         if config.recovery != "none":
-            self.recovery = RECOVERIES[config.recovery](recovery.Surroundings(self, self, courier, table, seen, self))
+            self.recovery = RECOVERIES[config.recovery](recovery.Context(self, self, source_router, table, seen, self))
         self.routing = (variant.routing or STRATEGIES[config.strategy])(
-            Surroundings(self, self, self, self, table, seen, self.recovery, quiet=True)
+            Context(self, self, self, self, table, seen, self.recovery, quiet=True)
         )
         if isinstance(self.routing, SubscriptionForwarding):
             self.reconciler: Reconciler = (variant.reconciler or RECONCILERS[config.reconcile])(
-                reconcile.Surroundings(self, self, courier, self.routing, table)
+                reconcile.Context(self, self, source_router, self.routing, table)
             )
         else:
-            self.reconciler = Strawman(reconcile.Surroundings(self, self, courier, self.routing, table))
+            self.reconciler = Strawman(reconcile.Context(self, self, source_router, self.routing, table))
         self.since: dict[bytes, float] = {}  # filter hash -> time of subscription
-        self.handlers: LinkMessages = {**self.routing.link_messages, **self.reconciler.link_messages}
-        self.routed: RoutedMessages = dict(self.reconciler.routed_messages)
+        self.handlers: LinkHandlers = {**self.routing.link_handlers, **self.reconciler.link_handlers}
+        self.routed: RoutedHandlers = dict(self.reconciler.routed_handlers)
         if self.recovery is not None:
-            self.handlers |= self.recovery.link_messages
-            self.routed |= self.recovery.routed_messages
+            self.handlers |= self.recovery.link_handlers
+            self.routed |= self.recovery.routed_handlers
 
     # ---- services ---------------------------------------------------------------------------------
     def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
@@ -162,11 +162,11 @@ class Dispatcher:
             heappush(heap, (at, order, end, message, cause))
         network.order = order
 
-    def deliver(self, client: str, event: AnyEvent, born: float | None = None) -> bool:
+    def deliver(self, client: str, event: AnyEvent, published_at: float | None = None) -> bool:
         cast(Text, event[5]).got |= self._bit
         return True
 
-    def deliver_recovered(self, event: AnyEvent, born: float) -> int:
+    def deliver_recovered(self, event: AnyEvent, published_at: float) -> int:
         """Deliver the event if the client was subscribed at its publication. Return the number of deliveries."""
         text = cast(Text, event[5])
         if not any(self.since.get(key, math.inf) <= text.at for key in text.patterns):

@@ -21,8 +21,8 @@ from roamcast.node.filters import Filter
 from roamcast.node.interfaces import Channels
 from roamcast.node.reconcile import Everything, Routing
 from roamcast.node.reconcile.informed import Informed
-from roamcast.node.routing.announced import Told
-from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.announced import AnnouncedFilters
+from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import FilterHash, Hop
 from roamcast.node.types import LinkId
@@ -33,8 +33,8 @@ class Literal(SubscriptionForwarding):
 
     stays = False  # whether the entries of a lost link stay in the table while they wait
 
-    def __init__(self, around: Surroundings) -> None:
-        super().__init__(around)
+    def __init__(self, ctx: Context) -> None:
+        super().__init__(ctx)
         self._moving = False  # entries go from the table to `pending`: nobody is told
 
     # ---- a link goes, figure 7's manageBrokenLink and unsubTimerExpires --------------------------------
@@ -80,13 +80,13 @@ class Literal(SubscriptionForwarding):
         self.flush()
 
     def more_wanted(
-        self, link: LinkId, state: Told, key: FilterHash, wanted: Filter, since: float | None = None
+        self, link: LinkId, state: AnnouncedFilters, key: FilterHash, wanted: Filter, since: float | None = None
     ) -> None:
         if not self._silent(link):
             state.to_sub[key] = wanted
             self.unsent[link] = state
 
-    def less_wanted(self, link: LinkId, state: Told, key: FilterHash) -> None:
+    def less_wanted(self, link: LinkId, state: AnnouncedFilters, key: FilterHash) -> None:
         if not self._moving and not self._silent(link):
             state.to_unsub[key] = None
             self.unsent[link] = state
@@ -120,5 +120,5 @@ class WithoutFlush:
             self._channels.send(links, message)
 
 
-def on_timers(around: reconcile.Surroundings[Routing]) -> Informed:
-    return Informed(around._replace(channels=WithoutFlush(around.channels)))
+def on_timers(ctx: reconcile.Context[Routing]) -> Informed:
+    return Informed(ctx._replace(channels=WithoutFlush(ctx.channels)))

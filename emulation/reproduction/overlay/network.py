@@ -17,7 +17,7 @@ from typing import Any
 
 from roamcast.emulation.reproduction.overlay.sizes import SINGLE, numbers, patterns
 from roamcast.node import wire
-from roamcast.node.interfaces import LinkMessages
+from roamcast.node.interfaces import LinkHandlers
 from roamcast.node.types import LinkId
 
 MAX_ACTIONS = 50_000_000  # per run
@@ -33,7 +33,7 @@ class End:
 
     __slots__ = ("code", "free_at", "handlers", "link", "open", "receiver")
 
-    def __init__(self, link: LinkId, receiver: int, handlers: LinkMessages, code: int) -> None:
+    def __init__(self, link: LinkId, receiver: int, handlers: LinkHandlers, code: int) -> None:
         self.link = link
         self.receiver = receiver
         self.handlers = handlers  # of the receiver
@@ -113,7 +113,7 @@ class Network:
         self.order += 1
         heappush(self.heap, (time if time > self.time else self.time, self.order, None, action, cause))
 
-    def connect(self, link: LinkId, sender: int, receiver: int, handlers: LinkMessages) -> End:
+    def connect(self, link: LinkId, sender: int, receiver: int, handlers: LinkHandlers) -> End:
         self.ends.append((sender, receiver))
         return End(link, receiver, handlers, len(self.ends) - 1)
 

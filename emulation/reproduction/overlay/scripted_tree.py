@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator
 from itertools import pairwise
 from typing import Any
 
-from roamcast.node.interfaces import TreeNotices, TreeStatus
+from roamcast.node.interfaces import TreeListener, TreeStatus
 from roamcast.node.overlay import Plan
 from roamcast.node.overlay.static import Still
 from roamcast.node.types import LinkId, NodeId
@@ -175,27 +175,27 @@ class Script:
 class Scripted(Still):
     """One node's tree protocol, which relays the script's notifications."""
 
-    def __init__(self, me: NodeId, script: Script, notices: TreeNotices) -> None:
+    def __init__(self, local: NodeId, script: Script, listener: TreeListener) -> None:
         super().__init__()
-        self._me = me
+        self._local = local
         self._script = script
-        self._notices = notices
+        self._listener = listener
         self._old: LinkId | None = None  # of the exchange that this node is held for, at an old end
         self._committed = False
 
     def status(self) -> TreeStatus:
-        path = [self._me]
+        path = [self._local]
         while (parent := self._script.parent(path[-1])) is not None:
             path.append(parent)
         return TreeStatus(path[-1], len(path) - 1, path[1] if len(path) > 1 else None, False)
 
     def notice(self, name: str, arguments: tuple[Any, ...]) -> None:
         """A notice of the script: lost, gained, replaced, abandoned or tree_changed."""
-        getattr(self._notices, name)(*arguments)
+        getattr(self._listener, name)(*arguments)
 
     # ---- a planned exchange (`node.trees.Exchanging`): any node can link to any ---------------------------
     def link_to(self, node: NodeId) -> LinkId | None:
-        return self._script.neighbors[self._me].get(node)
+        return self._script.neighbors[self._local].get(node)
 
     def may_link(self, node: NodeId) -> bool:
         return node < len(self._script.neighbors)
@@ -217,7 +217,7 @@ class Scripted(Still):
             return
         self._script.planned.discard(plan.new)
         if self._old is not None and self._old not in self._script.links:
-            self._script.notify(self._me, "lost", (self._old, "scripted"))
+            self._script.notify(self._local, "lost", (self._old, "scripted"))
         if plan.is_new_end:
             self.link_failed(plan.new, "exchange")
 

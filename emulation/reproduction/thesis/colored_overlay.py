@@ -18,16 +18,16 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import COLORS
-from roamcast.node.overlay import Surroundings as TreeSurroundings
+from roamcast.node.overlay import Context as TreeSurroundings
 from roamcast.node.overlay.colored.tree import ColoredTree
 from roamcast.node.routes import Route, between
 from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.stabilizing.colored import ColoredRouting
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
-from roamcast.node.util.timers import Periodic
+from roamcast.node.util.timers import PeriodicTimer
 from roamcast.node.util.workqueue import WorkQueue
 
 CLIENT = "c"  # each broker has one
@@ -43,19 +43,19 @@ class Broker:
     counter = 0
 
     def __init__(self, node: NodeId, world: Overlay, brokers: int) -> None:
-        self.me, self.config, self.env, self._world = Peer(node, 1), world.config, self, world
+        self.local, self.config, self.env, self._world = Peer(node, 1), world.config, self, world
         self.random: random.Random = keyed_random.stream(world.seed, "colors", node)
         self.two_way = {other: Peer(other, 1) for other in range(brokers) if other != node}
         self.subscriptions: dict[Filter, float] = {}  # -> since when (s)
         self.tree = ColoredTree(TreeSurroundings(self, self, _Direct(node, world), self, self))
         self.tree.proposals.allowed = True
-        around = Surroundings(self, self, self.tree, self, SubscriptionTable(), SeenEvents(), None, quiet=True)
-        self.routing = ColoredRouting(around)
-        self._handlers = self.routing.link_messages | self.tree.link_messages
+        ctx = Context(self, self, self.tree, self, SubscriptionTable(), SeenEvents(), None, quiet=True)
+        self.routing = ColoredRouting(ctx)
+        self._handlers = self.routing.link_handlers | self.tree.link_handlers
 
     def start(self) -> None:
         self.tree.start()
-        Periodic(self, self.config.refresh, self._refresh).set(self.random.random())
+        PeriodicTimer(self, self.config.refresh, self._refresh).set(self.random.random())
 
     def _refresh(self) -> None:
         self.routing.refresh([(CLIENT, wanted) for wanted in self.subscriptions])
@@ -68,14 +68,14 @@ class Broker:
         del self.subscriptions[wanted]
         self.routing.unsubscribe(CLIENT, wanted.hash)
 
-    def deliver(self, client: str, event: AnyEvent, born: float | None = None) -> bool:
-        self._world.delivered(self.me.node, event)
+    def deliver(self, client: str, event: AnyEvent, published_at: float | None = None) -> bool:
+        self._world.delivered(self.local.node, event)
         return True
 
     # ---- channels ---------------------------------------------------------------------------------
     def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
         for link in links:
-            self._world.send(self.me.node, link, message)
+            self._world.send(self.local.node, link, message)
 
     def receive(self, link: LinkId, message: wire.Message) -> None:
         if link not in self.routing.links and self.tree.link_pending(link):
@@ -186,10 +186,10 @@ class Overlay:
 
     def send(self, sender: NodeId, link: LinkId, message: wire.Message) -> None:
         at = self._last[sender, link] = max(self.clock.time + self.delay(), self._last[sender, link])
-        self._launch(at, message, partial(self.brokers[link.far_end(sender)].receive, link, message))
+        self._launch(at, message, partial(self.brokers[link.other_end(sender)].receive, link, message))
 
     def send_directly(self, sender: NodeId, to: NodeId, message: wire.Message) -> None:
-        handle = self.brokers[to].tree.relayed_messages[type(message)]
+        handle = self.brokers[to].tree.relay_handlers[type(message)]
         self._launch(self.clock.time + self.delay(), message, partial(handle, Peer(sender, 1), message))
 
     def _launch(self, at: float, message: wire.Message, arrive: Callable[[], None]) -> None:
@@ -217,7 +217,7 @@ class Overlay:
             if layers[node].parent != found.get(node):
                 return None
             for link in sorted(layers[node].children):
-                child = link.far_end(node)
+                child = link.other_end(node)
                 if child in found or child == self.config.root:
                     return None
                 found[child] = link
@@ -231,7 +231,7 @@ class Overlay:
     def _root_path(self, node: NodeId) -> Route:
         path = [node]
         while (up := self.brokers[path[-1]].tree.new.parent) is not None and len(path) <= len(self.brokers):
-            path.append(up.far_end(path[-1]))
+            path.append(up.other_end(path[-1]))
         return tuple(path)
 
     def flaw(self) -> str | None:
@@ -248,15 +248,15 @@ class Overlay:
                 held = broker.routing.tables[self._index(broker, age)].inner.snapshot()
                 entries = {(hop, key) for hop, filters in held.items() for key in filters}
                 if not (entries == right if age == CURRENT else entries <= right):
-                    return f"the {name} table of broker {broker.me.node}"
+                    return f"the {name} table of broker {broker.local.node}"
         return None
 
     def _tables(self, parents: dict[NodeId, LinkId]) -> list[set[tuple[Hop, FilterHash]]]:
         below = [Counter(wanted.hash for wanted in broker.subscriptions) for broker in self.brokers]
         tables: list[set[tuple[Hop, FilterHash]]] = [{(CLIENT, key) for key in own} for own in below]
         for node, link in reversed(parents.items()):
-            below[link.far_end(node)] += below[node]
+            below[link.other_end(node)] += below[node]
         for node, link in parents.items():
-            tables[link.far_end(node)] |= {(link, key) for key in below[node]}
+            tables[link.other_end(node)] |= {(link, key) for key in below[node]}
             tables[node] |= {(link, key) for key in below[self.config.root] - below[node]}
         return tables

@@ -23,11 +23,11 @@ from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import TreeStatus
 from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.strategy import Context
 from roamcast.node.stabilizing.leased import Leased
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
-from roamcast.node.util.timers import Periodic
+from roamcast.node.util.timers import PeriodicTimer
 from roamcast.node.util.workqueue import WorkQueue
 
 TREE = CompleteTree(0)
@@ -70,20 +70,20 @@ class Broker:
     alive = True
 
     def __init__(self, node: int, given: Parameters, clock: Clock, counts: Counter[str]) -> None:
-        self.me, self.config, self.env = Peer(node, 1), config(given.refresh), self
+        self.local, self.config, self.env = Peer(node, 1), config(given.refresh), self
         self.random: random.Random = keyed_random.stream(given.seed, f"clocks/{given}", node)
         self.neighbors: dict[LinkId, Leased] = {}
         self.subscribers: Counter[Filter] = Counter()
         self._clock, self._counts = clock, counts
         self._status = TreeStatus(0, 0, None, False)
-        around = Surroundings(self, self, self, self, PatternTable(), SeenEvents(), None, quiet=True)
-        self.routing = Leased(around)
+        ctx = Context(self, self, self, self, PatternTable(), SeenEvents(), None, quiet=True)
+        self.routing = Leased(ctx)
         self.routing.start()
-        Periodic(self, given.refresh, self._refresh).set(self.random.random())  # as in node/broker.py
+        PeriodicTimer(self, given.refresh, self._refresh).set(self.random.random())  # as in node/broker.py
 
     def join(self, parent: Broker) -> LinkId:
-        self._status = TreeStatus(0, parent.status().depth + 1, parent.me.node, False)
-        link = LinkId.between(parent.me.node, self.me.node, 0)
+        self._status = TreeStatus(0, parent.status().depth + 1, parent.local.node, False)
+        link = LinkId.between(parent.local.node, self.local.node, 0)
         for near, far in ((self, parent), (parent, self)):
             near.neighbors[link] = far.routing
             near.routing.add_link(link)
@@ -101,7 +101,7 @@ class Broker:
     def _refresh(self) -> None:
         self.routing.refresh([(_client(k), one) for one, count in self.subscribers.items() for k in range(count)])
 
-    def deliver(self, client: str, event: AnyEvent, born: float | None = None) -> bool:
+    def deliver(self, client: str, event: AnyEvent, published_at: float | None = None) -> bool:
         return True
 
     # ---- channels ---------------------------------------------------------------------------------
@@ -120,7 +120,7 @@ class Broker:
         else:
             counts["events"] += len(links)
         for link in links:
-            self.neighbors[link].link_messages[kind](link, message)
+            self.neighbors[link].link_handlers[kind](link, message)
 
     def sent_position(self, link: LinkId) -> int:
         raise NotImplementedError("only replay and digests need channel positions")
@@ -146,7 +146,7 @@ class Broker:
         return WorkQueue(self.env, self.limiter)
 
     def dropped(self, reason: str) -> None:
-        raise RuntimeError(f"broker {self.me.node} dropped a message: {reason}")
+        raise RuntimeError(f"broker {self.local.node} dropped a message: {reason}")
 
     def broadcast(self, *messages: wire.Message) -> None:
         raise NotImplementedError("the overlay has no radio")
@@ -184,9 +184,9 @@ class Hierarchy:
         for at in sorted(self._draw.uniform(self._begin, self._end) for _ in range(given.events)):
             self._clock.run(at)
             leaf = self._draw.choice(self._leaves)
-            attributes = Text(at, leaf.me.node, [self._draw.randrange(given.classes)])
+            attributes = Text(at, leaf.local.node, [self._draw.randrange(given.classes)])
             published[leaf] += 1
-            leaf.routing.publish(wire.Event(leaf.me.node, 1, published[leaf], at, 0, attributes, b""))
+            leaf.routing.publish(wire.Event(leaf.local.node, 1, published[leaf], at, 0, attributes, b""))
         self._clock.run(self._end)
         measured, scale = self._counts - before, TREE.classes / given.classes / given.refresh
         self._clock.run(self._end + (DIAMETER + 1) * DELAY)
@@ -195,7 +195,7 @@ class Hierarchy:
             "toggling": scale * measured["toggling"],
             "hops": self._counts["events"] / given.events if given.events else None,
             "wrong": self.wrong(),
-            "link_messages": self._counts.total(),
+            "link_handlers": self._counts.total(),
         }
 
     def wrong(self) -> int:

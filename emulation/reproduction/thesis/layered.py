@@ -78,14 +78,14 @@ def corrupt(world: Overlay, kinds: Collection[str], share: float) -> None:
             del world.in_flight[number]
         for broker in world.brokers:
             for link in [link for link in broker.routing.links if world.draw.random() < share]:
-                forge(world, broker.me.node, link)
+                forge(world, broker.local.node, link)
 
 
 def _rewire(world: Overlay, share: float) -> None:
     """Give brokers random parents that agree, which makes cycles and partitions that no broker can see."""
     for broker in world.brokers:
         if broker.two_way and world.draw.random() < share:
-            node, parent = broker.me.node, world.draw.choice(sorted(broker.two_way))
+            node, parent = broker.local.node, world.draw.choice(sorted(broker.two_way))
             link = LinkId.between(node, parent, 1 + node)
             for own, above in zip(broker.tree.layers, world.brokers[parent].tree.layers):
                 own.parent = link
@@ -96,7 +96,7 @@ def _rewire(world: Overlay, share: float) -> None:
 
 def forge(world: Overlay, sender: NodeId, link: LinkId) -> None:
     """Put a random, well-formed message on its way to the far end of the link."""
-    draw, far, count = world.draw, link.far_end(sender), len(world.brokers)
+    draw, far, count = world.draw, link.other_end(sender), len(world.brokers)
     color, depth, flag = draw.randrange(COLORS + 1), draw.randrange(count), draw.random() < 0.5
     asked, wanted = world.brokers[far].tree.places.asked, draw.choice(FILTERS)
     cycle = (sender, far, *draw.choices(range(count), k=draw.randrange(3)))
@@ -115,7 +115,7 @@ def forge(world: Overlay, sender: NodeId, link: LinkId) -> None:
             wire.Leave(link.nonce),
         ]
     )
-    if type(message) in world.root.tree.relayed_messages:
+    if type(message) in world.root.tree.relay_handlers:
         world.send_directly(sender, far, message)
     else:
         world.send(sender, link, message)
@@ -135,7 +135,7 @@ def _heal(given: Parameters) -> dict[str, Any]:
     world = settled(given.brokers, config(given.brokers), given.seed)
     corrupt(world, DAMAGE[given.damage], world.draw.choice((0.1, 0.5, 1.0)))
     seconds = healing_time(world)
-    return {"healing": seconds, "late": int(seconds > bound(world.config)), "link_messages": world.sent.total()}
+    return {"healing": seconds, "late": int(seconds > bound(world.config)), "link_handlers": world.sent.total()}
 
 
 # ---- exchanges ------------------------------------------------------------------------------------
@@ -170,12 +170,12 @@ class Load:
     def publish(self, broker: Broker, answerable: bool = False) -> None:
         now, x = broker.now(), self._draw.randrange(len(FILTERS))
         self._published += 1
-        event = wire.Event(broker.me.node, 1, self._published, now, 0, {"x": x}, b"?" * answerable)
+        event = wire.Event(broker.local.node, 1, self._published, now, 0, {"x": x}, b"?" * answerable)
         name = str(id_of(event))
-        self.steps.append(order.Step(now, (broker.me.node, 1, CLIENT), name, True))
+        self.steps.append(order.Step(now, (broker.local.node, 1, CLIENT), name, True))
         for other in self._world.brokers:
             if other.subscriptions.get(FILTERS[x], now) + self._crossing < now:
-                self._due[other.me.node, name] = x, now
+                self._due[other.local.node, name] = x, now
         broker.routing.publish(event)
 
     def _delivered(self, node: NodeId, event: AnyEvent) -> None:
@@ -194,7 +194,7 @@ class Load:
             return
         broker.unsubscribe(FILTERS[x])
         since = broker.now() - 4 * self._crossing  # what was published since then may still be on its way
-        for key in [key for key, due in self._due.items() if key[0] == broker.me.node and due[0] == x]:
+        for key in [key for key, due in self._due.items() if key[0] == broker.local.node and due[0] == x]:
             if self._due[key][1] >= since and key not in self._got:
                 del self._due[key]
 
@@ -223,7 +223,7 @@ class Load:
             "exchanges": self.outcomes["exchanged"],
             "timeouts": world.lost["no_leader"],
             "unasked": len(self.edges ^ self._edges()),
-            "link_messages": world.sent.total(),
+            "link_handlers": world.sent.total(),
         }
 
 

@@ -95,12 +95,12 @@ class Experiment:
         self._costs = [_Costs() for _ in world.brokers]
         self.optimizers = self.make_optimizers(
             [
-                optimize.Surroundings(broker, broker, broker.links, broker.exchange, costs, broker.table)
+                optimize.Context(broker, broker, broker.links, broker.exchange, costs, broker.table)
                 for broker, costs in zip(world.brokers, self._costs)
             ]
         )
         for broker, optimizer in zip(world.brokers, self.optimizers):
-            broker.handlers |= optimizer.link_messages
+            broker.handlers |= optimizer.link_handlers
         self._counts = dict.fromkeys(("broadcasts", "reconfigurations", "control messages", "exchanges"), 0.0)
         self._newest = next(reversed(world.tree.links))
         self._change(0, workload.conditions[0])
@@ -108,7 +108,7 @@ class Experiment:
             self._move_subscribers(job, [], group[1:])
         self._schedule()
 
-    def make_optimizers(self, arounds: list[optimize.Surroundings]) -> list[optimize.Optimizer]:
+    def make_optimizers(self, arounds: list[optimize.Context]) -> list[optimize.Optimizer]:
         """One for each broker, as the node builds them, but with caches that need not be told of each event."""
         config = self._settings.config()
         if config.optimize == "none":
@@ -117,7 +117,7 @@ class Experiment:
             return list(map(OPTIMIZERS[config.optimize], arounds))
         sizes = config.optimize_cache, config.optimize_history, config.optimize_filter
         filled = caches(self.workload, *sizes, lambda: self.world.clock.time / TICK)
-        return [Consensus(around, BY_EVENTS[config.optimize], cache) for around, cache in zip(arounds, filled)]
+        return [Consensus(ctx, BY_EVENTS[config.optimize], cache) for ctx, cache in zip(arounds, filled)]
 
     def _schedule(self) -> None:
         call_at, workload = self.world.clock.call_at, self.workload
@@ -142,7 +142,7 @@ class Experiment:
             "degrees": self.meter.tree.degrees,
             "static degrees": static,
             "records": dict(self.records),
-            "link_messages": self.world.messages,
+            "link_handlers": self.world.messages,
         }
 
     # ---- the workload -----------------------------------------------------------------------------

@@ -21,10 +21,10 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.event import AnyEvent
 from roamcast.node.exchange.coordinator import Exchange
 from roamcast.node.exchange.gate import Gate
-from roamcast.node.interfaces import LinkMessages
+from roamcast.node.interfaces import LinkHandlers
 from roamcast.node.routes import Route
 from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import Epoch, LinkId, NodeId, Peer
@@ -71,8 +71,8 @@ class World:
 class _Forgetful(SeenEvents):
     """The thesis's brokers have no duplicate filter, and the node's would hide an event that an exchange doubled."""
 
-    def first_time(
-        self, source: NodeId, epoch: Epoch, sequence: int, published: float, born: float | None = None
+    def add_if_new(
+        self, source: NodeId, epoch: Epoch, sequence: int, published: float, published_at: float | None = None
     ) -> bool:
         return True
 
@@ -86,20 +86,20 @@ class Broker:
     alive = True
 
     def __init__(self, node: NodeId, config: NodeConfig, world: World, seed: int, table: SubscriptionTable) -> None:
-        self.me, self.config, self.env, self.table = Peer(node, 1), config, self, table
+        self.local, self.config, self.env, self.table = Peer(node, 1), config, self, table
         self.random = keyed_random.stream(seed, "node", node)
         self.links: dict[LinkId, None] = {}  # of the tree
         self._world, self._clock = world, world.clock
         self._channels: dict[LinkId, tuple[Broker, float]] = {}  # the open ones -> far end, delay
         tree, gate = Scripted(node, world.tree, self), Gate(self)
-        self.routing = SubscriptionForwarding(Surroundings(self, gate, tree, self, table, _Forgetful(), None, True))
-        self.exchange = Exchange(exchange.Surroundings(self, self, gate, tree, self.routing, table, self))
-        self.handlers: LinkMessages = dict(self.routing.link_messages)
+        self.routing = SubscriptionForwarding(Context(self, gate, tree, self, table, _Forgetful(), None, True))
+        self.exchange = Exchange(exchange.Context(self, self, gate, tree, self.routing, table, self))
+        self.handlers: LinkHandlers = dict(self.routing.link_handlers)
 
     # ---- channels ---------------------------------------------------------------------------------
     def open(self, link: LinkId) -> None:
-        far = link.far_end(self.me.node)
-        self._channels[link] = self._world.brokers[far], self._world.delays[self.me.node][far]
+        far = link.other_end(self.local.node)
+        self._channels[link] = self._world.brokers[far], self._world.delays[self.local.node][far]
 
     def close(self, link: LinkId) -> None:
         self._channels.pop(link, None)
@@ -111,7 +111,7 @@ class Broker:
                 far, delay = self._channels[link]
                 world.messages += 1
                 if type(message) not in EVENTS:
-                    world.on_sent(message, self.me.node, far.me.node)
+                    world.on_sent(message, self.local.node, far.local.node)
                 clock.call_at(clock.time + delay, partial(far.link_message, link, message))
 
     def link_message(self, link: LinkId, message: wire.Message) -> None:
@@ -160,7 +160,7 @@ class Broker:
         return self._clock.timer(self, delay, action)
 
     def record(self, kind: str, **fields: object) -> None:
-        self._world.on_record(self.me.node, kind, fields)
+        self._world.on_record(self.local.node, kind, fields)
 
     @cached_property
     def limiter(self) -> RateLimiter:
@@ -176,6 +176,6 @@ class Broker:
     def broadcast(self, *messages: wire.Message) -> None:
         raise NotImplementedError("the overlay has no radio")
 
-    def deliver(self, client: str, event: AnyEvent, born: float | None = None) -> bool:
-        self._world.on_delivered(self.me.node, event)
+    def deliver(self, client: str, event: AnyEvent, published_at: float | None = None) -> bool:
+        self._world.on_delivered(self.local.node, event)
         return True

@@ -13,7 +13,7 @@ from roamcast.node import wire
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment, Timer
-from roamcast.node.link.channels import Links
+from roamcast.node.link.channels import ChannelManager
 from roamcast.node.link.endpoint import Decode
 from roamcast.node.types import LinkId, NodeId
 
@@ -100,7 +100,7 @@ class _TrackedEnvironment:
         return self._call_later(delay, lambda: tracker.run_with_cause(cause, action))
 
 
-class _TrackedLinks(Links):
+class _TrackedLinks(ChannelManager):
     """Channels that tag each queued message with the current cause."""
 
     tracker: Involvement
@@ -133,9 +133,9 @@ class _TrackedBroker(Broker):
         if type(message) is wire.Event:
             handle(link, message)
             return
-        cause = tracker.received(link, link.far_end(self.me.node), self.links.received_position(link))
+        cause = tracker.received(link, link.other_end(self.local.node), self.links.received_position(link))
         if cause is not None and type(message) in ROUTING_MESSAGES:
-            tracker.changes[cause].add(self.me.node)
+            tracker.changes[cause].add(self.local.node)
         tracker.run_with_cause(cause, lambda: handle(link, message))
 
     def routed_message(self, route: tuple[NodeId, ...], message: wire.Message) -> None:

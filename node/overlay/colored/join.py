@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from roamcast.node import wire
 from roamcast.node.environment import Timer
-from roamcast.node.overlay import Surroundings
+from roamcast.node.overlay import Context
 from roamcast.node.types import LinkId, NodeId, Peer
-from roamcast.node.util.containers import Once
+from roamcast.node.util.containers import SeenSet
 
 ROUND = 256  # neighbors that are remembered as asked; ever new ids would keep a round from ending
 MARGIN = 1e-6  # s added to a timeout, so that a message that takes exactly as long as it may is still in time
@@ -19,12 +19,12 @@ MARGIN = 1e-6  # s added to a timeout, so that a message that takes exactly as l
 class Places:
     """Asks one broker at a time. A place is granted over the new link itself, so the tree handles that answer."""
 
-    def __init__(self, around: Surroundings) -> None:
-        self._station, self._neighbors, self._relay = around.station, around.neighbors, around.relay
-        self._env, self._config = around.station.env, around.station.config
+    def __init__(self, ctx: Context) -> None:
+        self._endpoint, self._neighbors, self._relay = ctx.endpoint, ctx.neighbors, ctx.relay
+        self._env, self._config = ctx.endpoint.env, ctx.endpoint.config
         self.asked: LinkId | None = None  # the link that the broker who was asked last may open
         self.depths: dict[NodeId, int] = {}  # of the neighbors whose beacons say that they are in the tree
-        self._started_at: Once[NodeId] = Once(ROUND)  # in this round
+        self._started_at: SeenSet[NodeId] = SeenSet(ROUND)  # in this round
         self._pointers = 0  # followed since the last start
         self._timer: Timer | None = None
 
@@ -35,7 +35,7 @@ class Places:
         self._pointers = 0
         if untried:
             best = min(untried, key=lambda node: (known[node], self._env.random.random()))
-            self._started_at.remember(best, None)
+            self._started_at.put(best, None)
             self._ask(best)
         else:
             self.stop()
@@ -51,12 +51,12 @@ class Places:
         if self._timer is not None:
             self._timer.cancel()
         self._timer = self._env.call_later(2 * self._config.hop_delay_max + MARGIN, self.start)
-        self.asked = LinkId.between(self._station.me.node, node, self._env.random.getrandbits(32))
+        self.asked = LinkId.between(self._endpoint.local.node, node, self._env.random.getrandbits(32))
         self._relay.send(node, wire.AskPlace(self.asked.nonce))
 
     def pointer_received(self, sender: Peer, message: wire.Pointer) -> None:
-        if self.asked != LinkId.between(self._station.me.node, sender.node, message.nonce):
-            self._station.dropped("bad_place")
+        if self.asked != LinkId.between(self._endpoint.local.node, sender.node, message.nonce):
+            self._endpoint.dropped("bad_place")
             return
         self._pointers += 1
         child = message.child

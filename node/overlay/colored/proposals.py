@@ -15,7 +15,7 @@ from collections.abc import Callable
 from typing import Protocol
 
 from roamcast.node import wire
-from roamcast.node.overlay import Surroundings
+from roamcast.node.overlay import Context
 from roamcast.node.overlay.colored.layer import Layer, Share
 from roamcast.node.routes import Route, place
 from roamcast.node.types import LinkId, NodeId
@@ -34,9 +34,9 @@ class Newest(Protocol):
 
 
 class Proposals:
-    def __init__(self, around: Surroundings, tree: Newest) -> None:
-        self._station, self._neighbors, self._channels = around.station, around.neighbors, around.channels
-        self._me, self._config = around.station.me.node, around.station.config
+    def __init__(self, ctx: Context, tree: Newest) -> None:
+        self._endpoint, self._neighbors, self._channels = ctx.endpoint, ctx.neighbors, ctx.channels
+        self._local, self._config = ctx.endpoint.local.node, ctx.endpoint.config
         self._tree = tree
         self.allowed = False
         self.share: Share | None = None
@@ -45,9 +45,9 @@ class Proposals:
 
     def propose(self, cycle: Route, old: int, done: Callable[[str], None] | None) -> None:
         """See `ColoredTree.exchange`."""
-        nonce = self._station.env.random.getrandbits(32)
+        nonce = self._endpoint.env.random.getrandbits(32)
         message = wire.Propose(self._tree.color, cycle, old, nonce, False)
-        refusal = self._take_part(message, 0, None) if cycle[:1] == (self._me,) else "no_cycle"
+        refusal = self._take_part(message, 0, None) if cycle[:1] == (self._local,) else "no_cycle"
         if refusal is None:
             self._done = done
         elif done is not None:
@@ -57,12 +57,12 @@ class Proposals:
         """The period is over, or this broker has left the tree."""
         done, self._done, self.share, self.ready = self._done, None, None, {}
         if done is not None:  # later, because it may propose again
-            self._station.env.call_later(0.0, lambda: done("exchanged" if announced else "refused"))
+            self._endpoint.env.call_later(0.0, lambda: done("exchanged" if announced else "refused"))
 
     def propose_received(self, link: LinkId, message: wire.Propose) -> None:
-        at = place(message.cycle, self._me, link.far_end(self._me))
+        at = place(message.cycle, self._local, link.other_end(self._local))
         if not at or link not in self._tree.new.links() or self._take_part(message, at, link):
-            self._station.dropped("no_exchange")
+            self._endpoint.dropped("no_exchange")
 
     def _take_part(self, message: wire.Propose, at: int, arrival: LinkId | None) -> str | None:
         """Remember this broker's share and pass the proposal on; or return why not."""
@@ -90,20 +90,20 @@ class Proposals:
         return None
 
     def _link_to(self, node: NodeId) -> LinkId | None:
-        return next((link for link in self._tree.new.links() if link.far_end(self._me) == node), None)
+        return next((link for link in self._tree.new.links() if link.other_end(self._local) == node), None)
 
     def proposed_received(self, link: LinkId, message: wire.Proposed) -> None:
         timely = message.color == self._tree.color and message.hops <= self._config.diameter
         if self.allowed and timely and link in self._tree.new.children:
             self._pass_up(message)
         else:
-            self._station.dropped("no_exchange")
+            self._endpoint.dropped("no_exchange")
 
     def _pass_up(self, message: wire.Proposed) -> None:
         parent = self._tree.new.parent
-        if self._me == self._config.root and len(self.ready) < MOST:
+        if self._local == self._config.root and len(self.ready) < MOST:
             self.ready.setdefault(message.nonce, message.first_below)
-        elif self._me != self._config.root and parent is not None:
+        elif self._local != self._config.root and parent is not None:
             self._channels.send([parent], message._replace(hops=message.hops + 1))
         else:
-            self._station.dropped("no_exchange")
+            self._endpoint.dropped("no_exchange")

@@ -15,8 +15,8 @@ from functools import partial
 
 from roamcast.node import wire
 from roamcast.node.environment import Timer
-from roamcast.node.interfaces import COLORS, Coloring, HopMessages, LinkMessages, TreeStatus
-from roamcast.node.overlay import Surroundings
+from roamcast.node.interfaces import COLORS, Coloring, HopHandlers, LinkHandlers, TreeStatus
+from roamcast.node.overlay import Context
 from roamcast.node.overlay.colored.join import MARGIN, Places
 from roamcast.node.overlay.colored.layer import Layer, Share
 from roamcast.node.overlay.colored.proposals import Proposals
@@ -24,7 +24,7 @@ from roamcast.node.overlay.colored.waitlist import Waitlist
 from roamcast.node.overlay.degree import can_add_link
 from roamcast.node.routes import Route
 from roamcast.node.types import LinkId, NodeId, Peer
-from roamcast.node.util.timers import Periodic
+from roamcast.node.util.timers import PeriodicTimer
 
 DEEPEST = 255  # that a HELLO can state
 
@@ -32,12 +32,12 @@ DEEPEST = 255  # that a HELLO can state
 class ColoredTree:
     """A link is open while any of the three trees has it."""
 
-    def __init__(self, around: Surroundings) -> None:
-        self._station, self._neighbors, self._relay = around.station, around.neighbors, around.relay
-        self._channels, self._notices = around.channels, around.notices
-        self._env, self._me = around.station.env, around.station.me.node
-        self._config = config = around.station.config
-        self._is_root = self._me == config.root
+    def __init__(self, ctx: Context) -> None:
+        self._endpoint, self._neighbors, self._relay = ctx.endpoint, ctx.neighbors, ctx.relay
+        self._channels, self._listener = ctx.channels, ctx.listener
+        self._env, self._local = ctx.endpoint.env, ctx.endpoint.local.node
+        self._config = config = ctx.endpoint.config
+        self._is_root = self._local == config.root
         self.color = 0  # of the new tree; the two colors before it are those of the current and the old one
         self.old, self.current, self.new = Layer(), Layer(), Layer()
         self.depth = 0  # in the current tree
@@ -46,20 +46,20 @@ class ColoredTree:
         self._turn = 0
         self._open: set[LinkId] = set()
         self._recorded: TreeStatus | None = None
-        self.clock = Periodic(self._env, config.lease, self._period_over)
+        self.clock = PeriodicTimer(self._env, config.lease, self._period_over)
         # (4.1) subtracts h * delta_min, which is too early for a broker that an exchange has moved down
         self.patience = config.lease + config.diameter * config.hop_delay_max + MARGIN  # s
         self._timer: Timer | None = None
-        self.places, self.proposals = Places(around), Proposals(around, self)
+        self.places, self.proposals = Places(ctx), Proposals(ctx, self)
         self._waitlist = Waitlist(self._env)
-        self.hop_messages: HopMessages = {}
-        self.relayed_messages: HopMessages = {
+        self.hop_handlers: HopHandlers = {}
+        self.relay_handlers: HopHandlers = {
             wire.AskPlace: self._asked_for_place,
             wire.Pointer: self.places.pointer_received,
             wire.Leave: self._leave_received,
             wire.Probe: lambda sender, message: None,  # the relay's acknowledgement is the answer
         }
-        self.link_messages: LinkMessages = {
+        self.link_handlers: LinkHandlers = {
             wire.Recolor: self._recolor_received,
             wire.Recolored: self._acknowledged,
             wire.Placed: self._placed,
@@ -81,12 +81,14 @@ class ColoredTree:
     @property
     def root_path(self) -> Route:
         parent = self.status().parent
-        return (self._me,) if parent is None else (self._me, parent)
+        return (self._local,) if parent is None else (self._local, parent)
 
     def status(self) -> TreeStatus:
         if self._is_root or self.current.parent is None:
-            return TreeStatus(self._me, 0, None, not self._is_root)
-        return TreeStatus(self._config.root, min(self.depth, DEEPEST), self.current.parent.far_end(self._me), False)
+            return TreeStatus(self._local, 0, None, not self._is_root)
+        return TreeStatus(
+            self._config.root, min(self.depth, DEEPEST), self.current.parent.other_end(self._local), False
+        )
 
     def coloring(self) -> Coloring:
         return Coloring(self._turn, self.color, [layer.links() for layer in self.layers], self.current.exchanged)
@@ -107,7 +109,7 @@ class ColoredTree:
         """Algorithm 10. Without the limit on the depth, a RECOLOR could circle forever in a cycle of pointers."""
         plausible = message.color < COLORS and 0 < message.depth <= self._config.diameter
         if self._is_root or link != self.new.parent or not plausible:
-            self._station.dropped("bad_recolor")
+            self._endpoint.dropped("bad_recolor")
             return
         self.set_timer(self.patience)
         self._channels.send([link], wire.Recolored())
@@ -133,7 +135,7 @@ class ColoredTree:
     def _acknowledged(self, link: LinkId, message: wire.Recolored) -> None:
         """Algorithm 11."""
         if link not in self.silent:
-            self._station.dropped("bad_recolor")
+            self._endpoint.dropped("bad_recolor")
         self.silent.discard(link)
 
     def set_timer(self, seconds: float) -> None:
@@ -148,7 +150,7 @@ class ColoredTree:
         if self._timer is not None:
             self._timer.cancel()
         for link in sorted(self._open):
-            self._relay.send(link.far_end(self._me), wire.Leave(link.nonce), last_word=True)
+            self._relay.send(link.other_end(self._local), wire.Leave(link.nonce), last_word=True)
         self._begin(None)
         self._settle(reason)
         self.places.start()
@@ -169,16 +171,16 @@ class ColoredTree:
         if not self._is_root and (self.new.parent is None or self.depth >= self._config.diameter):
             self._relay.send(sender.node, wire.Pointer(message.nonce, None))
         elif len(children) >= self._config.max_children and not stranded:
-            child = self._env.random.choice(children).far_end(self._me)
+            child = self._env.random.choice(children).other_end(self._local)
             self._relay.send(sender.node, wire.Pointer(message.nonce, child))
-        elif not can_add_link(self._station, len(self._open)):
+        elif not can_add_link(self._endpoint, len(self._open)):
             self._relay.send(sender.node, wire.Pointer(message.nonce, None))
-        elif not self._station.limiter.allow("colored_tree_joins"):
-            self._station.dropped("many_places")
+        elif not self._endpoint.limiter.allow("colored_tree_joins"):
+            self._endpoint.dropped("many_places")
             self._relay.send(sender.node, wire.Pointer(message.nonce, None))
         else:
             self._waitlist.placed(sender.node)
-            link = LinkId.between(self._me, sender.node, message.nonce)
+            link = LinkId.between(self._local, sender.node, message.nonce)
             for layer in self.layers:
                 layer.children.add(link)
             self._gain(link)
@@ -187,7 +189,7 @@ class ColoredTree:
 
     def _placed(self, link: LinkId, message: wire.Placed) -> None:
         if link != self.places.asked or message.color >= COLORS:
-            self._station.dropped("bad_place")
+            self._endpoint.dropped("bad_place")
             return
         self._begin(link)
         self.color, self.depth, self.new.exchanged = message.color, message.depth, message.exchanged
@@ -206,13 +208,13 @@ class ColoredTree:
     def _gain(self, link: LinkId) -> None:
         if link not in self._open:
             self._open.add(link)
-            self._notices.gained(link)
+            self._listener.gained(link)
 
     def _forget(self, link: LinkId, tell: bool) -> None:
         for layer in self.layers:
             layer.remove(link)
         if tell:
-            self._relay.send(link.far_end(self._me), wire.Leave(link.nonce), last_word=True)
+            self._relay.send(link.other_end(self._local), wire.Leave(link.nonce), last_word=True)
 
     def _lose(self, link: LinkId, reason: str, tell: bool = False) -> None:
         if link not in self._open:
@@ -222,7 +224,7 @@ class ColoredTree:
             return
         self._forget(link, tell)
         self._open.remove(link)
-        self._notices.lost(link, reason)
+        self._listener.lost(link, reason)
         self._settle()
 
     def _settle(self, reason: str = "superseded") -> None:
@@ -232,7 +234,7 @@ class ColoredTree:
         if (status := self.status()) != self._recorded:
             self._recorded = status
             self._env.record("tree_state", **status._asdict())
-        self._notices.tree_changed()
+        self._listener.tree_changed()
         self._close_unwanted(reason)
 
     def _wanted(self) -> set[LinkId]:
@@ -242,13 +244,13 @@ class ColoredTree:
         for link in sorted(self._open - self._wanted()):
             if not self.link_pending(link):
                 self._open.remove(link)
-                self._notices.lost(link, reason)
+                self._listener.lost(link, reason)
 
     def _links_to(self, node: NodeId) -> list[LinkId]:
-        return sorted(link for link in self._open if link.far_end(self._me) == node)
+        return sorted(link for link in self._open if link.other_end(self._local) == node)
 
     def _leave_received(self, sender: Peer, message: wire.Leave) -> None:
-        self._lose(LinkId.between(self._me, sender.node, message.nonce), "left")
+        self._lose(LinkId.between(self._local, sender.node, message.nonce), "left")
 
     def link_failed(self, link: LinkId, reason: str) -> None:
         self._lose(link, reason, tell=True)
@@ -287,7 +289,7 @@ class ColoredTree:
     def corrupt_pointers(self, chance: random.Random, share: float) -> int:
         before = self._state()
         strangers = chance.sample(sorted(self._neighbors.two_way), min(2, len(self._neighbors.two_way)))
-        links = sorted(self._open) + [LinkId.between(self._me, node, 0) for node in strangers]
+        links = sorted(self._open) + [LinkId.between(self._local, node, 0) for node in strangers]
         for layer in self.layers:
             if chance.random() < share:
                 layer.parent = chance.choice([None, *links])

@@ -15,14 +15,14 @@ from enum import auto
 from typing import NamedTuple
 
 from roamcast.node import wire
-from roamcast.node.interfaces import HopMessages
-from roamcast.node.overlay import Surroundings
+from roamcast.node.interfaces import HopHandlers
+from roamcast.node.overlay import Context
 from roamcast.node.overlay.join import Join
 from roamcast.node.overlay.maodv.position import Position, Standing
 from roamcast.node.overlay.maodv.repair import CROWDED, stagger
 from roamcast.node.routes import has_come
 from roamcast.node.types import NodeId, Peer
-from roamcast.node.util.containers import Memory
+from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.fsm import Changes, State, changed
 
 DEEP = 62  # depth from which a route to the leader would be too long (join.py)
@@ -74,23 +74,23 @@ class Offer(NamedTuple):
 class Merge:
     """What this node hears of other trees, and the merge of this leader."""
 
-    def __init__(self, around: Surroundings, tree: Position, join: Join) -> None:
-        self._station, self._neighbors = around.station, around.neighbors
-        self._env = self._station.env
-        self._config = self._station.config
-        self._me = self._station.me.node
+    def __init__(self, ctx: Context, tree: Position, join: Join) -> None:
+        self._endpoint, self._neighbors = ctx.endpoint, ctx.neighbors
+        self._env = self._endpoint.env
+        self._config = self._endpoint.config
+        self._local = self._endpoint.local.node
         self._tree = tree
         self._joins = join
         self._heard: dict[NodeId, Heard] = {}  # of two-way neighbors
         # other leader -> window's start, offers passed up
-        self._lately: Memory[NodeId, tuple[float, int]] = Memory(HEARD)
+        self._lately: BoundedDict[NodeId, tuple[float, int]] = BoundedDict(HEARD)
         self._leader: NodeId | None = None  # when neighbors were last compared
         self._offers: list[Offer] = []
         self._phase = Phase.IDLE
         self._tries = 0
         self._busy = 0
         self._began = 0.0
-        self.relayed: HopMessages = {wire.Offer: self._offer}
+        self.relayed: HopHandlers = {wire.Offer: self._offer}
 
     # ---- inputs -------------------------------------------------------------------------------
     def neighbor_down(self, node: NodeId) -> None:
@@ -138,13 +138,13 @@ class Merge:
             since, passed = now, 0
         if passed >= most:
             return False
-        self._lately.remember(leader, (since, passed + 1))
+        self._lately.put(leader, (since, passed + 1))
         return True
 
     def _rise(self, message: wire.Offer) -> None:
         """One step up: to the parent, or into this leader's lot."""
         tree = self._tree
-        hops = (*message.hops, self._me)
+        hops = (*message.hops, self._local)
         if tree.parent is None:
             self._gather(self._seen_from_here(message))
         elif not message.hops:  # it comes from a beacon, which others have heard, too
@@ -153,18 +153,18 @@ class Merge:
             tree.relay_up(message._replace(hops=hops), hops[-2])
 
     def _seen_from_here(self, message: wire.Offer) -> Offer:
-        hops = (*message.hops, self._me)
+        hops = (*message.hops, self._local)
         return Offer(message.leader, len(hops) + message.depth, (*reversed(hops), message.far))
 
     def _offer(self, sender: Peer, message: wire.Offer) -> None:
         hops, far = message.hops, message.far
         if (
-            not has_come(hops, self._me, sender.node)
+            not has_come(hops, self._local, sender.node)
             or far in hops
-            or far == self._me
+            or far == self._local
             or not self._tree.is_child(sender.node)
         ):
-            self._station.dropped("bad_route")
+            self._endpoint.dropped("bad_route")
         elif self._tree.settled and message.leader != self._tree.leader:
             self._consider(message, FORWARDS)
 
@@ -173,7 +173,7 @@ class Merge:
         if any(known.route == offer.route for known in self._offers):
             return
         if len(self._offers) >= OFFERS:
-            self._station.dropped("many_offers")
+            self._endpoint.dropped("many_offers")
             return
         self._offers.append(offer)
         if self._phase is Phase.IDLE:

@@ -28,13 +28,13 @@ from typing import NamedTuple
 
 from roamcast.node import wire
 from roamcast.node.environment import Runtime, Timer
-from roamcast.node.interfaces import HopMessages
-from roamcast.node.overlay import Surroundings
+from roamcast.node.interfaces import HopHandlers
+from roamcast.node.overlay import Context
 from roamcast.node.overlay.join import Join
 from roamcast.node.overlay.maodv.position import SEEKING, Position, Standing
 from roamcast.node.routes import Route, has_come, place
 from roamcast.node.types import LinkId, NodeId, Peer
-from roamcast.node.util.containers import Lately
+from roamcast.node.util.containers import ExpiringSet
 from roamcast.node.util.fsm import Changes, State, changed
 
 PATH = 64  # ids of a root path or a reconfiguration path; longer ones are not named
@@ -112,16 +112,16 @@ def stagger(crowd: int, env: Runtime) -> float:
 class Search:
     """The repair of this orphan, and this node's part in the requests of others."""
 
-    def __init__(self, around: Surroundings, tree: Position, join: Join) -> None:
-        self._station, self._neighbors = around.station, around.neighbors
-        self._relay, self._notices = around.relay, around.notices
-        self._env = self._station.env
-        self._config = self._station.config
-        self._me = self._station.me.node
+    def __init__(self, ctx: Context, tree: Position, join: Join) -> None:
+        self._endpoint, self._neighbors = ctx.endpoint, ctx.neighbors
+        self._relay, self._listener = ctx.relay, ctx.listener
+        self._env = self._endpoint.env
+        self._config = self._endpoint.config
+        self._local = self._endpoint.local.node
         self._tree = tree
         self._join = join
         self._request = self._first_request = self._env.random.getrandbits(31)  # of this repair
-        self._seen: Lately[tuple[NodeId, int]] = Lately(SEEN)
+        self._seen: ExpiringSet[tuple[NodeId, int]] = ExpiringSet(SEEN)
         self._phase = Phase.IDLE
         self._rid: LinkId | None = None
         self._former: tuple[NodeId, ...] = ()
@@ -133,7 +133,7 @@ class Search:
         self._candidates: list[Candidate] = []
         self._timer: Timer | None = None
         self._answered = False  # in this attempt, by a fragment that has a leader
-        self.relayed: HopMessages = {wire.Rreq: self._request_relayed, wire.Rrep: self._reply}
+        self.relayed: HopHandlers = {wire.Rreq: self._request_relayed, wire.Rrep: self._reply}
 
     def _enter(self, phase: Phase) -> None:
         self._phase = changed(CHANGES, self._phase, phase)
@@ -162,7 +162,7 @@ class Search:
             self._join.cancel()
             self._end("joined")
             if self._rid is not None:
-                self._notices.abandoned(self._rid)
+                self._listener.abandoned(self._rid)
 
     def _next_attempt(self) -> None:
         lonely = not self._neighbors.two_way
@@ -186,14 +186,14 @@ class Search:
 
     def _ask(self) -> None:
         self._request = (self._request + 1) & 0xFFFFFFFF
-        self._station.broadcast(
+        self._endpoint.broadcast(
             wire.Rreq(
                 rid=self._rid,
                 request=self._request,
                 attempt=self._attempt,
                 depth=self._depth,
                 former=self._former[:PATH],
-                hops=(self._me,),
+                hops=(self._local,),
                 crossing=None,
             )
         )
@@ -254,22 +254,22 @@ class Search:
         )
         if outcome == "elected":
             if rid is not None:
-                self._notices.abandoned(rid)
+                self._listener.abandoned(rid)
             self._tree.elect()
 
     def _reply(self, sender: Peer, message: wire.Rrep) -> None:
         hops, crossing = message.hops, message.crossing
-        back = place(hops[::-1], self._me, sender.node)
+        back = place(hops[::-1], self._local, sender.node)
         at = len(hops) - 1 - back
         if not back or not 0 < crossing < len(hops) or message.path[:1] != hops[-1:]:
-            self._station.dropped("bad_route")
+            self._endpoint.dropped("bad_route")
         elif at > 0:
             self._relay.send(hops[at - 1], message)
         elif self._phase is Phase.IDLE or not self._is_of_this_repair(message.request):
-            self._station.dropped("late")
+            self._endpoint.dropped("late")
         elif len(self._candidates) >= CANDIDATES:
-            self._station.dropped("many_replies")
-        elif self._me not in message.path:
+            self._endpoint.dropped("many_replies")
+        elif self._local not in message.path:
             far_path = (*hops[crossing:], *message.path[1:])[:PATH]
             far_depth = message.depth + len(hops) - 1 - crossing
             self._candidates.append(Candidate(hops[: crossing + 1], far_path, far_depth, message.seeking))
@@ -286,20 +286,20 @@ class Search:
     def request_heard(self, sender: Peer, message: wire.Rreq) -> None:
         """A route request came by broadcast: from the parent, or over a non-tree link."""
         hops = message.hops
-        if self._me in hops:
+        if self._local in hops:
             return  # the echo of what this node passed on
         if not self._sound(sender, message) or message.crossing is not None:
-            self._station.dropped("bad_route")
+            self._endpoint.dropped("bad_route")
             return
         tree = self._tree
         seeker = hops[0]
         if len(hops) == 1 and message.rid is not None and tree.links.get(seeker) == message.rid:
-            tree.lose(tree.links[seeker], "far_end")  # the other end has noticed before we did
+            tree.lose(tree.links[seeker], "other_end")  # the other end has noticed before we did
         if tree.parent == sender.node:
             if self._first(message) and len(hops) <= self._config.request_hops:
-                forward = message._replace(hops=(*hops, self._me))
+                forward = message._replace(hops=(*hops, self._local))
                 self._env.call_later(
-                    self._env.random.random() * FORWARD_JITTER, lambda: self._station.broadcast(forward)
+                    self._env.random.random() * FORWARD_JITTER, lambda: self._endpoint.broadcast(forward)
                 )
         elif sender.node not in tree.links:
             self._crossed(message, len(hops))
@@ -308,20 +308,20 @@ class Search:
         """A route request on its way up the tree that it crossed to."""
         crossing = message.crossing or 0
         if not self._sound(sender, message) or not 0 < crossing < len(message.hops):
-            self._station.dropped("bad_route")
+            self._endpoint.dropped("bad_route")
         elif self._tree.is_child(sender.node):
             self._crossed(message, crossing)
 
     def _crossed(self, message: wire.Rreq, crossing: int) -> None:
         """On the far side: reply if no deeper than the seeker was, else ask the parent. `crossing`: hops before it."""
-        tree, hops = self._tree, (*message.hops, self._me)
+        tree, hops = self._tree, (*message.hops, self._local)
         seeking = tree.standing in SEEKING
         if not (tree.settled or seeking) or not set(hops[:crossing]).isdisjoint(tree.root_path):
             return  # not known whom one would join here, or below the seeker itself
         if not self._first(message) or message.crossing is None and not self._join.has_room(hops[-2]):
             return
         if tree.standing is Standing.ORPHAN:
-            self._rivals = self._rivals or self._me < hops[0]
+            self._rivals = self._rivals or self._local < hops[0]
         if seeking and hops[0] < tree.leader:
             return
         hearers = len(self._neighbors.two_way) if message.crossing is None else 1
@@ -330,8 +330,8 @@ class Search:
         if tree.depth > message.depth and message.attempt <= 1 and not seeking:
             if len(hops) < HOPS and len(hops) - crossing <= self._config.request_hops:
                 tree.relay_up(message._replace(hops=hops, crossing=crossing), hops[-2], hearers)
-        elif not self._station.limiter.allow("route_replies", hops[-2], response_cost(hearers)):
-            self._station.dropped("many_requests")
+        elif not self._endpoint.limiter.allow("route_replies", hops[-2], response_cost(hearers)):
+            self._endpoint.dropped("many_requests")
         else:
             self._relay.send(
                 hops[-2],
@@ -347,20 +347,22 @@ class Search:
 
     def _leaves_to_others(self, hearers: int) -> bool:
         """A single seeker always gets its reply: it may hear nobody else of the crowd."""
-        return not self._station.limiter.allow("dense_cell_replies") and self._env.random.random() * hearers > ANSWERING
+        return (
+            not self._endpoint.limiter.allow("dense_cell_replies") and self._env.random.random() * hearers > ANSWERING
+        )
 
     def _sound(self, sender: Peer, message: wire.Rreq) -> bool:
         hops = message.hops
-        return has_come(hops, self._me, sender.node) and len(hops) < HOPS and sender.node in self._neighbors.two_way
+        return has_come(hops, self._local, sender.node) and len(hops) < HOPS and sender.node in self._neighbors.two_way
 
     def _first(self, message: wire.Rreq) -> bool:
         """Whether a request is new and within the rates: one request makes a whole tree send."""
         seeker, neighbor = message.hops[0], message.hops[-1]
-        if not self._seen.first_time((seeker, message.request), self._env.now()):
+        if not self._seen.add_if_new((seeker, message.request), self._env.now()):
             return False
-        if self._station.limiter.allow("route_requests", neighbor):
+        if self._endpoint.limiter.allow("route_requests", neighbor):
             return True
-        self._station.dropped("many_requests")
+        self._endpoint.dropped("many_requests")
         return False
 
 

@@ -28,8 +28,8 @@ from __future__ import annotations
 from typing import Protocol
 
 from roamcast.node import wire
-from roamcast.node.interfaces import LinkMessages
-from roamcast.node.overlay import Plan, Surroundings
+from roamcast.node.interfaces import LinkHandlers
+from roamcast.node.overlay import Context, Plan
 from roamcast.node.overlay.degree import can_add_link
 from roamcast.node.overlay.join import Join
 from roamcast.node.overlay.maodv.position import Position
@@ -46,21 +46,21 @@ class Turnable(Position, Protocol):
 class Turn:
     """`trees.Exchanging` for `maodv`."""
 
-    def __init__(self, around: Surroundings, tree: Turnable, join: Join) -> None:
-        self._station, self._neighbors, self._channels = around.station, around.neighbors, around.channels
+    def __init__(self, ctx: Context, tree: Turnable, join: Join) -> None:
+        self._endpoint, self._neighbors, self._channels = ctx.endpoint, ctx.neighbors, ctx.channels
         self._tree, self._join = tree, join
         self._plan: Plan | None = None  # held, and not committed yet
         self._lower = False  # this broker is known to be on the lower side
         self._void = False  # its pointer has moved since the lock
         self._old: tuple[Plan, LinkId] | None = None  # the old link of the last plan in which this was an end of it
-        self.link_messages: LinkMessages = {wire.Turn: self._turn}
+        self.link_handlers: LinkHandlers = {wire.Turn: self._turn}
 
     def link_to(self, node: NodeId) -> LinkId | None:
         return self._tree.links.get(node)
 
     def may_link(self, node: NodeId) -> bool:
         links = self._tree.links
-        return node in self._neighbors.two_way and node not in links and can_add_link(self._station, len(links))
+        return node in self._neighbors.two_way and node not in links and can_add_link(self._endpoint, len(links))
 
     def hold(self, plan: Plan) -> bool:
         tree = self._tree
@@ -114,9 +114,9 @@ class Turn:
             self._tree.lose(self._old[1], BROKEN, tell=True)
 
     def _turn(self, link: LinkId, message: wire.Turn) -> None:
-        plan, far = self._plan, link.far_end(self._station.me.node)
+        plan, far = self._plan, link.other_end(self._endpoint.local.node)
         if far != self._tree.parent or self._tree.links.get(far) != link:
-            self._station.dropped("not_parent")
+            self._endpoint.dropped("not_parent")
         elif plan is not None and plan.new.nonce == message.nonce and plan.inward == far and not plan.is_old_end:
             self._lower = True
         else:

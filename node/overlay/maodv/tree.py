@@ -21,8 +21,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from roamcast.node import wire
-from roamcast.node.interfaces import HopMessages, LinkMessages
-from roamcast.node.overlay import Surroundings, TreeStatus
+from roamcast.node.interfaces import HopHandlers, LinkHandlers
+from roamcast.node.overlay import Context, TreeStatus
 from roamcast.node.overlay.join import Join
 from roamcast.node.overlay.maodv.merge import Merge
 from roamcast.node.overlay.maodv.position import CHANGES, SEEKING, SETTLED, Standing
@@ -30,9 +30,9 @@ from roamcast.node.overlay.maodv.repair import Search, response_cost
 from roamcast.node.overlay.maodv.reroot import BROKEN, Turn
 from roamcast.node.routes import has_come
 from roamcast.node.types import Epoch, LinkId, NodeId, Peer
-from roamcast.node.util.containers import Memory, Once
+from roamcast.node.util.containers import BoundedDict, SeenSet
 from roamcast.node.util.fsm import changed
-from roamcast.node.util.timers import Rhythm
+from roamcast.node.util.timers import DriftFreeSchedule
 
 PATH = 64  # ids of a root path that are known; a deeper node knows the nearest
 FORMER = 64  # links lost by this life that are remembered
@@ -48,42 +48,44 @@ UPSTREAM_CLASSES: dict[type[wire.Message], str] = {
 class Maodv:
     """The tree as seen by one node. Its parts read it as a `position.Position`."""
 
-    def __init__(self, around: Surroundings) -> None:
-        self._station, self._relay = around.station, around.relay
-        self._channels, self._notices = around.channels, around.notices
-        self._env = self._station.env
-        self._config = self._station.config
-        self.me, self._epoch = self._station.me
+    def __init__(self, ctx: Context) -> None:
+        self._endpoint, self._relay = ctx.endpoint, ctx.relay
+        self._channels, self._listener = ctx.channels, ctx.listener
+        self._env = self._endpoint.env
+        self._config = self._endpoint.config
+        self.local, self._epoch = self._endpoint.local
         self.links: dict[NodeId, LinkId] = {}  # open tree links by their far end
         self.standing = Standing.LEADER
         self.settled = True  # it leads, or knows that it stands below a leader
         self.parent: NodeId | None = None
-        self.leader: NodeId = self.me
+        self.leader: NodeId = self.local
         self.leader_epoch: Epoch = self._epoch
         self.sequence = 0
         self.depth = 0
-        self.root_path: tuple[NodeId, ...] = (self.me,)  # this node, its parent and so on, at most PATH
-        self._former: Once[LinkId] = Once(FORMER)  # links that this life had and lost
-        self._contrary: Memory[LinkId, float] = Memory(FORMER)  # since when a child has sent beacons like a parent
+        self.root_path: tuple[NodeId, ...] = (self.local,)  # this node, its parent and so on, at most PATH
+        self._former: SeenSet[LinkId] = SeenSet(FORMER)  # links that this life had and lost
+        self._contrary: BoundedDict[LinkId, float] = BoundedDict(
+            FORMER
+        )  # since when a child has sent beacons like a parent
         self._own_sequence = 0
-        self._rhythm = Rhythm(self._env)
+        self._rhythm = DriftFreeSchedule(self._env)
         self._news_at = 0.0  # when the leader was last heard anew
         self._recorded: TreeStatus | None = None
-        self.join = Join(around, self)
-        self.search = Search(around, self, self.join)
-        self.merge = Merge(around, self, self.join)
-        turn = self._turn = Turn(around, self, self.join)
+        self.join = Join(ctx, self)
+        self.search = Search(ctx, self, self.join)
+        self.merge = Merge(ctx, self, self.join)
+        turn = self._turn = Turn(ctx, self, self.join)
         self.link_to, self.may_link, self.hold = turn.link_to, turn.may_link, turn.hold  # trees.Exchanging
         self.commit, self.release, self.missed = turn.commit, turn.release, turn.missed
-        self.relayed_messages: HopMessages = {
+        self.relay_handlers: HopHandlers = {
             **self.join.relayed,
             **self.search.relayed,
             **self.merge.relayed,
             wire.Leave: self._leave,
             wire.Probe: self._probe,
         }
-        self.hop_messages: HopMessages = {wire.Rreq: self.search.request_heard}
-        self.link_messages: LinkMessages = {wire.Leader: self._leader, **turn.link_messages}
+        self.hop_handlers: HopHandlers = {wire.Rreq: self.search.request_heard}
+        self.link_handlers: LinkHandlers = {wire.Leader: self._leader, **turn.link_handlers}
 
     # ---- inputs ---------------------------------------------------------------
     def start(self) -> None:
@@ -152,9 +154,9 @@ class Maodv:
         self.parent = None
         self._turn.moved()
         self._enter(standing)
-        self.leader, self.leader_epoch = self.me, self._epoch
+        self.leader, self.leader_epoch = self.local, self._epoch
         self.depth = 0
-        self.root_path = (self.me,)
+        self.root_path = (self.local,)
         self._beacon()
 
     def elect(self) -> None:
@@ -164,35 +166,35 @@ class Maodv:
     # ---- links ---------------------------------------------------------------------------------
     def gain(self, node: NodeId, nonce: int, parent: bool) -> LinkId:
         """Open the link to a neighbor, as its child or as its parent."""
-        link = LinkId.between(self.me, node, nonce)
+        link = LinkId.between(self.local, node, nonce)
         old = self.links.get(node)
         if old is not None:
             self.lose(old, "superseded")
         self.links[node] = link
         if parent:
             self.set_parent(node)
-        self._notices.gained(link)
+        self._listener.gained(link)
         if not parent and self.standing is not Standing.TURNED:
             self._tell([link])
         return link
 
     def lose(self, link: LinkId, reason: str, tell: bool = False) -> None:
         """Close a link if it is open. Losing the parent makes this node an orphan that seeks."""
-        far = link.far_end(self.me)
+        far = link.other_end(self.local)
         if self.links.get(far) != link:
             return
         del self.links[far]
-        self._former.first_time(link)
+        self._former.add_if_new(link)
         if tell:
             self._relay.send(far, wire.Leave(link.nonce), last_word=True)
         if self.parent != far:
-            self._notices.lost(link, reason)
+            self._listener.lost(link, reason)
             return
-        former = self.root_path if self.root_path[1:2] == (far,) else (self.me, far)
+        former = self.root_path if self.root_path[1:2] == (far,) else (self.local, far)
         depth = max(self.depth, 1)
         self.parent = None
         self._enter(Standing.ORPHAN)
-        self._notices.lost(link, reason)
+        self._listener.lost(link, reason)
         self.orphaned(link, former, depth)
 
     def forget(self, node: NodeId) -> None:
@@ -202,7 +204,7 @@ class Maodv:
 
     def adopt(self, link: LinkId, parent: bool) -> None:
         """An exchange adds this link, without a notice."""
-        far = link.far_end(self.me)
+        far = link.other_end(self.local)
         self.links[far] = link
         if parent:
             self.set_parent(far)
@@ -224,8 +226,8 @@ class Maodv:
         """Relay to the parent, because of that neighbor, whom so many may have heard. If the parent does not answer
         it is lost: sooner than beacons or channel tell. So this has a rate, or a busy radio would cost the link."""
         assert self.parent is not None, "a root has nobody above"
-        if not self._station.limiter.allow(UPSTREAM_CLASSES[type(message)], asker, response_cost(hearers)):
-            self._station.dropped("many_requests")
+        if not self._endpoint.limiter.allow(UPSTREAM_CLASSES[type(message)], asker, response_cost(hearers)):
+            self._endpoint.dropped("many_requests")
             return
         link = self.links[self.parent]
 
@@ -240,7 +242,7 @@ class Maodv:
         self.join.held_open(sender.node, message.nonce)
 
     def _leave(self, sender: Peer, message: wire.Leave) -> None:
-        self.lose(LinkId.between(self.me, sender.node, message.nonce), "left")
+        self.lose(LinkId.between(self.local, sender.node, message.nonce), "left")
 
     # ---- the leader's beacons --------------------------------------------------------------------
     def _tick(self) -> None:
@@ -287,27 +289,27 @@ class Maodv:
         self.merge.changed()
 
     def _leader(self, link: LinkId, message: wire.Leader) -> None:
-        far = link.far_end(self.me)
+        far = link.other_end(self.local)
         if far != self.parent or self.links.get(far) != link:
-            self._station.dropped("not_parent")
+            self._endpoint.dropped("not_parent")
             self._contradicted(link)
             return
         path = message.path
         if (
-            not has_come(path[::-1], self.me, far)
+            not has_come(path[::-1], self.local, far)
             or message.depth >= DEEPEST - 1
             or len(path) != min(message.depth + 1, PATH)
         ):
-            self._station.dropped("bad_path")
+            self._endpoint.dropped("bad_path")
             return
         same = message.leader == self.leader
         age = (message.epoch, message.sequence)
         known = (self.leader_epoch, self.sequence)
         if same and age < known:
-            self._station.dropped("stale_beacon")
+            self._endpoint.dropped("stale_beacon")
             return
         news = not same or age > known
-        root_path = (self.me, *path)[:PATH]
+        root_path = (self.local, *path)[:PATH]
         standing = Standing.ADRIFT if message.seeking else Standing.MEMBER
         if not news and standing is self.standing and root_path == self.root_path:
             return
@@ -324,7 +326,7 @@ class Maodv:
         in a planned exchange can make one. A single such beacon may just have been under way."""
         now = self._env.now()
         if link not in self._contrary:
-            self._contrary.remember(link, now)
+            self._contrary.put(link, now)
         elif now - self._contrary[link] > self._config.leader_interval * self._config.leader_losses:
             self.lose(link, BROKEN, tell=True)
 
@@ -335,4 +337,4 @@ class Maodv:
             self._env.record(
                 "tree_state", leader=status.leader, depth=status.depth, parent=status.parent, seeking=status.seeking
             )
-            self._notices.tree_changed()
+            self._listener.tree_changed()

@@ -161,7 +161,7 @@ def test_a_neighbor_that_left_seems_to_stay_for_less_than_35_s(monkeypatch):
     neighbors, left = world.sim.brokers[2].neighbors, world.clock.now()
     world.cut((2, 3))
     while 3 in neighbors.two_way and world.clock.now() < left + 60:
-        world.sim.brokers[3].station.broadcast(wire.Reset(1))
+        world.sim.brokers[3].endpoint.broadcast(wire.Reset(1))
         world.play(world.tape[-1:], to=[2], pause=1.0)
     assert 25 < world.clock.now() - left < 35
 
@@ -205,7 +205,7 @@ def test_a_flood_of_replays_keeps_no_returning_node_out():
 # ---- strangers -------------------------------------------------------------------------------------
 def test_forged_counters_epochs_and_acknowledgements_do_nothing():
     world = Walk()
-    victim, began = world.sim.brokers[1].me, world.clock.now()
+    victim, began = world.sim.brokers[1].local, world.clock.now()
     (link,) = world.sim.brokers[0].routing.links
     for key in (None, NEW, Key(OLD.number, NEW.secret)):
         for sender in (victim, Peer(1, 2**32 - 1)):
@@ -367,7 +367,7 @@ def test_a_reply_that_was_held_back_until_the_proof_ended_does_not_reopen_the_wi
         world.run(9.95)
         assert forge(world, member, counter, wire.Reset(1), at=b"a")
     held = wire.Reply(world.sent(0, wire.Challenge)[-1].nonce)
-    admit = world.sim.brokers[0].station._challenges.admit
+    admit = world.sim.brokers[0].endpoint._challenges.admit
     later = wire.Datagram(member, 101, (wire.Reset(1),))
     assert admit(later, b"a")
     world.run(2.0)
@@ -388,7 +388,7 @@ def test_twins_are_recorded_and_do_not_take_turns():
     assert not prove(world, Peer(7, 5), 3, b"a") and forge(world, Peer(7, 6), 3, wire.Reset(1), at=b"b")
     assert not prove(world, Peer(0, 5), 1, b"c")
     found = [(fields["other"], fields["epochs"]) for *_, fields in world.kinds("identity_conflict")]
-    assert found == [(7, [5, 6]), (0, [5, world.sim.brokers[0].me.epoch])]
+    assert found == [(7, [5, 6]), (0, [5, world.sim.brokers[0].local.epoch])]
 
 
 # ---- limits ----------------------------------------------------------------------------------------
@@ -406,7 +406,7 @@ def test_one_sender_gets_few_challenges_and_replies():
 
 def test_all_senders_together_get_a_bounded_rate_and_bounded_tables():
     world = Walk()
-    mark, challenges = len(world.tape), world.sim.brokers[0].station._challenges
+    mark, challenges = len(world.tape), world.sim.brokers[0].endpoint._challenges
     for node in range(100, 3100):
         forge(world, Peer(node, 1), 1, wire.Challenge(bytes(8)))
         world.run(0.004)
@@ -444,7 +444,7 @@ def test_beyond_the_rate_limits_neighbors_verify_each_other_on_their_beacons():
 
 def test_a_node_recovers_from_a_high_counter_forged_by_a_key_holder():
     world = Walk()
-    assert forge(world, world.sim.brokers[1].me, 2**32 - 1, wire.Reset(1), at=world.sim.sources[1])
+    assert forge(world, world.sim.brokers[1].local, 2**32 - 1, wire.Reset(1), at=world.sim.sources[1])
     assert not world.delivers()
     world.run(20.0)
     assert world.delivers()
@@ -471,10 +471,10 @@ def test_a_call_counts_once_for_each_id_and_not_for_long():
 
 def test_a_full_beacon_takes_only_the_replies_that_fit():
     world = Walk()
-    station, mark = world.sim.brokers[0].station, len(world.tape)
+    endpoint, mark = world.sim.brokers[0].endpoint, len(world.tape)
     for node in range(100, 220):
-        station._challenges._deferred_replies.remember(Peer(node, 1), wire.Reply(bytes(8)))
-    station.broadcast(wire.Hello(1, 500, ((2**32 - 1, 2**32 - 1),) * 64, 64, 0, 0, False, ()))
+        endpoint._challenges._deferred_replies.put(Peer(node, 1), wire.Reply(bytes(8)))
+    endpoint.broadcast(wire.Hello(1, 500, ((2**32 - 1, 2**32 - 1),) * 64, 64, 0, 0, False, ()))
     assert wire.MAX_DATAGRAM - 13 < len(world.tape[mark][1]) <= wire.MAX_DATAGRAM
 
 
@@ -502,7 +502,7 @@ def test_keys_rotate_without_loss():
             events += published(world, 4, 0.3)
     assert world.got(0) == world.got(DEVICE) == events and world.drops() == before
     assert not {"neighbor_down", "link_lost"} & set(world.news(began))
-    assert not forge(world, world.sim.brokers[1].me, 10**6, wire.Reset(1)) and world.drops() - before == {"key": 1}
+    assert not forge(world, world.sim.brokers[1].local, 10**6, wire.Reset(1)) and world.drops() - before == {"key": 1}
 
 
 def test_nonces_after_a_change_of_key_depend_on_the_new_key():

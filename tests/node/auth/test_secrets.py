@@ -181,6 +181,6 @@ def test_a_node_without_a_key_says_so(three, tmp_path):  # noqa: F811
 
 def test_a_key_file_is_not_read_in_part(tmp_path):
     keyfile.add(file := tmp_path / "keys")
-    file.write_text(f'{file.read_text()}#{"-" * keyfile.MOST_BYTES}\n1 = "{"ab" * 32}"\n')
+    file.write_text(f'{file.read_text()}#{"-" * keyfile.MAX_BYTES}\n1 = "{"ab" * 32}"\n')
     with pytest.raises(keyfile.KeyFileError, match="more than 64 KiB"):
         keyfile.read(file)

@@ -81,7 +81,7 @@ class Group(RadioWorld):
 
 
 def flood(group, event):
-    group.brokers[MEMBER].station.broadcast(wire.Flood(event))
+    group.brokers[MEMBER].endpoint.broadcast(wire.Flood(event))
 
 
 def in_color(group, event):

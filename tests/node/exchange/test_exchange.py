@@ -9,7 +9,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.exchange.attempts import ATTEMPTS
-from roamcast.node.exchange.participant import MOST_EARLY
+from roamcast.node.exchange.participant import MAX_EARLY
 from roamcast.node.filters import parse
 from roamcast.node.routing.simple import owned
 from roamcast.node.types import LinkId, Peer
@@ -261,7 +261,7 @@ def test_a_roaming_fence_does_not_overtake_the_filters_that_are_withheld():
 
 
 def test_messages_of_the_tree_wait_for_the_commit_but_not_without_limit():
-    for count, outcome in ((MOST_EARLY, "done"), (MOST_EARLY + 1, "overflow")):
+    for count, outcome in ((MAX_EARLY, "done"), (MAX_EARLY + 1, "overflow")):
         world, heard = Line(), []
         core = world.cores[5]
         core.handlers[wire.Leave] = lambda link, message, w=world, heard=heard: heard.append(link in w.script.links)

@@ -245,9 +245,9 @@ def test_forged_messages_are_counted_and_change_no_link():
     for _ in range(1500):
         sender, message = forged(chance, world)
         if isinstance(message, wire.Scout):
-            world.brokers[sender].station.broadcast(message)
+            world.brokers[sender].endpoint.broadcast(message)
         else:
-            world.brokers[sender].courier.send((sender, chance.choice(sorted(world.hears[sender]))), message)
+            world.brokers[sender].source_router.send((sender, chance.choice(sorted(world.hears[sender]))), message)
         world.run(0.002)
     world.run(1)
     assert world.edges() == before and not world.of_kind("exchange_started") and not world.of_kind("link_fading")
@@ -256,7 +256,7 @@ def test_forged_messages_are_counted_and_change_no_link():
 
 def test_a_spare_link_that_nobody_asked_for_is_not_taken():
     world = chain(4, (0, 3))
-    world.brokers[2].courier.send((2, 3), wire.TakeSpare(1, (3, 2, 1, 0)))
+    world.brokers[2].source_router.send((2, 3), wire.TakeSpare(1, (3, 2, 1, 0)))
     world.run(1)
     assert world.dropped(3)["unasked"] == 1 and not world.of_kind("exchange_started")
 
@@ -264,7 +264,7 @@ def test_a_spare_link_that_nobody_asked_for_is_not_taken():
 def test_a_flood_of_scouts_gets_few_answers():
     world = chain(3, (0, 2))
     for request in range(200):
-        world.brokers[0].fading.hop_messages[wire.Scout](Peer(2, 1), wire.Scout(request, (2, 1, 0), 0, 0, 255))
+        world.brokers[0].fading.hop_handlers[wire.Scout](Peer(2, 1), wire.Scout(request, (2, 1, 0), 0, 0, 255))
     world.run(1)
     assert (
         world.dropped(2)["late"] == LIMITS["scout_replies"].total.burst
@@ -275,20 +275,20 @@ def test_a_flood_of_scouts_gets_few_answers():
 def test_a_search_keeps_few_answers_and_only_those_whose_cycle_has_the_weak_link():
     world = chain(3)
     fading, (_, link) = world.brokers[2].fading, world.edges()
-    fading.routed_messages[wire.Fading]((1, 2), wire.Fading(link.nonce, 255))
+    fading.routed_handlers[wire.Fading]((1, 2), wire.Fading(link.nonce, 255))
     for cycle in (2, 0, 9), (2, 1, 1, 9), (2, 1, 8), *[(2, 1, 9)] * (SPARES + 1):
-        fading.routed_messages[wire.Spare]((9, 2), wire.Spare(fading._request, cycle, 0, 0))
+        fading.routed_handlers[wire.Spare]((9, 2), wire.Spare(fading._request, cycle, 0, 0))
     world.run(1)
     assert world.dropped(2) == {"bad_route": 3, "many_replies": 1} and world.edges()[1] == link
 
 
 # ---- the real radio (the hwsim tests read real signals) ------------------------------------------------------
 def test_signals_are_read_from_a_dump_of_stations():
-    def station(mac, *info):
+    def endpoint(mac, *info):
         return bytes(4) + attribute(rssi.MAC, mac) + attribute(rssi.STATION_INFO, b"".join(info))
 
     heard, unheard = (attribute(rssi.SIGNAL, struct.pack("b", dbm)) for dbm in (-71, 0))
-    dump = [station(b"first!", attribute(1, bytes(4)), heard), station(b"second", unheard), station(b"third!")]
+    dump = [endpoint(b"first!", attribute(1, bytes(4)), heard), endpoint(b"second", unheard), endpoint(b"third!")]
     assert rssi.signals_in(dump) == {b"first!": -71}
     with pytest.raises(ValueError, match="cut off"):
         rssi.signals_in([dump[0][:-6]])

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.link.channel import ACK_AT, FEWEST_TRIES, MOST_TRIES, PIECE, SPAN, Channel, Parcel, RoundTrip
+from roamcast.node.link.channel import ACK_AT, FEWEST_TRIES, MAX_TRIES, PIECE, SPAN, Channel, RoundTrip, Segment
 from roamcast.node.types import LinkId
 from tests.node.support.lossy_air import event
 
@@ -18,7 +18,7 @@ CONFIG = NodeConfig()
 def channel(queued: int = 0, **config) -> Channel:
     made = Channel(LinkId(1, 2, 7), 2, NodeConfig(**config))
     for n in range(queued):
-        made.queue.append(Parcel(event(n), bytes(50), True, True, f"1.1.{n}"))
+        made.queue.append(Segment(event(n), bytes(50), True, True, f"1.1.{n}"))
         made.queued_bytes += 50
     return made
 
@@ -109,7 +109,7 @@ def test_gives_up_only_without_progress():
         assert one.timed_out(now, 1100)
         resend(one, now)
     one.acknowledged(1, 0, 12.95)
-    for step in range(MOST_TRIES):  # tries enough, but too soon
+    for step in range(MAX_TRIES):  # tries enough, but too soon
         assert one.timed_out(13.0 + step / 5, 1100)
         resend(one, 13.0 + step / 5)
     assert one.timed_out(15.9, 1100)
@@ -130,7 +130,7 @@ def test_a_link_that_answers_at_once_is_given_up_after_fewer_tries():
         send(steady, float(n))
         steady.acknowledged(n + 1, 0, n + 0.01)
     assert tries_until_given_up(steady, 100.0) == FEWEST_TRIES
-    assert FEWEST_TRIES < tries_until_given_up(fresh, 0.0) <= MOST_TRIES
+    assert FEWEST_TRIES < tries_until_given_up(fresh, 0.0) <= MAX_TRIES
 
 
 @given(st.integers(0, 2**32 - 1), st.integers(0, 2**64 - 1))
@@ -176,7 +176,7 @@ def test_pieces_are_bounded():
 
 def test_undelivered_events_each_once():
     one = channel(3)
-    big = [Parcel(None, b"x" * PIECE, last, True, "1.1.99") for last in (False, False, True)]
+    big = [Segment(None, b"x" * PIECE, last, True, "1.1.99") for last in (False, False, True)]
     one.queue.extend(big)
     one._window = 4
     send(one, 0.0)

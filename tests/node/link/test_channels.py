@@ -55,21 +55,21 @@ def test_everything_once_in_order_or_the_link_fails(seed, loss, duplication, slo
             assert all(len(m.payload) == large for m in receiver.received[link][3::17])
         else:  # whatever did not come is on record
             dropped = {r["event"] for r in sender.recorded("event_dropped")}
-            missing = {f"{sender.me.node}.1.{n}" for n in range(len(got), COUNT)}
+            missing = {f"{sender.local.node}.1.{n}" for n in range(len(got), COUNT)}
             assert missing <= dropped or link in open_links(sender)
     assert loss > 0 or not (a.failed or b.failed)
 
 
 def test_an_acknowledgement_of_an_unsent_message_fails_the_link():
     a, b, link = pair(Air())
-    a.links.hop_messages[wire.Ack](b.me, wire.Ack(a.me.node, link.nonce, 5, 0))
+    a.links.hop_handlers[wire.Ack](b.local, wire.Ack(a.local.node, link.nonce, 5, 0))
     assert [failure[-1] for failure in a.failed] == ["out_of_sync"]
 
 
 def test_a_gap_that_the_sender_never_fills_fails_the_link():
     air = Air(loss=1.0)
     a, b, link = pair(air)
-    b.links.hop_messages[wire.Data](a.me, wire.Data(((b.me.node, link.nonce, 1),), event(1)))
+    b.links.hop_handlers[wire.Data](a.local, wire.Data(((b.local.node, link.nonce, 1),), event(1)))
     air.run(GAP_TIMEOUT)
     assert not b.failed
     air.run(2 * GAP_TIMEOUT)
@@ -146,7 +146,7 @@ def test_nothing_leaks_into_the_next_incarnation(seed, loss, slowest, first, sec
     def change(host: Host) -> None:
         host.links.close(old)
         host.links.open(new)
-        late[host.me.node] = len(host.received.get(old, []))
+        late[host.local.node] = len(host.received.get(old, []))
 
     for n in range(60):
         air.call_at(n * 0.04, lambda n=n: a.links.send([old, new] if n % 2 else [old], event(n, b"o")))
@@ -197,7 +197,7 @@ def test_a_link_that_fails_for_two_reasons_says_so_once():
     a.link_failed = lambda failed, reason: a.failed.append((air.time, failed, reason))  # and does not close it yet
     for _ in range(100):
         a.links.send([link], wire.Unsub((bytes(8),) * 200))
-    a.links.hop_messages[wire.Reset](Peer(2, 1), wire.Reset(link.nonce))
+    a.links.hop_handlers[wire.Reset](Peer(2, 1), wire.Reset(link.nonce))
     air.run(0.1)
     assert [reason for _, _, reason in a.failed] == ["reset"]
 
@@ -438,7 +438,7 @@ def test_a_broadcast_carries_acknowledgements_that_others_do_not_take_for_theirs
     a, *others = hosts = [Host(air, n) for n in (1, 2, 3, 4)]
     links = linked(*hosts)  # one nonce for all, the worst case
     for link, other in zip(links, others):
-        other.links.send([link], event(0, source=other.me.node))  # that of 4 is lost
+        other.links.send([link], event(0, source=other.local.node))  # that of 4 is lost
     air.run(0.005)
     a.links.send(links, event(0))
     air.run(0.006)

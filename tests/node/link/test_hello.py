@@ -124,10 +124,10 @@ def test_lossy_beacons_in_any_order_lead_to_the_right_neighbors(seed, loss, dela
             (crowd[2],) = hosts(air, 3, epoch=5, secret="of all")
     air.run(110.0)
     for host in crowd:
-        assert host.two_way() == {other.me.node: other.me for other in crowd if other is not host}
+        assert host.two_way() == {other.local.node: other.local for other in crowd if other is not host}
         for other in crowd:
             if other is not host:
-                known = host.neighbors._table[other.me.node].known.hello
+                known = host.neighbors._table[other.local.node].known.hello
                 assert known is not None and known.digests == tuple(other.told)
         assert host.recorded("identity_conflict") == []
 
@@ -173,7 +173,7 @@ def test_one_that_is_never_understood_lists_us_no_more_in_the_end():
     b.neighbors.stop()
     for n in range(b.neighbors._sequence + 1, b.neighbors._sequence + 2 + BEACONS):
         air.run(air.time + 1.0)
-        assert a.two_way() == {2: b.me}
+        assert a.two_way() == {2: b.local}
         b.broadcast(wire.Beat(n % TURN, 1))
     air.run(air.time + 0.5)
     assert [why for *_, why in a.changes] == ["", "one_way"]

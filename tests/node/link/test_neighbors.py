@@ -44,9 +44,9 @@ def test_both_ways_up_within_a_few_beacons():
     air = Air()
     a, b = hosts(air, 1, 2)
     air.run(5.0)
-    assert a.two_way() == {2: b.me} and b.two_way() == {1: a.me}
+    assert a.two_way() == {2: b.local} and b.two_way() == {1: a.local}
     assert changes(a) == [("up", 2, "")] and a.recorded("neighbor_up")[0]["t"] < 4.5
-    assert {peer for peer, _ in a.hellos} == {b.me}
+    assert {peer for peer, _ in a.hellos} == {b.local}
 
 
 def test_a_link_that_vanishes_is_noticed_in_about_three_intervals():
@@ -102,7 +102,7 @@ def test_silence_is_suspected_once_after_a_beacon_and_a_quarter():
     air.run(110.0)
     for host, other in ((a, b), (b, a)):
         ((when, peer),) = host.suspicions
-        assert peer == other.me
+        assert peer == other.local
         assert vanished + 0.2 < when < vanished + 1.25
         assert changes(host)[-1][0] == "down" and host.changes[-1][0] > when + 1.5
 
@@ -140,7 +140,7 @@ def test_any_datagram_keeps_a_neighbor():
     for n in range(60):
         air.call_at(30.0 + n, lambda n=n: b.links.send([link], event(n)))
     air.run(90.0)
-    assert a.two_way() == {2: b.me}
+    assert a.two_way() == {2: b.local}
     air.run(100.0)
     assert changes(a)[-1] == ("down", 2, "silent") and a.changes[-1][0] < 94.0
 
@@ -213,7 +213,7 @@ def test_a_restart_replaces_the_old_session_at_once():
     assert changes(a)[-1] == ("down", 2, "restarted")
     assert a.changes[-1][2] == Peer(2, 1)
     air.run(30.0)
-    assert a.two_way() == {2: Peer(2, 5)} and again.two_way() == {1: a.me}
+    assert a.two_way() == {2: Peer(2, 5)} and again.two_way() == {1: a.local}
     assert [(what, peer.epoch, why) for _, what, peer, why in a.changes] == [
         ("up", 1, ""),
         ("down", 1, "restarted"),
@@ -270,7 +270,7 @@ def test_no_run_of_missed_beacons_is_mistaken_for_a_twin():
         for sequence, beacon in ((1, hello(1)), (1 + gap, wire.Beat((1 + gap) % TURN, 0)), (2 + gap, hello(2 + gap))):
             air.run(float(sequence))
             a.neighbors.heard(sender, sequence)
-            a.neighbors.hop_messages[type(beacon)](sender, beacon)
+            a.neighbors.hop_handlers[type(beacon)](sender, beacon)
         assert not a.recorded("identity_conflict"), gap
 
 
@@ -304,16 +304,16 @@ def test_a_neighbor_returns_after_a_forged_counter_or_epoch(epoch, counter):
     air.run(10.0)
     assert a.neighbors.heard(Peer(2, epoch), counter)
     air.run(35.0)
-    assert a.two_way() == {2: b.me}
+    assert a.two_way() == {2: b.local}
 
 
 def test_our_own_echo_is_dropped_in_silence():
     air = Air()
     a, b = hosts(air, 1, 2)
     air.run(10.0)
-    assert not a.neighbors.heard(a.me, a.counter)
+    assert not a.neighbors.heard(a.local, a.counter)
     assert a.recorded("identity_conflict") == []
-    assert not a.neighbors.heard(a.me, a.counter + 1)
+    assert not a.neighbors.heard(a.local, a.counter + 1)
     assert a.recorded("identity_conflict")[0]["other"] == 1
 
 
@@ -342,7 +342,7 @@ def test_strangers_without_end_do_not_displace_neighbors_nor_grow_memory(seed):
         sender = Peer(air.random.randrange(3, 2**32), air.random.randrange(1, 2**32))
         if a.neighbors.heard(sender, air.random.randrange(2**32)):
             a.neighbors._hello(sender, hello(air.random.randrange(2**32), interval=0xFFFF))
-    assert len(table(a)) == PEERS and a.two_way() == {2: b.me}
+    assert len(table(a)) == PEERS and a.two_way() == {2: b.local}
     assert [r["name"] for r in a.recorded("limit_reached")] == ["neighbors"]
     air.run(20.0)
     assert [c for c in changes(a) if c[0] == "down"] == []
@@ -436,7 +436,7 @@ def test_late_beacons_are_no_conflict():
     air = Air(5, delay=(0.001, 3.0))
     a, b = hosts(air, 1, 2)
     air.run(300.0)
-    assert a.two_way() == {2: b.me}
+    assert a.two_way() == {2: b.local}
     assert a.recorded("identity_conflict") == [] == b.recorded("identity_conflict")
     assert isinstance(a.neighbors, Neighbors)
 
@@ -447,5 +447,5 @@ def test_a_forged_sequence_number_does_not_silence_a_node_for_good():
     air.run(10.0)
     b.broadcast(hello(2**32 - 1, ((1, 1),)))
     air.run(30.0)
-    assert a.two_way() == {2: b.me} and table(a)[2].sequence == b.neighbors._sequence
+    assert a.two_way() == {2: b.local} and table(a)[2].sequence == b.neighbors._sequence
     assert [c["epochs"] for c in a.recorded("identity_conflict")] == [[1, 1]]

@@ -6,7 +6,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.filters import parse
-from roamcast.node.link.channels import LOOSE
+from roamcast.node.link.channels import DROPPABLE
 from roamcast.node.types import Peer
 from tests.node.support.radio_world import RadioWorld
 
@@ -101,7 +101,7 @@ def test_only_what_nobody_counts_on_may_come_beside_the_channel():
     broker = world.brokers[1]
     link = next(link for link in broker.routing.links if 0 in link[:2])
     dropped = []
-    broker.station.dropped = dropped.append
+    broker.endpoint.dropped = dropped.append
     counter = broker.neighbors._table[0].counter
 
     def once(message, nonce=link.nonce):
@@ -117,7 +117,7 @@ def test_only_what_nobody_counts_on_may_come_beside_the_channel():
     once(wire.Event(0, 1, 99, 0.0, 0, {"x": 1}, b""))
     once(wire.Event(0, 1, 99, 0.0, 0, {"x": 1}, b""))
     assert len(world.got[1]) == 1
-    assert wire.EVENTS < LOOSE
+    assert wire.EVENTS < DROPPABLE
 
 
 def test_what_is_sent_in_one_instant_is_bounded():

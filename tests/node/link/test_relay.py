@@ -85,7 +85,7 @@ def test_a_message_is_repeated_until_it_is_acknowledged(core):
     core.ring()
     assert [to for to, _ in core.sent] == [1, 1]
     assert core.sent[0] == core.sent[1]
-    relay.hop_messages[wire.RelayAck](Peer(1, 1), wire.RelayAck(core.sent[0][1].number))
+    relay.hop_handlers[wire.RelayAck](Peer(1, 1), wire.RelayAck(core.sent[0][1].number))
     assert core.ring() == 0 and len(core.sent) == 2
 
 
@@ -118,7 +118,7 @@ def test_no_frame_goes_to_a_stranger_but_for_the_last_word(core):
 def test_the_acknowledgement_of_another_neighbor_does_not_count(core):
     relay, _ = make(core)
     relay.send(1, LEAVE)
-    relay.hop_messages[wire.RelayAck](Peer(2, 1), wire.RelayAck(core.sent[0][1].number))
+    relay.hop_handlers[wire.RelayAck](Peer(2, 1), wire.RelayAck(core.sent[0][1].number))
     core.ring()
     assert len(core.sent) == 2
 
@@ -148,7 +148,7 @@ def test_forget_fails_whatever_is_on_its_way_to_the_neighbor(core):
 
 def test_repetitions_are_acknowledged_and_handed_on_once(core):
     relay, got = make(core)
-    heard = relay.hop_messages[wire.Relay]
+    heard = relay.hop_handlers[wire.Relay]
     for number in (5, 5, 6, 4, 6, 4, 5):
         heard(Peer(1, 1), wire.Relay(number, LEAVE))
     assert len(got) == 3 and len(core.sent) == 7
@@ -156,7 +156,7 @@ def test_repetitions_are_acknowledged_and_handed_on_once(core):
 
 def test_a_new_life_and_a_new_count_begin_anew(core):
     relay, got = make(core)
-    heard = relay.hop_messages[wire.Relay]
+    heard = relay.hop_handlers[wire.Relay]
     for peer, number in (
         (Peer(1, 1), 500),
         (Peer(1, 2), 500),
@@ -171,7 +171,7 @@ def test_a_new_life_and_a_new_count_begin_anew(core):
 
 def test_strangers_and_misplaced_messages_are_dropped_and_counted(core):
     relay, got = make(core)
-    heard = relay.hop_messages[wire.Relay]
+    heard = relay.hop_handlers[wire.Relay]
     heard(Peer(9, 1), wire.Relay(1, LEAVE))
     heard(Peer(1, 1), wire.Relay(1, wire.Refuse(1, (1, 2), (), "met")))
     assert core.drops == ["not_neighbor", "misplaced"] and not got and not core.sent
@@ -181,5 +181,5 @@ def test_what_is_remembered_of_neighbors_is_bounded(core):
     relay, _ = make(core)
     core.neighbors = {n: Peer(n, 1) for n in range(PEERS + 50)}
     for n in core.neighbors:
-        relay.hop_messages[wire.Relay](Peer(n, 1), wire.Relay(1, LEAVE))
+        relay.hop_handlers[wire.Relay](Peer(n, 1), wire.Relay(1, LEAVE))
     assert len(relay._seen) == PEERS

@@ -8,7 +8,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.link.fragments import PIECE
-from roamcast.node.link.source_route import WAITING, Courier
+from roamcast.node.link.source_route import WAITING, SourceRouter
 from roamcast.node.types import Peer
 from tests.node.support.radio_world import RadioWorld
 
@@ -19,16 +19,16 @@ MESSAGE = wire.Reset(7)
 @pytest.fixture
 def core():
     """What a courier calls, written down."""
-    made = SimpleNamespace(me=Peer(ME, 1), env=SimpleNamespace(now=lambda: 0.0), relayed=[], drops=[], arrived=[])
+    made = SimpleNamespace(local=Peer(ME, 1), env=SimpleNamespace(now=lambda: 0.0), relayed=[], drops=[], arrived=[])
     made.send = lambda node, message, failed: made.relayed.append((node, message, failed))
     made.dropped = made.drops.append
     made.routed_message = lambda route, message: made.arrived.append((route, message))
-    made.courier = Courier(made, made, made)
+    made.source_router = SourceRouter(made, made, made)
     return made
 
 
 def comes(core, sender: int, route: tuple[int, ...]) -> None:
-    core.courier.relayed_messages[wire.Routed](Peer(sender, 1), wire.Routed(route, MESSAGE))
+    core.source_router.relay_handlers[wire.Routed](Peer(sender, 1), wire.Routed(route, MESSAGE))
 
 
 def test_it_goes_on_to_the_next_and_arrives_at_the_last(core):
@@ -57,7 +57,9 @@ def star() -> tuple[RadioWorld, list[wire.Message]]:
     world, arrived = RadioWorld(3), []
     world.link(1, 0, 2)
     world.run(5.0)
-    world.brokers[2].courier._notices = SimpleNamespace(routed_message=lambda route, message: arrived.append(message))
+    world.brokers[2].source_router._listener = SimpleNamespace(
+        routed_message=lambda route, message: arrived.append(message)
+    )
     return world, arrived
 
 
@@ -70,16 +72,16 @@ def test_a_silent_neighbor_gets_one_part_and_holds_up_nobody():
         send(to, message, *rest, **more),
     )
     for to in (1, 2):
-        world.brokers[0].courier.send((0, to), LONG)
+        world.brokers[0].source_router.send((0, to), LONG)
     world.run(0.35)
     assert arrived == [LONG]
     world.run(5.0)
-    assert len(parts) == 1 and not world.brokers[0].courier._waiting
+    assert len(parts) == 1 and not world.brokers[0].source_router._waiting
 
 
 def test_only_so_many_parts_wait():
     world, arrived = star()
     for _ in range(20):
-        world.brokers[0].courier.send((0, 2), LONG)
+        world.brokers[0].source_router.send((0, 2), LONG)
     world.run(10.0)
     assert len(arrived) == WAITING // -(-32_000 // PIECE)

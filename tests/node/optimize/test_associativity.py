@@ -42,11 +42,11 @@ class Network(World):
         super().__init__("associativity", Problem([0] * self.brokers, links, []), tree, seed, **settings)
         for member in self.members:
             member.busy = False
-            member.send = lambda links, message, near=member.me.node: self.send(near, links, message)
+            member.send = lambda links, message, near=member.local.node: self.send(near, links, message)
 
     def send(self, near, links, message):
         for link in links:
-            far = link.far_end(near)
+            far = link.other_end(near)
             self.log.append((near, far, message))
             if far not in self.mute:
                 due = self.last[near, far] = max(
@@ -73,7 +73,7 @@ class Network(World):
                     member.table.add(self.link(*path[:2]) if path[1:] else "client", between(*self.zones[other]))
 
     def link(self, near, far):
-        return next(link for link in self.members[near].links if link.far_end(near) == far)
+        return next(link for link in self.members[near].links if link.other_end(near) == far)
 
     def subscribe(self, node, low, high):
         self.zones[node] = low, high
@@ -132,7 +132,7 @@ def dreq(route, low=0, high=10, threshold=0.0, number=1):
 def only(network, *asking):
     """From now on, only these brokers take the initiative."""
     for member in network.members:
-        if member.me.node not in asking:
+        if member.local.node not in asking:
             member.optimizer._ask = lambda link: iter(())
     return network
 

@@ -22,9 +22,9 @@ SEEDS = [1, 2, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(3,
 class OptimizedCore(Core):
     def __init__(self, world, node):
         super().__init__(world, node)
-        around = optimize.Surroundings(self, self, self.routing.links, self.exchange, self, self.table)
-        self.optimizer = Associativity(around)
-        self.handlers |= self.optimizer.link_messages
+        ctx = optimize.Context(self, self, self.routing.links, self.exchange, self, self.table)
+        self.optimizer = Associativity(ctx)
+        self.handlers |= self.optimizer.link_handlers
 
     def link_cost(self, other):
         return 1.0

@@ -39,8 +39,8 @@ def test_the_worked_example(problem, start, heuristic, cost):
 
 # ---- the equations ----------------------------------------------------------------------------------------------
 class Exact:
-    def __init__(self, problem, me):
-        self.shared = self.shared_by_both = lambda *others: problem.shared(me, *others)
+    def __init__(self, problem, local):
+        self.shared = self.shared_by_both = lambda *others: problem.shared(local, *others)
 
 
 @pytest.mark.parametrize("seed", range(40))

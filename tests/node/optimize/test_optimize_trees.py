@@ -14,7 +14,7 @@ from roamcast.node import wire
 from roamcast.node.broker import OPTIMIZERS
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import parse
-from roamcast.node.optimize import Surroundings
+from roamcast.node.optimize import Context
 from roamcast.node.optimize.tap import Tap
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import EventId
@@ -41,9 +41,9 @@ def has_cycle(links):
 class Given:
     """One broker's costs in a problem."""
 
-    def __init__(self, problem, me):
-        self.link_cost = lambda other: problem.links[edge(me, other)]
-        self.processing_cost = lambda: problem.processing[me]
+    def __init__(self, problem, local):
+        self.link_cost = lambda other: problem.links[edge(local, other)]
+        self.processing_cost = lambda: problem.processing[local]
 
 
 @pytest.mark.parametrize("heuristic", HEURISTICS)
@@ -54,9 +54,9 @@ def test_the_scripted_tree_stays_a_tree_and_delivers_every_event_once(heuristic,
     world = World(config, np.full((BROKERS, BROKERS), 0.01), sorted(tree), seed, SubscriptionTable)
     optimizers, trees, got, expected = [], [tree], Counter(), Counter()
     for node, broker in enumerate(world.brokers):
-        around = Surroundings(broker, broker, broker.links, broker.exchange, Given(problem, node), broker.table)
-        optimizers.append(OPTIMIZERS[heuristic](around))
-        broker.handlers |= optimizers[node].link_messages
+        ctx = Context(broker, broker, broker.links, broker.exchange, Given(problem, node), broker.table)
+        optimizers.append(OPTIMIZERS[heuristic](ctx))
+        broker.handlers |= optimizers[node].link_handlers
         optimizers[node].start()
 
     def delivered(node, event):

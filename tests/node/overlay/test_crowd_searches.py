@@ -62,7 +62,7 @@ def pause_before_merge(trees: int, seed: int) -> float:
     intruder.broker.tree.join.start = lambda *_: joined.append(world.time)
     for sequence in (1, 2, 3):
         for name in range(trees):
-            intruder.say(name, wire.Hello(sequence, 2000, (tuple(intruder.broker.me),), 1, name, 0, False, ()))
+            intruder.say(name, wire.Hello(sequence, 2000, (tuple(intruder.broker.local),), 1, name, 0, False, ()))
     world.run(STAGGER + 0.3)
     return joined[0]
 

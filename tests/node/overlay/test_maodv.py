@@ -35,7 +35,7 @@ def drops(world):
 
 
 def told(world, node, kind):
-    return [notice[1:] for notice in world.nodes[node].notices if notice[0] == kind]
+    return [notice[1:] for notice in world.nodes[node].listener if notice[0] == kind]
 
 
 # ---- start ---------------------------------------------------------------------------------------
@@ -60,7 +60,7 @@ def test_thirty_hosts_are_one_tree_a_second_or_two_after_they_hear_each_other():
 def test_a_merge_is_a_plain_gained():
     world = quiet(LINE)
     for node in world.nodes.values():
-        assert {notice[0] for notice in node.notices} == {"gained"}
+        assert {notice[0] for notice in node.listener} == {"gained"}
 
 
 # ---- repair ----------------------------------------------------------------------------------------
@@ -131,9 +131,9 @@ def test_at_the_ends_of_the_new_link_replaced_comes_before_gained():
     world, lost = moved([(B, D)])
     new = world.nodes[B].tree.links[D]
     for node in (B, D):
-        notices = world.nodes[node].notices
-        gained = notices.index(("gained", new))
-        assert all(i < gained for i, notice in enumerate(notices) if notice[0] == "replaced")
+        listener = world.nodes[node].listener
+        gained = listener.index(("gained", new))
+        assert all(i < gained for i, notice in enumerate(listener) if notice[0] == "replaced")
 
 
 def test_the_far_end_learns_of_the_loss_from_the_request_itself():
@@ -229,7 +229,7 @@ def corrupt_ring(world, size):
     for n in range(size):
         core, tree = world.nodes[n], world.nodes[n].tree
         core.open = {links[n], links[n - 1]}
-        tree.links = {link.far_end(n): link for link in core.open}
+        tree.links = {link.other_end(n): link for link in core.open}
         tree.parent, tree.leader, tree.leader_epoch, tree.sequence = (n + 1) % size, 99, 1, 50
         tree.depth, tree.root_path, tree.standing = 3, (n, (n + 1) % size, 98, 99), Standing.MEMBER
 
@@ -272,7 +272,7 @@ def test_only_the_parent_is_believed_and_only_what_is_new():
 
     def heard(link, message, reason):
         count = core.drops.get(reason, 0)
-        tree.link_messages[wire.Leader](link, message)
+        tree.link_handlers[wire.Leader](link, message)
         assert core.drops.get(reason, 0) == count + 1
         assert (tree.status(), tree.root_path) == before
 
@@ -285,7 +285,7 @@ def test_only_the_parent_is_believed_and_only_what_is_new():
     heard(tree.links[1], good._replace(path=()), "bad_path")
     heard(tree.links[1], good._replace(depth=2), "bad_path")
     heard(tree.links[1], good._replace(depth=DEEPEST, path=tuple(range(1, 1 + PATH))), "bad_path")
-    tree.link_messages[wire.Leader](tree.links[1], good)
+    tree.link_handlers[wire.Leader](tree.links[1], good)
     assert tree.parent == 1 and tree.sequence == good.sequence
 
 
@@ -372,7 +372,7 @@ def test_a_link_that_only_one_end_opened_is_lost_again():
 
 def probed(world, node, far):
     """The node hears nothing of the other for too long."""
-    world.nodes[node].tree.suspected(world.nodes[far].me, 5)
+    world.nodes[node].tree.suspected(world.nodes[far].local, 5)
     world.run(world.now + 0.45)
 
 
@@ -409,7 +409,7 @@ def test_a_probe_heals_a_link_that_is_open_at_one_end_only():
 def test_a_probe_opens_a_link_whose_activation_was_lost():
     world = World(2, 1, merge_wait=1e6, delay=(0.01, 0.01))
     link = granted(world)
-    world.nodes[1].tree.suspected(world.nodes[0].me, 5)
+    world.nodes[1].tree.suspected(world.nodes[0].local, 5)
     world.run(world.now + 0.05)
     assert world.exists(link)
 
@@ -435,8 +435,8 @@ def test_an_old_end_that_restarted_hears_of_no_replacement():
     world.crash(0)
     world.boot(0)
     join = world.nodes[0].tree.join
-    join._replaced(world.nodes[2].me, wire.Replaced(rid, (1, 2, 99), (1, 2, 0)))
-    assert not world.nodes[0].notices and not world.nodes[0].drops
+    join._replaced(world.nodes[2].local, wire.Replaced(rid, (1, 2, 99), (1, 2, 0)))
+    assert not world.nodes[0].listener and not world.nodes[0].drops
 
 
 def test_a_leader_that_dies_is_followed_by_another():
@@ -459,7 +459,7 @@ def test_a_tree_deeper_than_a_root_path_is_still_one_tree():
 
 
 def test_the_largest_messages_fit_a_datagram():
-    far, epoch, me = 2**32 - 1, 2**32 - 1, Peer(2**32 - 1, 2**32 - 1)
+    far, epoch, local = 2**32 - 1, 2**32 - 1, Peer(2**32 - 1, 2**32 - 1)
     rid = (far, far, far)
     ids = (far,) * WALK
     largest = [
@@ -476,10 +476,10 @@ def test_the_largest_messages_fit_a_datagram():
         wire.Probe(far),
     ]
     for message in largest:
-        datagram = wire.encode(me, far, [wire.Relay(far, message)], SEAL)
+        datagram = wire.encode(local, far, [wire.Relay(far, message)], SEAL)
         assert opened(datagram).messages[0].message == message
     leader = wire.Leader(far, epoch, far, 255, True, ids[:PATH])
-    assert len(wire.encode(me, far, [wire.Data(((far, far, far),) * 16, leader)], SEAL)) <= wire.MAX_DATAGRAM
+    assert len(wire.encode(local, far, [wire.Data(((far, far, far),) * 16, leader)], SEAL)) <= wire.MAX_DATAGRAM
 
 
 # ---- nonsense --------------------------------------------------------------------------------------------
@@ -508,7 +508,7 @@ def test_nonsense_from_neighbors_crashes_nothing_and_passes(messages, seed):
     world = quiet([(0, 1), (1, 2), (2, 3), (3, 4), (4, 5), (5, 6), (6, 0), (1, 5)], seed=seed)
     for i, (to, sender, message) in enumerate(messages):
         handlers = world.nodes[to].handlers
-        peer = world.nodes[sender].me
+        peer = world.nodes[sender].local
         if sender == to:
             continue
         handlers[wire.Relay](peer, wire.Relay(10**6 + i, message))
@@ -521,10 +521,10 @@ def test_nonsense_from_neighbors_crashes_nothing_and_passes(messages, seed):
 def test_a_flood_of_joins_and_offers_is_bounded():
     world = quiet(LINE)
     tree, handlers = world.nodes[2].tree, world.nodes[2].handlers
-    peer = world.nodes[1].me
+    peer = world.nodes[1].local
     for i in range(3000):
         handlers[wire.Relay](peer, wire.Relay(10**6 + i, wire.Join(i, None, (), (1, 2), ())))
-        handlers[wire.Relay](world.nodes[3].me, wire.Relay(10**6 + i, wire.Offer(i, 1, 9, (3,))))
+        handlers[wire.Relay](world.nodes[3].local, wire.Relay(10**6 + i, wire.Offer(i, 1, 9, (3,))))
         handlers[wire.Rreq](peer, wire.Rreq(None, i, 1, 9, (), (1,), None))
     assert sum(map(len, tree.join._crossings.values())) <= 32
     assert len(tree.merge._lately) <= 64 and len(tree.search._seen) <= 128
@@ -534,7 +534,7 @@ def test_a_flood_of_joins_and_offers_is_bounded():
 def test_of_many_joins_the_one_granted_just_now_is_remembered():
     world = quiet(LINE)
     handlers, tree = world.nodes[2].handlers, world.nodes[2].tree
-    near, beyond = world.nodes[3].me, world.nodes[1].me
+    near, beyond = world.nodes[3].local, world.nodes[1].local
     for request in range(REMEMBERED):
         handlers[wire.Relay](near, wire.Relay(10**6 + request, wire.Join(request, None, (), (3, 2), ())))
     handlers[wire.Relay](beyond, wire.Relay(10**6, wire.Grant(0, (3, 2), (2, 1), 0)))

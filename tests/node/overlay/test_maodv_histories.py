@@ -69,7 +69,7 @@ def fail(seed):
             if core.open:
                 link = chance.choice(sorted(core.open))
                 core.tree.link_failed(link, "channel")
-                far = world.nodes[link.far_end(core.me.node)]
+                far = world.nodes[link.other_end(core.local.node)]
                 if chance.random() < 0.5 and link in far.open:
                     far.tree.link_failed(link, "channel")
     calm(world)
@@ -97,7 +97,7 @@ def meet(seed):
             core.tree.link_failed(chance.choice(sorted(core.open)), "channel")
         path = core.tree.root_path
         root = world.nodes[path[-1]].tree
-        far = chance.choice([*sorted(world.adjacent[core.me.node]), path[-1]])
+        far = chance.choice([*sorted(world.adjacent[core.local.node]), path[-1]])
         if root.standing is Standing.LEADER and not root.join.pending and far not in path:
             root.join.start((*reversed(path), far), None, None, len(path) + 3, lambda outcome: None)
     world.run(world.now + 3)

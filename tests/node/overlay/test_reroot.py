@@ -265,7 +265,7 @@ def test_no_join_gets_below_the_child_end_of_a_locked_link(chain, monkeypatch, s
             getattr(tree, step)(plan(2))
         else:
             sender, message = (3, WALK) if step == "walk" else (1, GRANT)
-            tree.relayed_messages[type(message)](Peer(sender, 1), message)
+            tree.relay_handlers[type(message)](Peer(sender, 1), message)
     assert sent[-1] == (3, answer)
 
 

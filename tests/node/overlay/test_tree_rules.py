@@ -22,7 +22,7 @@ def relayed(core):
 
 
 def receives(core, sender, message):
-    core.tree.relayed_messages[type(message)](Peer(sender, 1), message)
+    core.tree.relay_handlers[type(message)](Peer(sender, 1), message)
 
 
 def beside():
@@ -31,7 +31,7 @@ def beside():
     return next(
         (core, other)
         for core in world.nodes.values()
-        for other in world.adjacent[core.me.node]
+        for other in world.adjacent[core.local.node]
         if other not in core.tree.links
     )
 
@@ -169,7 +169,7 @@ def test_an_orphan_asks_so_often_each_time_longer_and_then_leads():
     assert [message.attempt for _, message in said] == [1, 2, 3]
     waits = [after - before for (before, _), (after, _) in zip(said, said[1:])]
     assert all(0.2 * 2**k <= wait <= 0.2 * 2**k * 1.2 for k, wait in enumerate(waits))
-    assert ("abandoned", said[0][1].rid) in core.notices
+    assert ("abandoned", said[0][1].rid) in core.listener
 
 
 def test_a_reply_to_an_earlier_repair_is_late():
@@ -212,7 +212,7 @@ def test_what_tells_nothing_new_of_the_leader_keeps_nobody_waiting():
     heard, leader = tree._news_at, wire.Leader(tree.leader, tree.leader_epoch, tree.sequence, 2, False, (1, 9, 0))
     world.run(world.now + 0.1)
     for more, news in ((0, False), (1, True)):
-        tree.link_messages[wire.Leader](tree.links[1], leader._replace(sequence=leader.sequence + more))
+        tree.link_handlers[wire.Leader](tree.links[1], leader._replace(sequence=leader.sequence + more))
         assert tree.root_path == (2, 1, 9, 0) and (tree._news_at > heard) == news
 
 

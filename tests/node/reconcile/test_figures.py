@@ -62,8 +62,8 @@ class Beside(TimedWorld):
             "UNSUB": lambda: frozenset(filters),
             "FLUSH": lambda: None,
         }[kind]()
-        self.sends[node, link.far_end(node)].append((kind, keys))
-        far = link.far_end(node)
+        self.sends[node, link.other_end(node)].append((kind, keys))
+        far = link.other_end(node)
         self.at(
             self.time + delay(link, node), lambda: link in self.script.links and self.cores[far].receive(link, message)
         )
@@ -72,7 +72,7 @@ class Beside(TimedWorld):
         assert type(message) is wire.InformedActivate
         self.activates += 1
         self.at(
-            self.time + LINK, lambda: self.cores[route[-1]].reconciler.routed_messages[type(message)](route, message)
+            self.time + LINK, lambda: self.cores[route[-1]].reconciler.routed_handlers[type(message)](route, message)
         )
 
     def client(self, node, wanted, more):

@@ -28,10 +28,10 @@ def on_routing(protocol, method):
     has."""
 
     def decorate(instead):
-        def test(around):
-            original = getattr(around.routing, method)
-            setattr(around.routing, method, lambda *some, **named: instead(around.routing, original, *some, **named))
-            return protocol(around)
+        def test(ctx):
+            original = getattr(ctx.routing, method)
+            setattr(ctx.routing, method, lambda *some, **named: instead(ctx.routing, original, *some, **named))
+            return protocol(ctx)
 
         MUTANTS[instead.__name__] = test
         return instead
@@ -43,9 +43,9 @@ def mutant(protocol):
     """The decorated `change(one, routing)` changes the protocol once it is made."""
 
     def decorate(change):
-        def test(around):
-            one = protocol(around)
-            change(one, around.routing)
+        def test(ctx):
+            one = protocol(ctx)
+            change(one, ctx.routing)
             return one
 
         MUTANTS[change.__name__] = test
@@ -88,12 +88,12 @@ def TimedThatTellsANewLinkNothing(routing, add_link, link):
 def NotifiedThatTakesFlushForUnsubscription(notified, routing):
     """FLUSH makes a node withdraw what its far end wants, in place of what the lost link wanted."""
 
-    def received(link, message, received=notified.link_messages[wire.Flush]):
+    def received(link, message, received=notified.link_handlers[wire.Flush]):
         received(link, message)
         routing.erase(link, list(routing.table.filters_of(link)))
         routing.flush()
 
-    notified.link_messages[wire.Flush] = received
+    notified.link_handlers[wire.Flush] = received
 
 
 @on_routing(Informed, "release")
@@ -149,23 +149,23 @@ for name, method in {
 
 @mutant(ReconfigurationPath)
 def PathThatStopsBeforeStepEight(path, routing):
-    def received(link, message, received=path.link_messages[wire.Flush], release=routing.release):
+    def received(link, message, received=path.link_handlers[wire.Flush], release=routing.release):
         routing.release = lambda link: None
         received(link, message)
         routing.release = release
 
-    path.link_messages[wire.Flush] = received
+    path.link_handlers[wire.Flush] = received
 
 
 @mutant(ReconfigurationPath)
 def PathWhoseStrayRecIsDropped(path, routing):
     """REC that finds no reservation any more is taken for nonsense."""
 
-    def received(link, message, received=path.link_messages[wire.Rec]):
+    def received(link, message, received=path.link_handlers[wire.Rec]):
         if path.reservation.course is not None:
             received(link, message)
 
-    path.link_messages[wire.Rec] = received
+    path.link_handlers[wire.Rec] = received
 
 
 @mutant(ReconfigurationPath)

@@ -21,18 +21,18 @@ class Deferring(Strawman):
     """The routing's side of all protocols, without their sense: what a lost link had wanted is kept and half
     of the table is held back on each new link, until timers say otherwise."""
 
-    def __init__(self, around):
-        super().__init__(around)
-        self.around = around
+    def __init__(self, ctx):
+        super().__init__(ctx)
+        self.ctx = ctx
 
     def lost(self, link):
-        self.around.routing.remove_link(link, keep=True)
-        self.around.station.env.call_later(1.0, lambda: self.around.routing.let_go(link))
+        self.ctx.routing.remove_link(link, keep=True)
+        self.ctx.endpoint.env.call_later(1.0, lambda: self.ctx.routing.let_go(link))
 
     def gained(self, link):
-        keys = [key for key, _ in self.around.table]
-        self.around.routing.add_link(link, keys[: len(keys) // 2])
-        self.around.station.env.call_later(1.0, lambda: self.around.routing.release(link))
+        keys = [key for key, _ in self.ctx.table]
+        self.ctx.routing.add_link(link, keys[: len(keys) // 2])
+        self.ctx.endpoint.env.call_later(1.0, lambda: self.ctx.routing.release(link))
 
 
 PROTOCOLS = {**RECONCILERS, "deferring": Deferring}

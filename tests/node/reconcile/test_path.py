@@ -235,7 +235,7 @@ def test_links_of_a_broken_path_exchange_snapshots_once_rec_has_begun():
     world.check()
     assert {node for node, fields in world.records("path_broken") if fields["begun"]} == {C}
     sent = {
-        (core.me.node, link.far_end(core.me.node))
+        (core.local.node, link.other_end(core.local.node))
         for core in world.cores
         for links, message in core.sent
         if type(message) is wire.Snapshot
@@ -283,7 +283,7 @@ def test_what_waits_for_links_that_never_open_is_bounded():
     """Also when parts of an ACTIVATE come while so much waits that its first part has had to make room."""
     world = figure_6(ReconfigurationPath)
     reconciler = world.cores[C].reconciler
-    routed, words = reconciler.routed_messages, reconciler.new_end.words
+    routed, words = reconciler.routed_handlers, reconciler.new_end.words
     routed[wire.InformedActivate]((A, C), wire.InformedActivate((A, B, 1), 0, 2, ()))
     for nonce in range(2, WORDS + 12):
         rid, path = LinkId(A, C, nonce), (A, D, C)

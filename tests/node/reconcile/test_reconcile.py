@@ -51,7 +51,7 @@ def watch(world):
 
         def record(kind, core=core, original=original, **fields):
             if kind == "unsubscriptions_processed":
-                world.stamps[core.me.node] = world.time - world.start
+                world.stamps[core.local.node] = world.time - world.start
             original(kind, **fields)
 
         core.env.record = record
@@ -164,9 +164,9 @@ def test_more_lost_links_than_wait_are_processed_early():
 def deaf(protocol):
     """Its FLUSHes get nowhere, so that T_u alone withdraws: no table shows it."""
 
-    def made(around):
-        one = protocol(around)
-        one.link_messages[wire.Flush] = lambda link, message: None
+    def made(ctx):
+        one = protocol(ctx)
+        one.link_handlers[wire.Flush] = lambda link, message: None
         return one
 
     return made
@@ -343,7 +343,7 @@ def test_an_activate_of_many_filters_comes_in_parts_in_any_order():
         len(wire.encode_message(wire.Routed(route, message))) < 1150 for route, message in words
     )
     for route, message in reversed(words):
-        world.cores[2].reconciler.routed_messages[type(message)](route, message)
+        world.cores[2].reconciler.routed_handlers[type(message)](route, message)
     assert [fields["held"] for node, fields in world.records("link_activated") if node == 2] == [300]
     world.settle()
     world.check()
@@ -352,7 +352,7 @@ def test_an_activate_of_many_filters_comes_in_parts_in_any_order():
 def test_activates_of_strangers_are_dropped_and_bounded():
     world, a, b, c, d = figure_5()
     core = world.cores[c]
-    handler = core.reconciler.routed_messages[wire.InformedActivate]
+    handler = core.reconciler.routed_handlers[wire.InformedActivate]
     handler((7, c), wire.InformedActivate((1, 2, 3), 0, 1, ()))
     assert core.drops == ["bad_path"]
     for nonce in range(200):

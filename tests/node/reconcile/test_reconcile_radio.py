@@ -54,8 +54,8 @@ class Walk:
     def told(self, node, to):
         wanted = {f.hash: f for f in self.subscribed[node]}
         for link in self.world.brokers[node].routing.links:
-            if link.far_end(node) != to:
-                wanted |= self.told(link.far_end(node), node)
+            if link.other_end(node) != to:
+                wanted |= self.told(link.other_end(node), node)
         return wanted
 
     def check(self):
@@ -63,7 +63,7 @@ class Walk:
         for node, broker in self.world.brokers.items():
             routing, reconciler = broker.routing, broker.reconciler
             for link in routing.links:
-                assert routing.table.filters_of(link) == self.told(link.far_end(node), node)
+                assert routing.table.filters_of(link) == self.told(link.other_end(node), node)
             assert not (routing.holding.back or routing.holding.kept or routing.holding.assumed)
             for name in UNFINISHED:
                 assert not getattr(reconciler, name, None)
@@ -95,7 +95,7 @@ def ring(reconcile, **config):
     ((a, b),) = [
         (a, b)
         for a, b in zip(range(8), [*range(1, 8), 0])
-        if not any(link.far_end(a) == b for link in world.brokers[a].routing.links)
+        if not any(link.other_end(a) == b for link in world.brokers[a].routing.links)
     ]
     cut = [(k % 8, (k + 1) % 8) for k in (a + 4,)][0]
     world.records.clear()

@@ -46,7 +46,7 @@ def test_a_flush_that_rides_goes_over_a_link_once():
     world.exchange((A, B), C, D)
     world.settle()
     sent = Counter(
-        (core.me.node, link)
+        (core.local.node, link)
         for core in world.cores
         for links, message in core.sent
         for link in links
@@ -107,7 +107,7 @@ def test_a_part_beyond_the_last_is_no_part_of_an_activate():
     world = figure_6(Informed)
     core, rid = world.cores[C], LinkId(A, B, 77)
     for part in (0, 2):
-        core.reconciler.routed_messages[wire.InformedActivate]((A, C), wire.InformedActivate(rid, part, 2, ()))
+        core.reconciler.routed_handlers[wire.InformedActivate]((A, C), wire.InformedActivate(rid, part, 2, ()))
     assert core.drops == ["bad_path"] and not core.reconciler.new_end.words.is_complete(rid)
 
 

@@ -14,7 +14,7 @@ from roamcast.node.recovery.combined import Combined
 from roamcast.node.recovery.counters import HEARD
 from roamcast.node.recovery.digest import MOST
 from roamcast.node.recovery.gossip import HANDLED
-from roamcast.node.recovery.lost import MOST as MOST_LOST
+from roamcast.node.recovery.lost import MOST as MAX_LOST
 from roamcast.node.recovery.publisher_pull import SOURCES, PublisherPull
 from roamcast.node.recovery.push import Push
 from roamcast.node.recovery.subscriber_pull import SubscriberPull
@@ -190,7 +190,7 @@ def test_counters_of_any_sources_and_numbers_leave_bounded_memory_and_losses():
         core.over(2, wire.Counters(((A, rows),)))
         core.over(2, wire.Counters(((A, tuple((7, 1 + k % 3, n * 1000) for n in range(k, k + 64))),)))
     assert len(core.recovery._latest.of(A)) == len(core.recovery._expected.of(A)) == HEARD
-    assert len(core.recovery.lost) <= MOST_LOST
+    assert len(core.recovery.lost) <= MAX_LOST
     core.run(5.0)
     assert len(core.sent) <= HEARD // 64 + 8, "each that is remembered is told once"
 

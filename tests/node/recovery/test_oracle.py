@@ -162,12 +162,12 @@ def broker_with(recovery):
 class PushThatDeliversTwice(Push):
     """An answer and a late copy over the tree are not held against each other."""
 
-    def _not_recovered(self, event, arrival, clients, born):
+    def _not_recovered(self, event, arrival, clients, published_at):
         return clients
 
 
 class PushThatTakesEveryAnswer(Push):
-    def has_received(self, name, born=None):
+    def has_received(self, name, published_at=None):
         return self._seen.contains(*name)
 
 
@@ -182,9 +182,9 @@ class CombinedThatNeverAnswers(Combined):
 
 
 class CombinedThatKeepsNothing(Combined):
-    def passing(self, event, arrival, clients, born=None):
+    def passing(self, event, arrival, clients, published_at=None):
         self.cache._most = 0
-        return super().passing(event, arrival, clients, born)
+        return super().passing(event, arrival, clients, published_at)
 
 
 MUTANTS = [
@@ -216,10 +216,10 @@ def slow_path(mutant=None) -> RecoveryWorld:
     world.publish(0, "a")
     held = []
     strategy = world.brokers[1].routing
-    strategy.link_messages, received = dict(strategy.link_messages), strategy._event_received
+    strategy.link_handlers, received = dict(strategy.link_handlers), strategy._event_received
     world.brokers[1]._link = {**world.brokers[1]._link}
-    for kind in list(strategy.link_messages):
-        if strategy.link_messages[kind] == received:
+    for kind in list(strategy.link_handlers):
+        if strategy.link_handlers[kind] == received:
             world.brokers[1]._link[kind] = lambda *what: held.append(what)
     world.publish(0, "a")
     world.run(10.0)
@@ -239,7 +239,7 @@ def test_an_event_recovered_before_it_comes_by_the_tree_is_delivered_once_and_pa
 def test_clients_that_take_what_they_did_not_want_then_are_found():
     def make(node, epoch, config, env, decode):
         broker = Broker(node, epoch, config, env, decode)
-        broker.clients.wanted_at = lambda client, attributes, born: True
+        broker.clients.wanted_at = lambda client, attributes, published_at: True
         return broker
 
     world = RecoveryWorld(3, "push", make=make, seed=1)
@@ -260,4 +260,4 @@ def test_the_interface_is_what_the_algorithms_have():
     asked = {name for name in vars(Recovery) if not name.startswith("_")} | set(Recovery.__annotations__)
     for algorithm in RECOVERIES.values():
         assert issubclass(algorithm, Gossip)
-        assert asked <= set(dir(algorithm)) | {"link_messages", "routed_messages"}
+        assert asked <= set(dir(algorithm)) | {"link_handlers", "routed_handlers"}

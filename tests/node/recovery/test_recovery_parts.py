@@ -319,10 +319,10 @@ def test_the_interval_grows_while_idle_and_shrinks_at_once():
 def test_whether_an_event_was_seen_can_be_asked_without_seeing_it(sequences, asked):
     seen, same = SeenEvents(), SeenEvents()
     for sequence in sequences:
-        assert seen.contains(7, 1, sequence) != seen.first_time(7, 1, sequence, 0.0)
-        same.first_time(7, 1, sequence, 0.0)
+        assert seen.contains(7, 1, sequence) != seen.add_if_new(7, 1, sequence, 0.0)
+        same.add_if_new(7, 1, sequence, 0.0)
         seen.contains(7, 1, asked)
-    assert seen.contains(7, 1, asked) == (not same.first_time(7, 1, asked, 0.0))
+    assert seen.contains(7, 1, asked) == (not same.add_if_new(7, 1, asked, 0.0))
     assert not seen.contains(8, 1, asked)
 
 

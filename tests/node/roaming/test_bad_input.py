@@ -330,7 +330,7 @@ def test_an_answer_with_a_wrong_route_or_too_many_events_is_refused(monkeypatch)
 def test_stops_with_a_loop_or_by_the_hundred_go_nowhere():
     world, _ = liar_world()
     broker = world.sim.brokers[1]
-    link = LinkId(*next(one for one in broker.routing.links if one.far_end(1) == 0))
+    link = LinkId(*next(one for one in broker.routing.links if one.other_end(1) == 0))
 
     def stop(request: int, route) -> wire.Stop:
         return wire.Stop(5, 1, 1, request, b"p" * 16, (), route, ())
@@ -345,7 +345,7 @@ def test_stops_with_a_loop_or_by_the_hundred_go_nowhere():
         broker.link_message(link, stop(request, (0,)))
     refused = world.drops()["too_often"]
     assert refused == 500 - LIMITS["handoff_requests"].per_neighbor.burst
-    broker.link_message(next(one for one in broker.routing.links if one.far_end(1) == 2), stop(1000, (2,)))
+    broker.link_message(next(one for one in broker.routing.links if one.other_end(1) == 2), stop(1000, (2,)))
     assert world.drops()["too_often"] == refused, "another neighbor has done nothing"
     assert all(
         faults == []
@@ -377,7 +377,7 @@ def test_defaults_say_what_the_page_says():
 
 def test_where_no_device_comes_nothing_is_drawn_for_one():
     """Or runs of a seed would differ from those of a node that knew no devices."""
-    station = SimpleNamespace(me=Peer(0, 1), config=NodeConfig(), env=SimpleNamespace(random=Random(1)))
-    before = station.env.random.getstate()
-    sessions.Sessions(station, None, None, None, None)
-    assert station.env.random.getstate() == before
+    endpoint = SimpleNamespace(local=Peer(0, 1), config=NodeConfig(), env=SimpleNamespace(random=Random(1)))
+    before = endpoint.env.random.getstate()
+    sessions.Sessions(endpoint, None, None, None, None)
+    assert endpoint.env.random.getstate() == before

@@ -135,7 +135,7 @@ def test_it_records_its_clock_and_datagrams_as_a_node_does_and_no_refused_event(
             with pytest.raises(ClientError, match="payload: found str"):
                 client.publish({"a": 2}, "refused")
             for _ in range(SAMPLE):  # no broker is there to be asked
-                client._do(lambda: client._device.station.broadcast(wire.Leave(1)))
+                client._do(lambda: client._device.endpoint.broadcast(wire.Leave(1)))
         os.close(tap)
 
     elsewhere(walk)

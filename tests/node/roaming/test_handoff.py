@@ -11,9 +11,9 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.event import Held
-from roamcast.node.link.endpoint import MOST_DATAGRAMS
+from roamcast.node.link.endpoint import MAX_DATAGRAMS
 from roamcast.node.roaming.buffer import Entry
-from roamcast.node.roaming.keepalive import ALIVE_BEACONS, MOST_TRIES
+from roamcast.node.roaming.keepalive import ALIVE_BEACONS, MAX_TRIES
 from roamcast.node.roaming.session import RECENT, Phase, Session
 from tests.node.support.roaming_world import APP, DEVICE, World, begun, broker_of, one, published
 
@@ -287,9 +287,9 @@ def test_the_stop_is_not_sent_over_a_link_that_has_not_been_told_all():
     broker = world.sim.brokers[1]
     link = next(iter(broker.routing.links))
     broker.routing.holding.hold(link, [b"12345678"])
-    assert link not in broker.routing.told_links() and len(broker.routing.told_links()) == 1
+    assert link not in broker.routing.synchronized_links() and len(broker.routing.synchronized_links()) == 1
     broker.routing.release(link)
-    assert link in broker.routing.told_links()
+    assert link in broker.routing.synchronized_links()
 
 
 # ---- the choice of a broker -------------------------------------------------------------------------------
@@ -404,7 +404,7 @@ def test_a_question_is_asked_so_often_at_most(monkeypatch):
     world.sim.medium._link_loss[DEVICE, 0] = 1.0
     world.run(8.0)
     assert one(world, "moved_out")["reason"] == "unanswered"
-    assert sent_by(world, DEVICE, "ALIVE") - before == MOST_TRIES
+    assert sent_by(world, DEVICE, "ALIVE") - before == MAX_TRIES
 
 
 @pytest.mark.parametrize("loss", [0.1, 0.3, 0.5])
@@ -458,11 +458,11 @@ def test_a_broker_that_stops_says_what_it_held_for_another_broker():
 
 def test_a_device_that_has_sent_all_datagrams_of_its_life_falls_silent_and_says_so():
     world = begun()
-    world.sim.brokers[DEVICE].station.counter = MOST_DATAGRAMS - 2
+    world.sim.brokers[DEVICE].endpoint.counter = MAX_DATAGRAMS - 2
     world.run(10.0)
-    assert world.sim.brokers[DEVICE].station.counter == MOST_DATAGRAMS
+    assert world.sim.brokers[DEVICE].endpoint.counter == MAX_DATAGRAMS
     limits = [(record["name"], record["limit"]) for *_, record in world.kinds("limit_reached")]
-    assert limits == [("datagram_counter", MOST_DATAGRAMS)]
+    assert limits == [("datagram_counter", MAX_DATAGRAMS)]
 
 
 def test_an_event_that_is_merged_again_stands_among_the_latest():

@@ -239,7 +239,7 @@ def forgets_what_it_has_handed(monkeypatch):
 
 def remembers_no_event(monkeypatch):
     """The device does not know what it has had."""
-    monkeypatch.setattr(SeenEvents, "first_time", lambda *_: True)
+    monkeypatch.setattr(SeenEvents, "add_if_new", lambda *_: True)
     monkeypatch.setattr(
         Buffer, "put_before", lambda self, earlier, now: [self.add(event.held, now) for event in earlier] and 0
     )

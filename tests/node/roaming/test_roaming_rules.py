@@ -46,7 +46,7 @@ def test_a_device_gets_nothing_of_its_own_and_what_comes_late_is_late():
     session = begun(hears=(0,)).sim.brokers[0].sessions.of[DEVICE]
     session.link = None
     assert not session.deliver(EVENT._replace(source=DEVICE))
-    assert session.deliver(EVENT, born=5.0) and session.buffer._entries[-1].late
+    assert session.deliver(EVENT, published_at=5.0) and session.buffer._entries[-1].late
 
 
 def test_a_device_names_its_own_events_only():
@@ -55,7 +55,7 @@ def test_a_device_names_its_own_events_only():
     link = sessions.of[DEVICE].link
     world.subscribe(0, 'kind = "x"')
     mine = world.publish(DEVICE, kind="x")
-    sessions.device_messages[wire.Publish](link, wire.Publish(EVENT._replace(attributes={"kind": "x"})))
+    sessions.device_handlers[wire.Publish](link, wire.Publish(EVENT._replace(attributes={"kind": "x"})))
     world.run(2.0)
     assert world.got(0) == [mine]
 
@@ -77,10 +77,10 @@ def test_publications_are_taken_once_the_handoff_is_over():
     session = sessions.of[DEVICE]
     message = wire.Publish(EVENT._replace(source=DEVICE, attributes={"kind": "x"}))
     for session.phase in (Phase.TELLING, Phase.FETCHING):
-        sessions.device_messages[wire.Publish](session.link, message)
+        sessions.device_handlers[wire.Publish](session.link, message)
         assert not world.got(0)
     session.phase = Phase.SERVED
-    sessions.device_messages[wire.Publish](session.link, message)
+    sessions.device_handlers[wire.Publish](session.link, message)
     assert len(world.got(0)) == 1
 
 
@@ -102,8 +102,8 @@ def test_who_asks_again_because_the_answer_was_lost_is_answered_again():
     world = begun()
     device, sessions = world.sim.brokers[DEVICE], world.sim.brokers[0].sessions
     session, said = sessions.of[DEVICE], []
-    sessions._station.unicast = lambda to, *messages: said.extend(messages)
-    sessions._attach(device.me, wire.Attach(session.nonce, session.turn, session.token, (), ()))
+    sessions._endpoint.unicast = lambda to, *messages: said.extend(messages)
+    sessions._attach(device.local, wire.Attach(session.nonce, session.turn, session.token, (), ()))
     assert [(type(one), one.session, one.refused) for one in said] == [(wire.Attached, session.id, "")]
 
 
@@ -169,22 +169,22 @@ def test_a_holder_keeps_all_until_the_last_part_is_fetched():
     handoffs, session = broker.sessions.handoffs, broker.sessions.of[DEVICE]
     (link,) = broker.routing.links
     events = [Entry(held(number)) for number in range(PART_EVENTS + 1)]
-    handoffs._stopped.remember(DEVICE, Stopped(session, 1, 2, events, 0.0, 99.0))
-    handoffs.link_messages[wire.Fetch](link, wire.Fetch(DEVICE, 1, 1, len(events), (1, 0)))  # of an earlier turn
+    handoffs._stopped.put(DEVICE, Stopped(session, 1, 2, events, 0.0, 99.0))
+    handoffs.link_handlers[wire.Fetch](link, wire.Fetch(DEVICE, 1, 1, len(events), (1, 0)))  # of an earlier turn
     for serial in (PART_EVENTS, PART_EVENTS + 1):
         assert DEVICE in handoffs._stopped
-        handoffs.link_messages[wire.Fetch](link, wire.Fetch(DEVICE, 2, 1, serial, (1, 0)))
+        handoffs.link_handlers[wire.Fetch](link, wire.Fetch(DEVICE, 2, 1, serial, (1, 0)))
     assert DEVICE not in handoffs._stopped
 
 
 def test_who_is_back_before_its_new_broker_fetched_finds_what_was_held():
     world = begun()
-    handoffs, device = world.sim.brokers[0].sessions.handoffs, world.sim.brokers[DEVICE].me
+    handoffs, device = world.sim.brokers[0].sessions.handoffs, world.sim.brokers[DEVICE].local
     session = handoffs._sessions.of[DEVICE]
     message = wire.Attach(7, 9, session.token, (), ())
     events = [Entry(held(1))]
     for epoch, found in ((device.epoch, events), (device.epoch + 1, [])):
-        handoffs._stopped.remember(DEVICE, Stopped(session, device.epoch, 2, list(events), 0.0, 99.0))
+        handoffs._stopped.put(DEVICE, Stopped(session, device.epoch, 2, list(events), 0.0, 99.0))
         assert handoffs.take_back(device._replace(epoch=epoch), message) == found and DEVICE not in handoffs._stopped
 
 

@@ -40,7 +40,7 @@ def tree(*edges, **config):
 def sent(world, name):
     """Settle, and list (from, to) of the messages of this type since the last call."""
     world.settle()
-    return sorted((core.me.node, to) for core in world.cores for to, kind, _ in core.take_sent() if kind == name)
+    return sorted((core.local.node, to) for core in world.cores for to, kind, _ in core.take_sent() if kind == name)
 
 
 def chain(nodes, **config):

@@ -15,13 +15,13 @@ from tests.node.support import memory
 def test_a_forged_sequence_number_silences_nobody(ahead):
     """Whoever passes on events of a source may forge one far ahead; the source's own go on arriving, once."""
     seen = SeenEvents()
-    assert all(seen.first_time(7, 1, sequence, 0.0) for sequence in range(1, 201))
-    new = [seen.first_time(7, 1, 200 + ahead, 0.0)]
+    assert all(seen.add_if_new(7, 1, sequence, 0.0) for sequence in range(1, 201))
+    new = [seen.add_if_new(7, 1, 200 + ahead, 0.0)]
     for sequence in range(201, 2 * WINDOW):
-        new.append(seen.first_time(7, 1, sequence, 0.0) or sequence == 200 + ahead)
-        assert not seen.first_time(7, 1, sequence, 0.0)
+        new.append(seen.add_if_new(7, 1, sequence, 0.0) or sequence == 200 + ahead)
+        assert not seen.add_if_new(7, 1, sequence, 0.0)
         if sequence % 50 == 0:  # again and again
-            seen.first_time(7, 1, min(2**32 - 1, 300_000 * sequence), 0.0)
+            seen.add_if_new(7, 1, min(2**32 - 1, 300_000 * sequence), 0.0)
     assert all(new)
 
 
@@ -31,7 +31,7 @@ def test_nothing_is_new_twice_after_one_jump(jump, steps):
     for number, step in enumerate(steps):
         at = min(2**32 - 1, max(1, at + (step if abs(step) <= 5000 else 1) + (jump if number == 20 else 0)))
         for sequence in (at, at - 3, at, at - 4095, at - 9000):
-            if sequence > 0 and seen.first_time(1, 1, sequence, 0.0):
+            if sequence > 0 and seen.add_if_new(1, 1, sequence, 0.0):
                 assert sequence not in had
                 had.add(sequence)
 
@@ -43,35 +43,37 @@ NUMBERS = st.one_of(st.integers(1, 3 * WINDOW), st.integers(1, 2**32 - 1))
 def test_whatever_was_forged_the_source_is_heard_again_and_once(forged, step):
     time = 0.0
     seen = SeenEvents(lambda: time)
-    seen.first_time(7, 1, 1, 0.25)
+    seen.add_if_new(7, 1, 1, 0.25)
     for sequence, published, late in forged:
-        seen.first_time(7, 1, sequence, published, -1.0 if late else None)
+        seen.add_if_new(7, 1, sequence, published, -1.0 if late else None)
     time = STALE
     first = forged[step % len(forged)][0] if forged and step % 2 else step  # often an id that was forged
     for sequence in range(first, first + 40):
         time += 0.37
-        assert not seen.has(7, 1, sequence, time) and seen.first_time(7, 1, sequence, time)
-        assert seen.has(7, 1, sequence, time) and not seen.first_time(7, 1, sequence, time)
+        assert not seen.has(7, 1, sequence, time) and seen.add_if_new(7, 1, sequence, time)
+        assert seen.has(7, 1, sequence, time) and not seen.add_if_new(7, 1, sequence, time)
 
 
 def test_a_late_event_that_is_too_old_stays_too_old():
     time = 0.0
     seen = SeenEvents(lambda: time)
-    assert all(seen.first_time(7, 1, sequence, sequence / 8) for sequence in range(1, 2 * WINDOW))
+    assert all(seen.add_if_new(7, 1, sequence, sequence / 8) for sequence in range(1, 2 * WINDOW))
     time = 10 * STALE
-    assert not any(seen.first_time(7, 1, sequence, sequence / 8, born=STALE - 1) for sequence in range(1, 2 * WINDOW))
+    assert not any(
+        seen.add_if_new(7, 1, sequence, sequence / 8, published_at=STALE - 1) for sequence in range(1, 2 * WINDOW)
+    )
 
 
 def test_two_events_of_one_id_do_not_chase_each_other():
     seen = SeenEvents()
-    assert [seen.first_time(7, 1, 1, published) for published in (1.0, 2.0, 1.0, 2.0)] == [True, True, False, False]
+    assert [seen.add_if_new(7, 1, 1, published) for published in (1.0, 2.0, 1.0, 2.0)] == [True, True, False, False]
 
 
 def test_the_numbers_between_events_take_no_marks():
     seen, before = SeenEvents(), memory.in_use()
     for source in range(capacity.SEEN_SOURCES):
         for sequence in (1, 4000, 10**6, 10**6 + 4000):
-            seen.first_time(source, 1, sequence, 0.0)
+            seen.add_if_new(source, 1, sequence, 0.0)
     assert memory.in_use() - before < 2000 * capacity.SEEN_SOURCES
 
 
@@ -80,16 +82,16 @@ def test_the_marks_of_all_sources_are_bounded(monkeypatch):
     seen = SeenEvents()
     for source in range(30):
         for sequence in range(1, 101):
-            seen.first_time(source, 1, sequence, 0.0)
+            seen.add_if_new(source, 1, sequence, 0.0)
     assert [source for source in range(30) if seen.contains(source, 1, 1)] == list(range(20, 30))
 
 
 @given(st.lists(st.integers(-WINDOW, WINDOW - 1) | st.integers(-3, 3), max_size=40))
 def test_each_event_keeps_its_own_mark_as_the_window_slides(steps):
     seen, had = SeenEvents(), {10 * WINDOW}
-    seen.first_time(7, 1, 10 * WINDOW, 10.0 * WINDOW)
+    seen.add_if_new(7, 1, 10 * WINDOW, 10.0 * WINDOW)
     for step in steps:
         had.add(sequence := max(had) + max(step, 1 - WINDOW))
-        seen.first_time(7, 1, sequence, float(sequence))
+        seen.add_if_new(7, 1, sequence, float(sequence))
         for one in (one for one in had if one > max(had) - WINDOW):
             assert seen.has(7, 1, one, float(one)) and not seen.has(7, 1, one, one + 1.0)

@@ -74,7 +74,7 @@ def test_recovery_of_large_events_in_one_cell(events, size):
         world.sim.brokers[0].publish(APP, {"t": 1}, bytes(size))
     world.run(5.0)
     for host in hosts:
-        env = world.sim.brokers[host].station.env
+        env = world.sim.brokers[host].endpoint.env
         env.broadcast = lambda one, send=env.broadcast: (sent.append(len(one)), send(one))
         env.unicast = lambda to, one, send=env.unicast: (sent.append(len(one)), send(to, one))
         world.subscribe(host, "t = 1")

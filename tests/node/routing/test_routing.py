@@ -43,7 +43,7 @@ def test_what_comes_over_a_link_that_is_not_there_is_counted():
         wire.Snapshot(0, True, (GRAY,)),
         wire.Event(9, 1, 1, 0.0, 0, {"kind": "gray"}, b""),
     ):
-        core.routing.link_messages[type(message)](gone, message)
+        core.routing.link_handlers[type(message)](gone, message)
     assert core.drops == ["dead_link"] * 4 and len(core.routing.table) == 0
 
 
@@ -235,23 +235,23 @@ def test_own_events_that_come_back_are_duplicates():
 
 def test_seen_events_remember_a_window_of_each_source():
     seen = SeenEvents()
-    assert seen.first_time(1, 1, 10, 0.0) and not seen.first_time(1, 1, 10, 0.0)
-    assert seen.first_time(1, 2, 10, 0.0), "another epoch"
-    assert seen.first_time(1, 1, 8, 0.0) and not seen.first_time(1, 1, 8, 0.0) and seen.first_time(1, 1, 9, 0.0)
-    assert seen.first_time(1, 1, 10 + WINDOW, 0.0)
-    assert not seen.first_time(1, 1, 10, 0.0), "too old to tell"
-    assert seen.first_time(1, 1, 11, 0.0)
-    assert seen.first_time(1, 1, 2**32 - 1, 0.0) and not seen.first_time(1, 1, 10 + WINDOW, 0.0)
+    assert seen.add_if_new(1, 1, 10, 0.0) and not seen.add_if_new(1, 1, 10, 0.0)
+    assert seen.add_if_new(1, 2, 10, 0.0), "another epoch"
+    assert seen.add_if_new(1, 1, 8, 0.0) and not seen.add_if_new(1, 1, 8, 0.0) and seen.add_if_new(1, 1, 9, 0.0)
+    assert seen.add_if_new(1, 1, 10 + WINDOW, 0.0)
+    assert not seen.add_if_new(1, 1, 10, 0.0), "too old to tell"
+    assert seen.add_if_new(1, 1, 11, 0.0)
+    assert seen.add_if_new(1, 1, 2**32 - 1, 0.0) and not seen.add_if_new(1, 1, 10 + WINDOW, 0.0)
 
 
 def test_seen_events_forget_the_source_heard_of_least_recently():
     seen = SeenEvents()
     for source in range(capacity.SEEN_SOURCES):
-        seen.first_time(source, 1, 1, 0.0)
-    seen.first_time(0, 1, 2, 0.0)
-    seen.first_time(capacity.SEEN_SOURCES, 1, 1, 0.0)
-    assert not seen.first_time(0, 1, 1, 0.0)
-    assert seen.first_time(1, 1, 1, 0.0), "evicted"
+        seen.add_if_new(source, 1, 1, 0.0)
+    seen.add_if_new(0, 1, 2, 0.0)
+    seen.add_if_new(capacity.SEEN_SOURCES, 1, 1, 0.0)
+    assert not seen.add_if_new(0, 1, 1, 0.0)
+    assert seen.add_if_new(1, 1, 1, 0.0), "evicted"
 
 
 # ---- bounds ------------------------------------------------------------------------------------------

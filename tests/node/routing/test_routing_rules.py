@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from roamcast.node import wire
 from roamcast.node.filters import parse
-from roamcast.node.routing.announced import Told
+from roamcast.node.routing.announced import AnnouncedFilters
 from roamcast.node.routing.duplicates import WINDOW, SeenEvents
 from roamcast.node.routing.holding import Holding
 from roamcast.node.routing.replaying import AGO
@@ -32,9 +32,9 @@ def sent(core, kind):
 def test_an_event_that_slid_out_of_the_window_of_a_jump_is_not_new_again():
     seen = SeenEvents()
     jump = 10 + WINDOW
-    assert seen.first_time(1, 1, 10, 0.0) and seen.first_time(1, 1, jump, 0.0) and seen.first_time(1, 1, 100, 0.0)
-    assert seen.first_time(1, 1, jump + 200, 0.0)
-    assert seen.contains(1, 1, 100) and not seen.first_time(1, 1, 100, 0.0)
+    assert seen.add_if_new(1, 1, 10, 0.0) and seen.add_if_new(1, 1, jump, 0.0) and seen.add_if_new(1, 1, 100, 0.0)
+    assert seen.add_if_new(1, 1, jump + 200, 0.0)
+    assert seen.contains(1, 1, 100) and not seen.add_if_new(1, 1, 100, 0.0)
 
 
 def test_what_is_taken_back_and_wanted_anew_while_held_is_told_at_once():
@@ -131,7 +131,7 @@ def test_an_event_has_an_end_of_hops():
 
 
 def test_a_filter_told_anew_in_one_instant_asks_and_the_earliest_time_counts():
-    told = Told()
+    told = AnnouncedFilters()
     told.tell(A.hash, A, 10.0, None)
     told.take_subscriptions()
     told.withdraw(A.hash)

@@ -44,12 +44,12 @@ def path_of(world, node, attributes):
     world.settle()
     return (
         sorted(
-            (core.me.node, link.far_end(core.me.node))
+            (core.local.node, link.other_end(core.local.node))
             for core in world.cores
             for links, message in core.sent
             for link in links
         ),
-        [core.me.node for core in world.cores if core.delivered],
+        [core.local.node for core in world.cores if core.delivered],
     )
 
 
@@ -63,7 +63,7 @@ def test_event_forwarding_sends_events_everywhere_and_subscriptions_nowhere():
 def test_hierarchical_subscriptions_go_up_and_events_up_and_down():
     world = world_of(HierarchicalForwarding)
     told = {
-        (core.me.node, link.far_end(core.me.node))
+        (core.local.node, link.other_end(core.local.node))
         for core in world.cores
         for link, state in core.routing.links.items()
         if state.filters
@@ -79,9 +79,9 @@ def test_hierarchical_turns_round_when_the_root_is_another():
     world = TreeWorld(4, strategy=HierarchicalForwarding, edges=[(1, 2), (2, 3)])
     for core in world.cores:
         core.attach("c")
-        core.clients.subscribe("c", parse(f"x = {core.me.node}"))
+        core.clients.subscribe("c", parse(f"x = {core.local.node}"))
     world.settle()
-    assert {(core.me.node, len(state.filters)) for core in world.cores for state in core.routing.links.values()} == {
+    assert {(core.local.node, len(state.filters)) for core in world.cores for state in core.routing.links.values()} == {
         (1, 0),
         (2, 2),
         (2, 0),
@@ -125,7 +125,7 @@ def test_event_forwarding_reaches_all_after_any_history(history):
 
         def check_tables(self):
             for core in self.world.cores:
-                assert set(core.routing.links) == set(self.world.script.neighbors[core.me.node].values())
+                assert set(core.routing.links) == set(self.world.script.neighbors[core.local.node].values())
 
     histories.run(history, Strawman, make=NothingTold, strategy=EventForwarding)
 
@@ -181,8 +181,8 @@ def test_messages_off_the_tree_travel_where_there_is_no_tree():
     world.link(0, 1, 2)
     world.run(12.0)
     arrived = []
-    world.brokers[2].reconciler.routed_messages[wire.PathRefused] = lambda *what: arrived.append(what)
-    world.brokers[0].courier.send((0, 1, 2), wire.PathRefused((0, 1, 7)))
+    world.brokers[2].reconciler.routed_handlers[wire.PathRefused] = lambda *what: arrived.append(what)
+    world.brokers[0].source_router.send((0, 1, 2), wire.PathRefused((0, 1, 7)))
     world.run(1.0)
     assert arrived == [((0, 1, 2), wire.PathRefused((0, 1, 7)))]
 
@@ -199,7 +199,7 @@ def test_an_event_too_large_to_flood_is_recorded_and_stays_here():
 def test_a_flooded_event_is_repeated_until_its_hops_are_used_up(left, reached):
     world, got = radio(2, strategy="flood", tree="none")
     event = wire.Event(9, 1, 1, 0.0, flooding.MAX_HOPS - left, {"x": 6}, b"")
-    world.brokers[1].routing.hop_messages[wire.Flood](world.brokers[0].me, wire.Flood(event))
+    world.brokers[1].routing.hop_handlers[wire.Flood](world.brokers[0].local, wire.Flood(event))
     world.run(1.0)
     assert (len(got[1]), len(got[0])) == (1, reached)
 
@@ -222,7 +222,7 @@ def test_hierarchical_forwarding_replays_to_a_new_parent_what_a_subtree_publishe
 @pytest.mark.parametrize(("config", "rebroadcast"), [({}, 600), ({"flood_rate": 10}, 20)])
 def test_flooding_has_a_rate_limit_only_if_one_is_set(config, rebroadcast):
     world, got = radio(2, strategy="flood", tree="none", **config)
-    receive, sender = world.brokers[1].routing.hop_messages[wire.Flood], world.brokers[0].me
+    receive, sender = world.brokers[1].routing.hop_handlers[wire.Flood], world.brokers[0].local
     receive(sender, wire.Flood(wire.Unsub(())))
     for sequence in range(600):
         receive(sender, wire.Flood(wire.Event(9, 1, sequence, 0.0, 3, {"x": 6}, b"")))

@@ -30,8 +30,8 @@ KINDS = "abc"
 FLUSHES = ("broadcast", "piggyback", "path")
 FILTERS = {kind: parse(f'kind = "{kind}"') for kind in KINDS}
 # Each event adds steps at which more are published, and timers wait for them all. Replay owes only what its memory
-# holds (recent.MOST_BYTES), which is about 1,280 of these events.
-MOST_EVENTS = 1000
+# holds (recent.MAX_BYTES), which is about 1,280 of these events.
+MAX_EVENTS = 1000
 
 
 def reached(world, source, kind):
@@ -43,7 +43,7 @@ def reached(world, source, kind):
         if clients:
             found.add(node)
         for link in links:
-            far = link.far_end(node)
+            far = link.other_end(node)
             if link != arrival and link in world.script.links and link in world.cores[far].routing.links:
                 todo.append((far, link))
     return found
@@ -60,15 +60,15 @@ def part(world, source, links):
     while todo:
         node = todo.pop()
         for link in links:
-            if node in link[:2] and link.far_end(node) not in found:
-                found.add(link.far_end(node))
-                todo.append(link.far_end(node))
+            if node in link[:2] and link.other_end(node) not in found:
+                found.add(link.other_end(node))
+                todo.append(link.other_end(node))
     return found
 
 
 def check(world, links, when):
     for kind in KINDS:
-        wanting = {core.me.node for core in world.cores if FILTERS[kind].hash in core.clients._filters["c"]}
+        wanting = {core.local.node for core in world.cores if FILTERS[kind].hash in core.clients._filters["c"]}
         for source in range(len(world.cores)):
             missed = wanting & part(world, source, links) - reached(world, source, kind)
             assert not missed, f"{when}: an event {kind} of {source} does not reach {sorted(missed)}"
@@ -90,17 +90,17 @@ class Publications:
         """One more publication, or a client that wants from now on what others wanted all the while."""
         node, kind = self.chance.choice(self.world.cores), self.chance.choice(KINDS)
         what = self.chance.random()
-        if what < 0.25 and len(self.owed) >= MOST_EVENTS:
+        if what < 0.25 and len(self.owed) >= MAX_EVENTS:
             return
         if what < 0.25:
             name = node.clients.publish("c", {"kind": kind})
             self.owed[name] = {
-                core.me.node for core in self.world.cores if FILTERS[kind].hash in core.clients._filters["c"]
+                core.local.node for core in self.world.cores if FILTERS[kind].hash in core.clients._filters["c"]
             }
-        elif what < 0.35 and (node.me.node, kind) not in self.later and not self.under_way():
+        elif what < 0.35 and (node.local.node, kind) not in self.later and not self.under_way():
             for core in self.world.cores:
                 core.env.time += 1.0
-            self.later[node.me.node, kind] = node.env.now()
+            self.later[node.local.node, kind] = node.env.now()
             node.clients.subscribe("later", FILTERS[kind])
 
     def under_way(self):
@@ -112,7 +112,7 @@ class Publications:
     def check(self):
         for name, nodes in self.owed.items():
             had = [
-                core.me.node
+                core.local.node
                 for core in self.world.cores
                 for client, event in core.delivered
                 if (client, id_of(event)) == ("c", name)
@@ -120,7 +120,7 @@ class Publications:
             assert sorted(had) == sorted(nodes), f"{name} came to {had}, and is owed by {sorted(nodes)}"
         for core in self.world.cores:
             for client, event in core.delivered:
-                assert client == "c" or event.published >= self.later[core.me.node, event.attributes["kind"]], (
+                assert client == "c" or event.published >= self.later[core.local.node, event.attributes["kind"]], (
                     "of before it subscribed"
                 )
 
@@ -195,32 +195,32 @@ def test_in_thousands_of_exchanges(protocol):
 
 
 # ---- faults that it has to notice
-def withdraws_what_others_want(around):
+def withdraws_what_others_want(ctx):
     """Timed, but what a lost link wanted is withdrawn whoever else wants it."""
-    let_go = around.routing.let_go
+    let_go = ctx.routing.let_go
 
     def instead(lost):
-        wanted = around.routing.kept(lost)
+        wanted = ctx.routing.kept(lost)
         let_go(lost)
-        for link, told in around.routing.links.items():
+        for link, told in ctx.routing.links.items():
             for one in wanted:
                 if one.hash in told.filters:
                     told.withdraw(one.hash)
-                    around.routing.unsent[link] = told
-        around.routing.flush()
+                    ctx.routing.unsent[link] = told
+        ctx.routing.flush()
 
-    around.routing.let_go = instead
-    return RECONCILERS["timed"](around)
+    ctx.routing.let_go = instead
+    return RECONCILERS["timed"](ctx)
 
 
-def holds_back_what_others_want(around):
+def holds_back_what_others_want(ctx):
     """Informed, but P is all that the lost link wanted."""
-    one = RECONCILERS["informed"](around)
-    one.old_end.only = lambda rid: [wanted.hash for wanted in around.routing.kept(rid)]
+    one = RECONCILERS["informed"](ctx)
+    one.old_end.only = lambda rid: [wanted.hash for wanted in ctx.routing.kept(rid)]
     return one
 
 
-def notices(protocol, publish):
+def listener(protocol, publish):
     for forwarding in ("identity", "covering"):
         for seed in range(25):
             try:
@@ -239,7 +239,7 @@ def notices(protocol, publish):
     ],
 )
 def test_it_notices_a_hole_in_the_tables(fault, told):
-    assert told in notices(fault, publish=False)
+    assert told in listener(fault, publish=False)
 
 
 def finds_nothing(*_):
@@ -251,10 +251,10 @@ def finds_nothing(*_):
     ("of", "name", "instead", "told"),
     [
         (SubscriptionForwarding, "_missed_since", lambda self, link: self._env.now(), "is owed by"),  # a wrong `since`
-        (strategy, "age_of", lambda born, now: 0, "of before it subscribed"),  # no age
+        (strategy, "age_of", lambda published_at, now: 0, "of before it subscribed"),  # no age
         (Recent, "missed", finds_nothing, "is owed by"),
     ],
 )
 def test_it_notices_a_fault_of_replay(of, name, instead, told, monkeypatch):
     monkeypatch.setattr(of, name, instead)
-    assert told in notices(RECONCILERS["timed"], publish=True)
+    assert told in listener(RECONCILERS["timed"], publish=True)

@@ -163,7 +163,7 @@ class Attacker:
     def spoof(self, sender: int, receiver: int, message: wire.Message) -> None:
         """Send in the name of an honest host, with its next packet counter."""
         self.counters[sender] += 1
-        self.send(self.network.brokers[sender].me, self.counters[sender], receiver, message)
+        self.send(self.network.brokers[sender].local, self.counters[sender], receiver, message)
 
     def next_segment(self, sender: int, receiver: int, ahead: int = 0) -> tuple[tuple[int, int, int]]:
         """Return the recipient list of the segment that the receiver expects. ACKs reveal the same, only later."""

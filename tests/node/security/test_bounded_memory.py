@@ -72,7 +72,7 @@ LINK_FLOODS = {
 @pytest.mark.parametrize(("settings", "message"), HOP_FLOODS.values(), ids=HOP_FLOODS)
 def test_flood_from_a_neighbor(settings, message):
     network, _ = warmed_up(2, **settings)
-    assert_plateau_and_recovery(network, lambda n: network.brokers[1].station.unicast(0, message(n)))
+    assert_plateau_and_recovery(network, lambda n: network.brokers[1].endpoint.unicast(0, message(n)))
 
 
 @pytest.mark.parametrize(("settings", "message"), LINK_FLOODS.values(), ids=LINK_FLOODS)

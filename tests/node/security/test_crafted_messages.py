@@ -47,7 +47,7 @@ def tree_with_subscriber(*edges, **config) -> tuple[RadioWorld, list]:
 
 def unicast(world: RadioWorld, sender: int, to: int, *messages: wire.Message) -> None:
     """One datagram of a host that runs a broker, too."""
-    world.brokers[sender].station.unicast(to, *messages)
+    world.brokers[sender].endpoint.unicast(to, *messages)
 
 
 def datagram_filling(make) -> wire.Message:
@@ -82,7 +82,7 @@ def test_oversized_outgoing_message_is_counted():
     world = tree_of((0, 1))
     too_long = wire.Late(1, event_of(wire.MAX_MESSAGE))
     send_on_link(world, 0, 1, too_long)
-    world.brokers[0].courier.send((0, 1), too_long)
+    world.brokers[0].source_router.send((0, 1), too_long)
     assert [one["reason"] for one in world.of_kind("event_dropped")] == ["overflow"] and drops(world, "oversize") == 1
 
 

@@ -58,7 +58,7 @@ def test_refused_colored_joins_leave_no_links():
         root.links.send([link], wire.Recolored())
         world.at(world.time + 0.005, lambda: root.relay.send(1, wire.Pointer(message.nonce, 0)))
 
-    root.relay.begin({**root.tree.relayed_messages, wire.AskPlace: tease})
+    root.relay.begin({**root.tree.relay_handlers, wire.AskPlace: tease})
     world.link(0, 1)
     world.run(8)
     assert len(world.of_kind("link_gained", 1)) > 20 and len(seeker.routing.links) <= 1
@@ -125,8 +125,8 @@ def test_forged_numbers_do_not_hide_later_backfill_or_recovery(forged, config, k
     publisher.publish("p", {"n": -1})
     world.run(5)
     lies = {
-        "events": [wire.Event(*publisher.me, ahead, 0.0, 0, {"n": -1}, b"") for ahead in (4000, 8000)],
-        "counters": [wire.Counters(((parse("*").hash, ((*publisher.me, 250),)),))],
+        "events": [wire.Event(*publisher.local, ahead, 0.0, 0, {"n": -1}, b"") for ahead in (4000, 8000)],
+        "counters": [wire.Counters(((parse("*").hash, ((*publisher.local, 250),)),))],
     }
     for lie in lies[forged]:
         forger.links.send(list(forger.routing.links), lie)
@@ -152,10 +152,10 @@ def test_forged_window_does_not_hide_a_publisher_later():
     now = 0.0
     seen = SeenEvents(lambda: now)
     for sequence in (1, 100 + WINDOW, 99 + 2 * WINDOW):
-        assert seen.first_time(9, 1, sequence, 0.0)
+        assert seen.add_if_new(9, 1, sequence, 0.0)
     for sequence in range(2, 200):
         now += STALE / 20
-        assert seen.first_time(9, 1, sequence, now) and not seen.first_time(9, 1, sequence, now)
+        assert seen.add_if_new(9, 1, sequence, now) and not seen.add_if_new(9, 1, sequence, now)
 
 
 def flooding() -> RadioWorld:
@@ -168,7 +168,7 @@ def flooding() -> RadioWorld:
 
 
 def flood(world: RadioWorld, source: int, epoch: int, sequence: int, hops: int = 0) -> None:
-    world.brokers[0].station.broadcast(wire.Flood(wire.Event(source, epoch, sequence, 0.0, hops, {}, b"")))
+    world.brokers[0].endpoint.broadcast(wire.Flood(wire.Event(source, epoch, sequence, 0.0, hops, {}, b"")))
 
 
 @pytest.mark.parametrize("rivals", ["windows", "epochs"])
@@ -257,4 +257,4 @@ def test_repeated_proposals_do_not_accumulate_links():
         victim.link_message(above, wire.Recolor((victim.tree.color + 1) % 3, 1, ((nonce, True),)))
         for link in list(victim.tree.silent):
             victim.link_message(link, wire.Recolored())
-    assert [link.far_end(1) for link in victim.routing.links] == [0, 7]
+    assert [link.other_end(1) for link in victim.routing.links] == [0, 7]

@@ -97,7 +97,7 @@ def test_joins_keep_the_degree_and_no_timer_runs_out(most):
 def test_no_broker_joins_below_the_stated_height():
     world = settled(5, config(3, max_children=1), 1)
     assert sorted(broker.tree.depth for broker in world.brokers if broker.tree.new.parent) == [1, 2]
-    world.send_directly(4, next(one.me.node for one in world.brokers if one.tree.depth == 2), wire.AskPlace(7))
+    world.send_directly(4, next(one.local.node for one in world.brokers if one.tree.depth == 2), wire.AskPlace(7))
     world.run(LONGEST)
     assert world.sent["PLACED"] == 2
 
@@ -126,7 +126,7 @@ def test_pointers_that_lead_in_a_circle_are_not_followed_forever():
     world.run(0.001)
     places, asked = world.brokers[3].tree.places, []
     for _ in range(4):
-        asked.append(places.asked.far_end(3))
+        asked.append(places.asked.other_end(3))
         places.pointer_received(Peer(asked[-1], 1), wire.Pointer(places.asked.nonce, 1))
         if places.asked is None:
             break
@@ -139,9 +139,9 @@ def test_one_recolor_announces_an_exchange_and_the_next_activates_it():
     world, outcomes = chain(3), []
     world.brokers[2].tree.exchange((2, 1, 0), 0, outcomes.append)
     world.run(world.config.lease)
-    assert outcomes == ["exchanged"] and [world.parents(age)[2].far_end(2) for age in (CURRENT, NEW)] == [1, 0]
+    assert outcomes == ["exchanged"] and [world.parents(age)[2].other_end(2) for age in (CURRENT, NEW)] == [1, 0]
     world.run(world.config.lease)
-    assert world.parents(CURRENT)[2].far_end(2) == 0
+    assert world.parents(CURRENT)[2].other_end(2) == 0
 
 
 @pytest.mark.parametrize("printed", [False, True])
@@ -159,7 +159,7 @@ def test_a_subscription_may_cross_the_new_link_before_the_far_end_is_recolored()
     world.root.tree.exchange((0, 1, 2, 3, 4), 3)
     world.run(2 * world.config.lease)  # 4 hangs from 0; now back to 3, with RECOLOR reaching 4 well before 3
     world.brokers[4].tree.exchange((4, 0, 1, 2, 3), 0)
-    while world.brokers[4].tree.new.parent.far_end(4) == 0:
+    while world.brokers[4].tree.new.parent.other_end(4) == 0:
         world.run(0.001)
     world.brokers[4].subscribe(FILTERS[0])
     world.run(2 * world.config.lease)
@@ -366,7 +366,7 @@ class Ring(RadioWorld):
 
     def root_path(self, node):
         parent = self.brokers[node].tree.new.parent
-        return (node,) if parent is None else (node, *self.root_path(parent.far_end(node)))
+        return (node,) if parent is None else (node, *self.root_path(parent.other_end(node)))
 
     def gap(self):
         """The two neighbors that the tree does not link, as the path between them."""

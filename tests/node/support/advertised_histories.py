@@ -84,7 +84,7 @@ class AdvertisedHistory(History):
 
     def check_tables(self):
         for core in self.world.cores:
-            node, layer = core.me.node, core.routing.advertisements
+            node, layer = core.local.node, core.routing.advertisements
             assert set(layer.links) == set(core.routing.links), f"links of {node}"
             assert not (layer.holding.back or layer.holding.kept or layer.holding.assumed), (
                 f"advertisements left over at {node}"

@@ -21,14 +21,14 @@ from roamcast.node.exchange.coordinator import Exchange
 from roamcast.node.exchange.gate import Gate
 from roamcast.node.local_clients import Clients
 from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
 from tests.node.support.radio_world import Env
-from tests.node.support.tree_world import Courier
+from tests.node.support.tree_world import SourceRouter
 
 PACES = (0.001, 0.001, 0.003, 0.01, 0.03)  # s, the mean delay of one direction of a link
 NOTICE = 0.05  # s until an end notices that a link is gone, at most
@@ -36,33 +36,31 @@ MOST = 1_000_000  # actions in one `run`
 
 
 class Core:
-    """Station, channels and notices of one broker's parts, wired as in node/broker.py."""
+    """Endpoint, channels and notices of one broker's parts, wired as in node/broker.py."""
 
     def __init__(self, world, node):
-        self.world, self.me, self.config = world, Peer(node, 1), world.config
+        self.world, self.local, self.config = world, Peer(node, 1), world.config
         self.env = Env(world, node, 1)
         self.channels = {}  # open link -> [sent, received]
-        self.notices = deque()  # of the tree, not heard yet
+        self.listener = deque()  # of the tree, not heard yet
         self.tree = Scripted(node, world.script, self)
         self.table, gate = SubscriptionTable(), Gate(self)
-        courier, seen, self.recovery = Courier(world.relay), SeenEvents(), None
+        source_router, seen, self.recovery = SourceRouter(world.relay), SeenEvents(), None
         if self.config.recovery != "none":
             self.recovery = RECOVERIES[self.config.recovery](
-                recovery.Surroundings(self, self, courier, self.table, seen, self, lambda: self.routing.links)
+                recovery.Context(self, self, source_router, self.table, seen, self, lambda: self.routing.links)
             )
-        self.routing = SubscriptionForwarding(
-            Surroundings(self, gate, self.tree, self, self.table, seen, self.recovery)
-        )
+        self.routing = SubscriptionForwarding(Context(self, gate, self.tree, self, self.table, seen, self.recovery))
         self.reconciler = RECONCILERS[self.config.reconcile](
-            reconcile.Surroundings(self, self, courier, self.routing, self.table)
+            reconcile.Context(self, self, source_router, self.routing, self.table)
         )
-        self.exchange = Exchange(exchange.Surroundings(self, self, gate, self.tree, self.routing, self.table, self))
+        self.exchange = Exchange(exchange.Context(self, self, gate, self.tree, self.routing, self.table, self))
         self.clients = Clients(self, self.routing, None)
-        self.handlers = self.routing.link_messages | self.reconciler.link_messages
-        self.routed_handlers = dict(self.reconciler.routed_messages)
+        self.handlers = self.routing.link_handlers | self.reconciler.link_handlers
+        self.routed_handlers = dict(self.reconciler.routed_handlers)
         if self.recovery is not None:
-            self.handlers |= self.recovery.link_messages
-            self.routed_handlers |= self.recovery.routed_messages
+            self.handlers |= self.recovery.link_handlers
+            self.routed_handlers |= self.recovery.routed_handlers
             self.recovery.start()
 
     # services
@@ -76,7 +74,7 @@ class Core:
         for link in links:
             if link in self.channels:
                 self.channels[link][0] += 1
-                self.world.transmit(self.me.node, link, message)
+                self.world.transmit(self.local.node, link, message)
 
     def sent_position(self, link):
         return self.channels.get(link, (0, 0))[0]
@@ -85,7 +83,7 @@ class Core:
         return self.channels.get(link, (0, 0))[1]
 
     def acknowledged_position(self, link):
-        return self.world.cores[link.far_end(self.me.node)].received_position(link)
+        return self.world.cores[link.other_end(self.local.node)].received_position(link)
 
     @cached_property
     def limiter(self):
@@ -98,13 +96,13 @@ class Core:
     def dropped(self, reason):
         self.world.drops[reason] += 1
 
-    def deliver(self, client, event, born=None):
-        if born is None or self.clients.wanted_at(client, event.attributes, born):
-            self.clients.deliver(client, event, recovered=born is not None)
+    def deliver(self, client, event, published_at=None):
+        if published_at is None or self.clients.wanted_at(client, event.attributes, published_at):
+            self.clients.deliver(client, event, recovered=published_at is not None)
 
-    def deliver_recovered(self, event, born):
+    def deliver_recovered(self, event, published_at):
         for client in self.table.match(event.attributes)[1]:
-            self.deliver(client, event, born)
+            self.deliver(client, event, published_at)
 
     # notices
     def replaced(self, *arguments):
@@ -134,8 +132,8 @@ class Core:
         pass
 
     def hear(self):
-        while self.notices and self.env.alive:
-            self.tree.notice(*self.notices.popleft())
+        while self.listener and self.env.alive:
+            self.tree.notice(*self.listener.popleft())
 
 
 class ExchangeWorld:
@@ -161,13 +159,13 @@ class ExchangeWorld:
         heapq.heappush(self.heap, (time, next(self.order), action))
 
     def _notify(self, node, name, arguments):
-        self.cores[node].notices.append((name, arguments))
+        self.cores[node].listener.append((name, arguments))
         if name == "lost":
             self.severed.add(arguments[0])
         self.at(self.time + (self.chance.uniform(0, NOTICE) if name == "lost" else 0), self.cores[node].hear)
 
     def transmit(self, sender, link, message):
-        receiver = link.far_end(sender)
+        receiver = link.other_end(sender)
         self.sent.append((sender, receiver, message))
         if self.swallows is not None and self.swallows(sender, receiver, message):
             return
@@ -237,7 +235,7 @@ class ExchangeWorld:
 
     # what there is
     def living(self):
-        return [core.me.node for core in self.cores if core.env.alive]
+        return [core.local.node for core in self.cores if core.env.alive]
 
     def edges(self):
         return sorted(link[:2] for link in self.script.links)

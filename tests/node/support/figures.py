@@ -15,8 +15,8 @@ from tests.node.support.timed_world import LINK
 class Dispatcher:
     """Figure 2. `net` carries what it sends; the names of operations are the figure's."""
 
-    def __init__(self, me, net):
-        self.me, self.net = me, net
+    def __init__(self, node_id, net):
+        self.node_id, self.net = node_id, net
         self.local = Counter()  # pattern -> clients of this dispatcher that want it
         self.sub_tab = {}  # neighbor link -> patterns
         self.told = {}  # link -> patterns
@@ -44,9 +44,9 @@ class Dispatcher:
             told -= less
             changes.append((link, more, less))
         for link, more, _ in changes:
-            self.net.send(self.me, link, "SUB", more)
+            self.net.send(self.node_id, link, "SUB", more)
         for link, _, less in changes:
-            self.net.send(self.me, link, "UNSUB", less)
+            self.net.send(self.node_id, link, "UNSUB", less)
 
     def subscription_received(self, link, patterns):
         if link in self.sub_tab:
@@ -81,7 +81,7 @@ class Timed(Dispatcher):
         patterns = self.sub_tab[link]
         if len(self.told) > 1 and patterns:  # self is a non-leaf dispatcher
             self.pending[link] = patterns
-            self.net.later(self.me, "unsub", link, self.net.t_u)  # [1]
+            self.net.later(self.node_id, "unsub", link, self.net.t_u)  # [1]
         super().remove_link_to(link)
 
     def unsub_timer_expires(self, rid):
@@ -92,8 +92,8 @@ class Timed(Dispatcher):
 class Notified(Timed):
     """Figure 8: FLUSH is broadcast."""
 
-    def __init__(self, me, net):
-        super().__init__(me, net)
+    def __init__(self, node_id, net):
+        super().__init__(node_id, net)
         self.replacement, self.flushed = {}, set()
 
     def substitute_link_to(self, rid, new, path, role):
@@ -109,14 +109,14 @@ class Notified(Timed):
     def add_link_to(self, link, held=frozenset()):
         super().add_link_to(link, held)  # [2]
         if link in self.replacement:
-            self.net.send(self.me, link, "FLUSH", self.replacement.pop(link))  # [3]
+            self.net.send(self.node_id, link, "FLUSH", self.replacement.pop(link))  # [3]
 
     def flush_received(self, link, rid):
         if rid not in self.flushed:
             self.flushed.add(rid)
             for other in self.told:
                 if other != link:
-                    self.net.send(self.me, other, "FLUSH", rid)  # [4]
+                    self.net.send(self.node_id, other, "FLUSH", rid)  # [4]
             self.old_end_notified(rid)  # [5]
 
     def old_end_notified(self, rid):
@@ -130,8 +130,8 @@ class Informed(Notified):
     """Figure 9. A link that waits is open, but told nothing of others before ACTIVATE has come. Not the figure's: local
     patterns, which are in no P, are told as soon as it is open, or as soon as they are subscribed to."""
 
-    def __init__(self, me, net):
-        super().__init__(me, net)
+    def __init__(self, node_id, net):
+        super().__init__(node_id, net)
         self.waiting, self.said, self.overtaken = {}, {}, {}
 
     def only(self, rid):
@@ -146,9 +146,9 @@ class Informed(Notified):
         super().substitute_link_to(rid, (new, path), path, role)
         if role.startswith("old") and path is not None:
             crossing = next(i for i in range(len(path)) if {path[i], path[i + 1]} == set(new[:2]))
-            to = path[crossing] if self.me == path[0] else path[crossing + 1]
-            if to != self.me:
-                self.net.activate(self.me, to, rid, self.overtaken.pop(rid, None) or self.only(rid))  # [2]
+            to = path[crossing] if self.node_id == path[0] else path[crossing + 1]
+            if to != self.node_id:
+                self.net.activate(self.node_id, to, rid, self.overtaken.pop(rid, None) or self.only(rid))  # [2]
 
     def remove_link_to(self, link):
         self.waiting.pop(link, None)
@@ -165,12 +165,12 @@ class Informed(Notified):
         self.waiting[link] = rid
         self.sub_tab[link], self.told[link], self.held[link] = set(), set(), _All()
         self.update()
-        if path is None or self.me in rid[:2]:
+        if path is None or self.node_id in rid[:2]:
             self.activate(link, self.only(rid) if path is not None else set())
         elif rid in self.said:
             self.activate(link, self.said.pop(rid))
         else:
-            self.net.later(self.me, "wait", link, self.net.t_wait)
+            self.net.later(self.node_id, "wait", link, self.net.t_wait)
 
     def activate_received(self, rid, patterns):
         for link, waits in self.waiting.items():
@@ -183,9 +183,9 @@ class Informed(Notified):
         rid = self.waiting.pop(link)
         self.held[link] = {p for p in patterns if p in self.wanted(link) and not self.local[p] > 0}
         if self.held[link]:
-            self.net.later(self.me, "sub", link, self.net.t_s)  # [3]
+            self.net.later(self.node_id, "sub", link, self.net.t_s)  # [3]
         self.update()  # [4]
-        self.net.send(self.me, link, "FLUSH", rid)  # [5]
+        self.net.send(self.node_id, link, "FLUSH", rid)  # [5]
 
     def wait_ends(self, link):
         if link in self.waiting:

@@ -27,13 +27,13 @@ from roamcast.node.interfaces import TreeStatus
 from roamcast.node.routing.damage import Damage
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.simple import Owners, Subscription
-from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.schema import config as schema
 from roamcast.node.schema import stabilization
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
-from roamcast.node.util.timers import Periodic
+from roamcast.node.util.timers import PeriodicTimer
 from roamcast.node.util.workqueue import WorkQueue
 from tests.node.support.timed_world import Timer
 
@@ -57,14 +57,14 @@ class Core:
     """One broker's strategy with all that surrounds it. Each client renews on a clock of its own."""
 
     def __init__(self, world, node):
-        self.world, self.node, self.me = world, node, Peer(node, 1)
+        self.world, self.node, self.local = world, node, Peer(node, 1)
         self.config, self.env, self.random = world.config, self, world.chance
         self.parent, self.depth = None, 0
         self.neighbors = {}  # node -> link
         self.wants = {}  # client -> hash -> filter
         self.drops, self.records = [], []
-        around = Surroundings(self, self, self, self, SubscriptionTable(), SeenEvents(), None, quiet=True)
-        self.routing = STRATEGIES[self.config.strategy](around)
+        ctx = Context(self, self, self, self, SubscriptionTable(), SeenEvents(), None, quiet=True)
+        self.routing = STRATEGIES[self.config.strategy](ctx)
 
     def now(self):
         return self.world.time
@@ -93,25 +93,25 @@ class Core:
 
     def send(self, links, message):
         for link in links:
-            self.world.transmit(link, link.far_end(self.node), message)
+            self.world.transmit(link, link.other_end(self.node), message)
 
     def sent_position(self, link):
         return 0
 
     received_position = acknowledged_position = sent_position
 
-    def deliver(self, client, event, born=None):
+    def deliver(self, client, event, published_at=None):
         self.world.delivered[event.sequence, self.node, client] += 1
 
     def receive(self, link, message):
-        handler = self.routing.link_messages.get(type(message))
+        handler = self.routing.link_handlers.get(type(message))
         if handler is not None:
             handler(link, message)
 
     def subscribe(self, client, wanted, phase=None):
         if client not in self.wants:
             own = self.wants[client] = {}
-            renew = Periodic(self, REFRESH, lambda: self.routing.refresh([(client, one) for one in own.values()]))
+            renew = PeriodicTimer(self, REFRESH, lambda: self.routing.refresh([(client, one) for one in own.values()]))
             renew.set(self.random.random() if phase is None else phase)
         self.wants[client][wanted.hash] = wanted
         self.routing.subscribe(client, wanted)
@@ -207,7 +207,7 @@ class World:
         link = LinkId.between(parent, child, next(self.order))
         for node in (parent, child):
             self.queues[link, node] = deque()
-            self.cores[node].neighbors[link.far_end(node)] = link
+            self.cores[node].neighbors[link.other_end(node)] = link
         for node in (parent, child):
             self.cores[node].routing.add_link(link)
         for above, node in self.walk(parent, child):

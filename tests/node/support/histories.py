@@ -124,13 +124,15 @@ class History:
 
     def repair(self, link, b, c):
         """Replace the lost link by one between any two of its sides."""
-        near_end, far_end = link[:2] if b % 2 else link[1::-1]
-        near, far = (self.world.script.component(end) for end in (near_end, far_end))
-        if far_end in near:  # others have connected them: the seeker finds itself connected
+        near_end, other_end = link[:2] if b % 2 else link[1::-1]
+        near, far = (self.world.script.component(end) for end in (near_end, other_end))
+        if other_end in near:  # others have connected them: the seeker finds itself connected
             self.do("abandon", link, near_end)
         else:
             named = "unnamed" if c % 8 == 7 else "named"
-            self.do("replace", link, near_end, far_end, near[(b // 2 - 1) % len(near)], far[(c - 1) % len(far)], named)
+            self.do(
+                "replace", link, near_end, other_end, near[(b // 2 - 1) % len(near)], far[(c - 1) % len(far)], named
+            )
 
     # ---- lines
     def do(self, word, *arguments):
@@ -140,10 +142,10 @@ class History:
         if not self.world.steps():
             self.check_owed()
             self.settled = {
-                (core.me.node, client, key)
+                (core.local.node, client, key)
                 for core in self.world.cores
                 for client in CLIENTS
-                for key in self.own(core.me.node, client)
+                for key in self.own(core.local.node, client)
             }
 
     def _subscribe(self, node, client, number):
@@ -161,7 +163,7 @@ class History:
     def _publish(self, node, number):
         self.lines[-1] += f"  # {EVENTS[number]}"
         core = self.world.cores[node]
-        following = EventId(node, core.me.epoch, core.clients._sequence + 1)
+        following = EventId(node, core.local.epoch, core.clients._sequence + 1)
         self.published[following] = EVENTS[number]
         owed = self.owed[following] = {}
         for reader, client, key in self.settled:
@@ -174,9 +176,9 @@ class History:
         self.world.cut(*link[:2])
         self.broken.append(link)
 
-    def _replace(self, link, near_end, far_end, near, far, named):
+    def _replace(self, link, near_end, other_end, near, far, named):
         self.broken.remove(link)
-        new = self.world.replace(link, (near_end, near), (far_end, far), named == "named")
+        new = self.world.replace(link, (near_end, near), (other_end, far), named == "named")
         self.lines[-1] += f"  # by {new}"
 
     def _abandon(self, link, end):
@@ -234,10 +236,10 @@ class History:
         for core in self.world.cores:
             for client, event in core.delivered:
                 name = EventId(event.source, event.epoch, event.sequence)
-                assert (core.me.node, client, name) not in self.had, "twice"
-                self.had.add((core.me.node, client, name))
+                assert (core.local.node, client, name) not in self.had, "twice"
+                self.had.add((core.local.node, client, name))
                 assert self.published[name] == event.attributes, "unpublished"
-                assert any(wanted.matches(event.attributes) for wanted in self.own(core.me.node, client).values()), (
+                assert any(wanted.matches(event.attributes) for wanted in self.own(core.local.node, client).values()), (
                     "unsubscribed"
                 )
             core.delivered.clear()
@@ -255,7 +257,7 @@ class History:
     def check_tables(self):
         """Once quiet: every table is the one from scratch, and no protocol holds anything back any more."""
         for core in self.world.cores:
-            node, forwarding = core.me.node, core.config.forwarding
+            node, forwarding = core.local.node, core.config.forwarding
             links = self.world.script.neighbors[node]
             assert set(core.routing.links) == set(links.values()), f"links of {node}"
             for other, link in links.items():
@@ -273,17 +275,17 @@ class History:
     def check_events(self):
         """Every event reaches exactly whom it should."""
         for core in self.world.cores:
-            reachable = self.world.script.component(core.me.node)
+            reachable = self.world.script.component(core.local.node)
             for number, attributes in enumerate(EVENTS):
                 before = set(self.had)
-                name = self._publish_quietly(core.me.node, number)
+                name = self._publish_quietly(core.local.node, number)
                 expected = {
                     (node, client, name)
                     for node in reachable
                     for client in CLIENTS
                     if any(wanted.matches(attributes) for wanted in self.own(node, client).values())
                 }
-                assert self.had - before == expected, f"event {attributes} of {core.me.node}"
+                assert self.had - before == expected, f"event {attributes} of {core.local.node}"
 
     def _publish_quietly(self, node, number):
         kept, self.lines = self.lines, [""]

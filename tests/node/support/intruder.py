@@ -28,7 +28,7 @@ class Intruder:
 
     def beacon(self, name: int, listing: bool = True) -> None:
         self._beacons[name] += 1
-        heard = (tuple(self.broker.me),) * listing
+        heard = (tuple(self.broker.local),) * listing
         self.say(name, wire.Hello(self._beacons[name], 2000, heard, len(heard), name, 0, True, ()))
 
     def meet(self, name: int) -> None:
@@ -62,7 +62,7 @@ class Intruder:
         return link
 
     def activate(self, link: LinkId) -> None:
-        name = link.far_end(self.node)
+        name = link.other_end(self.node)
         self.relay(name, wire.Activate(None, (), (name, self.node), link.nonce, link.nonce))
 
     def attach(self, name: int, nonce: int) -> LinkId:
@@ -74,8 +74,8 @@ class Intruder:
         """In the link's channel."""
         first, self._sequences[link] = self._sequences[link], self._sequences[link] + len(messages)
         data = (wire.Data(((self.node, link.nonce, at),), one) for at, one in enumerate(messages, first))
-        self.say(link.far_end(self.node), *data)
+        self.say(link.other_end(self.node), *data)
 
     def acknowledge(self, link: LinkId) -> None:
         if (channel := self.broker.links._links.get(link)) is not None and channel.flights:
-            self.say(link.far_end(self.node), wire.Ack(self.node, link.nonce, channel.next_sequence, 0))
+            self.say(link.other_end(self.node), wire.Ack(self.node, link.nonce, channel.next_sequence, 0))

@@ -14,7 +14,7 @@ from functools import cached_property, lru_cache
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.link.channels import Links
+from roamcast.node.link.channels import ChannelManager
 from roamcast.node.link.neighbors import Neighbors
 from roamcast.node.overlay import TreeStatus
 from roamcast.node.types import LinkId, NodeId, Peer
@@ -76,7 +76,7 @@ class Air:
         for node in receivers:
             copies = 1 + (self.random.random() < self.duplication)
             for _ in range(copies):
-                if self.random.random() >= self.loss(sender.me.node, node):
+                if self.random.random() >= self.loss(sender.local.node, node):
                     when = self.time + self.random.uniform(*self.delay)
                     self.call_at(when, lambda n=node: self._arrive(n, datagram))
 
@@ -87,11 +87,11 @@ class Air:
 
 
 class Host:
-    """Station and core as `Neighbors` and `Links` know them, and the environment of one node."""
+    """Endpoint and core as `Neighbors` and `ChannelManager` know them, and the environment of one node."""
 
     def __init__(self, air: Air, node: NodeId, epoch: int = 1, *, guarded: bool = True, **config) -> None:
         self.air = air
-        self.me = Peer(node, epoch)
+        self.local = Peer(node, epoch)
         self.config = NodeConfig(**config)
         self.env = self
         self.random = random.Random(f"{node}.{epoch}.{air.random.random()}")
@@ -110,8 +110,8 @@ class Host:
         self.told: list[tuple] = []  # digests for the beacons
         self.on_message: Callable[[LinkId, wire.Message], None] = lambda link, message: None
         self.neighbors = Neighbors(self, self)
-        self.links = Links(self, self.neighbors, self)
-        self.handlers = {**self.neighbors.hop_messages, **self.links.hop_messages}
+        self.links = ChannelManager(self, self.neighbors, self)
+        self.handlers = {**self.neighbors.hop_handlers, **self.links.hop_handlers}
         air.hosts[node] = self
 
     # ---- environment
@@ -157,7 +157,7 @@ class Host:
 
     def _datagram(self, messages: tuple[wire.Message, ...]) -> bytes:
         self.counter += 1
-        return wire.encode(self.me, self.counter, messages)
+        return wire.encode(self.local, self.counter, messages)
 
     def two_way(self) -> dict[NodeId, Peer]:
         return self.neighbors.two_way
@@ -166,7 +166,7 @@ class Host:
         return [far for far, _ in self.links._channels]
 
     def tree_status(self) -> TreeStatus:
-        return TreeStatus(self.me.node, 0, None, False)
+        return TreeStatus(self.local.node, 0, None, False)
 
     def digests(self) -> list[tuple]:
         return self.told
@@ -220,7 +220,7 @@ def event(number: int, payload: bytes = b"", source: NodeId = 1) -> wire.Event:
 def linked(*hosts: Host, nonce: int = 7) -> list[LinkId]:
     """Open a link from the first host to each of the others, at both ends."""
     first, *others = hosts
-    links = [LinkId.between(first.me.node, other.me.node, nonce) for other in others]
+    links = [LinkId.between(first.local.node, other.local.node, nonce) for other in others]
     for link, other in zip(links, others):
         first.links.open(link)
         other.links.open(link)

@@ -19,7 +19,7 @@ from functools import cached_property
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.link.relay import Relay
-from roamcast.node.overlay import Surroundings
+from roamcast.node.overlay import Context
 from roamcast.node.overlay.maodv.position import SEEKING
 from roamcast.node.overlay.maodv.tree import Maodv
 from roamcast.node.types import Peer
@@ -46,7 +46,7 @@ class Core:
 
     def __init__(self, world, node, epoch, config):
         self.world = world
-        self.me = Peer(node, epoch)
+        self.local = Peer(node, epoch)
         self.config = config
         self.env = self
         self.random = random.Random(f"{world.seed}/{node}/{epoch}")
@@ -56,11 +56,11 @@ class Core:
         self.heard = {}  # node -> [peer, beacons, last heard]
         self.neighbors = {}
         self.drops = {}
-        self.notices = []
+        self.listener = []
         self.relay = Relay(self, self)
-        self.tree = Maodv(Surroundings(self, self, self.relay, self, self))
-        self.relay.begin(self.tree.relayed_messages)
-        self.handlers = {**self.relay.hop_messages, **self.tree.hop_messages}
+        self.tree = Maodv(Context(self, self, self.relay, self, self))
+        self.relay.begin(self.tree.relay_handlers)
+        self.handlers = {**self.relay.hop_handlers, **self.tree.hop_handlers}
 
     def tree_changed(self):
         pass
@@ -74,7 +74,7 @@ class Core:
         return self.world.after(delay, lambda: self.alive and action())
 
     def record(self, kind, **fields):
-        self.world.records.append((self.world.now, self.me.node, kind, fields))
+        self.world.records.append((self.world.now, self.local.node, kind, fields))
 
     # services
     @property
@@ -93,11 +93,11 @@ class Core:
         self.drops[reason] = self.drops.get(reason, 0) + 1
 
     def broadcast(self, *messages):
-        for node in sorted(self.world.adjacent[self.me.node]):
+        for node in sorted(self.world.adjacent[self.local.node]):
             self.world.datagram(self, node, messages)
 
     def unicast(self, to, *messages):
-        if to in self.world.adjacent[self.me.node]:
+        if to in self.world.adjacent[self.local.node]:
             self.world.datagram(self, to, messages)
 
     def send(self, links, message):
@@ -112,26 +112,26 @@ class Core:
     def gained(self, link):
         assert link not in self.open
         self.open.add(link)
-        self.notices.append(("gained", link))
+        self.listener.append(("gained", link))
         self.record("link_gained", link=link)
         self.world.check(link)
 
     def lost(self, link, reason):
         self.open.remove(link)
-        self.notices.append(("lost", link))
+        self.listener.append(("lost", link))
         self.record("link_lost", link=link, reason=reason, parent=self.tree.standing in SEEKING)
 
     def replaced(self, rid, lost, new, path, role):
         assert role in ("old_near", "old_far", "new_near", "new_far", "on_path")
         assert lost not in self.open, "replaced before lost"
-        assert role not in ("old_near", "old_far") or any(notice[:2] == ("lost", lost) for notice in self.notices), (
+        assert role not in ("old_near", "old_far") or any(notice[:2] == ("lost", lost) for notice in self.listener), (
             "replaced without lost"
         )
-        self.notices.append(("replaced", rid, new, path, role))
+        self.listener.append(("replaced", rid, new, path, role))
         self.record("link_replaced", rid=rid, new=new, path=path, role=role)
 
     def abandoned(self, rid):
-        self.notices.append(("abandoned", rid))
+        self.listener.append(("abandoned", rid))
 
     # inputs
     def start(self):
@@ -177,7 +177,7 @@ class Core:
                 if (
                     sender.node not in self.neighbors
                     and entry[1] >= 2
-                    and any(tuple(life) == self.me for life in message.heard)
+                    and any(tuple(life) == self.local for life in message.heard)
                 ):
                     self.neighbors[sender.node] = sender
                     self.tree.neighbor_up(sender)
@@ -245,8 +245,8 @@ class World:
         if self.random.random() < self.loss:
             return
         if self.encode:
-            messages = wire.decode(wire.encode(core.me, 1, messages)).messages
-        sender = core.me
+            messages = wire.decode(wire.encode(core.local, 1, messages)).messages
+        sender = core.local
 
         def arrive():
             node = self.nodes.get(to)
@@ -256,7 +256,7 @@ class World:
         self.after(self.random.uniform(*self.delay), arrive)
 
     def channel(self, core, link, message):
-        key = (core.me, link)
+        key = (core.local, link)
         lost = 0.0
         while self.random.random() < self.loss:
             lost += 0.1  # a retransmission
@@ -265,21 +265,21 @@ class World:
         self.after(at - self.now, lambda: self._arrive(core, link, message, self.now))
 
     def _arrive(self, core, link, message, since):
-        me, far = core.me.node, link.far_end(core.me.node)
+        local, far = core.local.node, link.other_end(core.local.node)
         node = self.nodes.get(far)
         if not core.alive or link not in core.open:
             return
-        if node is None or far not in self.adjacent[me]:
+        if node is None or far not in self.adjacent[local]:
             if self.now - since > core.config.channel_give_up:
                 core.tree.link_failed(link, "channel")
             else:
-                self._free_at[core.me, link] = self.now + 0.1
+                self._free_at[core.local, link] = self.now + 0.1
                 self.after(0.1, lambda: self._arrive(core, link, message, since))
             return
         if link not in node.open and node.tree.link_pending(link):
             node.tree.link_heard(link)
         if link in node.open:
-            node.tree.link_messages[type(message)](link, message)
+            node.tree.link_handlers[type(message)](link, message)
         else:
             core.tree.link_failed(link, "reset")
 
@@ -298,7 +298,7 @@ class World:
         while todo:
             at = todo.pop()
             for link in self.nodes[at].open:
-                far = link.far_end(at)
+                far = link.other_end(at)
                 if link != new and far not in seen and self.exists(link):
                     if far == new.high:
                         raise Cycle(f"t={self.now:.3f}: {new} closes a cycle")
@@ -324,7 +324,7 @@ class World:
         wrong = []
         for part in self.parts():
             trees = [self.nodes[n].tree for n in sorted(part)]
-            roots = [t.me for t in trees if t.parent is None]
+            roots = [t.local for t in trees if t.parent is None]
             if len(roots) != 1:
                 wrong.append(f"{sorted(part)}: leaders {roots}")
                 continue
@@ -333,17 +333,17 @@ class World:
                 wrong.append(f"{sorted(part)}: does not span")
             for t in trees:
                 if not t.settled:
-                    wrong.append(f"{t.me}: seeks")
+                    wrong.append(f"{t.local}: seeks")
                 if any(not self.exists(link) for link in t.links.values()):
-                    wrong.append(f"{t.me}: a link that its far end does not hold")
-                if set(t.links.values()) != self.nodes[t.me].open:
-                    wrong.append(f"{t.me}: links {t.links} told {self.nodes[t.me].open}")
-                path, at = [t.me], t
+                    wrong.append(f"{t.local}: a link that its far end does not hold")
+                if set(t.links.values()) != self.nodes[t.local].open:
+                    wrong.append(f"{t.local}: links {t.links} told {self.nodes[t.local].open}")
+                path, at = [t.local], t
                 while at.parent in self.nodes and len(path) <= len(part):
                     at = self.nodes[at.parent].tree
-                    path.append(at.me)
+                    path.append(at.local)
                 if path[-1] != root or t.leader != root or t.depth != len(path) - 1 or t.root_path != tuple(path[:64]):
-                    wrong.append(f"{t.me}: leader {t.leader} depth {t.depth} path {t.root_path}, not {path}")
+                    wrong.append(f"{t.local}: leader {t.leader} depth {t.depth} path {t.root_path}, not {path}")
         return wrong
 
     def settle(self, within):

@@ -14,7 +14,7 @@ from itertools import combinations, count, pairwise
 from typing import NamedTuple
 
 from roamcast.node.config import NodeConfig, parts
-from roamcast.node.optimize import Surroundings
+from roamcast.node.optimize import Context
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import EventId, LinkId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
@@ -106,11 +106,11 @@ class Member:
     """A broker's station, channels, exchanger and costs."""
 
     def __init__(self, world, node):
-        self.world, self.me, self.config, self.env = world, Peer(node, 1), world.config, Env(world, node, 1)
+        self.world, self.local, self.config, self.env = world, Peer(node, 1), world.config, Env(world, node, 1)
         self.links = {}
         self.table = SubscriptionTable()
-        around = Surroundings(self, self, self.links, self, self, self.table)
-        self.optimizer = parts("optimize")[world.config.optimize](around)
+        ctx = Context(self, self, self.links, self, self, self.table)
+        self.optimizer = parts("optimize")[world.config.optimize](ctx)
 
     @cached_property
     def limiter(self):
@@ -126,25 +126,25 @@ class Member:
     def send(self, links, message):
         for link in links:
             self.world.sent[message.name] += 1
-            far = self.world.members[link.far_end(self.me.node)]
+            far = self.world.members[link.other_end(self.local.node)]
             self.world.at(self.world.time + HOP, lambda far=far, link=link: far.receive(link, message))
 
     def receive(self, link, message):
         if link in self.links:
-            self.optimizer.link_messages[type(message)](link, message)
+            self.optimizer.link_handlers[type(message)](link, message)
 
     def exchange(self, cycle, old, done=None):
-        assert cycle[0] == self.me.node and 0 <= old < len(cycle) - 1
+        assert cycle[0] == self.local.node and 0 <= old < len(cycle) - 1
         before = self.world.tree
         if all(edge(*pair) in before for pair in pairwise(cycle)):
             self.world.change(before - {edge(*cycle[old : old + 2])} | {edge(cycle[0], cycle[-1])})
             self.world.steps.append(Step(cycle, before, self.world.tree))
 
     def link_cost(self, other):
-        return self.world.problem.links.get(edge(self.me.node, other))
+        return self.world.problem.links.get(edge(self.local.node, other))
 
     def processing_cost(self):
-        return self.world.problem.processing[self.me.node]
+        return self.world.problem.processing[self.local.node]
 
 
 class World:

@@ -157,4 +157,4 @@ def send_on_link(world: RadioWorld, sender: int, receiver: int, *messages: wire.
     """Make a broker send arbitrary messages in the channel of a tree link."""
     broker = world.brokers[sender]
     for message in messages:
-        broker.links.send([link for link in broker.routing.links if link.far_end(sender) == receiver][:1], message)
+        broker.links.send([link for link in broker.routing.links if link.other_end(sender) == receiver][:1], message)

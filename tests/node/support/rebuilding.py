@@ -14,7 +14,7 @@ from functools import cache
 from roamcast.node import wire
 from roamcast.node.filters import parse
 from roamcast.node.schema import stabilization
-from roamcast.node.util.timers import Periodic
+from roamcast.node.util.timers import PeriodicTimer
 from tests.node.support import healing
 from tests.node.support.healing import EPSILON, REFRESH, VALUES
 
@@ -56,7 +56,7 @@ class World(healing.World):
     def advertise(self, core, offered, phase=None):
         if core.node not in self.offers:
             own = self.offers[core.node] = {}
-            renew = Periodic(core, REFRESH, lambda: [core.routing.advertise(one) for one in own.values()])
+            renew = PeriodicTimer(core, REFRESH, lambda: [core.routing.advertise(one) for one in own.values()])
             renew.set(self.chance.random() if phase is None else phase)
         self.offers[core.node][offered.hash] = offered
         core.routing.advertise(offered)

@@ -8,13 +8,13 @@ from functools import cached_property
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import parse
-from roamcast.node.recovery import Surroundings
+from roamcast.node.recovery import Context
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import EventId, LinkId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
-from tests.node.support.tree_world import Courier
+from tests.node.support.tree_world import SourceRouter
 
 ME = 5
 
@@ -53,14 +53,14 @@ class Core:
     """All the surroundings of a recovery, and the environment in one."""
 
     def __init__(self, recovery, seed=1, **config):
-        self.me = Peer(ME, 1)
+        self.local = Peer(ME, 1)
         self.config = NodeConfig(**{"gossip_forward": 1.0, **config})
         self.env = self
         self.random = random.Random(seed)
         self.time, self.timers = 0.0, []
         self.table, self.links, self.seen = SubscriptionTable(), {}, SeenEvents()
         self.sent, self.relayed, self.drops, self.records, self.delivered = [], [], [], [], []
-        self.recovery = recovery(Surroundings(self, self, Courier(self.relay), self.table, self.seen, self))
+        self.recovery = recovery(Context(self, self, SourceRouter(self.relay), self.table, self.seen, self))
 
     # the services
     def now(self):
@@ -74,13 +74,13 @@ class Core:
         self.records.append((kind, fields))
 
     def send(self, links, message):
-        self.sent.append((tuple(one.far_end(ME) for one in links), message))
+        self.sent.append((tuple(one.other_end(ME) for one in links), message))
 
     def relay(self, route, message):
         assert route[0] == ME and len(set(route)) == len(route) > 1
         self.relayed.append((tuple(route), message))
 
-    def deliver_recovered(self, event, born):
+    def deliver_recovered(self, event, published_at):
         self.delivered.append(event)
         return 1
 
@@ -121,14 +121,14 @@ class Core:
 
     def passes(self, message, arrival=None, clients=()):
         """An event goes through, as the routing has it."""
-        self.seen.first_time(*message[:4])
+        self.seen.add_if_new(*message[:4])
         return self.recovery.passing(message, None if arrival is None else link(arrival), list(clients))
 
     def over(self, neighbor, message):
-        self.recovery.link_messages[type(message)](link(neighbor), message)
+        self.recovery.link_handlers[type(message)](link(neighbor), message)
 
     def routed(self, route, message):
-        self.recovery.routed_messages[type(message)](tuple(route), message)
+        self.recovery.routed_handlers[type(message)](tuple(route), message)
 
     def take(self):
         """(neighbors or route, message) of all that was sent since the last call."""

@@ -95,11 +95,11 @@ class World:
 
         class Watched(dict):
             def __setitem__(self, hop: str, session: Session) -> None:
-                def noting(event, born: float | None = None, late: bool = False) -> bool:
+                def noting(event, published_at: float | None = None, late: bool = False) -> bool:
                     world.taken.append(
                         (world.clock.now(), host, session.device, EventId(event.source, event.epoch, event.sequence))
                     )
-                    return deliver(session, event, born, late)
+                    return deliver(session, event, published_at, late)
 
                 session.deliver = noting
                 super().__setitem__(hop, session)

@@ -59,7 +59,7 @@ class TimedWorld(TreeWorld):
 
     def sent(self, node, link, message):
         self.messages[message.name] += 1
-        far = link.far_end(node)
+        far = link.other_end(node)
 
         def arrive():
             if link in self.script.links:
@@ -72,7 +72,7 @@ class TimedWorld(TreeWorld):
     def relay(self, route, message):
         self.messages[message.name] += 1
         self.at(
-            self.time + RELAY, lambda: self.cores[route[-1]].reconciler.routed_messages[type(message)](route, message)
+            self.time + RELAY, lambda: self.cores[route[-1]].reconciler.routed_handlers[type(message)](route, message)
         )
 
     def run(self, until):
@@ -102,13 +102,13 @@ class TimedWorld(TreeWorld):
         return link
 
     def records(self, kind):
-        return [(core.me.node, fields) for core in self.cores for fields in core.env.of_kind(kind)]
+        return [(core.local.node, fields) for core in self.cores for fields in core.env.of_kind(kind)]
 
     def tables(self):
         """node -> far end -> filters, in words."""
         return {
-            core.me.node: {
-                link.far_end(core.me.node): sorted(map(str, core.routing.table.filters_of(link).values()))
+            core.local.node: {
+                link.other_end(core.local.node): sorted(map(str, core.routing.table.filters_of(link).values()))
                 for link in core.routing.links
             }
             for core in self.cores
@@ -117,7 +117,7 @@ class TimedWorld(TreeWorld):
     def check(self):
         """Every table is the one from scratch, with identity."""
         for core in self.cores:
-            node = core.me.node
+            node = core.local.node
             for far, link in self.script.neighbors[node].items():
                 wanted = {
                     key

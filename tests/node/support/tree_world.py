@@ -18,7 +18,7 @@ from roamcast.node.local_clients import Clients
 from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.hierarchical import HierarchicalForwarding
-from roamcast.node.routing.strategy import Surroundings
+from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import LinkId, Peer
@@ -62,7 +62,7 @@ class Env:
         return [fields for found, fields in self.records if found == kind]
 
 
-class Courier:
+class SourceRouter:
     part_came_at = float("-inf")
 
     def __init__(self, send):
@@ -70,10 +70,10 @@ class Courier:
 
 
 class Core:
-    """Station and channels of routing, reconciler, tree and clients, and the core that connects them."""
+    """Endpoint and channels of routing, reconciler, tree and clients, and the core that connects them."""
 
     def __init__(self, world, node, config, reconciler, strategy):
-        self.world, self.me, self.config = world, Peer(node, 1), config
+        self.world, self.local, self.config = world, Peer(node, 1), config
         self.timers = []
         self.env = Env(self.timers)
         self.sent = []  # (links, message), all of them
@@ -82,8 +82,8 @@ class Core:
         self.delivered = []  # (client, event)
         self.tree = Scripted(node, world.script, self)
         table = SubscriptionTable()
-        self.routing = strategy(Surroundings(self, self, self.tree, self, table, SeenEvents(), None))
-        self.reconciler = reconciler(reconcile.Surroundings(self, self, Courier(self.relay), self.routing, table))
+        self.routing = strategy(Context(self, self, self.tree, self, table, SeenEvents(), None))
+        self.reconciler = reconciler(reconcile.Context(self, self, SourceRouter(self.relay), self.routing, table))
         self.clients = Clients(self, self.routing, self.routing if config.advertisements == "on" else None)
 
     # services
@@ -91,10 +91,10 @@ class Core:
         self.sent.append((tuple(links), message))
         for link in links:
             self.counts.setdefault(link, [0, 0])[0] += 1
-            self.world.sent(self.me.node, link, message)
+            self.world.sent(self.local.node, link, message)
 
     def relay(self, route, message):
-        assert route[0] == self.me.node and len(route) > 1
+        assert route[0] == self.local.node and len(route) > 1
         self.world.relay(tuple(route), message)
 
     @cached_property
@@ -113,16 +113,18 @@ class Core:
 
     def acknowledged_position(self, link):
         return sum(
-            core.counts.get(link, [0, 0])[1] for core in self.world.cores if core.me.node == link.far_end(self.me.node)
+            core.counts.get(link, [0, 0])[1]
+            for core in self.world.cores
+            if core.local.node == link.other_end(self.local.node)
         )
 
     def received_position(self, link):
         return self.counts.get(link, [0, 0])[1]
 
-    def deliver(self, client, event, born=None):
-        if born is None:
+    def deliver(self, client, event, published_at=None):
+        if published_at is None:
             self.clients.deliver(client, event)
-        elif self.clients.wanted_at(client, event.attributes, born):
+        elif self.clients.wanted_at(client, event.attributes, published_at):
             self.clients.deliver(client, event, recovered=True)
 
     # notices of the tree
@@ -144,7 +146,7 @@ class Core:
     # inputs
     def receive(self, link, message):
         self.counts.setdefault(link, [0, 0])[1] += 1
-        (self.routing.link_messages | self.reconciler.link_messages)[type(message)](link, message)
+        (self.routing.link_handlers | self.reconciler.link_handlers)[type(message)](link, message)
 
     def attach(self, client):
         self.clients.attach(client, lambda event: self.delivered.append((client, event)))
@@ -153,7 +155,9 @@ class Core:
         """The messages sent since the last call, as (far end, type name, message)."""
         sent, self.sent = self.sent, []
         return [
-            (link.far_end(self.me.node), type(message).__name__, message) for links, message in sent for link in links
+            (link.other_end(self.local.node), type(message).__name__, message)
+            for links, message in sent
+            for link in links
         ]
 
 
@@ -165,7 +169,7 @@ class TreeWorld:
         self.script = Script(nodes, self._notify, rooted=strategy is HierarchicalForwarding)
         self.queues = {}  # (link, receiver) -> deque of messages
         self.open = set()  # (link, node): this end knows the link and has not heard of its loss
-        self.notices = [deque() for _ in range(nodes)]  # (notice, arguments) a node is yet to hear
+        self.listener = [deque() for _ in range(nodes)]  # (notice, arguments) a node is yet to hear
         self.relayed = []  # (route, message)
         self.cores = [Core(self, node, config, reconciler, strategy) for node in range(nodes)]
         for a, b in edges:
@@ -173,7 +177,7 @@ class TreeWorld:
         self.settle()
 
     def _notify(self, node, name, arguments):
-        self.notices[node].append((name, arguments))
+        self.listener[node].append((name, arguments))
 
     @property
     def links(self):
@@ -202,7 +206,7 @@ class TreeWorld:
         return link
 
     def sent(self, node, link, message):
-        queue = self.queues.get((link, link.far_end(node)))
+        queue = self.queues.get((link, link.other_end(node)))
         if queue is not None:
             queue.append(message)
 
@@ -212,7 +216,7 @@ class TreeWorld:
     def steps(self):
         """What could happen next, in a fixed order; timers last."""
         return [
-            *(("notice", node) for node, notices in enumerate(self.notices) if notices),
+            *(("notice", node) for node, listener in enumerate(self.listener) if listener),
             *(("message", end) for end, queue in self.queues.items() if queue and end in self.open),
             *(("relayed", number) for number in range(len(self.relayed))),
             *(("timer", (node, number)) for node, core in enumerate(self.cores) for number in range(len(core.timers))),
@@ -233,7 +237,7 @@ class TreeWorld:
 
     def happen(self, what, where):
         if what == "notice":
-            name, arguments = self.notices[where].popleft()
+            name, arguments = self.listener[where].popleft()
             if name in ("gained", "lost"):
                 (self.open.add if name == "gained" else self.open.discard)((arguments[0], where))
             self.cores[where].tree.notice(name, arguments)
@@ -245,7 +249,7 @@ class TreeWorld:
             return f"{in_words(message)} over {link} reaches {node}"
         if what == "relayed":
             route, message = self.relayed.pop(where)
-            self.cores[route[-1]].reconciler.routed_messages[type(message)](route, message)
+            self.cores[route[-1]].reconciler.routed_handlers[type(message)](route, message)
             return f"{in_words(message)} relayed from {route[0]} reaches {route[-1]}"
         node, number = where
         self.cores[node].timers[number].run()

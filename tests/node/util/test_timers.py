@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcast.node.util.timers import Rhythm
+from roamcast.node.util.timers import DriftFreeSchedule
 from tests.node.support.lossy_air import Air, Host
 
 
@@ -28,7 +28,7 @@ class Late:
 
 
 def beats(env: Late, first: float, interval: float, until: float) -> list[float]:
-    rhythm = Rhythm(env)
+    rhythm = DriftFreeSchedule(env)
     found = [env.runs(rhythm.begin(first))]
     while found[-1] < until:
         found.append(env.runs(rhythm.next(interval)))
@@ -46,7 +46,7 @@ def test_lateness_does_not_add_up():
 def test_where_nothing_is_late_the_delays_are_the_intervals(first, intervals, begins):
     env = Late(lambda: 0.0)
     env.time = begins
-    rhythm = Rhythm(env)
+    rhythm = DriftFreeSchedule(env)
     assert rhythm.begin(first) == first
     env.runs(first)
     for interval in intervals:

@@ -17,7 +17,7 @@ from roamcast.node import schema, wire
 from roamcast.node.auth.keys import Key
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.filter_strategies import filters
-from tests.node.support.message_strategies import hop_messages, inside_messages, peers
+from tests.node.support.message_strategies import hop_handlers, inside_messages, peers
 from tests.node.support.sealed import SEAL, opened
 
 ME = Peer(17, 3)
@@ -43,7 +43,7 @@ def reason(data: bytes, seal: wire.Seal | None = None) -> str:
 @given(
     peers(),
     st.integers(0, 2**32 - 1),
-    st.lists(hop_messages(), min_size=1, max_size=3),
+    st.lists(hop_handlers(), min_size=1, max_size=3),
     st.sampled_from([None, SEAL]),
 )
 def test_there_and_back(sender, counter, messages, seal):

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from roamcast.node import schema, wire
 from roamcast.node.types import LinkId, Peer
-from tests.node.support.message_strategies import hop_messages, inside_messages, peers
+from tests.node.support.message_strategies import hop_handlers, inside_messages, peers
 
 ME = Peer(17, 3)
 TABLES = ("_HOP_READERS", "_HOP_WRITERS", "_INSIDE_WRITERS")
@@ -38,7 +38,7 @@ def both_ways(action: Callable, *arguments: object) -> object:
     return quick
 
 
-@given(peers(), st.lists(hop_messages(), min_size=1, max_size=3), st.data())
+@given(peers(), st.lists(hop_handlers(), min_size=1, max_size=3), st.data())
 def test_datagrams(sender, messages, data):
     encoded = both_ways(wire.encode, sender, 1, messages)
     if type(encoded) is bytes:

@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 
 from roamcast.node import filters, schema, wire
 from roamcast.node.types import Peer
-from tests.node.support.message_strategies import hop_messages, inside_messages, peers
+from tests.node.support.message_strategies import hop_handlers, inside_messages, peers
 from tests.node.support.sealed import SEAL, opened
 
 ME = Peer(17, 3)
@@ -121,7 +121,7 @@ def test_random_values_in_place_of_messages(items):
         message_survives(cbor2.dumps(item))
 
 
-@given(peers(), st.lists(hop_messages(), min_size=1, max_size=2), st.randoms(use_true_random=False))
+@given(peers(), st.lists(hop_handlers(), min_size=1, max_size=2), st.randoms(use_true_random=False))
 def test_mutated_datagrams(sender, messages, chance):
     try:
         valid = wire.encode(sender, 7, messages)

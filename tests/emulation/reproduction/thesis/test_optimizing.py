@@ -144,7 +144,7 @@ def at_each_event(experiment, action):
 
 class WithTheNodesCaches(Experiment):
     def make_optimizers(self, arounds):
-        return [OPTIMIZERS[around.station.config.optimize](around) for around in arounds]
+        return [OPTIMIZERS[ctx.endpoint.config.optimize](ctx) for ctx in arounds]
 
 
 @pytest.mark.parametrize(
@@ -166,8 +166,8 @@ def forwarded(scenario, settings, monkeypatch):
 
     def counting(broker, links, message):
         if type(message) in world.EVENTS:
-            event, near, costs = getattr(message, "message", message), broker.me.node, experiment.meter.costs
-            for far in (link.far_end(near) for link in links):
+            event, near, costs = getattr(message, "message", message), broker.local.node, experiment.meter.costs
+            for far in (link.other_end(near) for link in links):
                 real[:2, bin_of(event[2] - 1)] += costs.links[near, far] + costs.processing[far], 1
         send(broker, links, message)
 
