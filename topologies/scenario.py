@@ -195,8 +195,9 @@ def read_trace(table: Mapping[str, Any]) -> mobility.Movement:
     options = tuple(sorted(reader_options(table).items()))
     trace = _read_cached(table["trace"], table["format"], options, _file_stamps(table["trace"]))
     start = table.get("start")
-    if not table.get("time_zero") and isinstance(start, int | float) and 0 < trace.time_offset <= start:
-        return read_trace({**table, "time_zero": "file"})  # `start` is one of the file's own times
+    beyond_end = isinstance(start, int | float) and start >= max(trace.duration, trace.time_offset)
+    if beyond_end and trace.time_offset > 0 and not table.get("time_zero"):
+        return read_trace({**table, "time_zero": "file"})  # `start` can only be one of the file's own times
     return trace
 
 

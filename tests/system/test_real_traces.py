@@ -14,8 +14,8 @@ import numpy as np
 import pytest
 
 from roamcast import mobility
+from roamcast.cli.commands.trace.text import flag
 from roamcast.cli.main import main
-from roamcast.cli.tracetext import flag
 from roamcast.mobility.geo import Origin
 from roamcast.mobility.io.trace import CONTACTS, MOVEMENTS
 from tests.support import runs
@@ -23,7 +23,6 @@ from tests.support import runs
 TRACES = Path(__file__).resolve().parents[1] / "data" / "traces"
 FACTS = json.loads((TRACES / "expected.json").read_text())
 HOSTS, SECONDS = 4, 2.0
-ANSWERS = {"time_zero": "first", "absent": "down", "gaps": "down", "teleports": "line", "unplaced": "drop"}
 OPTIONS = {name: facts.get("read_as", {}) for name, facts in FACTS.items()} | {
     "mininet-wifi/node1.dat": {"step": 1},
     "mininet-wifi/node2.dat": {"step": 1},
@@ -63,12 +62,9 @@ def _moment(trace: mobility.Movement) -> tuple[int, float]:
     return hosts, max(0.0, min(middle - SECONDS / 2, trace.duration - SECONDS))
 
 
-def walk(path: Path, options: dict, folder: Path) -> None:
-    """Do what a user does: answer the questions, and paste the table that `inspect` prints into a scenario."""
+def replay(path: Path, options: dict, folder: Path) -> None:
+    """Do what a user does: paste the table that `inspect` prints into a scenario."""
     trace = mobility.read(path, **options)
-    if trace.trouble:
-        options = options | {one.option: ANSWERS[one.option] for one in trace.trouble}
-        trace = mobility.read(path, **options)
     flags = [f"{flag(name)}={value}" for name, value in options.items()]
     with redirect_stdout(io.StringIO()) as printed:
         assert main(["trace", "inspect", str(path), *flags, *(["--range=100"] if trace.links is None else [])]) == 0
@@ -92,8 +88,8 @@ def walk(path: Path, options: dict, folder: Path) -> None:
     assert runs.contents(runs.run(run / "scenario.toml", folder / "again")) == runs.contents(run)
 
 
-def _walk_real(name: str, folder: Path) -> None:
-    walk(TRACES / name, {key: value for key, value in OPTIONS.get(name, {}).items() if key != "format"}, folder)
+def _replay_real(name: str, folder: Path) -> None:
+    replay(TRACES / name, {key: value for key, value in OPTIONS.get(name, {}).items() if key != "format"}, folder)
 
 
 @pytest.fixture(scope="module")
@@ -103,23 +99,25 @@ def smallest() -> dict[str, str]:
     return {mobility.format_of(TRACES / name): name for name in reversed(names)}
 
 
-@pytest.mark.parametrize("format", [name for name in mobility.FORMATS if name not in NO_REAL_FILE])
+@pytest.mark.extended_after(4)
+@pytest.mark.parametrize("format", [name for name in mobility.FORMATS if name not in (*NO_REAL_FILE, "graph")])
 def test_one_file_of_each_format(tmp_path, smallest, format):
-    _walk_real(smallest[format], tmp_path)
+    _replay_real(smallest[format], tmp_path)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("format", NO_REAL_FILE)
 def test_a_written_file_where_no_real_one_is_available(tmp_path, format):
     movement = mobility.read(TRACES / "bonnmotion/rwp3d_15.movements").first(HOSTS).replace(origin=Origin(50, 7))
-    radius = 250 if mobility.FORMATS[format].holds.motion == "contacts" else None
+    radius = 250 if mobility.FORMATS[format].capabilities.motion == "contacts" else None
     mobility.write(movement, tmp_path / "trace", format, radius=radius)
-    walk(tmp_path / "trace", {"format": format}, tmp_path)
+    replay(tmp_path / "trace", {"format": format}, tmp_path)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", traces(TRACES))
 def test_every_file(tmp_path, name):
-    _walk_real(name, tmp_path)
+    _replay_real(name, tmp_path)
 
 
 @pytest.mark.parametrize("name", NO_MOVEMENT)

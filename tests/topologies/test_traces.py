@@ -62,6 +62,12 @@ def test_a_trace_that_is_too_short_names_the_file_that_declares_more(tmp_path, n
     _scenario(tmp_path, name, text, rest)
 
 
+@pytest.mark.parametrize(("first", "start", "x"), [(10, 9, 9), (10, 11, 11), (10**9, 11, 11), (10**9, 10**9 + 11, 11)])
+def test_start_counts_from_the_first_record_unless_it_is_beyond_the_duration(tmp_path, first, start, x):
+    scenario = _scenario(tmp_path, "x.csv", f"t,x,y\n{first},0,0\n{first + 100},100,0\n", f"start = {start}")
+    assert scenario.movement().positions(0)[0, 0] == pytest.approx(x)
+
+
 def test_heights_and_absences_are_accepted_together(tmp_path):
     high = FIRST + "$node_(0) set Z_ 3\n" + '$ns_ at 1 "$node_(0) setdest 50 50 1"\n'
     switches = '$ns_ at {} "$g(0) start"\n'

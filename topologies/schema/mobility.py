@@ -76,7 +76,7 @@ class _TraceFile(Section):
     start: NotNegative = Field(
         0.0,
         description="s: time in the trace at which the run begins; "
-        "a value from the first record's time on, such as a Unix time, is in the file's own times",
+        "a value beyond the trace's duration, such as a Unix time, is in the file's own times",
     )
 
 
