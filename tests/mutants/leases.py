@@ -37,8 +37,8 @@ _BY_FILE = {  # (what is wrong, the text, its replacement)
         ("a round never ends", "if waits], {}", "if waits], self.sent"),
         ("a round withdraws nothing", "if not self._is_needed(key)]", "if False]"),
         ("replay is not asked for again", "told.ask(key, since)", "pass"),
-        ("variant 1 is variant 2", "config.variant == 1", "False"),
-        ("variant 2 is variant 1", "config.variant == 1", "True"),
+        ("variant 1 is variant 2", "host.config.variant == 1", "False"),
+        ("variant 2 is variant 1", "host.config.variant == 1", "True"),
         ("a stand-in is not renewed", "self._offer(merger if fresh or", "fresh or self._offer(merger if"),
         ("one constituent sets a merger's flag", "return all(", "return any("),
         (
