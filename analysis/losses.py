@@ -65,7 +65,7 @@ REPORT = 1.0  # s between two reports of a world on its radio
 AIRTIME = 1e-6  # s that a frame takes at least, and that records can tell
 REJECTING = 1.0  # s between two `event_rejected` of a host that drops more events than it may record
 # bytes; a longer payload travels in fragments, which are retransmitted even where events are sent once
-PIECE = next(field.type.bound for field in messages()["FRAGMENT"].fields if field.name == "piece")
+PIECE = next(field.type.bound for field in messages()["FRAGMENT"].fields if field.name == "data")
 LOOSE = ("stale_route", "radio", "unknown")  # what a fault, or a client that left its broker, explains better
 MOVED = "handoff", "the client moved before the deadline"
 WITHHELD = "handoff", "its broker did not deliver it"

@@ -221,7 +221,7 @@ class Broker:
         if not self.endpoint.running:
             return
         for link in list(self.routing.links):
-            self.endpoint.unicast(link.other_end(self.local.node), wire.Reset(link.nonce))
+            self.endpoint.unicast(link.other_end(self.local.node), wire.Reset(link.link_token))
         self.sessions.stop()
         self.neighbors.stop()
         self.endpoint.stop()
@@ -390,10 +390,10 @@ class Broker:
         if self.exchange is not None:
             self.exchange.lost(link)
 
-    def replaced(self, rid: LinkId, lost: LinkId, new: LinkId, path: Route | None, role: str) -> None:
+    def replaced(self, reconfiguration_id: LinkId, lost: LinkId, new: LinkId, path: Route | None, role: str) -> None:
         self.env.record(
             "link_replaced",
-            rid=str(rid),
+            rid=str(reconfiguration_id),
             lost=str(lost),
             new=str(new),
             path=None if path is None else list(path),
@@ -401,11 +401,11 @@ class Broker:
         )
         if role in reconcile.NEW_ENDS:
             self.routing.replaces(new)
-        self.reconciler.replaced(rid, lost, new, path, role)
+        self.reconciler.replaced(reconfiguration_id, lost, new, path, role)
 
-    def abandoned(self, rid: LinkId) -> None:
-        self.env.record("link_abandoned", rid=str(rid))
-        self.reconciler.abandoned(rid)
+    def abandoned(self, reconfiguration_id: LinkId) -> None:
+        self.env.record("link_abandoned", rid=str(reconfiguration_id))
+        self.reconciler.abandoned(reconfiguration_id)
 
     def tree_changed(self) -> None:
         """The node stands elsewhere in its tree."""
@@ -431,7 +431,7 @@ class Broker:
     # ---- what the routing and a recovery deliver ---------------------------------------------------------
     def deliver(self, client: str, event: AnyEvent, published_at: float | None = None) -> bool:
         if published_at is None:  # a late event may have crossed several trees
-            self._path_seen(event.hops)
+            self._path_seen(event.hop_count)
         elif self.signatures is not None:
             published_at = self.signatures.credible(published_at)
         if self.optimizer is not None:

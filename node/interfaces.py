@@ -29,7 +29,9 @@ from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
 
-Digest = tuple[NodeId, int, int, bytes]  # neighbor, nonce, channel position, digest of the filters told up to there
+Digest = tuple[
+    NodeId, int, int, bytes
+]  # neighbor, link_token, channel position, digest of the filters told up to there
 
 # What a part does with messages, by their type. The second argument is the message.
 HopHandlers = dict[type[wire.Message], Callable[[Peer, Any], None]]  # from a radio neighbor
@@ -356,7 +358,9 @@ class TreeListener(Protocol):
 
     def gained(self, link: LinkId) -> None: ...
     def lost(self, link: LinkId, reason: str) -> None: ...
-    def replaced(self, rid: LinkId, lost: LinkId, new: LinkId, path: Route | None, role: str) -> None: ...
-    def abandoned(self, rid: LinkId) -> None: ...
+    def replaced(
+        self, reconfiguration_id: LinkId, lost: LinkId, new: LinkId, path: Route | None, role: str
+    ) -> None: ...
+    def abandoned(self, reconfiguration_id: LinkId) -> None: ...
     def tree_changed(self) -> None:
         """The node's position in its tree has changed."""

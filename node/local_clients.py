@@ -188,7 +188,12 @@ class Clients:
             self._env.record("undelivered", client=client, **named(event))
             return
         self._env.record(
-            "delivered", client=client, event=str(name), hops=event.hops, published=event.published, recovered=recovered
+            "delivered",
+            client=client,
+            event=str(name),
+            hops=event.hop_count,
+            published=event.published,
+            recovered=recovered,
         )
 
     def _check_advertised(self, client: str, attributes: Attributes) -> None:

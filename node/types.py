@@ -22,7 +22,7 @@ class Peer(NamedTuple):
 
 @final
 class LinkId(NamedTuple):
-    """One incarnation of a tree link; `low < high`, the nonce comes from the handshake.
+    """One incarnation of a tree link; `low < high`, the link token comes from the handshake.
 
     Tables are keyed by this, never by the neighbor: over radio the same neighbor comes back
     within a timer more often than not (docs/development/design.md: links have incarnations).
@@ -30,17 +30,17 @@ class LinkId(NamedTuple):
 
     low: NodeId
     high: NodeId
-    nonce: int
+    link_token: int
 
     @classmethod
-    def between(cls, a: NodeId, b: NodeId, nonce: int) -> LinkId:
-        return cls(a, b, nonce) if a < b else cls(b, a, nonce)
+    def between(cls, a: NodeId, b: NodeId, link_token: int) -> LinkId:
+        return cls(a, b, link_token) if a < b else cls(b, a, link_token)
 
     def other_end(self, near: NodeId) -> NodeId:
         return self.high if near == self.low else self.low
 
     def __str__(self) -> str:
-        return f"{self.low}-{self.high}.{self.nonce:08x}"
+        return f"{self.low}-{self.high}.{self.link_token:08x}"
 
 
 class EventId(NamedTuple):

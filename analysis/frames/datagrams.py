@@ -34,7 +34,7 @@ class Message(NamedTuple):
     type: str  # what it is or, in an envelope, what it carries: as the records of traffic count it
     envelope: str | None  # the message it came in, such as DATA
     bytes: int  # its share of the datagram; header, framing and tag count to the first message
-    to: list[dict[str, int | None]]  # addressees: node, nonce and sequence number of the channel
+    to: list[dict[str, int | None]]  # recipients: node, link token and sequence number of the channel
     event: str | None  # that it carries, as source.epoch.sequence
     fields: str  # of the message itself, as JSON
 
@@ -99,7 +99,7 @@ def _messages(body: bytes, size: int) -> list[Message]:
 
 def _message(value: Any, size: int) -> Message:
     table, fields = _checked(value)
-    to, inner, envelope = _addressees(table, fields), fields, None
+    to, inner, envelope = _recipients(table, fields), fields, None
     while (place := _carried(table.name)) is not None and "event" not in _names(table.name) and table.name != _WHOLE:
         envelope = envelope or table.name
         table, inner = _checked(inner[place])
@@ -139,18 +139,18 @@ def _carried(message: str) -> int | None:
     )
 
 
-def _addressees(table: schema.MessageSchema, fields: list[Any]) -> list[dict[str, int | None]]:
-    """To whom a message is: of the fields `addressees` (node, nonce, sequence number) and `to` with `nonce`."""
+def _recipients(table: schema.MessageSchema, fields: list[Any]) -> list[dict[str, int | None]]:
+    """To whom a message is: of the fields `recipients` (node, link token, sequence number) and `recipient`."""
     names = _names(table.name)
-    if "addressees" in names:
-        rows = [one if isinstance(one, list) else [one] for one in fields[names.index("addressees")]]
+    if "recipients" in names:
+        rows = [one if isinstance(one, list) else [one] for one in fields[names.index("recipients")]]
         return [
             {"node": row[0], "nonce": row[1] if len(row) > 1 else None, "sequence": row[2] if len(row) > 2 else None}
             for row in rows
         ]
-    if "to" in names and table.fields[names.index("to")].type.kind == "node":
-        nonce = fields[names.index("nonce")] if "nonce" in names else None
-        return [{"node": fields[names.index("to")], "nonce": nonce, "sequence": None}]
+    if "recipient" in names and table.fields[names.index("recipient")].type.kind == "node":
+        nonce = fields[names.index("link_token")] if "link_token" in names else None
+        return [{"node": fields[names.index("recipient")], "nonce": nonce, "sequence": None}]
     return []
 
 

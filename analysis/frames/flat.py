@@ -20,8 +20,8 @@ from roamcast.analysis.frames.air import airtimes, to_all
 from roamcast.analysis.frames.layers import COOKED_OUT, TO_HOST
 from roamcast.node import schema
 
-BEACON, HEARD, SEQUENCE, ACK, EXPECTED = "HELLO", "heard", "sequence", "ACK", "expected"
-INTERVAL, HEARING, BEYOND = "interval", "hearing", "beyond"
+BEACON, HEARD, SEQUENCE, ACK, CUMULATIVE_ACK = "HELLO", "heard", "sequence", "ACK", "cumulative_ack"
+INTERVAL, HEARING, SACK = "interval", "hearing", "sack"
 BEACONS = (BEACON, "NEWS", "BEAT")  # the two last are short: what they leave out is as in the one before
 REPLY = "REPLY"  # to a challenge; a beacon behind it is the latest one again
 NO_CELL = "a mesh or an access point"  # for 802.11 frames outside any ad hoc cell
@@ -324,7 +324,7 @@ def added(name: str, rows: pa.Table) -> pa.Table:
 
 
 class _Messages(NamedTuple):
-    """The messages of some frames: for each the row of its frame; and of all addressees, each with the row of its
+    """The messages of some frames: for each the row of its frame; and of all recipients, each with the row of its
     message."""
 
     frame: np.ndarray
@@ -480,9 +480,11 @@ def _addressed(found: _Messages, numbers: np.ndarray, sender: np.ndarray) -> Ite
         event=found.of("event").take(by),
     )
     yield "addressed", addressed.filter(pc.is_valid(addressed["sequence"]))
-    if not has(ACK, EXPECTED):
+    if not has(ACK, CUMULATIVE_ACK):
         return
-    rows = np.flatnonzero(pc.is_in(found.of("type").take(by), pa.array(_with(EXPECTED))).to_numpy(zero_copy_only=False))
+    rows = np.flatnonzero(
+        pc.is_in(found.of("type").take(by), pa.array(_with(CUMULATIVE_ACK))).to_numpy(zero_copy_only=False)
+    )
     told = [json.loads(fields) for fields in found.of("fields").take(by.take(pa.array(rows))).to_pylist()]
     also = [_beyond(fields) or [None] for fields in told]
     counts = np.array([len(some) for some in also], dtype=np.int64)
@@ -495,7 +497,7 @@ def _addressed(found: _Messages, numbers: np.ndarray, sender: np.ndarray) -> Ite
             sender=found.to_of("node").take(pa.array(rows)),
             node=sender[frame[rows]],
             nonce=found.to_of("nonce").take(pa.array(rows)),
-            expected=np.repeat(np.array([fields[EXPECTED] for fields in told], dtype=np.int64), counts),
+            expected=np.repeat(np.array([fields[CUMULATIVE_ACK] for fields in told], dtype=np.int64), counts),
             also=[number for some in also for number in some],
         ),
     )
@@ -503,8 +505,8 @@ def _addressed(found: _Messages, numbers: np.ndarray, sender: np.ndarray) -> Ite
 
 def _beyond(ack: dict[str, int]) -> list[int | None]:
     """The numbers behind a gap that an acknowledgement names."""
-    bits = ack.get(BEYOND, 0)
-    return [ack[EXPECTED] + 1 + bit for bit in range(bits.bit_length()) if bits >> bit & 1]
+    bits = ack.get(SACK, 0)
+    return [ack[CUMULATIVE_ACK] + 1 + bit for bit in range(bits.bit_length()) if bits >> bit & 1]
 
 
 @cache

@@ -98,4 +98,4 @@ class Signatures:
 def _text(event: AnyEvent, group: Key, head: bytes) -> bytes:
     """What is signed: the event as its publisher made it, in the one encoding that the wire has for it."""
     network = blake2s(key=group.secret, person=b"events").digest()
-    return network + wire.encode_message(plain(event)._replace(hops=0, signature=head))
+    return network + wire.encode_message(plain(event)._replace(hop_count=0, signature=head))

@@ -89,7 +89,7 @@ class Colors:
         """Send the event that is being routed, marked where its color is not evident."""
         outward = self._place.outward
         if self._event_is_gray and not self.cleared and outward != self._place.new and outward in links:
-            self._channels.send([outward], wire.Gray(self._place.new.nonce, event))
+            self._channels.send([outward], wire.Gray(self._place.new.link_token, event))
             links = [link for link in links if link != outward]
         if links:
             self._channels.send(links, event)

@@ -48,7 +48,7 @@ class Exchange:
         self.course: Course | None = None  # of the exchange that holds the lock
         self._request: Attempts | None = None  # this node's own
         self._running_out: BoundedDict[LinkId, Timer] = BoundedDict(REMEMBERED)  # channels that are no tree links
-        self._fallen: BoundedDict[tuple[LinkId, int], Plan] = BoundedDict(REMEMBERED)  # by inward link and nonce
+        self._fallen: BoundedDict[tuple[LinkId, int], Plan] = BoundedDict(REMEMBERED)  # by inward link and link_token
 
     # ---- what others ask ---------------------------------------------------------------------------
     @property
@@ -109,13 +109,13 @@ class Exchange:
     # ---- messages ----------------------------------------------------------------------------------
     def _step(self, link: LinkId, message: Any) -> None:
         course = self.course
-        if course is not None and message.nonce == course.plan.new.nonce:
+        if course is not None and message.link_token == course.plan.new.link_token:
             if not STEPS[type(message)](course, link, message):
                 self._endpoint.dropped("out_of_turn")
         elif type(message) is wire.Lock:
             self._lock_received(link, message)
-        elif type(message) is wire.Unlock and (link, message.nonce) in self._fallen:
-            self._tree.missed(self._fallen.pop((link, message.nonce)))
+        elif type(message) is wire.Unlock and (link, message.link_token) in self._fallen:
+            self._tree.missed(self._fallen.pop((link, message.link_token)))
         else:
             self._endpoint.dropped("unknown_exchange")
 
@@ -123,7 +123,11 @@ class Exchange:
         event, course = message.message, self.course
         if not isinstance(event, wire.AnyEvent):
             self._endpoint.dropped("misplaced")
-        elif course and message.nonce == course.plan.new.nonce and link in (course.place.inward, course.place.outward):
+        elif (
+            course
+            and message.link_token == course.plan.new.link_token
+            and link in (course.place.inward, course.place.outward)
+        ):
             course.colors.received(link, event, marked=True)
         elif not self.received(link, event):  # its exchange has fallen back
             self._routing.link_handlers[type(event)](link, event)
@@ -143,9 +147,9 @@ class Exchange:
             self._endpoint.dropped("bad_cycle")
             refusal = "no_path"
         else:
-            refusal = self._lock(Plan(LinkId.between(cycle[0], cycle[-1], message.nonce), cycle, message.old, at))
+            refusal = self._lock(Plan(LinkId.between(cycle[0], cycle[-1], message.link_token), cycle, message.old, at))
         if refusal:
-            self._channels.send([link], wire.Abort(message.nonce, refusal, False))
+            self._channels.send([link], wire.Abort(message.link_token, refusal, False))
 
     def _lock(self, plan: Plan) -> str:
         """Lock this broker and pass LOCK on; or return why not."""
@@ -184,7 +188,7 @@ class Exchange:
         elif links.inward in course.unlocked:
             self._tree.missed(plan)
         else:
-            self._fallen.put((links.inward, plan.new.nonce), plan)
+            self._fallen.put((links.inward, plan.new.link_token), plan)
         if plan.at == 0 and self._request is not None:
             self._request.ended(outcome)
 

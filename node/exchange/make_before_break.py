@@ -120,7 +120,7 @@ class Fading:
             elif quality.value < 0 and far == parent:
                 self._begin(watched, quality)
             elif quality.value < 0 and quality.cause != "signal" and self._is_due(watched):
-                self._source_router.send((self._local, far), wire.Fading(link.nonce, _packed(quality.value)))
+                self._source_router.send((self._local, far), wire.Fading(link.link_token, _packed(quality.value)))
 
     def _is_due(self, watched: _Watched) -> bool:
         """Whether the link's pause is over; if so, a longer one begins."""
@@ -132,7 +132,7 @@ class Fading:
         return True
 
     def _fading(self, route: Route, message: wire.Fading) -> None:
-        watched = self._watched.get(LinkId.between(self._local, route[0], message.nonce))
+        watched = self._watched.get(LinkId.between(self._local, route[0], message.link_token))
         if len(route) != 2 or watched is None:
             self._endpoint.dropped("dead_link")
         elif route[0] == self._tree.status().parent:

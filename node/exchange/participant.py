@@ -91,7 +91,7 @@ class Course:
         self._channels, self._gate, self._tree = ctx.channels, ctx.gate, ctx.tree
         self._routing, self._table, self._listener = ctx.routing, ctx.table, ctx.listener
         self.plan, self.place, self._ended = plan, place, ended
-        self._nonce = plan.new.nonce
+        self._link_token = plan.new.link_token
         self.phase = Phase.LOCKED
         self.committed = False
         self.colors = Colors(ctx, place)
@@ -145,7 +145,7 @@ class Course:
         """A request for replay has met a shut link, so the new end makes one when it commits. An old end must tell
         it, because the request may have passed the new end before LOCK did, or not at all."""
         if not (self._replay_withheld or self.place.is_new_end or self.committed):
-            self._outward(wire.Relayed(self._nonce, REPLAY))
+            self._outward(wire.Relayed(self._link_token, REPLAY))
         self._replay_withheld = True
 
     def intercepts(self, link: LinkId, message: wire.Message) -> bool:
@@ -194,7 +194,7 @@ class Course:
             self._channels.open(plan.new)
             if not plan.left:
                 self._routing.add_planned_link(plan.new)
-        (self._inward if plan.left else self._outward)(wire.Lock(self._nonce, plan.cycle, plan.old))
+        (self._inward if plan.left else self._outward)(wire.Lock(self._link_token, plan.cycle, plan.old))
 
     def lock_returned(self, link: LinkId, message: wire.Lock) -> bool:
         if self.plan.at or link != self.place.new or self.phase is not Phase.LOCKED:
@@ -215,11 +215,11 @@ class Course:
         self._enter(Phase.BEGUN)
         self._progress()
         if self.plan.left:
-            self._inward(wire.Begin(self._nonce))
+            self._inward(wire.Begin(self._link_token))
         if self.place.is_old_end:
             for message in self._routing.restated(self.place.inward):
                 self._relay(message)
-            self._relay(wire.Separator(self._nonce, self.plan.left))
+            self._relay(wire.Separator(self._link_token, self.plan.left))
 
     def relayed(self, link: LinkId, message: wire.Relayed) -> bool:
         inner, plan = message.message, self.plan
@@ -230,7 +230,7 @@ class Course:
             return True
         if self._relaying_ended:
             return False
-        first = inner == wire.Separator(self._nonce, plan.left) and self.phase is not Phase.RELAYED
+        first = inner == wire.Separator(self._link_token, plan.left) and self.phase is not Phase.RELAYED
         if not first and not (type(inner) in FILTERS and _fits_relayed(inner)):
             return False
         self._relay(inner)
@@ -245,7 +245,7 @@ class Course:
             self._enter(Phase.RELAYED)
             self._progress()
         if not self.place.is_new_end:
-            self._outward(wire.Relayed(self._nonce, message))
+            self._outward(wire.Relayed(self._link_token, message))
         elif separates:
             self._turn_gray()
         elif message == RESUME_REPLAY:
@@ -277,7 +277,7 @@ class Course:
         return True
 
     def _turn_gray(self) -> None:
-        separator = wire.Separator(self._nonce, self.plan.left)
+        separator = wire.Separator(self._link_token, self.plan.left)
         self.colors.turn_gray()
         self._progress()
         self._inward(separator)
@@ -313,7 +313,7 @@ class Course:
         self._relaying_ended = True
         held = tuple(self._table.filters_of(self.place.new))[:MAX_FILTERS_PER_LINK]  # none but at a new end
         for first in range(0, len(held) + 1, MAX_HELD):
-            self._outward(wire.End(self._nonce, held[first : first + MAX_HELD]))
+            self._outward(wire.End(self._link_token, held[first : first + MAX_HELD]))
 
     # ---- UNLOCK (algorithm 6) ---------------------------------------------------------------------------
     def unlock(self, link: LinkId, message: wire.Unlock) -> bool:
@@ -346,13 +346,13 @@ class Course:
         self.committed = True
         self._progress()
         if place.is_old_end:
-            self._inward(wire.Unlock(self._nonce))
+            self._inward(wire.Unlock(self._link_token))
             self._routing.remove_link(place.inward)
             self._listener.retired(place.inward)
         self._routing.redirected(place.outward)
         if self._held is not None:
             self._routing.retell(place.new, self._held, self._replay_withheld)
-        self._outward(wire.Unlock(self._nonce))
+        self._outward(wire.Unlock(self._link_token))
         if place.is_new_end:
             self._listener.adopted(place.new)
             if self._replay_owed:
@@ -382,7 +382,7 @@ class Course:
         if not self.committed:
             # The initiator's end of the new link is not in the routing until LOCK has come over it.
             told = [link for link in (place.inward, place.outward) if link != told_by and link in routing.links]
-            self._channels.send(told, wire.Abort(self._nonce, reason, begun))
+            self._channels.send(told, wire.Abort(self._link_token, reason, begun))
             routing.remove_link(place.new)
         self._leave()
         if begun and place.is_old_end and place.inward in routing.links:

@@ -308,7 +308,7 @@ class _Connection:
                 "event": str(name),
                 "attributes": control_protocol.attributes_out(event.attributes),
                 "payload": control_protocol.binary_out(event.payload),
-                "hops": event.hops,
+                "hops": event.hop_count,
                 "published": event.published,
                 "recovered": recovered,
             }

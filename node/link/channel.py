@@ -87,12 +87,12 @@ class Segment:
         self.droppable = droppable
         self.event = event  # the id of the event that it belongs to, for the records
 
-    def addressed(self, addressees: tuple[tuple[NodeId, int, int], ...]) -> wire.Message:
-        """Return the DATA or FRAGMENT for these (node, link nonce, sequence number) triples."""
+    def addressed(self, recipients: tuple[tuple[NodeId, int, int], ...]) -> wire.Message:
+        """Return the DATA or FRAGMENT for these (node, link token, sequence number) triples."""
         if self.whole:
             with suppress(wire.Malformed):  # then the peer rejects the fragment, and only the link fails
-                return wire.Data(addressees, self.message or wire.decode_message(self.piece))
-        return wire.Fragment(addressees, self.last, self.piece)
+                return wire.Data(recipients, self.message or wire.decode_message(self.piece))
+        return wire.Fragment(recipients, self.last, self.piece)
 
 
 class SentSegment:
@@ -325,9 +325,9 @@ class Channel:
             if self._pieces:
                 raise wire.Malformed("message", "between the fragments of another")
             return content.message
-        if len(self._pieces) + len(content.piece) > wire.MAX_MESSAGE:
+        if len(self._pieces) + len(content.data) > wire.MAX_MESSAGE:
             raise wire.Malformed("oversize", f"more than {wire.MAX_MESSAGE} bytes")
-        self._pieces += content.piece
+        self._pieces += content.data
         if not content.last:
             return None
         whole = bytes(self._pieces)
@@ -342,7 +342,7 @@ class Channel:
         for sequence in self.held:
             if sequence > self.expected:
                 beyond |= 1 << sequence - self.expected - 1
-        return wire.Ack(self.far, self.link.nonce, self.expected, beyond)
+        return wire.Ack(self.far, self.link.link_token, self.expected, beyond)
 
     def fail(self) -> None:
         """Nothing is sent or delivered any more."""

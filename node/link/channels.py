@@ -1,8 +1,8 @@
 """Reliable FIFO channels to the tree neighbors, over datagrams that may be lost, doubled or late.
 
 The papers assume such links (cugola-frey-murphy-picco-dynamic-topology, section II). One channel per link
-incarnation: its nonce is in every DATA, FRAGMENT and ACK, so that nothing leaks from a dead incarnation into
-its successor; a message of a nonce that nobody knows is answered by RESET and changes nothing.
+incarnation: its link_token is in every DATA, FRAGMENT and ACK, so that nothing leaks from a dead incarnation into
+its successor; a message of a link token that nobody knows is answered by RESET and changes nothing.
 
 Everything queued in one instant leaves together at its end: what goes to the same neighbor shares
 datagrams, with the acknowledgements due to it; a message for several neighbors is broadcast where `airtime`
@@ -34,7 +34,7 @@ from roamcast.node.util.workqueue import Job, Lane
 
 # bytes of messages in one datagram; more than 23 of them take two bytes to count
 BODY = wire.MAX_DATAGRAM - wire.overhead(tagged=True) - 2
-ENVELOPE = 7  # bytes at most that a DATA or FRAGMENT adds to what it carries, without addressees
+ENVELOPE = 7  # bytes at most that a DATA or FRAGMENT adds to what it carries, without recipients
 ADDRESSEE = 16  # bytes at most of one addressee
 ACK = 27  # bytes at most of an ACK
 ADDRESSEES = 16  # of one DATA
@@ -62,7 +62,7 @@ class ChannelManager:
         self._local = endpoint.local.node
         self._neighbors = neighbors
         self._listener = listener
-        self._channels: dict[tuple[NodeId, int], Channel] = {}  # by far end and nonce
+        self._channels: dict[tuple[NodeId, int], Channel] = {}  # by far end and link_token
         self._links: dict[LinkId, Channel] = {}
         self._ready: dict[Channel, None] = {}  # with something to send at the end of this instant
         self._failing: dict[Channel, str] = {}
@@ -84,13 +84,13 @@ class ChannelManager:
     def open(self, link: LinkId, feeder: Feeder | None = None) -> None:
         """Begin a channel at sequence number 0; harmless when it is open. A feeder never shares one, and gives way."""
         if (held := self._links.get(link)) is not None and held.feeder not in (None, feeder):
-            self._fail(held, "superseded")  # the far end chooses the nonce, and may reuse that of a session
+            self._fail(held, "superseded")  # the far end chooses the link token, and may reuse that of a session
         if link in self._links:
             return
         far = link.other_end(self._local)
         channel = Channel(link, far, self._config)
         channel.feeder = feeder
-        self._links[link] = self._channels[far, link.nonce] = channel
+        self._links[link] = self._channels[far, link.link_token] = channel
         self._watch_idle(channel)
 
     def close(self, link: LinkId) -> None:
@@ -98,7 +98,7 @@ class ChannelManager:
         channel = self._links.pop(link, None)
         if channel is None:
             return
-        del self._channels[channel.far, link.nonce]
+        del self._channels[channel.far, link.link_token]
         self._ready.pop(channel, None)
         self._failing.pop(channel, None)
         self._reordering.cancel(channel)
@@ -232,7 +232,7 @@ class ChannelManager:
         ready, self._ready = self._ready, {}
         now = self._env.now()
         fresh: dict[Segment, list[Send]] = {}
-        outgoing: dict[tuple[NodeId, ...], list[Item]] = {}  # by addressees; several: a broadcast
+        outgoing: dict[tuple[NodeId, ...], list[Item]] = {}  # by recipients; several: a broadcast
         for channel in ready:
             if channel.closed:
                 continue
@@ -250,8 +250,8 @@ class ChannelManager:
             for alike in self._groups(parcel, [(channel, None) for channel in channels if not channel.closed]):
                 self._put_once(outgoing, parcel, [channel for channel, _ in alike])
         self._add_acknowledgements(outgoing, ready)
-        for addressees, items in outgoing.items():
-            self._transmit(addressees, items, now)
+        for recipients, items in outgoing.items():
+            self._transmit(recipients, items, now)
         for channel in ready:
             self._set_timer(channel)
         while self._decoded:
@@ -260,7 +260,7 @@ class ChannelManager:
             self._limit_total_memory()
 
     def _groups(self, parcel: Segment, sends: list[S]) -> list[list[S]]:
-        """Who of its addressees share a transmission: all (by broadcast), or nobody."""
+        """Who of its recipients share a transmission: all (by broadcast), or nobody."""
         if len(sends) > 1 and self._config.multicast:
             missing = [channel.missing for channel, _ in sends]
             bystanders = max(len(self._neighbors.two_way) - len(sends), 0)
@@ -278,14 +278,14 @@ class ChannelManager:
     @staticmethod
     def _put(outgoing: dict[tuple[NodeId, ...], list[Item]], group: list[Send]) -> None:
         parcel = group[0][1].parcel
-        message = parcel.addressed(tuple((c.far, c.link.nonce, f.sequence) for c, f in group))
+        message = parcel.addressed(tuple((c.far, c.link.link_token, f.sequence) for c, f in group))
         size = parcel.size + ENVELOPE + ADDRESSEE * len(group)
         outgoing.setdefault(tuple(c.far for c, _ in group), []).append((message, size, group))
 
     @staticmethod
     def _put_once(outgoing: dict[tuple[NodeId, ...], list[Item]], parcel: Segment, to: list[Channel]) -> None:
         assert parcel.message is not None, "what is sent once is whole"
-        message = wire.Once(tuple((channel.far, channel.link.nonce) for channel in to), parcel.message)
+        message = wire.Once(tuple((channel.far, channel.link.link_token) for channel in to), parcel.message)
         size = parcel.size + ENVELOPE + ADDRESSEE * len(to)
         outgoing.setdefault(tuple(channel.far for channel in to), []).append((message, size, []))
 
@@ -300,25 +300,25 @@ class ChannelManager:
             elif channel.ack_now:
                 outgoing[channel.far,] = [(channel.acknowledgement(), ACK, [])]
 
-    def _transmit(self, addressees: tuple[NodeId, ...], items: list[Item], now: float) -> None:
+    def _transmit(self, recipients: tuple[NodeId, ...], items: list[Item], now: float) -> None:
         """Fill datagrams with the items, in order, and hand them to the radio."""
         batch: list[wire.Message] = []
         room = BODY
         for message, size, group in items:
             if size > room:
-                self._hand_over(addressees, batch)
+                self._hand_over(recipients, batch)
                 batch, room = [], BODY
             batch.append(message)
             room -= size
             for channel, flight in group:
                 channel.transmitted(flight, now, len(group) > 1)
-        self._hand_over(addressees, batch)
+        self._hand_over(recipients, batch)
 
-    def _hand_over(self, addressees: tuple[NodeId, ...], batch: list[wire.Message]) -> None:
-        if len(addressees) > 1:
+    def _hand_over(self, recipients: tuple[NodeId, ...], batch: list[wire.Message]) -> None:
+        if len(recipients) > 1:
             self._endpoint.broadcast(*batch)
         else:
-            self._endpoint.unicast(addressees[0], *batch)
+            self._endpoint.unicast(recipients[0], *batch)
 
     # ---- time -------------------------------------------------------------------------------
     def _set_timer(self, channel: Channel) -> None:
@@ -363,9 +363,9 @@ class ChannelManager:
 
     # ---- receiving --------------------------------------------------------------------------
     def _data(self, sender: Peer, message: wire.Data | wire.Fragment) -> None:
-        for node, nonce, sequence in message.addressees:
+        for node, link_token, sequence in message.recipients:
             if node == self._local:
-                channel = self._channels.get((sender.node, nonce)) or self._unknown(sender, nonce)
+                channel = self._channels.get((sender.node, link_token)) or self._unknown(sender, link_token)
                 if channel is not None and not channel.closed:
                     self._receive(channel, sequence, message)
                 elif channel is not None:
@@ -373,9 +373,9 @@ class ChannelManager:
                 return
 
     def _once_received(self, sender: Peer, message: wire.Once) -> None:
-        for node, nonce in message.addressees:
+        for node, link_token in message.recipients:
             if node == self._local:
-                channel = self._channels.get((sender.node, nonce)) or self._unknown(sender, nonce)
+                channel = self._channels.get((sender.node, link_token)) or self._unknown(sender, link_token)
                 if type(message.message) not in DROPPABLE:
                     self._endpoint.dropped("misplaced")  # beside the channel nothing else keeps its order
                 elif channel is not None and channel.closed:
@@ -384,18 +384,18 @@ class ChannelManager:
                     self._listener.link_message(channel.link, message.message)
                 return
 
-    def _unknown(self, sender: Peer, nonce: int) -> Channel | None:
+    def _unknown(self, sender: Peer, link_token: int) -> Channel | None:
         """A message of a link that is not open: it may be just about to open, else it is dead."""
-        link = LinkId.between(self._local, sender.node, nonce)
+        link = LinkId.between(self._local, sender.node, link_token)
         if self._listener.link_pending(link):
             self._listener.link_heard(link)
             return self._links.get(link)  # still none: the far end sends it again
         self._endpoint.dropped("dead_link")
         now = self._env.now()
-        key = (sender.node, nonce)
+        key = (sender.node, link_token)
         if now - self._resets.get(key, -math.inf) >= RESET_PAUSE:
             self._resets.put(key, now)
-            self._endpoint.answer(sender.node, wire.Reset(nonce))
+            self._endpoint.answer(sender.node, wire.Reset(link_token))
         return None
 
     def _receive(self, channel: Channel, sequence: int, content: Carrier) -> None:
@@ -409,7 +409,7 @@ class ChannelManager:
         """Deliver the segments behind a filled gap, which can hold a whole table of filters."""
         while not channel.closed and (fragment := channel.take_buffered()) is not None:
             self._deliver(channel, fragment)
-            yield STEPS_PER_BYTE * len(fragment.piece)
+            yield STEPS_PER_BYTE * len(fragment.data)
         self._acknowledge(channel)
 
     def _deliver(self, channel: Channel, content: Carrier) -> None:
@@ -462,15 +462,17 @@ class ChannelManager:
         self._watch_idle(channel)
 
     def _ack(self, sender: Peer, message: wire.Ack) -> None:
-        if message.to != self._local:
+        if message.recipient != self._local:
             return  # rides in a broadcast, for another
-        channel = self._channels.get((sender.node, message.nonce))
+        channel = self._channels.get((sender.node, message.link_token))
         if channel is None or channel.closed:
             return
         now = self._env.now()
-        if channel.names_unsent(message.expected, message.beyond) or channel.is_reneged(message.expected, now):
+        if channel.names_unsent(message.cumulative_ack, message.sack) or channel.is_reneged(
+            message.cumulative_ack, now
+        ):
             self._fail(channel, "out_of_sync")
-        elif channel.acknowledged(message.expected, message.beyond, now):
+        elif channel.acknowledged(message.cumulative_ack, message.sack, now):
             if channel.lost or channel.queue:
                 self._wake(channel)
             else:
@@ -479,7 +481,7 @@ class ChannelManager:
                 channel.feeder.acknowledged()
 
     def _reset(self, sender: Peer, message: wire.Reset) -> None:
-        """Counts only from the far end: the key is the sender's own id, whoever else knows the nonce."""
-        channel = self._channels.get((sender.node, message.nonce))
+        """Counts only from the far end: the key is the sender's own id, whoever else knows the link token."""
+        channel = self._channels.get((sender.node, message.link_token))
         if channel is not None:
             self._fail(channel, "reset")

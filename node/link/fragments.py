@@ -40,21 +40,21 @@ class Parts:
 
     def put(self, sender: NodeId, part: wire.Part) -> wire.Message | None:
         """The message when this was its last part to come. Raises wire.Malformed for what is none."""
-        if not part.part < part.parts <= MOST or len(part.piece) > PIECE:
+        if not part.index < part.count <= MOST or len(part.data) > PIECE:
             raise wire.Malformed("field", "no part of a message")
         now, key = self._now(), (sender, part.number)
         while self._waiting and next(iter(self._waiting.values()))[0] < now - PATIENCE:
             self._forget_first()
         _, pieces = self._waiting.setdefault(key, (now, {}))
-        pieces[part.part] = part.piece
-        if len(pieces) < part.parts:
+        pieces[part.index] = part.data
+        if len(pieces) < part.count:
             if len(self._waiting) > ASSEMBLIES:
                 self._forget_first()
             return None
         del self._waiting[key]
-        if max(pieces) >= part.parts:
+        if max(pieces) >= part.count:
             raise wire.Malformed("field", "parts that do not agree")
-        return wire.decode_message(b"".join(pieces[k] for k in range(part.parts)))
+        return wire.decode_message(b"".join(pieces[k] for k in range(part.count)))
 
     def _forget_first(self) -> None:
         self._waiting.popitem(last=False)

@@ -102,8 +102,8 @@ class Known:
             new = hello
             if message.heard is not None:
                 new = new._replace(heard=message.heard, hearing=len(message.heard))
-            if message.standing is not None:
-                leader, depth, seeking = message.standing
+            if message.tree_state is not None:
+                leader, depth, seeking = message.tree_state
                 new = new._replace(leader=leader, depth=depth, seeking=seeking)
             if message.digests is not None:
                 new = new._replace(digests=message.digests)

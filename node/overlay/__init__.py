@@ -2,8 +2,8 @@
 
 cugola-frey-murphy-picco-dynamic-topology, section III-A (interface between tree maintenance and routing), with the
 incarnations and reconfiguration identifiers of the design. A tree issues the notices `lost(link, reason)`,
-`gained(link)`, `replaced(rid, lost, new, path, role)` and `abandoned(rid)`; at every node `lost` comes before
-`replaced`, and an end of the lost link that has restarted since receives neither. The `rid` of a reconfiguration is the
+`gained(link)`, `replaced(reconfiguration_id, lost, new, path, role)` and `abandoned(reconfiguration_id)`; at every node `lost` comes before
+`replaced`, and an end of the lost link that has restarted since receives neither. The `reconfiguration_id` of a reconfiguration is the
 lost link's LinkId. Merges, joins and elections are plain `gained`.
 """
 

@@ -8,7 +8,7 @@ Protocol. The root r of a fragment, an orphan or a leader that gives in to anoth
 own tree to the near new end P, over the non-tree link to the far new end Q, and from there up the parent
 pointers, each node adding itself to `walk`. A node that finds the next one, or itself, on the list REFUSEs.
 A root REFUSEs while it has a JOIN of its own out ("pending"), else it GRANTs; an orphan grants only to higher
-ids, so that of two that seek one waits for the other. The answer goes back the same way; Q adds the nonce of
+ids, so that of two that seek one waits for the other. The answer goes back the same way; Q adds the link token of
 the link to be. If the JOIN is still pending when the GRANT reaches r, r commits: it stops being a root by
 turning its pointer to the next node toward P and sends ACTIVATE, which turns the pointer of each node on the
 way, until P opens the link to Q as its parent and Q opens it to P. A JOIN that timed out cannot commit any
@@ -49,7 +49,7 @@ and P's component is within A. So Q is not in P's component. No cycle.
 
 The argument needs: the walk takes only steps from an open child to its parent; a pending root refuses; commit
 is atomic and only of the JOIN that is pending; an ACTIVATE turns a pointer only if it comes over the very link
-(nonce) that is the pointer. It needs no clock: grants may be remembered for ever, messages may be late, lost or
+(link_token) that is the pointer. It needs no clock: grants may be remembered for ever, messages may be late, lost or
 repeated. That is why the depth rule may be relaxed on later attempts.
 
 Liveness. The leader that comes first in a connected part never asks to join another, so it is pending
@@ -90,7 +90,7 @@ class _Pending(NamedTuple):
     """The JOIN of this root that is out."""
 
     request: int
-    rid: LinkId | None
+    reconfiguration_id: LinkId | None
     path: tuple[NodeId, ...] | None
     route: tuple[NodeId, ...]
     done: Done
@@ -98,26 +98,26 @@ class _Pending(NamedTuple):
 
 
 class _Crossing(NamedTuple):
-    """A JOIN that crossed from a neighbor to this node, the far new end; `nonce` once it is granted."""
+    """A JOIN that crossed from a neighbor to this node, the far new end; `link_token` once it is granted."""
 
-    rid: LinkId | None
+    reconfiguration_id: LinkId | None
     path: tuple[NodeId, ...] | None
     expires: float = 0.0
-    nonce: int = 0
+    link_token: int = 0
 
 
-def roles(node: NodeId, rid: LinkId | None, route: tuple[NodeId, ...]) -> list[str]:
-    """What a node of the route is to the replacement of link `rid`, one word each; none if it is a merge."""
-    if rid is None:
+def roles(node: NodeId, reconfiguration_id: LinkId | None, route: tuple[NodeId, ...]) -> list[str]:
+    """What a node of the route is to the replacement of link `reconfiguration_id`, one word each; none if it is a merge."""
+    if reconfiguration_id is None:
         return []
     found = []
-    if node == route[0] and node in rid[:2]:
+    if node == route[0] and node in reconfiguration_id[:2]:
         found.append("old_near")
     if node == route[-2]:
         found.append("new_near")
     elif node == route[-1]:
         found.append("new_far")
-        if node in rid[:2]:
+        if node in reconfiguration_id[:2]:
             found.append("old_far")
     return found or ["on_path"]
 
@@ -166,20 +166,26 @@ class Join:
 
     # ---- the root that asks ---------------------------------------------------------------------
     def start(
-        self, route: Route, rid: LinkId | None, path: Route | None, hops: int, done: Done, most: float = math.inf
+        self,
+        route: Route,
+        reconfiguration_id: LinkId | None,
+        path: Route | None,
+        hops: int,
+        done: Done,
+        most: float = math.inf,
     ) -> None:
         """Ask to join over `route` (this root, ..., near end, far end); `done(outcome)` is called once.
 
         That is always later, after `most` s at the latest. `hops`: how many there are to the other root, as claimed.
         """
         self._request = (self._request + 1) & 0xFFFFFFFF
-        pending = self._pending = _Pending(self._request, rid, path, route, done, self._env.now())
+        pending = self._pending = _Pending(self._request, reconfiguration_id, path, route, done, self._env.now())
         self._timer = self._env.call_later(min(self.wait(hops), most), lambda: self._end("timeout"))
         if self._next_hop(route, 0) is None:
             self._timer.cancel()
             self._timer = self._env.call_later(0.0, lambda: self._end("gone"))
             return
-        message = wire.Join(pending.request, rid, path or (), route, ())
+        message = wire.Join(pending.request, reconfiguration_id, path or (), route, ())
         self._relay.send(route[1], message, lambda: self._end("gone", pending))
 
     def wait(self, hops: int) -> float:
@@ -239,7 +245,7 @@ class Join:
         if at + 1 == len(route) and not self.has_room(sender):
             self._refuse(message, sender, "gone")
         elif at + 1 == len(route):
-            self._remember(message, _Crossing(_link(message.rid), message.path or None))
+            self._remember(message, _Crossing(_link(message.reconfiguration_id), message.path or None))
             self._walk(message._replace(walk=(self._local,), path=()), sender)
         elif self._tree.parent != sender or self._next_hop(route, at) is None:
             self._refuse(message, sender, "gone")
@@ -310,12 +316,12 @@ class Join:
             self._back(message)
             return
         crossing = self._crossings_from(message.route[-2]).get((message.route[0], message.request))
-        if crossing is None or crossing.nonce:
+        if crossing is None or crossing.link_token:
             self._endpoint.dropped("unasked")
             return
-        nonce = self._env.random.randrange(1, 2**32)
-        self._remember(message, crossing._replace(nonce=nonce))
-        self._back(message._replace(nonce=nonce))
+        link_token = self._env.random.randrange(1, 2**32)
+        self._remember(message, crossing._replace(link_token=link_token))
+        self._back(message._replace(link_token=link_token))
 
     def _conclude(self, message: wire.Grant | wire.Refuse) -> None:
         pending = self._pending
@@ -323,12 +329,14 @@ class Join:
             self._endpoint.dropped("late")  # timed out before: it can never commit
         elif isinstance(message, wire.Refuse):
             self._end(message.reason if message.reason in ("busy", "met", "far") else "gone")
-        elif not message.nonce or self._next_hop(pending.route, 0) is None:
+        elif not message.link_token or self._next_hop(pending.route, 0) is None:
             self._end("gone")
         else:
             self.cancel()
             pending.done("joined")
-            self._advance(0, wire.Activate(pending.rid, pending.path or (), pending.route, message.nonce, 0))
+            self._advance(
+                0, wire.Activate(pending.reconfiguration_id, pending.path or (), pending.route, message.link_token, 0)
+            )
 
     # ---- activation ---------------------------------------------------------------------------------
     def _activate(self, sender: Peer, message: wire.Activate) -> None:
@@ -351,32 +359,32 @@ class Join:
     def _advance(self, at: int, message: wire.Activate) -> None:
         """Turn this node's pointer, at `at` of the route, to the next one; the near end opens the link."""
         route, tree = message.route, self._tree
-        rid = _link(message.rid)
+        reconfiguration_id = _link(message.reconfiguration_id)
         node = self._next_hop(route, at)
         if node is None:
             former = None if tree.parent is None else tree.links[tree.parent]
-            tree.orphaned(rid, tree.root_path, max(tree.depth, 1))
+            tree.orphaned(reconfiguration_id, tree.root_path, max(tree.depth, 1))
             if former is not None and len(tree.links) > self._config.max_links:  # the extra place is for a parent only
                 tree.lose(former, "superseded", tell=True)
             return
-        new = LinkId.between(route[-2], route[-1], message.nonce)
+        new = LinkId.between(route[-2], route[-1], message.link_token)
         opens = at + 2 == len(route)
         link = new if opens else tree.links[node]
-        self._relay.send(node, message._replace(over=link.nonce), lambda: tree.lose(link, "unanswered", tell=True))
+        self._relay.send(node, message._replace(over=link.link_token), lambda: tree.lose(link, "unanswered", tell=True))
         if not opens:
             tree.set_parent(node)
-        self._notify(rid, new, message.path or None, route)
+        self._notify(reconfiguration_id, new, message.path or None, route)
         if opens:
-            tree.gain(node, message.nonce, parent=True)
+            tree.gain(node, message.link_token, parent=True)
 
-    def held_open(self, far: NodeId, nonce: int) -> None:
+    def held_open(self, far: NodeId, link_token: int) -> None:
         """The far end holds this link open: open it too if that was granted, or say that it is closed here."""
-        link = LinkId.between(self._local, far, nonce)
+        link = LinkId.between(self._local, far, link_token)
         if self.granted(link):
             self.opened(link)
         elif self._tree.links.get(far) != link:
             self._endpoint.dropped("unasked")
-            self._relay.send(far, wire.Leave(nonce))
+            self._relay.send(far, wire.Leave(link_token))
 
     def granted(self, link: LinkId) -> bool:
         """Whether the far end of this link was granted to open it."""
@@ -389,13 +397,13 @@ class Join:
             return
         near = link.other_end(self._local)
         crossing = self._crossings[near].pop(key)
-        rid = crossing.rid
-        if rid is not None and self._local in rid[:2]:
-            self._tree.lose(rid, "replaced")  # its other end has noticed before we did
-        self._notify(rid, link, crossing.path, (key[0], near, self._local))
-        self._tree.gain(near, link.nonce, parent=False)
-        if rid is not None and crossing.path and crossing.path[-1] != self._local:
-            self._pass_on(wire.Replaced(rid, link, crossing.path))
+        reconfiguration_id = crossing.reconfiguration_id
+        if reconfiguration_id is not None and self._local in reconfiguration_id[:2]:
+            self._tree.lose(reconfiguration_id, "replaced")  # its other end has noticed before we did
+        self._notify(reconfiguration_id, link, crossing.path, (key[0], near, self._local))
+        self._tree.gain(near, link.link_token, parent=False)
+        if reconfiguration_id is not None and crossing.path and crossing.path[-1] != self._local:
+            self._pass_on(wire.Replaced(reconfiguration_id, link, crossing.path))
 
     def _crossings_from(self, near: NodeId) -> BoundedDict[tuple[NodeId, int], _Crossing]:
         return self._crossings.get(near) or BoundedDict(REMEMBERED)
@@ -413,34 +421,34 @@ class Join:
 
     def _crossing(self, link: LinkId) -> tuple[NodeId, int] | None:
         far, now = link.other_end(self._local), self._env.now()
-        if not link.nonce:  # not granted
+        if not link.link_token:  # not granted
             return None
         for key, crossing in self._crossings_from(far).items():
-            if crossing.nonce == link.nonce and crossing.expires > now:
+            if crossing.link_token == link.link_token and crossing.expires > now:
                 return key if self.has_room(far) else None  # more may have been granted than fit
         return None
 
     # ---- who is told of a replacement ------------------------------------------------------------------
     def _notify(
-        self, rid: LinkId | None, new: LinkId, path: tuple[NodeId, ...] | None, route: tuple[NodeId, ...]
+        self, reconfiguration_id: LinkId | None, new: LinkId, path: tuple[NodeId, ...] | None, route: tuple[NodeId, ...]
     ) -> None:
-        for role in roles(self._local, rid, route):
-            if rid is not None and (role not in OLD_ENDS or self._tree.had(rid)):
-                self._listener.replaced(rid, rid, new, path, role)
+        for role in roles(self._local, reconfiguration_id, route):
+            if reconfiguration_id is not None and (role not in OLD_ENDS or self._tree.had(reconfiguration_id)):
+                self._listener.replaced(reconfiguration_id, reconfiguration_id, new, path, role)
 
     def _replaced(self, sender: Peer, message: wire.Replaced) -> None:
         path = message.path
-        rid, new = LinkId(*message.rid), LinkId(*message.new)
+        reconfiguration_id, new = LinkId(*message.reconfiguration_id), LinkId(*message.new)
         at = place(path, self._local, sender.node)
-        if not at or {path[0], path[-1]} != {rid.low, rid.high}:
+        if not at or {path[0], path[-1]} != {reconfiguration_id.low, reconfiguration_id.high}:
             self._endpoint.dropped("bad_route")
         elif at + 1 < len(path):
-            self._listener.replaced(rid, rid, new, path, "on_path")
+            self._listener.replaced(reconfiguration_id, reconfiguration_id, new, path, "on_path")
             self._pass_on(message)
         else:
-            self._tree.lose(rid, "replaced")
-            if self._tree.had(rid):
-                self._listener.replaced(rid, rid, new, path, "old_far")
+            self._tree.lose(reconfiguration_id, "replaced")
+            if self._tree.had(reconfiguration_id):
+                self._listener.replaced(reconfiguration_id, reconfiguration_id, new, path, "old_far")
 
     def _pass_on(self, message: wire.Replaced) -> None:
         at = message.path.index(self._local) if self._local in message.path else len(message.path)
@@ -448,5 +456,5 @@ class Join:
             self._relay.send(message.path[at + 1], message)
 
 
-def _link(rid: tuple[int, int, int] | None) -> LinkId | None:
-    return None if rid is None else LinkId(*rid)
+def _link(reconfiguration_id: tuple[int, int, int] | None) -> LinkId | None:
+    return None if reconfiguration_id is None else LinkId(*reconfiguration_id)

@@ -15,7 +15,7 @@ path. Shared behavior is in helper classes, one per file. A protocol owns its he
                  until T_s; uses `words` for multipart ACTIVATEs
     reservation  a broker's turn in one reconfiguration path             path
 
-All their state is keyed by the lost link's incarnation (`rid`) or by the new link's, and is discarded with it. A
+All their state is keyed by the lost link's incarnation (`reconfiguration_id`) or by the new link's, and is discarded with it. A
 neighbor that returns before a timer expires is therefore treated as a separate case.
 
 A protocol calls only its `Context`.
@@ -42,7 +42,7 @@ ANNOUNCED = 64  # links that are to open
 class Replacement(NamedTuple):
     """The reconfiguration that a link about to open belongs to."""
 
-    rid: LinkId
+    reconfiguration_id: LinkId
     path: Path | None
 
 
@@ -88,12 +88,12 @@ class Routing(ChannelManager, Protocol):
     def after_announcements(self, action: Callable[[], object]) -> None: ...
 
     # a FLUSH that rides on subscriptions
-    def begin_ride(self, rid: LinkId) -> None: ...
+    def begin_ride(self, reconfiguration_id: LinkId) -> None: ...
     def end_ride(self) -> set[LinkId]: ...
 
     # the steps of a reconfiguration path
-    def assume(self, link: LinkId, filters: Sequence[Filter], rid: LinkId) -> None: ...
-    def assured(self, link: LinkId, rid: LinkId) -> None: ...
+    def assume(self, link: LinkId, filters: Sequence[Filter], reconfiguration_id: LinkId) -> None: ...
+    def assured(self, link: LinkId, reconfiguration_id: LinkId) -> None: ...
     def was_assumed(self, link: LinkId, filters: Iterable[Filter]) -> None: ...
     def prune(self, link: LinkId) -> None: ...
     def erase(self, link: LinkId, keys: Iterable[FilterHash]) -> None: ...
@@ -121,14 +121,14 @@ class Reconciler(Protocol):
 
     def lost(self, link: LinkId) -> None: ...
     def gained(self, link: LinkId) -> None: ...
-    def replaced(self, rid: LinkId, lost: LinkId, new: LinkId, path: Path | None, role: str) -> None:
+    def replaced(self, reconfiguration_id: LinkId, lost: LinkId, new: LinkId, path: Path | None, role: str) -> None:
         """Link `new` replaces `lost`.
 
         `role` is this node's role: old_near (the seeker), old_far, new_near, new_far or on_path. A node with several
         roles gets one call for each. Called after `lost` at the old ends, and before `gained` at the new ends.
         """
 
-    def abandoned(self, rid: LinkId) -> None:
+    def abandoned(self, reconfiguration_id: LinkId) -> None:
         """This link will not be replaced."""
 
 

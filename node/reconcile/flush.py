@@ -25,7 +25,7 @@ REMEMBERED = 256  # reconfigurations whose FLUSH was here
 
 
 class Flush:
-    """Those of a broker; `arrived(rid)` is called once for each that comes."""
+    """Those of a broker; `arrived(reconfiguration_id)` is called once for each that comes."""
 
     def __init__(self, ctx: Context[Routing], arrived: Callable[[LinkId], None]) -> None:
         self._channels, self._routing = ctx.channels, ctx.routing
@@ -34,44 +34,46 @@ class Flush:
         self._flushed: SeenSet[LinkId] = SeenSet(REMEMBERED)  # a FLUSH goes through a node once
         self.link_handlers: LinkHandlers = {wire.Flush: self.received, wire.SubFlush: self.sub_received}
 
-    def __contains__(self, rid: LinkId) -> bool:
+    def __contains__(self, reconfiguration_id: LinkId) -> bool:
         """Whether the FLUSH of this reconfiguration was here."""
-        return rid in self._flushed
+        return reconfiguration_id in self._flushed
 
-    def add_if_new(self, rid: LinkId) -> bool:
+    def add_if_new(self, reconfiguration_id: LinkId) -> bool:
         """From now on it was here; False if it was before."""
-        return self._flushed.add_if_new(rid)
+        return self._flushed.add_if_new(reconfiguration_id)
 
-    def begin(self, rid: LinkId) -> None:
+    def begin(self, reconfiguration_id: LinkId) -> None:
         """Subscriptions follow that the FLUSH may ride on."""
         if self._how == "piggyback":
-            self._routing.begin_ride(rid)
+            self._routing.begin_ride(reconfiguration_id)
 
     def send(self, link: LinkId, replacement: Replacement) -> None:
         """[3] at an end of the new link, behind its subscriptions."""
-        rid, path = replacement
+        reconfiguration_id, path = replacement
         if path is None or self._how != "path" or crossing(path, link) is None:
             path = ()
         if link not in self._routing.end_ride():
-            self._send_behind_subscriptions([link], wire.Flush(rid, path))
+            self._send_behind_subscriptions([link], wire.Flush(reconfiguration_id, path))
 
     def received(self, link: LinkId, message: wire.Flush) -> None:
-        rid = LinkId(*message.rid)
-        if self.add_if_new(rid):
-            self.spread(rid, message.path, link)  # [4]
-            self._arrived(rid)  # [5]
+        reconfiguration_id = LinkId(*message.reconfiguration_id)
+        if self.add_if_new(reconfiguration_id):
+            self.spread(reconfiguration_id, message.path, link)  # [4]
+            self._arrived(reconfiguration_id)  # [5]
 
     def sub_received(self, link: LinkId, message: wire.SubFlush) -> None:
-        rid = LinkId(*message.rid)
-        if not self.add_if_new(rid):
+        reconfiguration_id = LinkId(*message.reconfiguration_id)
+        if not self.add_if_new(reconfiguration_id):
             self._routing.subscribed(link, message.filters, message.since)
             return
-        self._routing.begin_ride(rid)
+        self._routing.begin_ride(reconfiguration_id)
         self._routing.subscribed(link, message.filters, message.since)
-        self.spread(rid, (), link, self._routing.end_ride())  # [4]
-        self._arrived(rid)  # [5]
+        self.spread(reconfiguration_id, (), link, self._routing.end_ride())  # [4]
+        self._arrived(reconfiguration_id)  # [5]
 
-    def spread(self, rid: LinkId, path: Path, arrival: LinkId | None, ridden: Collection[LinkId] = ()) -> None:
+    def spread(
+        self, reconfiguration_id: LinkId, path: Path, arrival: LinkId | None, ridden: Collection[LinkId] = ()
+    ) -> None:
         """[4]: to the next broker of the path, or to all neighbors but those that have it."""
         links = [link for link in self._routing.links if link != arrival and link not in ridden]
         if path and self._local in path and arrival is not None:
@@ -83,10 +85,10 @@ class Flush:
                     return  # an old end: this was the way
                 confined = [link for link in links if link.other_end(self._local) == path[onward]]
                 if confined:
-                    self._send_behind_subscriptions(confined, wire.Flush(rid, path))
+                    self._send_behind_subscriptions(confined, wire.Flush(reconfiguration_id, path))
                     return
         if links:
-            self._send_behind_subscriptions(links, wire.Flush(rid, ()))
+            self._send_behind_subscriptions(links, wire.Flush(reconfiguration_id, ()))
 
     def _send_behind_subscriptions(self, links: list[LinkId], message: wire.Flush) -> None:
         self._routing.after_announcements(lambda: self._channels.send(links, message))

@@ -43,31 +43,31 @@ class Informed:
         if link in self.flush:  # this end noticed the loss later than others had repaired it
             self._flushed(link)
 
-    def replaced(self, rid: LinkId, lost: LinkId, new: LinkId, path: Path | None, role: str) -> None:
+    def replaced(self, reconfiguration_id: LinkId, lost: LinkId, new: LinkId, path: Path | None, role: str) -> None:
         """substituteLinkTo(n, new link)"""
         if role in NEW_ENDS:
-            self._announced.put(new, Replacement(rid, path))
+            self._announced.put(new, Replacement(reconfiguration_id, path))
         elif role in OLD_ENDS and path is not None:
-            self.old_end.inform(rid, new, path)  # [2]
+            self.old_end.inform(reconfiguration_id, new, path)  # [2]
 
     def gained(self, link: LinkId) -> None:
         replacement = self._announced.pop(link, None)
         if replacement is None:
             self._routing.add_link(link)
             return
-        rid, path = replacement
+        reconfiguration_id, path = replacement
         self.new_end.wait(link, replacement, self._config.activate_wait, OTHERS)
         if path is None:
             self.new_end.activate(link, (), "no_path")
-        elif self._local in rid[:2]:
-            self.new_end.activate(link, self.old_end.only(rid), "shared")
+        elif self._local in reconfiguration_id[:2]:
+            self.new_end.activate(link, self.old_end.only(reconfiguration_id), "shared")
         else:
-            self.new_end.listen(rid)
+            self.new_end.listen(reconfiguration_id)
 
-    def abandoned(self, rid: LinkId) -> None:
-        self.pending.process(rid, "abandoned")
+    def abandoned(self, reconfiguration_id: LinkId) -> None:
+        self.pending.process(reconfiguration_id, "abandoned")
 
-    def _flushed(self, rid: LinkId) -> None:
+    def _flushed(self, reconfiguration_id: LinkId) -> None:
         """[6]"""
-        self.old_end.put(rid)
-        self.pending.process(rid, "flush")
+        self.old_end.put(reconfiguration_id)
+        self.pending.process(reconfiguration_id, "flush")

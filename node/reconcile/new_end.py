@@ -84,19 +84,19 @@ class NewEnd:
 
     # ---- ACTIVATE ---------------------------------------------------------------------------------
     def _activate_received(self, route: Path, message: wire.InformedActivate) -> None:
-        rid = LinkId(*message.rid)
-        if route[0] not in rid[:2] or not message.part < message.parts:
+        reconfiguration_id = LinkId(*message.reconfiguration_id)
+        if route[0] not in reconfiguration_id[:2] or not message.index < message.count:
             self._endpoint.dropped("bad_path")
-        elif self.words.add(rid, message):
-            self.listen(rid)
+        elif self.words.add(reconfiguration_id, message):
+            self.listen(reconfiguration_id)
 
-    def listen(self, rid: LinkId) -> None:
+    def listen(self, reconfiguration_id: LinkId) -> None:
         """Activate the link that waits for this ACTIVATE, when both are here."""
-        if not self.words.is_complete(rid):
+        if not self.words.is_complete(reconfiguration_id):
             return
         for link, waiting in self._waiting.items():
-            if waiting.replacement.rid == rid:
-                self.activate(link, self.words.take(rid), "informed")
+            if waiting.replacement.reconfiguration_id == reconfiguration_id:
+                self.activate(link, self.words.take(reconfiguration_id), "informed")
                 return
 
     def activate(self, link: LinkId, only: Iterable[FilterHash], cause: str) -> None:
@@ -105,14 +105,14 @@ class NewEnd:
         if waiting is None:
             return
         waiting.timer.cancel()
-        rid = waiting.replacement.rid
+        reconfiguration_id = waiting.replacement.reconfiguration_id
         tagged = [key for key in only if self._routing.is_wanted(link, key) and not self._table.is_local(key)]
-        self._env.record("link_activated", rid=str(rid), link=str(link), held=len(tagged), cause=cause)
+        self._env.record("link_activated", rid=str(reconfiguration_id), link=str(link), held=len(tagged), cause=cause)
         if tagged:
             self._tagged[link] = self._env.call_later(  # [3]
                 self._config.subscription_timer, lambda: self._subscription_timer_expires(link)
             )
-        self._flush.begin(rid)
+        self._flush.begin(reconfiguration_id)
         self._routing.release(link, still=tagged)  # [4]
         self._flush.send(link, waiting.replacement)  # [5]
 

@@ -33,9 +33,9 @@ class Notified:
         if link in self.flush:  # this end noticed the loss later than others had repaired it
             self._flushed(link)
 
-    def replaced(self, rid: LinkId, lost: LinkId, new: LinkId, path: Path | None, role: str) -> None:
+    def replaced(self, reconfiguration_id: LinkId, lost: LinkId, new: LinkId, path: Path | None, role: str) -> None:
         if role in NEW_ENDS:
-            self._announced.put(new, Replacement(rid, path))
+            self._announced.put(new, Replacement(reconfiguration_id, path))
 
     def gained(self, link: LinkId) -> None:
         """addLinkTo(n, rId); no FLUSH where the link replaces none."""
@@ -43,12 +43,12 @@ class Notified:
         if replacement is None:
             self._routing.add_link(link)
             return
-        self.flush.begin(replacement.rid)
+        self.flush.begin(replacement.reconfiguration_id)
         self._routing.add_link(link)  # [2]
         self.flush.send(link, replacement)  # [3]
 
-    def abandoned(self, rid: LinkId) -> None:
-        self.pending.process(rid, "abandoned")
+    def abandoned(self, reconfiguration_id: LinkId) -> None:
+        self.pending.process(reconfiguration_id, "abandoned")
 
-    def _flushed(self, rid: LinkId) -> None:
-        self.pending.process(rid, "flush")  # [5]
+    def _flushed(self, reconfiguration_id: LinkId) -> None:
+        self.pending.process(reconfiguration_id, "flush")  # [5]

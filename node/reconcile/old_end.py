@@ -24,18 +24,18 @@ class OldEnd:
             OVERTAKEN
         )  # P of what is processed already
 
-    def only(self, rid: LinkId) -> list[FilterHash]:
+    def only(self, reconfiguration_id: LinkId) -> list[FilterHash]:
         """P: what is wanted towards the lost neighbor only. A liar can leave more than any link is told, and more
         than the parts of an ACTIVATE can number. The rest is told over the new link, which loses nothing."""
-        kept = self._routing.kept(rid)[:MAX_FILTERS_PER_LINK]
-        return [wanted.hash for wanted in kept if not self._routing.is_wanted(rid, wanted.hash)]
+        kept = self._routing.kept(reconfiguration_id)[:MAX_FILTERS_PER_LINK]
+        return [wanted.hash for wanted in kept if not self._routing.is_wanted(reconfiguration_id, wanted.hash)]
 
-    def put(self, rid: LinkId) -> None:
+    def put(self, reconfiguration_id: LinkId) -> None:
         """What the link wanted is about to be processed; over radio that may be before the tree names the new link."""
-        if only := self.only(rid):
-            self._overtaken.put(rid, only)
+        if only := self.only(reconfiguration_id):
+            self._overtaken.put(reconfiguration_id, only)
 
-    def inform(self, rid: LinkId, new: LinkId, path: Path) -> None:
+    def inform(self, reconfiguration_id: LinkId, new: LinkId, path: Path) -> None:
         """[2]; nothing to send where it is a new end too."""
         local = self._endpoint.local.node
         turn = crossing(path, new)
@@ -45,8 +45,8 @@ class OldEnd:
         route = path[: turn + 1] if local == path[0] else path[:turn:-1]
         if len(route) == 1:
             return
-        only = self._overtaken.pop(rid, None) or self.only(rid)
+        only = self._overtaken.pop(reconfiguration_id, None) or self.only(reconfiguration_id)
         size = min((ROOM - ID * len(route)) // HASH, 256)
         pieces = [tuple(only[i : i + size]) for i in range(0, len(only), size)] or [()]
         for part, piece in enumerate(pieces):
-            self._source_router.send(route, wire.InformedActivate(rid, part, len(pieces), piece))
+            self._source_router.send(route, wire.InformedActivate(reconfiguration_id, part, len(pieces), piece))

@@ -73,10 +73,10 @@ class ReconfigurationPath:
         self._env, self._config = self._endpoint.env, self._endpoint.config
         self._local = self._endpoint.local.node
         self._announced: BoundedDict[LinkId, Replacement] = BoundedDict(ANNOUNCED)  # by the new link
-        # at a far old end, by rid: what informed link activation would do; PATH_REFUSED that overtook the tree's notice
+        # at a far old end, by reconfiguration_id: what informed link activation would do; PATH_REFUSED that overtook the tree's notice
         self._substituted: BoundedDict[LinkId, Substitute] = BoundedDict(SUBSTITUTED)
         self._refusals: BoundedDict[LinkId, Path] = BoundedDict(SUBSTITUTED)
-        self._unanswered: dict[tuple[LinkId, LinkId], Timer] = {}  # RECs, by link and rid
+        self._unanswered: dict[tuple[LinkId, LinkId], Timer] = {}  # RECs, by link and reconfiguration_id
         self.pending = Pending(ctx)
         self.flush = Flush(ctx, self._flushed)
         self.old_end = OldEnd(ctx)
@@ -105,19 +105,19 @@ class ReconfigurationPath:
         self._substituted.pop(link, None)
         self.reservation.lost(link)
 
-    def replaced(self, rid: LinkId, lost: LinkId, new: LinkId, path: Path | None, role: str) -> None:
+    def replaced(self, reconfiguration_id: LinkId, lost: LinkId, new: LinkId, path: Path | None, role: str) -> None:
         """substituteLinkTo(n, RP, rId)"""
         if role in NEW_ENDS:
-            self._announced.put(new, Replacement(rid, path))
+            self._announced.put(new, Replacement(reconfiguration_id, path))
         elif role == "old_near" and path is not None:
-            self._initiate(rid, new, path)
+            self._initiate(reconfiguration_id, new, path)
         elif role == "old_near":
-            self.pending.restart(rid, self._config.unsubscription_timer)
+            self.pending.restart(reconfiguration_id, self._config.unsubscription_timer)
         elif role == "old_far" and path is not None:
-            if self._refusals.pop(rid, None) == path:
-                self._fall_back(rid, new, path)
+            if self._refusals.pop(reconfiguration_id, None) == path:
+                self._fall_back(reconfiguration_id, new, path)
             else:
-                self._substituted.put(rid, Substitute(new, path))
+                self._substituted.put(reconfiguration_id, Substitute(new, path))
 
     def gained(self, link: LinkId) -> None:
         replacement = self._announced.pop(link, None)
@@ -130,69 +130,76 @@ class ReconfigurationPath:
             self.new_end.wait(link, replacement, self._config.path_wait)
             self._env.call_later(WAITS * self._config.path_wait, lambda: self.new_end.activate(link, (), "timeout"))
             self.reservation.opened(link)
-            self.new_end.listen(replacement.rid)
+            self.new_end.listen(replacement.reconfiguration_id)
 
-    def abandoned(self, rid: LinkId) -> None:
-        self.pending.process(rid, "abandoned")
+    def abandoned(self, reconfiguration_id: LinkId) -> None:
+        self.pending.process(reconfiguration_id, "abandoned")
 
     # ---- the path is to be had, or not: then by informed link activation ----------------------------
-    def _initiate(self, rid: LinkId, new: LinkId, path: Path) -> None:
-        filters = self._routing.kept(rid)
+    def _initiate(self, reconfiguration_id: LinkId, new: LinkId, path: Path) -> None:
+        filters = self._routing.kept(reconfiguration_id)
         turn = crossing(path, new)
         if turn is None or path[0] != self._local:
-            self._refused(rid, new, path, "unknown")
+            self._refused(reconfiguration_id, new, path, "unknown")
         elif _is_large(filters, self._config.forwarding):
-            self._refused(rid, new, path, "large")
+            self._refused(reconfiguration_id, new, path, "large")
         elif self._routing.reconfiguring:
-            self._refused(rid, new, path, "busy")
+            self._refused(reconfiguration_id, new, path, "busy")
         else:
-            self.reservation.begin(Course(rid, new, path, 0, turn, None))
+            self.reservation.begin(Course(reconfiguration_id, new, path, 0, turn, None))
 
-    def _refused(self, rid: LinkId, new: LinkId, path: Path, reason: str) -> None:
+    def _refused(self, reconfiguration_id: LinkId, new: LinkId, path: Path, reason: str) -> None:
         """At the initiator: go on by informed link activation, and have the far old end do the same."""
-        self._env.record("path_refused", rid=str(rid), reason=reason)
-        self._source_router.send(path, wire.PathRefused(rid))
-        self._fall_back(rid, new, path)
+        self._env.record("path_refused", rid=str(reconfiguration_id), reason=reason)
+        self._source_router.send(path, wire.PathRefused(reconfiguration_id))
+        self._fall_back(reconfiguration_id, new, path)
 
     def _refusal_received(self, route: Path, message: wire.PathRefused) -> None:
-        rid = LinkId(*message.rid)
-        substitute = self._substituted.get(rid)
+        reconfiguration_id = LinkId(*message.reconfiguration_id)
+        substitute = self._substituted.get(reconfiguration_id)
         if substitute is None:
-            self._refusals.put(rid, route)
+            self._refusals.put(reconfiguration_id, route)
         elif route == substitute.path:
-            del self._substituted[rid]
-            self._fall_back(rid, *substitute)
+            del self._substituted[reconfiguration_id]
+            self._fall_back(reconfiguration_id, *substitute)
         else:
             self._endpoint.dropped("bad_path")
 
-    def _fall_back(self, rid: LinkId, new: LinkId, path: Path) -> None:
-        self.pending.restart(rid, self._config.unsubscription_timer)
+    def _fall_back(self, reconfiguration_id: LinkId, new: LinkId, path: Path) -> None:
+        self.pending.restart(reconfiguration_id, self._config.unsubscription_timer)
         if new in self.new_end:
             self.new_end.activate(new, (), "refused")
         elif self._local in new[:2]:
-            self.new_end.words.to_self(rid)  # for when the link opens
+            self.new_end.words.to_self(reconfiguration_id)  # for when the link opens
         else:
-            self.old_end.inform(rid, new, path)
+            self.old_end.inform(reconfiguration_id, new, path)
 
     def _broken(self, course: Course, links: list[LinkId], reason: str) -> None:
-        self.pending.restart(course.rid, self._config.unsubscription_timer)
+        self.pending.restart(course.reconfiguration_id, self._config.unsubscription_timer)
         if course.begun:
             self.new_end.activate(course.new, (), "broken")
             for link in links:
                 self._routing.send_snapshot(link)
         elif course.prev is None:
-            self._refused(course.rid, course.new, course.path, "timeout" if reason == "timeout" else "broken")
+            self._refused(
+                course.reconfiguration_id, course.new, course.path, "timeout" if reason == "timeout" else "broken"
+            )
 
     # ---- REC ----------------------------------------------------------------------------------------
     def _reserved(self, course: Course) -> None:
         """[1a] at the initiator, REC to self: Padd is what the lost link wanted."""
-        self._rec_on_head(course, self._routing.kept(course.rid), ())
+        self._rec_on_head(course, self._routing.kept(course.reconfiguration_id), ())
 
     def _rec_received(self, link: LinkId, message: wire.Rec) -> None:
         course = self.reservation.course
         if _is_large(message.add, self._config.forwarding):  # no broker sends it, and it could outgrow a message
             self._endpoint.dropped("oversize")
-        elif course is None or course.rid != message.rid or course.prev != link or course.begun:
+        elif (
+            course is None
+            or course.reconfiguration_id != message.reconfiguration_id
+            or course.prev != link
+            or course.begun
+        ):
             self._rec_astray(link, message)
         elif course.next is None and not course.last():  # the path is not reserved yet
             self._rec_astray(link, message)
@@ -200,7 +207,7 @@ class ReconfigurationPath:
             self._rec_astray(link, message)
         elif course.on_head():
             self.reservation.wait_on(course)
-            self._channels.send([link], wire.RecAck(course.rid))  # [1c]
+            self._channels.send([link], wire.RecAck(course.reconfiguration_id))  # [1c]
             self._rec_on_head(course, message.add, message.remove)
         else:
             self.reservation.wait_on(course)
@@ -208,29 +215,31 @@ class ReconfigurationPath:
             if course.is_far_new_end():
                 self._rec_over_new_link(course, message.add)
             if not course.last():
-                self.reservation.forth(course, wire.Rec(course.rid, (), ()))  # [5]
+                self.reservation.forth(course, wire.Rec(course.reconfiguration_id, (), ()))  # [5]
             else:
                 self._rec_at_last(course)
 
     def _rec_on_head(self, course: Course, add: Sequence[Filter], remove: Sequence[FilterHash]) -> None:
         """On a dispatcher of the head: Padd is wanted by the next one, Pdel no longer by the previous one."""
-        routing, rid, prev, onward = self._routing, course.rid, course.prev, course.next
+        routing, reconfiguration_id, prev, onward = self._routing, course.reconfiguration_id, course.prev, course.next
         assert onward is not None, "the head does not end the path"
         course.begun = True
         if prev is not None:
             routing.was_assumed(prev, add)
         # with "ignore": also of the new link, whose far end may have given up waiting and told already
-        routing.assume(onward, add, rid)
-        if (onward, rid) not in self._unanswered:
-            self._unanswered[onward, rid] = self._env.call_later(UNANSWERED, lambda: self._assured(onward, rid))
+        routing.assume(onward, add, reconfiguration_id)
+        if (onward, reconfiguration_id) not in self._unanswered:
+            self._unanswered[onward, reconfiguration_id] = self._env.call_later(
+                UNANSWERED, lambda: self._assured(onward, reconfiguration_id)
+            )
         if len(self._unanswered) > OUTSTANDING:
             self._assured(*next(iter(self._unanswered)))
         if prev is not None:
             routing.erase(prev, remove)  # subTab[n] - Pdel
             routing.prune(prev)
         else:
-            routing.let_go(rid, flush=False)
-            self.pending.take(rid, "rec")
+            routing.let_go(reconfiguration_id, flush=False)
+            self.pending.take(reconfiguration_id, "rec")
         withdrawn: tuple[FilterHash, ...] = ()
         if course.at < course.turn:
             # P'del: what only the lost link had wanted there
@@ -238,14 +247,14 @@ class ReconfigurationPath:
         routing.flush()
         if course.at == course.turn:
             self.new_end.tell_all(course.new)  # [2]
-        self._channels.send([onward], wire.Rec(rid, tuple(add), withdrawn))  # [1b], [3]
+        self._channels.send([onward], wire.Rec(reconfiguration_id, tuple(add), withdrawn))  # [1b], [3]
         routing.mark(onward)
         if prev is not None:
             routing.mark(prev)
 
     def _rec_over_new_link(self, course: Course, add: Sequence[Filter]) -> None:
         """On the far new end: of Padd, what nobody here wants is unsubscribed [4]; the rest is storedPadd."""
-        self._channels.send([course.new], wire.RecAck(course.rid))
+        self._channels.send([course.new], wire.RecAck(course.reconfiguration_id))
         self._routing.was_assumed(course.new, add)
         self._routing.prune(course.new)
         self._routing.flush()
@@ -253,21 +262,21 @@ class ReconfigurationPath:
 
     def _rec_at_last(self, course: Course) -> None:
         """On the far old end: the lost link's unsubscriptions at last, and FLUSH behind them."""
-        self.pending.process(course.rid, "rec")  # [6]
-        self._substituted.pop(course.rid, None)
-        self.flush.add_if_new(course.rid)
+        self.pending.process(course.reconfiguration_id, "rec")  # [6]
+        self._substituted.pop(course.reconfiguration_id, None)
+        self.flush.add_if_new(course.reconfiguration_id)
         if course.is_far_new_end():
             self._finish(course)  # [7] FLUSH to self
             return
         self.reservation.leave(course)
         if self._config.flush == "path":
-            self.reservation.back(course, wire.Flush(course.rid, course.path))  # [7]
+            self.reservation.back(course, wire.Flush(course.reconfiguration_id, course.path))  # [7]
         else:
-            self.flush.spread(course.rid, (), None)  # [7]
+            self.flush.spread(course.reconfiguration_id, (), None)  # [7]
 
     def _rec_astray(self, link: LinkId, message: wire.Rec) -> None:
         """REC of a path that was given up here: what its sender assumes is put right at once."""
-        self._channels.send([link], wire.RecAck(message.rid))
+        self._channels.send([link], wire.RecAck(message.reconfiguration_id))
         self._routing.was_assumed(link, message.add)
         self._routing.erase(link, message.remove)
         self._routing.prune(link)
@@ -276,35 +285,45 @@ class ReconfigurationPath:
         self._routing.mark(link)
 
     def _rec_ack_received(self, link: LinkId, message: wire.RecAck) -> None:
-        rid = LinkId(*message.rid)
-        self._assured(link, rid)
+        reconfiguration_id = LinkId(*message.reconfiguration_id)
+        self._assured(link, reconfiguration_id)
         course = self.reservation.course
-        if course is not None and course.rid == rid and course.next == link and course.on_head():
+        if (
+            course is not None
+            and course.reconfiguration_id == reconfiguration_id
+            and course.next == link
+            and course.on_head()
+        ):
             self.reservation.leave(course)
 
-    def _assured(self, link: LinkId, rid: LinkId) -> None:
-        if (timer := self._unanswered.pop((link, rid), None)) is not None:
+    def _assured(self, link: LinkId, reconfiguration_id: LinkId) -> None:
+        if (timer := self._unanswered.pop((link, reconfiguration_id), None)) is not None:
             timer.cancel()
-        self._routing.assured(link, rid)  # [1d]
+        self._routing.assured(link, reconfiguration_id)  # [1d]
 
     # ---- FLUSH --------------------------------------------------------------------------------------
     def _flush_received(self, link: LinkId, message: wire.Flush) -> None:
         course = self.reservation.course
-        if course is None or course.rid != message.rid or course.next != link or not course.begun:
+        if (
+            course is None
+            or course.reconfiguration_id != message.reconfiguration_id
+            or course.next != link
+            or not course.begun
+        ):
             self.flush.received(link, message)
         elif course.is_far_new_end():
-            self.flush.add_if_new(course.rid)
+            self.flush.add_if_new(course.reconfiguration_id)
             self._finish(course)
         else:
             self.flush.received(link, message)
             self.reservation.leave(course)
 
-    def _flushed(self, rid: LinkId) -> None:
-        self.old_end.put(rid)
-        self.pending.process(rid, "flush")
+    def _flushed(self, reconfiguration_id: LinkId) -> None:
+        self.old_end.put(reconfiguration_id)
+        self.pending.process(reconfiguration_id, "flush")
 
     def _finish(self, course: Course) -> None:
         """[8] on the far new end: tell the new link what is wanted and not in storedPadd."""
-        self._env.record("path_done", rid=str(course.rid))
+        self._env.record("path_done", rid=str(course.reconfiguration_id))
         self.new_end.tell_all(course.new)
         self.reservation.leave(course)

@@ -51,27 +51,27 @@ class Pending:
         self._env.record("unsubscriptions_deferred", rid=str(link), filters=kept)
         self._lost[link] = Lost(self._env.now(), self._start(link, wait))  # [1]
 
-    def restart(self, rid: LinkId, wait: float) -> None:
+    def restart(self, reconfiguration_id: LinkId, wait: float) -> None:
         """Replace the running timer with this delay, counted from the loss."""
-        lost = self._lost.get(rid)
+        lost = self._lost.get(reconfiguration_id)
         if lost is not None:
             lost.timer.cancel()
             left = lost.since + wait - self._env.now()
-            self._lost[rid] = lost._replace(timer=self._start(rid, max(left, 0.0)))
+            self._lost[reconfiguration_id] = lost._replace(timer=self._start(reconfiguration_id, max(left, 0.0)))
 
-    def process(self, rid: LinkId, cause: str) -> None:
+    def process(self, reconfiguration_id: LinkId, cause: str) -> None:
         """unsubTimerExpires(n, rId): processUnsubFrom(n, p) for every <n, p> of pending[rId]."""
-        if self.take(rid, cause):
-            self._routing.let_go(rid)  # [3]
+        if self.take(reconfiguration_id, cause):
+            self._routing.let_go(reconfiguration_id)  # [3]
 
-    def take(self, rid: LinkId, cause: str) -> bool:
+    def take(self, reconfiguration_id: LinkId, cause: str) -> bool:
         """Return whether the entries were pending; the caller must now process them."""
-        lost = self._lost.pop(rid, None)
+        lost = self._lost.pop(reconfiguration_id, None)
         if lost is None:
             return False
         lost.timer.cancel()
-        self._env.record("unsubscriptions_processed", rid=str(rid), cause=cause)
+        self._env.record("unsubscriptions_processed", rid=str(reconfiguration_id), cause=cause)
         return True
 
-    def _start(self, rid: LinkId, wait: float) -> Timer:
-        return self._env.call_later(wait, lambda: self.process(rid, "timer"))
+    def _start(self, reconfiguration_id: LinkId, wait: float) -> Timer:
+        return self._env.call_later(wait, lambda: self.process(reconfiguration_id, "timer"))

@@ -24,10 +24,12 @@ from roamcast.node.types import LinkId
 class Course:
     """A reconfiguration as a broker of its path sees it, while it takes part."""
 
-    __slots__ = ("at", "begun", "new", "next", "path", "prev", "rid", "timer", "turn")
+    __slots__ = ("at", "begun", "new", "next", "path", "prev", "reconfiguration_id", "timer", "turn")
 
-    def __init__(self, rid: LinkId, new: LinkId, path: Path, at: int, turn: int, prev: LinkId | None) -> None:
-        self.rid, self.new, self.path = rid, new, path
+    def __init__(
+        self, reconfiguration_id: LinkId, new: LinkId, path: Path, at: int, turn: int, prev: LinkId | None
+    ) -> None:
+        self.reconfiguration_id, self.new, self.path = reconfiguration_id, new, path
         self.at = at  # of this broker in the path
         self.turn = turn  # of the near new end
         self.prev = prev  # links toward either end of the path; None beyond it
@@ -46,7 +48,7 @@ class Course:
 
 
 class Reservation:
-    """Of one broker. `reserved(course)` and `refused(rid, new, path, reason)` are called at the initiator;
+    """Of one broker. `reserved(course)` and `refused(reconfiguration_id, new, path, reason)` are called at the initiator;
     `broken(course, links, reason)` wherever a path breaks, with those of its links that are left here."""
 
     def __init__(
@@ -83,8 +85,8 @@ class Reservation:
         course = self.course
         if course is not None and link in (course.prev, course.next):
             self._break(course, "link", None)
-        elif course is not None and link == course.rid and course.last() and not course.begun:
-            self.back(course, wire.Reserved(course.rid, ""))  # it had waited for this
+        elif course is not None and link == course.reconfiguration_id and course.last() and not course.begun:
+            self.back(course, wire.Reserved(course.reconfiguration_id, ""))  # it had waited for this
 
     def forth(self, course: Course, message: wire.Message) -> None:
         """Send to the next broker of the path."""
@@ -134,52 +136,70 @@ class Reservation:
         else:
             onward = course.path[course.at + 1]
             course.next = next(
-                (link for link in self._routing.links if link.other_end(self._local) == onward and link != course.rid),
+                (
+                    link
+                    for link in self._routing.links
+                    if link.other_end(self._local) == onward and link != course.reconfiguration_id
+                ),
                 None,
             )
         if course.next is None:
             self._answer(course, "gone")
         else:
-            self.forth(course, wire.Reserve(course.rid, course.new, course.path))
+            self.forth(course, wire.Reserve(course.reconfiguration_id, course.new, course.path))
 
     def _reserve_received(self, link: LinkId, message: wire.Reserve) -> None:
-        rid, new, path = LinkId(*message.rid), LinkId(*message.new), message.path
+        reconfiguration_id, new, path = LinkId(*message.reconfiguration_id), LinkId(*message.new), message.path
         at = place(path, self._local, link.other_end(self._local))
         turn = crossing(path, new)
-        if turn is None or not at or (at == turn + 1) != (link == new) or {path[0], path[-1]} != {rid.low, rid.high}:
-            self._channels.send([link], wire.Reserved(rid, "unknown"))
+        if (
+            turn is None
+            or not at
+            or (at == turn + 1) != (link == new)
+            or {path[0], path[-1]} != {reconfiguration_id.low, reconfiguration_id.high}
+        ):
+            self._channels.send([link], wire.Reserved(reconfiguration_id, "unknown"))
         elif self._routing.reconfiguring:
-            self._channels.send([link], wire.Reserved(rid, "busy"))
+            self._channels.send([link], wire.Reserved(reconfiguration_id, "busy"))
         else:
-            course = Course(rid, new, path, at, turn, link)
+            course = Course(reconfiguration_id, new, path, at, turn, link)
             self.take_part(course)
             if not course.last():
                 self._reserve_next(course)
-            elif rid not in self._routing.links:
-                self._channels.send([link], wire.Reserved(rid, ""))
+            elif reconfiguration_id not in self._routing.links:
+                self._channels.send([link], wire.Reserved(reconfiguration_id, ""))
 
     def _answer(self, course: Course, refused: str) -> None:
         """Pass the answer to RESERVE back; at the initiator, act on it."""
         if refused:
             self.leave(course)
         if course.prev is not None:
-            self.back(course, wire.Reserved(course.rid, refused))
+            self.back(course, wire.Reserved(course.reconfiguration_id, refused))
         elif refused:
-            self._refused(course.rid, course.new, course.path, refused)
+            self._refused(course.reconfiguration_id, course.new, course.path, refused)
         else:
-            self._env.record("path_reserved", rid=str(course.rid), path=list(course.path))
+            self._env.record("path_reserved", rid=str(course.reconfiguration_id), path=list(course.path))
             self._reserved(course)
 
     def _reserved_received(self, link: LinkId, message: wire.Reserved) -> None:
         course = self.course
-        if course is not None and course.rid == message.rid and course.next == link and not course.begun:
+        if (
+            course is not None
+            and course.reconfiguration_id == message.reconfiguration_id
+            and course.next == link
+            and not course.begun
+        ):
             self.wait_on(course)
             self._answer(course, message.refused)
 
     # ---- BROKEN -------------------------------------------------------------------------------------------
     def _broken_received(self, link: LinkId, message: wire.Broken) -> None:
         course = self.course
-        if course is not None and course.rid == message.rid and link in (course.prev, course.next):
+        if (
+            course is not None
+            and course.reconfiguration_id == message.reconfiguration_id
+            and link in (course.prev, course.next)
+        ):
             course.begun = course.begun or message.begun
             self._break(course, "told", link)
         elif message.begun:  # this broker's part was over; the link is compared all the same
@@ -188,10 +208,10 @@ class Reservation:
     def _break(self, course: Course, reason: str, teller: LinkId | None) -> None:
         if self.course is not course:
             return
-        self._env.record("path_broken", rid=str(course.rid), begun=course.begun, reason=reason)
+        self._env.record("path_broken", rid=str(course.reconfiguration_id), begun=course.begun, reason=reason)
         self.leave(course)
         links = [link for link in (course.prev, course.next) if link is not None and link in self._routing.links]
         onward = [link for link in links if link != teller]
         if onward:
-            self._channels.send(onward, wire.Broken(course.rid, course.begun))
+            self._channels.send(onward, wire.Broken(course.reconfiguration_id, course.begun))
         self._broken(course, links, reason)

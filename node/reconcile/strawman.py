@@ -26,8 +26,8 @@ class Strawman:
         """addLinkTo(n): SUB(p) for every filter in the table."""
         self._routing.add_link(link)  # [2]
 
-    def replaced(self, rid: LinkId, lost: LinkId, new: LinkId, path: Path | None, role: str) -> None:
+    def replaced(self, reconfiguration_id: LinkId, lost: LinkId, new: LinkId, path: Path | None, role: str) -> None:
         """Steps 1 and 2 did all there is to do, in whatever order they came."""
 
-    def abandoned(self, rid: LinkId) -> None:
+    def abandoned(self, reconfiguration_id: LinkId) -> None:
         """Likewise."""

@@ -29,8 +29,8 @@ class Timed:
         """addLinkTo(n): SUB(p) for every filter in the table, which holds nothing of lost links."""
         self._routing.add_link(link)  # [2]
 
-    def replaced(self, rid: LinkId, lost: LinkId, new: LinkId, path: Path | None, role: str) -> None:
+    def replaced(self, reconfiguration_id: LinkId, lost: LinkId, new: LinkId, path: Path | None, role: str) -> None:
         """This protocol does not look at how a lost and a new link belong together."""
 
-    def abandoned(self, rid: LinkId) -> None:
+    def abandoned(self, reconfiguration_id: LinkId) -> None:
         """Nor at what the tree tries: the timer runs."""

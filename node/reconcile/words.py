@@ -16,36 +16,38 @@ COMPLETE = -1  # beside the numbers of parts
 
 class Words:
     def __init__(self) -> None:
-        self._words: BoundedDict[LinkId, dict[int, tuple[FilterHash, ...]]] = BoundedDict(WORDS)  # rid -> part -> P
+        self._words: BoundedDict[LinkId, dict[int, tuple[FilterHash, ...]]] = BoundedDict(
+            WORDS
+        )  # reconfiguration_id -> part -> P
 
     def __len__(self) -> int:
         return len(self._words)
 
-    def add(self, rid: LinkId, message: wire.InformedActivate) -> bool:
+    def add(self, reconfiguration_id: LinkId, message: wire.InformedActivate) -> bool:
         """A part that came; whether all are here."""
-        word = self._word_of(rid)
-        word.pop(message.part, None)
+        word = self._word_of(reconfiguration_id)
+        word.pop(message.index, None)
         # no link had more, and holding back fewer loses nothing
-        word[message.part] = message.filters[: max(MAX_FILTERS_PER_LINK - sum(map(len, word.values())), 0)]
-        if len(word) < message.parts:
+        word[message.index] = message.filters[: max(MAX_FILTERS_PER_LINK - sum(map(len, word.values())), 0)]
+        if len(word) < message.count:
             return False
         word[COMPLETE] = ()
         return True
 
-    def to_self(self, rid: LinkId) -> None:
+    def to_self(self, reconfiguration_id: LinkId) -> None:
         """As if one had come, whole, with an empty P."""
-        word = self._word_of(rid)
+        word = self._word_of(reconfiguration_id)
         word.clear()
         word[COMPLETE] = ()
 
-    def is_complete(self, rid: LinkId) -> bool:
-        return COMPLETE in self._words.get(rid, ())
+    def is_complete(self, reconfiguration_id: LinkId) -> bool:
+        return COMPLETE in self._words.get(reconfiguration_id, ())
 
-    def take(self, rid: LinkId) -> list[FilterHash]:
+    def take(self, reconfiguration_id: LinkId) -> list[FilterHash]:
         """P of one that is complete, which is forgotten."""
-        return [key for piece in self._words.pop(rid).values() for key in piece]
+        return [key for piece in self._words.pop(reconfiguration_id).values() for key in piece]
 
-    def _word_of(self, rid: LinkId) -> dict[int, tuple[FilterHash, ...]]:
-        word = self._words.get(rid, {})
-        self._words.put(rid, word)
+    def _word_of(self, reconfiguration_id: LinkId) -> dict[int, tuple[FilterHash, ...]]:
+        word = self._words.get(reconfiguration_id, {})
+        self._words.put(reconfiguration_id, word)
         return word

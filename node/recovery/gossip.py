@@ -176,8 +176,8 @@ class Gossip:
             self._endpoint.dropped("unasked")
         else:
             self._recovered.add_if_new(*event[:4], published_at)
-            hops = min(event.hops + len(route) - 1, 255)
-            event = event._replace(hops=hops)  # also for whoever recovers it from here
+            hops = min(event.hop_count + len(route) - 1, 255)
+            event = event._replace(hop_count=hops)  # also for whoever recovers it from here
             self.cache.add(event._replace(route=()) if type(event) is wire.TaggedEvent else event, True, published_at)
             since, rounds = asked
             self._env.record(

@@ -270,7 +270,12 @@ class RoamingClient:
         try:
             self._events.put_nowait(
                 Received(
-                    str(id_of(event)), dict(event.attributes), event.payload, event.hops, event.published, recovered
+                    str(id_of(event)),
+                    dict(event.attributes),
+                    event.payload,
+                    event.hop_count,
+                    event.published,
+                    recovered,
                 )
             )
         except queue.Full:

@@ -72,12 +72,12 @@ class Holding:
 class Attachment:
     """One turn at one broker."""
 
-    __slots__ = ("broker", "holding", "link", "nonce", "phase", "since", "turn")
+    __slots__ = ("broker", "holding", "link", "link_token", "phase", "since", "turn")
 
-    def __init__(self, broker: Peer, turn: int, nonce: int, link: LinkId, now: float) -> None:
+    def __init__(self, broker: Peer, turn: int, link_token: int, link: LinkId, now: float) -> None:
         self.broker = broker
         self.turn = turn
-        self.nonce = nonce
+        self.link_token = link_token
         self.link = link
         self.phase = Phase.ASKING
         self.holding = Holding(broker.node, 0)  # as the broker names it, once attached
@@ -163,7 +163,7 @@ class Device:
         if not self.endpoint.running:
             return
         if self._at is not None and self._at.is_open:
-            self.endpoint.unicast(self._at.broker.node, wire.MoveOut(self._at.nonce, True))
+            self.endpoint.unicast(self._at.broker.node, wire.MoveOut(self._at.link_token, True))
             self._leave(self._at, Phase.OVER, "stopped", announced=True)
         self.uplink.stop()
         self.endpoint.stop()
@@ -301,12 +301,12 @@ class Device:
 
     def _ask(self, broker: Peer) -> None:
         self._turn += 1
-        nonce = self.env.random.getrandbits(32)
-        link = LinkId.between(self.local.node, broker.node, nonce)
-        self._at = Attachment(broker, self._turn, nonce, link, self.env.now())
+        link_token = self.env.random.getrandbits(32)
+        link = LinkId.between(self.local.node, broker.node, link_token)
+        self._at = Attachment(broker, self._turn, link_token, link, self.env.now())
         holders = tuple((one.broker, one.session, one.had) for one in self._holders)
         paths = tuple(one.path for one in self._holders)
-        self._ask_again(self._at, wire.Attach(nonce, self._turn, self._token, holders, paths), 0)
+        self._ask_again(self._at, wire.Attach(link_token, self._turn, self._token, holders, paths), 0)
 
     def _ask_again(self, at: Attachment, request: wire.Attach, tries: int) -> None:
         if self._at is not at or at.phase is not Phase.ASKING:
@@ -321,7 +321,7 @@ class Device:
 
     def _attached(self, sender: Peer, message: wire.Attached) -> None:
         at = self._at
-        if at is None or at.phase is not Phase.ASKING or (sender, message.nonce) != (at.broker, at.nonce):
+        if at is None or at.phase is not Phase.ASKING or (sender, message.link_token) != (at.broker, at.link_token):
             return  # the answer to a repetition, or to what is over
         if message.refused:
             self.endpoint.dropped("refused")
@@ -339,14 +339,14 @@ class Device:
         at.enter(Phase.ATTACHED)
         at.since = self.env.now()
         self.links.open(at.link, self.uplink)
-        self._question.begin(at.broker, at.nonce)
+        self._question.begin(at.broker, at.link_token)
         away = None if self._left_at is None else round(at.since - self._left_at, 6)
         self.env.record("moved_in", broker=sender.node, turn=at.turn, holders=[one.broker for one in others], away=away)
         self.uplink.open(at.link)
 
     def _served(self, sender: Peer, message: wire.Served) -> None:
         at = self._at
-        if at is not None and at.is_open and (sender, message.nonce) == (at.broker, at.nonce):
+        if at is not None and at.is_open and (sender, message.link_token) == (at.broker, at.link_token):
             at.holding.path = message.path
         self._question.answered(sender, message)
 
@@ -363,7 +363,7 @@ class Device:
             self.uplink.serve()
 
     def _settled(self, at: Attachment, message: wire.Settled) -> None:
-        gone = message.holder, message.session
+        gone = message.broker, message.session
         self._holders = [one for one in self._holders if (one.broker, one.session) != gone or one is at.holding]
 
     def _handed_out(self, at: Attachment, message: wire.HandOut) -> None:
@@ -411,13 +411,13 @@ class Device:
         if tries > len(LEAVE_WAITS):
             self._gone(at)
             return
-        self.endpoint.unicast(at.broker.node, wire.MoveOut(at.nonce, False))
+        self.endpoint.unicast(at.broker.node, wire.MoveOut(at.link_token, False))
         wait = LEAVE_WAITS[min(tries, len(LEAVE_WAITS) - 1)]
         self.env.call_later(wait, lambda: self._goodbye_again(at, tries + 1))
 
     def _moved_out(self, sender: Peer, message: wire.MovedOut) -> None:
         at = self._at
-        if at is not None and at.phase is Phase.LEAVING and (sender, message.nonce) == (at.broker, at.nonce):
+        if at is not None and at.phase is Phase.LEAVING and (sender, message.link_token) == (at.broker, at.link_token):
             self._gone(at)
 
     def _gone(self, at: Attachment) -> None:

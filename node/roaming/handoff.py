@@ -122,7 +122,7 @@ class Handoffs:
             handoff.asked_all = True
             self._routing.after_announcements(lambda: self._channels.send(self._routing.synchronized_links(), message))
         for way in ways:
-            self._send_on(message._replace(way=way), 0)
+            self._send_on(message._replace(tree_path=way), 0)
 
     def _ways(self, session: Session) -> list[Route]:
         """To each former broker along the tree; none where one of them is not known."""
@@ -138,7 +138,7 @@ class Handoffs:
 
     def _send_on(self, message: wire.Stop, at: int) -> bool:
         """From this broker, at this place of its way, to the next one; False where there is no link to it."""
-        link = self._next(message.way[at + 1])
+        link = self._next(message.tree_path[at + 1])
         if link is not None:
             self._relay([link], message)
         return link is not None
@@ -203,7 +203,9 @@ class Handoffs:
             holder.bytes += size
             whole = message.last
         route = tuple(reversed(message.route))
-        self._pass_on(wire.Fetch(message.device, handoff.stop.turn, message.request, holder.serial, route), 0)
+        self._pass_on(
+            wire.Fetch(message.device, handoff.stop.attach_sequence, message.request, holder.serial, route), 0
+        )
         if whole:
             self._settle(handoff, holder, "fetched")
 
@@ -267,11 +269,11 @@ class Handoffs:
         ):  # no room to answer
             self._endpoint.dropped("bad_route")
             return
-        way, here = message.way, (*route, self._local)
+        way, here = message.tree_path, (*route, self._local)
         if way and way[: len(here)] != here:
             self._endpoint.dropped("bad_route")
             return
-        question = message._replace(route=route[:1], way=way[-1:])
+        question = message._replace(route=route[:1], tree_path=way[-1:])
         if question in self._came:
             return
         if not self._endpoint.limiter.allow("handoff_requests", route[-1]):
@@ -294,7 +296,7 @@ class Handoffs:
     def _asked(self, message: wire.Stop) -> None:
         """What a STOP means for what is held here."""
         session, stopped = self._sessions.of.get(message.device), self._stopped.get(message.device)
-        named = [(held, had) for node, held, had in message.holders if node == self._local]
+        named = [(held, had) for node, held, had in message.previous_brokers if node == self._local]
         known = session or stopped
         if known is None or known.token != message.token:
             if session is not None and session.link is not None:
@@ -312,8 +314,8 @@ class Handoffs:
         if self._endpoint.keyed and message.epoch != known.epoch:
             return named  # random epochs have no order, but a life that names us was here before the one we know
         if isinstance(known, Session):
-            return (message.epoch, message.turn) <= (known.epoch, known.turn)
-        return (message.epoch, message.turn) < (known.epoch, known.turn)
+            return (message.epoch, message.attach_sequence) <= (known.epoch, known.turn)
+        return (message.epoch, message.attach_sequence) < (known.epoch, known.turn)
 
     def _freeze(self, session: Session, message: wire.Stop, named: list[tuple[int, int]]) -> None:
         """The device is elsewhere: its subscriptions go, and what it has not had is held for its new broker."""
@@ -326,7 +328,9 @@ class Handoffs:
         session.buffer.trim(next((had for held, had in named if held == session.id), 0))
         session.buffer.expire(self._env.now())
         events = self._sessions.release(session, "stopped")
-        stopped = Stopped(session, message.epoch, message.turn, events, self._env.now(), self._config.client_age)
+        stopped = Stopped(
+            session, message.epoch, message.attach_sequence, events, self._env.now(), self._config.client_age
+        )
         forgotten = self._stopped.put(session.device, stopped)
         if forgotten is not None:
             self._drop(*forgotten, "room")
@@ -335,7 +339,7 @@ class Handoffs:
     def _hand(self, message: wire.Stop, named: list[tuple[int, int]]) -> None:
         stopped = self._stopped.get(message.device)
         if stopped is not None and named:
-            stopped.epoch, stopped.turn = message.epoch, message.turn
+            stopped.epoch, stopped.turn = message.epoch, message.attach_sequence
             self._part(stopped, message.device, message.request, 0, (*message.route, self._local))
         elif named:
             self._answer(message, "unknown")
@@ -363,7 +367,7 @@ class Handoffs:
         if not self._along(link, message):
             return
         stopped, new = self._stopped.get(message.device), message.route[0]
-        if stopped is None or stopped.turn != message.turn:
+        if stopped is None or stopped.turn != message.attach_sequence:
             self._endpoint.dropped("unasked")
         elif message.serial < len(stopped.events):
             self._part(stopped, message.device, message.request, message.serial, message.route)

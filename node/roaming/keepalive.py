@@ -58,15 +58,15 @@ class Question:
         self._unanswered = unanswered
         self._digest = digest
         self._phase = Phase.IDLE
-        self._of: tuple[Peer, int] | None = None  # the broker, the nonce of the channel, while it is not idle
+        self._of: tuple[Peer, int] | None = None  # the broker, the link token of the channel, while it is not idle
         self._timer: Timer | None = None
         self._tries = 0  # of the question that is open
         self._since = 0.0  # s
 
-    def begin(self, broker: Peer, nonce: int) -> None:
+    def begin(self, broker: Peer, link_token: int) -> None:
         """The device is attached."""
         self.end()
-        self._of = broker, nonce
+        self._of = broker, link_token
         self._rest()
 
     def end(self) -> None:
@@ -82,7 +82,7 @@ class Question:
             self._ask()
 
     def answered(self, sender: Peer, message: wire.Served) -> None:
-        if self._of == (sender, message.nonce) and self._phase is Phase.ASKING:
+        if self._of == (sender, message.link_token) and self._phase is Phase.ASKING:
             self._set(None)
             self._rest()
 
@@ -109,7 +109,7 @@ class Question:
     def _try(self) -> None:
         if self._of is None:
             return
-        broker, nonce = self._of
+        broker, link_token = self._of
         if self._tries >= PROBES and self._is_hopeless(broker.node):
             self.end()
             self._unanswered()
@@ -117,7 +117,7 @@ class Question:
         wait = WAITS[min(self._tries, len(WAITS) - 1)] * self._env.random.uniform(0.85, 1.15)
         self._tries += 1
         self._timer = self._env.call_later(wait, self._try)
-        self._say(broker.node, wire.Alive(nonce, self._digest()))
+        self._say(broker.node, wire.Alive(link_token, self._digest()))
 
     def _is_hopeless(self, node: NodeId) -> bool:
         """A broker that is heard is asked for as long as a channel to it would try: it may be busy."""

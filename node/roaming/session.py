@@ -53,7 +53,7 @@ class Session:
         self.id: int = self._env.random.getrandbits(32) or 1
         self.hop = f"{PREFIX}{device}"
         self.turn = 0
-        self.nonce = 0
+        self.link_token = 0
         self.holders: tuple[tuple[NodeId, int, int], ...] = ()  # of the latest ATTACH, but for this broker itself
         self.paths: dict[NodeId, Route] = {}  # of these, towards the root of the tree, as the device heard last
         self.link: LinkId | None = None

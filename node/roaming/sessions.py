@@ -75,7 +75,7 @@ class Sessions:
     def stop(self) -> None:
         """The broker ends its life in order: attached devices are told, and what it holds for any is lost."""
         for link, session in self.links.items():
-            self._endpoint.unicast(session.device, wire.Reset(link.nonce))
+            self._endpoint.unicast(session.device, wire.Reset(link.link_token))
         for session in self.of.values():
             record_dropped(self._env, session.device, session.buffer.clear(), "broker_stopped")
         self.handoffs.stop()
@@ -90,7 +90,8 @@ class Sessions:
         session = self.of.get(device)
         if (
             session is not None
-            and (session.epoch, session.turn, session.nonce) == (sender.epoch, message.turn, message.nonce)
+            and (session.epoch, session.turn, session.link_token)
+            == (sender.epoch, message.attach_sequence, message.link_token)
             and session.link is not None
         ):
             # our answer was lost
@@ -120,7 +121,9 @@ class Sessions:
         return session
 
     def _answer(self, device: NodeId, message: wire.Attach, session: int, refused: str = "") -> None:
-        self._endpoint.unicast(device, wire.Attached(message.nonce, session, refused, () if refused else self._path()))
+        self._endpoint.unicast(
+            device, wire.Attached(message.link_token, session, refused, () if refused else self._path())
+        )
 
     def _refusal(self, sender: Peer, message: wire.Attach, session: Session | None) -> str:
         """Return the reason why a device may not attach, or "" if it may."""
@@ -128,7 +131,7 @@ class Sessions:
             return "advertisements"
         if sender.node in self._neighbors.two_way:
             return "identity"
-        link = LinkId.between(self._local, sender.node, message.nonce)
+        link = LinkId.between(self._local, sender.node, message.link_token)
         if link not in self.links and self._channels.is_open(link):  # for the tree or an exchange
             return "identity"
         if session is None:
@@ -140,7 +143,7 @@ class Sessions:
         restarted = (
             self._endpoint.keyed and sender.epoch != session.epoch
         )  # a challenge has shown which life is current
-        if not restarted and (sender.epoch, message.turn) <= (session.epoch, session.turn):
+        if not restarted and (sender.epoch, message.attach_sequence) <= (session.epoch, session.turn):
             return "moved"
         return ""
 
@@ -156,20 +159,22 @@ class Sessions:
     def _begin_again(self, session: Session, message: wire.Attach) -> None:
         """The device is back at the broker that holds its session."""
         self._close_channel(session)
-        had = next((had for node, held, had in message.holders if (node, held) == (self._local, session.id)), 0)
+        had = next(
+            (had for node, held, had in message.previous_brokers if (node, held) == (self._local, session.id)), 0
+        )
         session.buffer.trim(had)
         session.resumed = True
 
     def _open(self, session: Session, message: wire.Attach) -> None:
         local = self._local
-        session.turn, session.nonce = message.turn, message.nonce
-        session.holders = tuple(one for one in message.holders if one[0] != local)
-        session.paths = {one[0]: path for one, path in zip(message.holders, message.paths)}
+        session.turn, session.link_token = message.attach_sequence, message.link_token
+        session.holders = tuple(one for one in message.previous_brokers if one[0] != local)
+        session.paths = {one[0]: path for one, path in zip(message.previous_brokers, message.paths)}
         session.heard_at = session.alive_at = session.attached_at = self._env.now()
         session.enter(Phase.TELLING)
         session.told = set()
         session.audit = audit.Audit()
-        session.link = LinkId.between(local, session.device, message.nonce)
+        session.link = LinkId.between(local, session.device, message.link_token)
         self.links[session.link] = session
         self._channels.open(session.link, session)
         self._env.record(
@@ -181,7 +186,7 @@ class Sessions:
             holders=[node for node, _, _ in session.holders],
         )
         self._answer(session.device, message, session.id)
-        for node, held, _ in message.holders:
+        for node, held, _ in message.previous_brokers:
             if node == local and held != session.id:
                 self._channels.send([session.link], wire.Settled(node, held))
         if not self._sweeping:
@@ -278,7 +283,7 @@ class Sessions:
         session, event = self.links[link], message.event
         if type(event) is not wire.Event or not session.is_served:
             self._endpoint.dropped("misplaced")
-        elif (event.source, event.epoch, event.hops) != (session.device, session.epoch, 0):
+        elif (event.source, event.epoch, event.hop_count) != (session.device, session.epoch, 0):
             self._endpoint.dropped("not_its_own")
         else:
             self._routing.publish(event)
@@ -286,14 +291,19 @@ class Sessions:
     # ---- absence ----------------------------------------------------------------------------------
     def _alive(self, sender: Peer, message: wire.Alive) -> None:
         session = self.of.get(sender.node)
-        if session is None or session.link is None or session.nonce != message.nonce or session.epoch != sender.epoch:
-            self._endpoint.answer(sender.node, wire.Reset(message.nonce))
+        if (
+            session is None
+            or session.link is None
+            or session.link_token != message.link_token
+            or session.epoch != sender.epoch
+        ):
+            self._endpoint.answer(sender.node, wire.Reset(message.link_token))
         elif message.digest and self._disagrees(session, session.link, message.digest):
-            self._endpoint.unicast(sender.node, wire.Reset(message.nonce))
+            self._endpoint.unicast(sender.node, wire.Reset(message.link_token))
             self._away(session, "digest")
         else:
             session.heard_at = session.alive_at = self._env.now()
-            self._endpoint.unicast(sender.node, wire.Served(message.nonce, self._path()))
+            self._endpoint.unicast(sender.node, wire.Served(message.link_token, self._path()))
 
     def _disagrees(self, session: Session, link: LinkId, digest: bytes) -> bool:
         """Whether the device must attach again. Repetitions of one ALIVE neither count nor cost a digest."""
@@ -305,12 +315,12 @@ class Sessions:
 
     def _move_out(self, sender: Peer, message: wire.MoveOut) -> None:
         session = self.of.get(sender.node)
-        if session is not None and (session.nonce, session.epoch) == (message.nonce, sender.epoch):
+        if session is not None and (session.link_token, session.epoch) == (message.link_token, sender.epoch):
             if message.leave:
                 self.end(session, "left")
             else:
                 self._away(session, "moved_out")
-        self._endpoint.answer(sender.node, wire.MovedOut(message.nonce))
+        self._endpoint.answer(sender.node, wire.MovedOut(message.link_token))
 
     def link_failed(self, link: LinkId, reason: str) -> None:
         """The channel to a device gave up, or the device reset it."""
@@ -362,7 +372,7 @@ class Sessions:
         linked = session.link
         self._close_channel(session)
         if linked is not None and reason != "left":
-            self._endpoint.unicast(session.device, wire.Reset(linked.nonce))
+            self._endpoint.unicast(session.device, wire.Reset(linked.link_token))
         self._take_back(session, list(session.filters))
         del self.of[session.device], self.hops[session.hop]
         self.handoffs.forget(session)

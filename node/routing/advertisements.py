@@ -60,8 +60,8 @@ class AdvertisementForwarding(SubscriptionForwarding):
 
 
 def _inverted(digests: Sequence[Digest]) -> list[Digest]:
-    """A HELLO lists the digest of a link's advertisements under the link's nonce with all bits inverted."""
-    return [(neighbor, nonce ^ 0xFFFFFFFF, position, digest) for neighbor, nonce, position, digest in digests]
+    """A HELLO lists the digest of a link's advertisements under the link's token with all bits inverted."""
+    return [(neighbor, link_token ^ 0xFFFFFFFF, position, digest) for neighbor, link_token, position, digest in digests]
 
 
 class _Renaming(Rewriting):
@@ -80,5 +80,5 @@ def _renamed(message: wire.Message) -> wire.Message:
         case wire.Resync():
             return wire.AdvResync(message.position)
         case wire.Snapshot():
-            return wire.AdvSnapshot(message.part, message.last, message.filters)
+            return wire.AdvSnapshot(message.index, message.last, message.filters)
     raise AssertionError(f"{message.name} has no counterpart for advertisements")

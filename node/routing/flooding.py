@@ -43,7 +43,7 @@ class Flooding(Strategy):
         return [], self.table.match(event.attributes)[1]
 
     def publish(self, event: AnyEvent) -> None:
-        message = wire.Flood(event._replace(hops=event.hops + 1))
+        message = wire.Flood(event._replace(hop_count=event.hop_count + 1))
         if (size := wire.encoded_size(message)) > MAX_EVENT:
             self._limiter.limit_reached(TOO_LARGE, MAX_EVENT, f"{size} bytes", event=str(id_of(event)))
         else:
@@ -62,8 +62,8 @@ class Flooding(Strategy):
                 self._env.record("duplicate", **named(event), link=None)
             return
         self._route(event, None)
-        if event.hops < self._hop_limit and self._limiter.allow(FLOOD_RATE):
-            onward = wire.Flood(event._replace(hops=min(event.hops + 1, MAX_HOPS)))
+        if event.hop_count < self._hop_limit and self._limiter.allow(FLOOD_RATE):
+            onward = wire.Flood(event._replace(hop_count=min(event.hop_count + 1, MAX_HOPS)))
             self._env.call_later(JITTER * self._env.random.random(), lambda: self._endpoint.broadcast(onward))
         else:
             self._endpoint.dropped("not_repeated")

@@ -73,13 +73,13 @@ class Holding:
         return filters
 
     # ---- assumed of a link --------------------------------------------------------------------------
-    def assume(self, link: LinkId, keys: Iterable[FilterHash], rid: LinkId) -> None:
-        self.assumed.setdefault(link, {})[rid] = frozenset(keys)
+    def assume(self, link: LinkId, keys: Iterable[FilterHash], reconfiguration_id: LinkId) -> None:
+        self.assumed.setdefault(link, {})[reconfiguration_id] = frozenset(keys)
 
-    def assured(self, link: LinkId, rid: LinkId) -> None:
+    def assured(self, link: LinkId, reconfiguration_id: LinkId) -> None:
         """The far end of the link knows what this reconfiguration assumed of it."""
         of = self.assumed.get(link, {})
-        of.pop(rid, None)
+        of.pop(reconfiguration_id, None)
         if not of:
             self.assumed.pop(link, None)
 

@@ -105,7 +105,9 @@ class Resync:
         for link in [link for link in told if self._state(link).checked_at < overdue]:
             self._ask(link, ANY_POSITION)
         links = told if len(told) <= MAX_DIGESTS else self._longest_waiting()
-        return [(link.other_end(self._local), link.nonce, told[link].position, told[link].digest) for link in links]
+        return [
+            (link.other_end(self._local), link.link_token, told[link].position, told[link].digest) for link in links
+        ]
 
     def _longest_waiting(self) -> list[LinkId]:
         """New links queue at the back, so those that come and go cannot decide which is passed over."""
@@ -116,10 +118,10 @@ class Resync:
 
     def digests_received(self, node: NodeId, digests: Sequence[Digest]) -> None:
         local = self._local
-        for neighbor, nonce, position, digest in digests:
+        for neighbor, link_token, position, digest in digests:
             if neighbor != local:
                 continue
-            link = LinkId.between(node, local, nonce)
+            link = LinkId.between(node, local, link_token)
             if link in self._routing.links:
                 self._compare(link, position, digest)
 
@@ -192,8 +194,8 @@ class Resync:
             self._endpoint.dropped("dead_link")
             return
         state = self._state(link)
-        snapshot, state.snapshot = _Snapshot() if message.part == 0 else state.snapshot, None
-        if snapshot is None or message.part != snapshot.parts:  # a part is missing: wait for the next snapshot
+        snapshot, state.snapshot = _Snapshot() if message.index == 0 else state.snapshot, None
+        if snapshot is None or message.index != snapshot.parts:  # a part is missing: wait for the next snapshot
             return
         snapshot.parts += 1
         state.position = self._channels.received_position(link)

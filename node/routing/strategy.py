@@ -151,7 +151,7 @@ class Strategy:
         """Handle the digests in a neighbor's HELLO, which summarize the filters that it sent over its links."""
 
     def digests(self) -> list[Digest]:
-        """For the next HELLO: (neighbor, nonce, channel position, digest of the filters sent to it)."""
+        """For the next HELLO: (neighbor, link_token, channel position, digest of the filters sent to it)."""
         return []
 
     # ---- injected faults: no message or client request leads here --------------------------------
@@ -230,7 +230,7 @@ class Strategy:
         self, event: AnyEvent, arrival: LinkId | None, links: list[LinkId], published_at: float | None = None
     ) -> None:
         record = self._env.record
-        if event.hops >= self._hop_limit:
+        if event.hop_count >= self._hop_limit:
             for link in links:
                 record("event_dropped", **named(event), link=str(link), reason="hops")
             return
@@ -244,7 +244,7 @@ class Strategy:
                     "published": round(event.published, 6),
                 },
             )
-        onward: wire.Message = event._replace(hops=min(event.hops + 1, MAX_HOPS))
+        onward: wire.Message = event._replace(hop_count=min(event.hop_count + 1, MAX_HOPS))
         if published_at is not None:
             onward = wire.Late(age_of(published_at, self._env.now()), onward)
         self._channels.send(links, onward)

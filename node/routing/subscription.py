@@ -161,17 +161,17 @@ class SubscriptionForwarding(Replaying):
         self._note_changes(link)
 
     # ---- the steps of a reconfiguration path (node/reconcile/path.py); `flush` ends them ---------------
-    def assume(self, link: LinkId, filters: Sequence[Filter], rid: LinkId) -> None:
+    def assume(self, link: LinkId, filters: Sequence[Filter], reconfiguration_id: LinkId) -> None:
         """Enter these as if the link's far end had told them, before it knows, and as if it had asked for what it may
         have missed. Its UNSUBs of them are older than that knowledge and do not count before `assured`."""
         if link in self.links:
-            self.holding.assume(link, (wanted.hash for wanted in filters), rid)
+            self.holding.assume(link, (wanted.hash for wanted in filters), reconfiguration_id)
             since = self._missed_since(link)
             self.replay(link, [wanted for wanted in filters if self.enter(link, wanted, since)], since)
 
-    def assured(self, link: LinkId, rid: LinkId) -> None:
+    def assured(self, link: LinkId, reconfiguration_id: LinkId) -> None:
         """The far end of the link knows what was assumed of it."""
-        self.holding.assured(link, rid)
+        self.holding.assured(link, reconfiguration_id)
         if link in self.links:
             self._resync.changed(link)
 
@@ -258,9 +258,9 @@ class SubscriptionForwarding(Replaying):
         self.flush()
 
     # ---- a FLUSH that rides on subscriptions (node/reconcile/flush.py) ----------------------------------
-    def begin_ride(self, rid: LinkId) -> None:
+    def begin_ride(self, reconfiguration_id: LinkId) -> None:
         """From here on the last SUB on each link carries the FLUSH of this reconfiguration."""
-        self._rider, self._ridden = rid, set()
+        self._rider, self._ridden = reconfiguration_id, set()
 
     def end_ride(self) -> set[LinkId]:
         """On which links it went along."""

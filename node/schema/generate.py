@@ -101,7 +101,9 @@ def _messages() -> str:
 def _class(table: MessageSchema) -> str:
     """In two: a NamedTuple takes no second base."""
     fields = [
-        f"    {field.name}: {_python(field.type)}{' = ...' * field.omissible}  # {_unit(field)}{field.doc}"
+        f"    {field.name}: {_python(field.type)}{' = ...' * field.omissible}"
+        + "  # type: ignore[assignment]" * hasattr(tuple, field.name)  # `index` and `count` hide tuple methods
+        + f"  # {_unit(field)}{field.doc}"
         for field in table.fields
     ]
     return "\n".join(

@@ -129,40 +129,40 @@ class _Hello(NamedTuple):
     leader: NodeId  # leader of the sender's tree; an orphan fragment names its root
     depth: int  # hops from the leader along the tree
     seeking: bool  # the fragment has no leader at present
-    digests: tuple[tuple[NodeId, int, int, bytes], ...]  # tree neighbor, link nonce, channel position, digest of the filters sent up to that position
+    digests: tuple[tuple[NodeId, int, int, bytes], ...]  # tree neighbor, link token, channel position, digest of the filters sent up to that position
 
 class Hello(_Hello, Message):
     """A node's beacon: the neighbors that it hears and its position in its tree."""
 
 class _Data(NamedTuple):
-    addressees: tuple[tuple[NodeId, int, int], ...]  # neighbor, nonce of the link, sequence number in its channel
+    recipients: tuple[tuple[NodeId, int, int], ...]  # neighbor, token of the link, sequence number in its channel
     message: Message  # the message carried
 
 class Data(_Data, Message):
     """One message in the reliable channels of one or several tree links, unicast or broadcast."""
 
 class _Fragment(NamedTuple):
-    addressees: tuple[tuple[NodeId, int, int], ...]  # as in DATA
+    recipients: tuple[tuple[NodeId, int, int], ...]  # as in DATA
     last: bool  # the message is complete with this piece
-    piece: bytes  # a piece of the encoded message
+    data: bytes  # a piece of the encoded message
 
 class Fragment(_Fragment, Message):
     """A piece of a message too large for one datagram; each piece has its own sequence number."""
 
 class _Ack(NamedTuple):
-    to: NodeId  # far end of the link
-    nonce: int  # nonce of the link
-    expected: int  # next sequence number expected; all lower ones have arrived
-    beyond: int  # bit i: expected + 1 + i has also arrived (a sender keeps at most 64 in flight)
+    recipient: NodeId  # far end of the link
+    link_token: int  # token of the link
+    cumulative_ack: int  # next sequence number expected; all lower ones have arrived
+    sack: int  # bit i: expected + 1 + i has also arrived (a sender keeps at most 64 in flight)
 
 class Ack(_Ack, Message):
     """Cumulative and selective acknowledgement for one channel. It names its addressee because it may be piggybacked on a broadcast."""
 
 class _Reset(NamedTuple):
-    nonce: int  # nonce of the dead link
+    link_token: int  # token of the dead link
 
 class Reset(_Reset, Message):
-    """The sender has no link with this nonce; the reply to a message from a dead incarnation."""
+    """The sender has no link with this token; the reply to a message from a dead incarnation."""
 
 class _Beat(NamedTuple):
     sequence: int  # beacon sequence number, modulo 16
@@ -174,7 +174,7 @@ class Beat(_Beat, Message):
 class _News(NamedTuple):
     sequence: int  # as in BEAT
     heard: tuple[tuple[NodeId, Epoch], ...] | None  # as in HELLO; the complete list
-    standing: tuple[NodeId, int, bool] | None  # leader, depth and seeking, as in HELLO
+    tree_state: tuple[NodeId, int, bool] | None  # leader, depth and seeking, as in HELLO
     digests: tuple[tuple[NodeId, int, int, bytes], ...] | None  # as in HELLO
     check: int  # as in BEAT
 
@@ -217,7 +217,7 @@ class _Event(NamedTuple):
     epoch: Epoch  # its boot epoch
     sequence: int  # counts the events of (source, epoch)
     published: float  # s: publication time by the source's clock
-    hops: int  # links crossed so far
+    hop_count: int  # links crossed so far
     attributes: Mapping[str, Value]  # the values that filters match against
     payload: bytes  # opaque application data
     signature: bytes = ...  # with node.signatures: the number of a group key, the first byte of the source's public key, and its Ed25519 signature
@@ -239,7 +239,7 @@ class Resync(_Resync, Message):
     """The digest in a HELLO disagrees with the filters held for this link: answer with SNAPSHOT."""
 
 class _Snapshot(NamedTuple):
-    part: int  # counts from 0; a gap voids the snapshot
+    index: int  # type: ignore[assignment]  # counts from 0; a gap voids the snapshot
     last: bool  # the snapshot is complete with this part
     filters: tuple[Filter, ...]  # in the order of their hashes
 
@@ -269,7 +269,7 @@ class ForTable(_ForTable, Message):
 class _Recolor(NamedTuple):
     color: int  # of the new tree: 0, 1 or 2
     depth: int  # of the receiver
-    exchanges: tuple[tuple[int, bool], ...]  # to apply to the new tree: nonce and first_below, as in PROPOSED
+    exchanges: tuple[tuple[int, bool], ...]  # to apply to the new tree: token and first_below, as in PROPOSED
 
 class Recolor(_Recolor, Message):
     """From the root down the colored tree, once per lease: move on by one color. The thesis calls it REC."""
@@ -281,13 +281,13 @@ class Recolored(_Recolored, Message):
     """A child acknowledges RECOLOR. The thesis calls it ACK."""
 
 class _AskPlace(NamedTuple):
-    nonce: int  # of the link, if it is granted
+    link_token: int  # of the link, if it is granted
 
 class AskPlace(_AskPlace, Message):
     """The sender is not in the colored tree and asks to become the receiver's child. The answer is PLACED or POINTER."""
 
 class _Pointer(NamedTuple):
-    nonce: int  # as in ASK_PLACE
+    link_token: int  # as in ASK_PLACE
     child: NodeId | None  # whom to ask next; null if the sender is too deep, or not in the tree
 
 class Pointer(_Pointer, Message):
@@ -305,7 +305,7 @@ class _Propose(NamedTuple):
     color: int  # of the new tree
     cycle: tuple[NodeId, ...]  # the path, from the initiator
     old: int  # the link to remove joins cycle[old] and cycle[old + 1]
-    nonce: int  # of the new link
+    link_token: int  # of the new link
     first_below: bool  # cycle[old] is the child of cycle[old + 1]; set by cycle[old]
 
 class Propose(_Propose, Message):
@@ -313,9 +313,9 @@ class Propose(_Propose, Message):
 
 class _Proposed(NamedTuple):
     color: int  # of the new tree
-    nonce: int  # as in PROPOSE
+    link_token: int  # as in PROPOSE
     first_below: bool  # as in PROPOSE
-    hops: int  # links crossed so far
+    hop_count: int  # links crossed so far
 
 class Proposed(_Proposed, Message):
     """Up the new colored tree to the root: all brokers of a cycle have accepted a PROPOSE."""
@@ -349,10 +349,10 @@ class _AdvResync(NamedTuple):
     position: int  # channel position of the comparison; the request is void if advertisements were sent after it, unless it is 2^32 - 1
 
 class AdvResync(_AdvResync, Message):
-    """Like RESYNC, for advertisements, whose digest a HELLO lists under the link's inverted nonce."""
+    """Like RESYNC, for advertisements, whose digest a HELLO lists under the link's inverted token."""
 
 class _AdvSnapshot(NamedTuple):
-    part: int  # counts from 0; a gap voids the snapshot
+    index: int  # type: ignore[assignment]  # counts from 0; a gap voids the snapshot
     last: bool  # the snapshot is complete with this part
     filters: tuple[Filter, ...]  # in the order of their hashes
 
@@ -384,21 +384,21 @@ class Leader(_Leader, Message):
     """The leader's beacon on its way down the tree: each node sends its position to its children."""
 
 class _Rreq(NamedTuple):
-    rid: tuple[NodeId, NodeId, int] | None  # the lost link: lower id, higher id, nonce
-    request: int  # request number at the seeker, which is first in `hops`
+    reconfiguration_id: tuple[NodeId, NodeId, int] | None  # the lost link: lower id, higher id, token
+    request: int  # request number at the seeker, which is first in `route`
     attempt: int  # attempt number within this repair, from 1; the depth rule applies to the first
     depth: int  # depth of the seeker before the loss
     former: tuple[NodeId, ...]  # root path of the seeker before the loss, itself first, then the far old end
-    hops: tuple[NodeId, ...]  # nodes visited so far, the seeker first and the sender last
-    crossing: int | None  # index in `hops` of the node after the non-tree link
+    route: tuple[NodeId, ...]  # nodes visited so far, the seeker first and the sender last
+    crossing: int | None  # index in `route` of the node after the non-tree link
 
 class Rreq(_Rreq, Message):
     """An orphan's route request: broadcast within its fragment and once across a non-tree link, then relayed up the tree."""
 
 class _Rrep(NamedTuple):
-    request: int  # request number at the seeker, which is first in `hops`
-    hops: tuple[NodeId, ...]  # hops of the request, up to the replier
-    crossing: int  # index in `hops` of the node after the non-tree link
+    request: int  # request number at the seeker, which is first in `route`
+    route: tuple[NodeId, ...]  # hops of the request, up to the replier
+    crossing: int  # index in `route` of the node after the non-tree link
     depth: int  # depth of the replier
     path: tuple[NodeId, ...]  # root path of the replier, itself first, up to where it meets the seeker's former one
     seeking: bool  # the replier's fragment has no leader either
@@ -408,7 +408,7 @@ class Rrep(_Rrep, Message):
 
 class _Join(NamedTuple):
     request: int  # join number at the root, which is first in `route`
-    rid: tuple[NodeId, NodeId, int] | None  # the lost link, when this is a repair
+    reconfiguration_id: tuple[NodeId, NodeId, int] | None  # the lost link, when this is a repair
     path: tuple[NodeId, ...]  # reconfiguration path, near old end first, for the far new end; empty: unknown
     route: tuple[NodeId, ...]  # the root, ..., near new end, far new end
     walk: tuple[NodeId, ...]  # nodes visited from the far new end upward
@@ -420,7 +420,7 @@ class _Grant(NamedTuple):
     request: int  # request number of the JOIN
     route: tuple[NodeId, ...]  # route of the JOIN
     walk: tuple[NodeId, ...]  # walk of the JOIN, complete
-    nonce: int  # nonce of the link to open; 0 until the far new end sets it
+    link_token: int  # token of the link to open; 0 until the far new end sets it
 
 class Grant(_Grant, Message):
     """The root at the end of the walk lets the other root join. Returns along the walk and the route."""
@@ -435,17 +435,17 @@ class Refuse(_Refuse, Message):
     """The JOIN was refused. Returns along the walk and the route."""
 
 class _Activate(NamedTuple):
-    rid: tuple[NodeId, NodeId, int] | None  # the lost link, when this is a repair
+    reconfiguration_id: tuple[NodeId, NodeId, int] | None  # the lost link, when this is a repair
     path: tuple[NodeId, ...]  # reconfiguration path, near old end first; empty: unknown
     route: tuple[NodeId, ...]  # route of the JOIN
-    nonce: int  # nonce of the link to open
-    over: int  # nonce of the tree link used for this hop; on the last hop, the new link
+    link_token: int  # token of the link to open
+    over: int  # token of the tree link used for this hop; on the last hop, the new link
 
 class Activate(_Activate, Message):
     """The root has joined: each node on the route reverses its parent pointer, and the last two open the link."""
 
 class _Replaced(NamedTuple):
-    rid: tuple[NodeId, NodeId, int]  # the lost link
+    reconfiguration_id: tuple[NodeId, NodeId, int]  # the lost link
     new: tuple[NodeId, NodeId, int]  # the link that replaces it
     path: tuple[NodeId, ...]  # reconfiguration path, near old end first
 
@@ -455,26 +455,26 @@ class Replaced(_Replaced, Message):
 class _Offer(NamedTuple):
     leader: NodeId  # leader of the other tree
     depth: int  # depth of the neighbor in the other tree
-    far: NodeId  # the neighbor in the other tree
-    hops: tuple[NodeId, ...]  # nodes visited, from the one that found the other tree to the sender
+    neighbor: NodeId  # the neighbor in the other tree
+    route: tuple[NodeId, ...]  # nodes visited, from the one that found the other tree to the sender
 
 class Offer(_Offer, Message):
     """A node found another tree whose leader takes precedence. Travels up to the node's own leader."""
 
 class _Leave(NamedTuple):
-    nonce: int  # nonce of the link
+    link_token: int  # token of the link
 
 class Leave(_Leave, Message):
-    """The sender has closed its tree link to the receiver that has this nonce."""
+    """The sender has closed its tree link to the receiver that has this token."""
 
 class _Probe(NamedTuple):
-    nonce: int  # nonce of the link
+    link_token: int  # token of the link
 
 class Probe(_Probe, Message):
     """Tests a tree link that has been silent for a while. RELAY_ACK means that it is alive; LEAVE, that it is not open at the far end."""
 
 class _Turn(NamedTuple):
-    nonce: int  # nonce of the new link
+    link_token: int  # token of the new link
 
 class Turn(_Turn, Message):
     """In a planned exchange, the sender has made the receiver its parent. The receiver turns too when it commits."""
@@ -506,14 +506,14 @@ class TakeSpare(_TakeSpare, Message):
     """The child end has chosen a spare link. Routed to that link's near end, which starts the exchange."""
 
 class _Fading(NamedTuple):
-    nonce: int  # nonce of the link
+    link_token: int  # token of the link
     flaw: int  # flaw of the link, as the parent sees it
 
 class Fading(_Fading, Message):
     """A parent tells its child that their link loses beacons or needs retries."""
 
 class _Flush(NamedTuple):
-    rid: tuple[NodeId, NodeId, int]  # the lost link
+    reconfiguration_id: tuple[NodeId, NodeId, int]  # the lost link
     path: tuple[NodeId, ...]  # reconfiguration path that it is confined to; empty: the whole tree
 
 class Flush(_Flush, Message):
@@ -522,7 +522,7 @@ class Flush(_Flush, Message):
 class _SubFlush(NamedTuple):
     filters: tuple[Filter, ...]  # as in SUB
     since: int | None  # 10 ms: as in SUB
-    rid: tuple[NodeId, NodeId, int]  # as in FLUSH
+    reconfiguration_id: tuple[NodeId, NodeId, int]  # as in FLUSH
 
 class SubFlush(_SubFlush, Message):
     """A SUB with a piggybacked FLUSH."""
@@ -535,16 +535,16 @@ class Routed(_Routed, Message):
     """A message sent outside the tree, relayed along a list of node ids to the last one."""
 
 class _InformedActivate(NamedTuple):
-    rid: tuple[NodeId, NodeId, int]  # the lost link
-    part: int  # counts from 0
-    parts: int  # total number of parts
+    reconfiguration_id: tuple[NodeId, NodeId, int]  # the lost link
+    index: int  # type: ignore[assignment]  # counts from 0
+    count: int  # type: ignore[assignment]  # total number of parts
     filters: tuple[bytes, ...]  # hashes of filters that were subscribed to only over the lost link
 
 class InformedActivate(_InformedActivate, Message):
     """An old end asks the new end on its side to hold these filters back from the new link (the paper's ACTIVATE)."""
 
 class _Reserve(NamedTuple):
-    rid: tuple[NodeId, NodeId, int]  # the lost link
+    reconfiguration_id: tuple[NodeId, NodeId, int]  # the lost link
     new: tuple[NodeId, NodeId, int]  # the link that replaces it
     path: tuple[NodeId, ...]  # reconfiguration path, the initiator first
 
@@ -552,14 +552,14 @@ class Reserve(_Reserve, Message):
     """Reserves each broker on the reconfiguration path for this reconfiguration alone."""
 
 class _Reserved(NamedTuple):
-    rid: tuple[NodeId, NodeId, int]  # the lost link
+    reconfiguration_id: tuple[NodeId, NodeId, int]  # the lost link
     refused: str  # empty if all brokers are reserved; otherwise the reason: busy, gone, unknown
 
 class Reserved(_Reserved, Message):
     """The answer to RESERVE, back along the path."""
 
 class _Rec(NamedTuple):
-    rid: tuple[NodeId, NodeId, int]  # the lost link
+    reconfiguration_id: tuple[NodeId, NodeId, int]  # the lost link
     add: tuple[Filter, ...]  # filters that the sender now routes to the receiver
     remove: tuple[bytes, ...]  # hashes of filters that the sender no longer wants
 
@@ -567,20 +567,20 @@ class Rec(_Rec, Message):
     """One step of a reconfiguration along its path; the receiver treats `add` as already sent to the sender."""
 
 class _RecAck(NamedTuple):
-    rid: tuple[NodeId, NodeId, int]  # the lost link
+    reconfiguration_id: tuple[NodeId, NodeId, int]  # the lost link
 
 class RecAck(_RecAck, Message):
     """Acknowledges REC; later messages in this channel take it into account."""
 
 class _Broken(NamedTuple):
-    rid: tuple[NodeId, NodeId, int]  # the lost link
+    reconfiguration_id: tuple[NodeId, NodeId, int]  # the lost link
     begun: bool  # REC has passed: the links of the path exchange snapshots
 
 class Broken(_Broken, Message):
     """The reconfiguration path broke, and its brokers abandon it."""
 
 class _PathRefused(NamedTuple):
-    rid: tuple[NodeId, NodeId, int]  # the lost link
+    reconfiguration_id: tuple[NodeId, NodeId, int]  # the lost link
 
 class PathRefused(_PathRefused, Message):
     """From the initiator to the far old end: the path could not be reserved, so fall back to informed link activation."""
@@ -596,7 +596,7 @@ class _TaggedEvent(NamedTuple):
     epoch: Epoch  # its boot epoch
     sequence: int  # counts the events of (source, epoch)
     published: float  # s: publication time by the source's clock
-    hops: int  # links crossed so far
+    hop_count: int  # links crossed so far
     attributes: Mapping[str, Value]  # the values that filters match against
     payload: bytes  # opaque application data
     counters: tuple[tuple[bytes, int], ...]  # hash of a matching filter, and the event's number among the source's events that match it
@@ -664,32 +664,32 @@ class PatternDigest(_PatternDigest, Message):
 
 class _Part(NamedTuple):
     number: int  # message number, assigned by the first node on the route
-    part: int  # counts from 0
-    parts: int  # total number of parts
-    piece: bytes  # piece of the encoded message
+    index: int  # type: ignore[assignment]  # counts from 0
+    count: int  # type: ignore[assignment]  # total number of parts
+    data: bytes  # piece of the encoded message
 
 class Part(_Part, Message):
     """One part of an off-tree message that is too large for a datagram; carried in ROUTED."""
 
 class _Once(NamedTuple):
-    addressees: tuple[tuple[NodeId, int], ...]  # neighbor, nonce of the link
+    recipients: tuple[tuple[NodeId, int], ...]  # neighbor, token of the link
     message: Message  # the message carried
 
 class Once(_Once, Message):
     """A message over one or more tree links that bypasses their channels: sent once, unacknowledged and unordered."""
 
 class _Attach(NamedTuple):
-    nonce: int  # nonce of the channel to open between the two
-    turn: int  # increases by one per attachment of (device, epoch)
+    link_token: int  # token of the channel to open between the two
+    attach_sequence: int  # increases by one per attachment of (device, epoch)
     token: bytes  # session token: random, kept across restarts, and no secret; tells two devices with the same id apart
-    holders: tuple[tuple[NodeId, int, int], ...]  # brokers that may hold events for the device, earliest first: id, session, serial of the last event received from that broker
+    previous_brokers: tuple[tuple[NodeId, int, int], ...]  # brokers that may hold events for the device, earliest first: id, session, serial of the last event received from that broker
     paths: tuple[tuple[NodeId, ...], ...]  # the last path that each holder reported; empty: none
 
 class Attach(_Attach, Message):
     """A device (a host without a broker) asks this broker to serve it, which starts moveIn. Repeated until ATTACHED arrives."""
 
 class _Attached(NamedTuple):
-    nonce: int  # nonce of the ATTACH
+    link_token: int  # link token of the ATTACH
     session: int  # identifies the device's session at this broker; 0 if refused
     refused: str  # empty if the channel is open; otherwise the reason: identity, full, moved, advertisements
     path: tuple[NodeId, ...]  # the broker, its parent in the tree and so on: how the next broker finds it
@@ -698,28 +698,28 @@ class Attached(_Attached, Message):
     """The answer to ATTACH."""
 
 class _Alive(NamedTuple):
-    nonce: int  # nonce of the channel
+    link_token: int  # token of the channel
     digest: bytes = ...  # of the device's filters, and of whether it is served; empty while changes are on their way
 
 class Alive(_Alive, Message):
     """A device's keepalive. Its broker replies with SERVED, or with RESET if it does not know the channel."""
 
 class _Served(NamedTuple):
-    nonce: int  # nonce of the channel
+    link_token: int  # token of the channel
     path: tuple[NodeId, ...]  # as in ATTACHED
 
 class Served(_Served, Message):
     """The answer to ALIVE: the channel is open here."""
 
 class _MoveOut(NamedTuple):
-    nonce: int  # nonce of the channel to close
+    link_token: int  # token of the channel to close
     leave: bool  # the device will not return, so the broker can forget it
 
 class MoveOut(_MoveOut, Message):
     """A device is moving away and asks the broker to buffer its events. Repeated a few times until MOVED_OUT arrives."""
 
 class _MovedOut(NamedTuple):
-    nonce: int  # nonce of the channel that has ended
+    link_token: int  # token of the channel that has ended
 
 class MovedOut(_MovedOut, Message):
     """The answer to MOVE_OUT."""
@@ -755,7 +755,7 @@ class Ready(_Ready, Message):
     """The handoff has finished or timed out: the device may publish."""
 
 class _Settled(NamedTuple):
-    holder: NodeId  # one of the holders listed in ATTACH
+    broker: NodeId  # one of the holders listed in ATTACH
     session: int  # that holder's session, as listed in ATTACH
 
 class Settled(_Settled, Message):
@@ -778,12 +778,12 @@ class Publish(_Publish, Message):
 class _Stop(NamedTuple):
     device: NodeId  # the device
     epoch: Epoch  # its boot epoch
-    turn: int  # turn of its ATTACH
+    attach_sequence: int  # turn of its ATTACH
     request: int  # identifies this request; each retry has a new number
     token: bytes  # session token of the ATTACH
-    holders: tuple[tuple[NodeId, int, int], ...]  # holders of the ATTACH
+    previous_brokers: tuple[tuple[NodeId, int, int], ...]  # holders of the ATTACH
     route: tuple[NodeId, ...]  # brokers so far, the new one first
-    way: tuple[NodeId, ...]  # the tree path from the new broker to a former one; empty: the whole tree
+    tree_path: tuple[NodeId, ...]  # the tree path from the new broker to a former one; empty: the whole tree
 
 class Stop(_Stop, Message):
     """A device has moved in. Follows the device's subscriptions along the tree to a former broker, or through the whole tree. Former brokers drop the device's subscriptions and hand over its events."""
@@ -802,7 +802,7 @@ class Handed(_Handed, Message):
 
 class _Fetch(NamedTuple):
     device: NodeId  # the device
-    turn: int  # turn of the STOP
+    attach_sequence: int  # turn of the STOP
     request: int  # request number of the STOP
     serial: int  # buffer position of the next event
     route: tuple[NodeId, ...]  # the new broker first, the former one last
@@ -829,7 +829,7 @@ class CostRequest(_CostRequest, Message):
     """Proposes a link between the ends of a tree path, and collects each broker's estimates of which edge to remove for it."""
 
 class _Lock(NamedTuple):
-    nonce: int  # nonce of the new link, which joins the first and the last broker
+    link_token: int  # token of the new link, which joins the first and the last broker
     cycle: tuple[NodeId, ...]  # the tree path between the ends of the new link, the initiator first
     old: int  # the old link joins cycle[old] and the next broker
 
@@ -837,40 +837,40 @@ class Lock(_Lock, Message):
     """Locks each broker of the cycle for one exchange. Returns to the initiator over the new link."""
 
 class _Begin(NamedTuple):
-    nonce: int  # as in LOCK
+    link_token: int  # as in LOCK
 
 class Begin(_Begin, Message):
     """The cycle is locked. Travels from the initiator to both ends of the old link."""
 
 class _Relayed(NamedTuple):
-    nonce: int  # as in LOCK
+    link_token: int  # as in LOCK
     message: Message  # SUB, UNSUB, SNAPSHOT, OWNED, or the side's first SEPARATOR. A SUB without filters and with since 0 has the new end ask for a replay
 
 class Relayed(_Relayed, Message):
     """From an end of the old link to the end of the new link on its side, which handles it as if it had come over the new link."""
 
 class _Separator(NamedTuple):
-    nonce: int  # as in LOCK
+    link_token: int  # as in LOCK
     left: bool  # it belongs to the initiator's side
 
 class Separator(_Separator, Message):
     """Turns the brokers of one side gray, from the new link to the old one. From there it follows that side's last black events to both ends of the new link."""
 
 class _End(NamedTuple):
-    nonce: int  # as in LOCK
+    link_token: int  # as in LOCK
     held: tuple[bytes, ...]  # over the new link: hashes of the filters that the sender holds for it; otherwise empty. A full list continues in another END
 
 class End(_End, Message):
     """Nothing more is relayed on this side. Travels from the old link to the new one, and over it."""
 
 class _Unlock(NamedTuple):
-    nonce: int  # as in LOCK
+    link_token: int  # as in LOCK
 
 class Unlock(_Unlock, Message):
     """The sender has committed the exchange. Travels from each end of the old link over that link, and along its side over the new link."""
 
 class _Abort(NamedTuple):
-    nonce: int  # as in LOCK
+    link_token: int  # as in LOCK
     reason: str  # busy, no_path, refused, link_lost, timeout, overflow
     begun: bool  # false if LOCK was refused, so that there is nothing to undo
 
@@ -878,7 +878,7 @@ class Abort(_Abort, Message):
     """The exchange was refused or has failed. Travels both ways round the cycle."""
 
 class _Gray(NamedTuple):
-    nonce: int  # as in LOCK
+    link_token: int  # as in LOCK
     message: Message  # EVENT or TAGGED_EVENT
 
 class Gray(_Gray, Message):

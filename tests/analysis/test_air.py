@@ -57,8 +57,8 @@ def test_tshark_reads_these_headers_the_same_way(tmp_path):
 
 @pytest.mark.parametrize("sniffed", [0, 2], ids=["alone", "with a sniffer"])
 def test_retries_that_a_radio_reports_count_once(spark, tmp_path, sniffed):
-    event = made.message("EVENT", source=0, epoch=1, sequence=7, published=1.0, hops=0, attributes={}, payload=b"")
-    datagram = made.datagram(0, 1, made.message("DATA", addressees=[[1, 9, 4]], message=event))
+    event = made.message("EVENT", source=0, epoch=1, sequence=7, published=1.0, hop_count=0, attributes={}, payload=b"")
+    datagram = made.datagram(0, 1, made.message("DATA", recipients=[[1, 9, 4]], message=event))
     frame = made.ieee802_11(0, datagram, 1)
     own, sniffer = tmp_path / "own.pcap", tmp_path / "sniffer.pcap"
     own.write_bytes(made.pcap([radiotap.sent_header(6_000_000, 5180, 3, True) + frame], 127))

@@ -79,10 +79,10 @@ def test_a_list_that_goes_by_turns_hides_nobody_until_all_of_it_has_come(tmp_pat
 def test_an_event_behind_a_gap_counts_as_acknowledged(tmp_path):
     def data(k: int) -> list:
         event = made.message("EVENT", source=1, sequence=k, attributes={}, payload=b"")
-        return made.message("DATA", addressees=[[2, 9, k]], message=event)
+        return made.message("DATA", recipients=[[2, 9, k]], message=event)
 
     frames = [made.radiotap(1, made.datagram(1, k, data(k)), 2) for k in (1, 2, 3, 4, 66)]
-    ack = made.message("ACK", to=1, nonce=9, expected=2, beyond=1 << 63 | 2)
+    ack = made.message("ACK", recipient=1, link_token=9, cumulative_ack=2, sack=1 << 63 | 2)
     events = told(tmp_path, made.pcap([*frames, made.radiotap(2, made.datagram(2, 1, ack), 1)], 127))[0]["events"]
     assert [row["event"] for row in events if row["acknowledged"]] == ["1.1.1", "1.1.4", "1.1.66"]
 

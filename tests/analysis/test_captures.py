@@ -230,9 +230,9 @@ def test_datagrams_are_read_as_the_node_reads_them(data):
 
 def test_envelopes_addressees_and_events(tmp_path):
     event = made.message(
-        "EVENT", source=3, epoch=2, sequence=9, published=1.5, hops=1, attributes={"a": 1}, payload=b"x"
+        "EVENT", source=3, epoch=2, sequence=9, published=1.5, hop_count=1, attributes={"a": 1}, payload=b"x"
     )
-    data = made.message("DATA", addressees=[[4, 77, 5], [6, 78, 8]], message=event)
+    data = made.message("DATA", recipients=[[4, 77, 5], [6, 78, 8]], message=event)
     (one,) = datagrams.read(made.datagram(3, 1, data)).messages
     assert (one.type, one.envelope, one.event) == ("EVENT", "DATA", "3.2.9")
     assert one.to == [{"node": 4, "nonce": 77, "sequence": 5}, {"node": 6, "nonce": 78, "sequence": 8}]

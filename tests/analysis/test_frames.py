@@ -185,12 +185,14 @@ def walked(folder: Path, link: int = 127) -> Path:
         frames += [
             made.FRAMES[link](node, made.hello(node, count, whom[node])) for node in whom if (node, count) != (0, 3)
         ]
-    event = made.message("EVENT", source=0, epoch=1, sequence=70007, published=1.0, hops=0, attributes={}, payload=b"")
-    data = made.message("DATA", addressees=[[1, 9, 4]], message=event)
+    event = made.message(
+        "EVENT", source=0, epoch=1, sequence=70007, published=1.0, hop_count=0, attributes={}, payload=b""
+    )
+    data = made.message("DATA", recipients=[[1, 9, 4]], message=event)
     frames += [made.FRAMES[link](0, made.datagram(0, count, data), 1) for count in (6, 7)]
     if link == 127:
         frames.append(made.radiotap(0, made.datagram(0, 7, data), 1, retry=True))
-    ack = made.message("ACK", to=0, nonce=9, expected=5, beyond=0)
+    ack = made.message("ACK", recipient=0, link_token=9, cumulative_ack=5, sack=0)
     frames.append(made.FRAMES[link](1, made.datagram(1, 6, ack), 0))
     frames.append(made.FRAMES[link](1, b"Rc\x05\0" + bytes(30)))
     path = folder / "walk.pcap"
@@ -308,7 +310,7 @@ def of_hosts(spark, captures: dict[int, bytes], folder: Path) -> Walk:
 
 def test_only_captures_of_the_whole_channel_tell_which_datagrams_were_missed(spark, tmp_path):
     """Radio 2 of the world hwsim hands up what is for 2 or for all; radio 3 here hands up everything."""
-    event = made.message("EVENT", source=0, epoch=1, sequence=7, published=1.0, hops=0, attributes={}, payload=b"")
+    event = made.message("EVENT", source=0, epoch=1, sequence=7, published=1.0, hop_count=0, attributes={}, payload=b"")
     sent = {
         2: [(1, None), (2, 2), (5, None)],
         3: [(1, None), (2, 2), (3, 1), (5, None)],
@@ -319,7 +321,7 @@ def test_only_captures_of_the_whole_channel_tell_which_datagrams_were_missed(spa
             host: made.pcap(
                 [
                     made.radiotap(
-                        0, made.datagram(0, count, made.message("DATA", addressees=[[to, 9, count]], message=event)), to
+                        0, made.datagram(0, count, made.message("DATA", recipients=[[to, 9, count]], message=event)), to
                     )
                     if to is not None
                     else made.radiotap(0, made.hello(0, count))

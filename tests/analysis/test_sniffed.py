@@ -114,7 +114,7 @@ def test_a_bit_that_flipped_on_the_air_is_found_by_the_checksum(tmp_path, ip, co
 
 
 def test_events_in_pieces_and_nodes_without_beacons_are_not_left_out_in_silence(tmp_path):
-    piece = made.datagram(2, 1, made.message("FRAGMENT", addressees=[[1, 9, 0]], piece=b"a"))
+    piece = made.datagram(2, 1, made.message("FRAGMENT", recipients=[[1, 9, 0]], data=b"a"))
     mute, pieces = walk.doubts(told(tmp_path, made.pcap([AIR, made.radiotap(2, piece)], 127)), ASKED)
     assert (
         "no beacon was captured from some nodes (2)" in mute

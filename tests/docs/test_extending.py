@@ -188,7 +188,7 @@ def test_parts_from_outside_run_and_run_again_from_the_very_same_text(folder):
         (
             ("def abandoned", "def given_up"),
             "hasty.py",
-            "hasty.py: hasty: Hasty has no abandoned; it needs abandoned(rid) (Reconciler in "
+            "hasty.py: hasty: Hasty has no abandoned; it needs abandoned(reconfiguration_id) (Reconciler in "
             "node/reconcile/__init__.py)",
         ),
         (

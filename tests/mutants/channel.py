@@ -139,7 +139,7 @@ MUTANTS = [
     _in(
         "channel",
         "pieces without end",
-        "len(self._pieces) + len(content.piece) > wire.MAX_MESSAGE",
+        "len(self._pieces) + len(content.data) > wire.MAX_MESSAGE",
         "False",
         "a message in pieces grows without limit",
     ),
@@ -162,7 +162,7 @@ MUTANTS = [
     _in(
         "links",
         "ACK of another",
-        "if message.to != self._local:\n            return  # rides",
+        "if message.recipient != self._local:\n            return  # rides",
         "if False:\n            return  # rides",
         "an ACK for another counts",
     ),
@@ -210,10 +210,10 @@ MUTANTS = [
     ),
     _in(
         "links",
-        "any number of addressees",
+        "any number of recipients",
         "most = min(ADDRESSEES, (BODY - ENVELOPE - parcel.size) // ADDRESSEE)",
         "most = len(sends)",
-        "a broadcast has more addressees than it may",
+        "a broadcast has more recipients than it may",
     ),
     _in("links", "datagrams too large", "if size > room:", "if False:", "a datagram is larger than it may be"),
     _in(

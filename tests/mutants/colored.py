@@ -25,7 +25,7 @@ _COLORED = {  # file -> (what is wrong, old text, new text)
         (
             "every proposal is applied",
             "dict(message.exchanges)",
-            "{getattr(self.proposals.share, 'nonce', 0): True} | dict(message.exchanges)",
+            "{getattr(self.proposals.share, 'link_token', 0): True} | dict(message.exchanges)",
         ),
         (
             "a silent child blocks a place",

@@ -8,7 +8,7 @@ _FILES = {  # file -> (what is wrong, old text, new text)
     "colors": [
         ("rule 1: gray events cross the old link", "place.inward if place.is_old_end else None", "None"),
         ("rule 1: black events cross the new link", "place.new if place.is_new_end else None", "None"),
-        ("rule 1: gray events travel unmarked", "wire.Gray(self._place.new.nonce, event)", "event"),
+        ("rule 1: gray events travel unmarked", "wire.Gray(self._place.new.link_token, event)", "event"),
         (
             "rule 1: black events turn gray on the way",
             "(self.gray if link == place.outward else self.cleared)",
@@ -69,7 +69,11 @@ _FILES = {  # file -> (what is wrong, old text, new text)
             'if False:\n            return "busy"',
         ),
         ("any LOCK is believed", "not at or not is_cycle(cycle, message.old) or ", ""),
-        ("steps of any exchange count", "is not None and message.nonce == course.plan.new.nonce:", "is not None:"),
+        (
+            "steps of any exchange count",
+            "is not None and message.link_token == course.plan.new.link_token:",
+            "is not None:",
+        ),
         ("the old channel closes at once", "self._run_out(links.inward)", "self._channels.close(links.inward)"),
         (
             "a lost link is not noticed",

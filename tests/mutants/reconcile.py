@@ -42,7 +42,7 @@ MUTANTS = [
     _in(
         "flush",
         "flush more than once",
-        "return self._flushed.add_if_new(rid)",
+        "return self._flushed.add_if_new(reconfiguration_id)",
         "return True",
         "each FLUSH is passed on, though one was here before",
     ),
@@ -63,22 +63,22 @@ MUTANTS = [
     _in(
         "flush",
         "repeated rider dropped",
-        "if not self.add_if_new(rid):\n            self._routing.subscribed(link, message.filters, message.since)",
-        "if not self.add_if_new(rid):",
+        "if not self.add_if_new(reconfiguration_id):\n            self._routing.subscribed(link, message.filters, message.since)",
+        "if not self.add_if_new(reconfiguration_id):",
         "the subscriptions on which a second FLUSH rides are lost",
     ),
     _in(
         "flush",
         "no arrival of a rider",
-        "self._routing.end_ride())  # [4]\n        self._arrived(rid)  # [5]",
+        "self._routing.end_ride())  # [4]\n        self._arrived(reconfiguration_id)  # [5]",
         "self._routing.end_ride())",
         "an old end does not notice a FLUSH that rides",
     ),
     _in(
         "flush",
         "process, then spread",
-        "self.spread(rid, message.path, link)  # [4]\n            self._arrived(rid)",
-        "self._arrived(rid)\n            self.spread(rid, message.path, link)",
+        "self.spread(reconfiguration_id, message.path, link)  # [4]\n            self._arrived(reconfiguration_id)",
+        "self._arrived(reconfiguration_id)\n            self.spread(reconfiguration_id, message.path, link)",
         "unsubscriptions go ahead of the FLUSH that lets them go",
     ),
     *[
@@ -116,7 +116,7 @@ MUTANTS = [
     _in(
         "pending",
         "never processed",
-        "self._routing.let_go(rid)  # [3]",
+        "self._routing.let_go(reconfiguration_id)  # [3]",
         "pass",
         "the entries of a lost link are never withdrawn",
     ),
@@ -160,7 +160,7 @@ MUTANTS = [
         _in(
             file,
             f"abandoned, {file}",
-            'self.pending.process(rid, "abandoned")',
+            'self.pending.process(reconfiguration_id, "abandoned")',
             "pass",
             "an end that gives up waits for T_u all the same",
         )
@@ -170,15 +170,15 @@ MUTANTS = [
     _in(
         "old_end",
         "P is all that was kept",
-        " if not self._routing.is_wanted(rid, wanted.hash)]",
+        " if not self._routing.is_wanted(reconfiguration_id, wanted.hash)]",
         "]",
         "what others want too is held back until T_s",
     ),
     _in(
         "old_end",
         "nothing overtaken",
-        "self._overtaken.pop(rid, None) or self.only(rid)",
-        "self.only(rid)",
+        "self._overtaken.pop(reconfiguration_id, None) or self.only(reconfiguration_id)",
+        "self.only(reconfiguration_id)",
         "P is empty where FLUSH or T_u came before the tree's notice",
     ),
     _in(
@@ -191,7 +191,7 @@ MUTANTS = [
     _in(
         "informed",
         "a shared end tells all",
-        'self.new_end.activate(link, self.old_end.only(rid), "shared")',
+        'self.new_end.activate(link, self.old_end.only(reconfiguration_id), "shared")',
         'self.new_end.activate(link, (), "shared")',
         "an end of both links holds nothing back",
         "its table has lost the lost link's entries already, so nothing of P that others do not want is left there",
@@ -199,7 +199,7 @@ MUTANTS = [
     _in(
         "informed",
         "no ear for an early ACTIVATE",
-        "self.new_end.listen(rid)",
+        "self.new_end.listen(reconfiguration_id)",
         "pass",
         "an ACTIVATE that came before the link is not heard",
     ),
@@ -256,43 +256,43 @@ MUTANTS = [
     _in(
         "new_end",
         "ACTIVATE of strangers",
-        "route[0] not in rid[:2] or not",
+        "route[0] not in reconfiguration_id[:2] or not",
         "not",
         "who is no end of the lost link may say P",
     ),
     _in(
         "new_end",
         "a part beyond the last",
-        " or not message.part < message.parts:",
+        " or not message.index < message.count:",
         ":",
         "a part with a number too high counts",
     ),
     _in(
         "words",
         "one part too few",
-        "if len(word) < message.parts:",
-        "if len(word) < message.parts - 1:",
+        "if len(word) < message.count:",
+        "if len(word) < message.count - 1:",
         "a link is activated before all of P is here",
     ),
     # ---- the reservation
     _in(
         "reservation",
         "busy takes part",
-        'elif self._routing.reconfiguring:\n            self._channels.send([link], wire.Reserved(rid, "busy"))',
-        'elif False:\n            self._channels.send([link], wire.Reserved(rid, "busy"))',
+        'elif self._routing.reconfiguring:\n            self._channels.send([link], wire.Reserved(reconfiguration_id, "busy"))',
+        'elif False:\n            self._channels.send([link], wire.Reserved(reconfiguration_id, "busy"))',
         "a broker takes part in two reconfigurations at once",
     ),
     _in(
         "reservation",
         "reserved before the loss",
-        "elif rid not in self._routing.links:",
+        "elif reconfiguration_id not in self._routing.links:",
         "else:",
         "the far old end answers before it has noticed the loss",
     ),
     _in(
         "reservation",
         "no answer after the loss",
-        'self.back(course, wire.Reserved(course.rid, ""))  # it had waited',
+        'self.back(course, wire.Reserved(course.reconfiguration_id, ""))  # it had waited',
         "pass  #",
         "a far old end that notices late never answers",
     ),
@@ -314,7 +314,7 @@ MUTANTS = [
     _in(
         "reservation",
         "over the lost link",
-        " and link != course.rid), None",
+        " and link != course.reconfiguration_id), None",
         "), None",
         "RESERVE may take the lost link itself, where its loss is not known yet",
         "the near old end knows the loss, or nothing would be replaced, and no broker beside it is an end of the "
@@ -359,23 +359,23 @@ MUTANTS = [
     _in(
         "path",
         "RECACK after REC",
-        "self._channels.send([link], wire.RecAck(course.rid))  # [1c]\n            self._rec_on_head(course, "
+        "self._channels.send([link], wire.RecAck(course.reconfiguration_id))  # [1c]\n            self._rec_on_head(course, "
         "message.add, message.remove)",
         "self._rec_on_head(course, message.add, message.remove)\n            self._channels.send([link], "
-        "wire.RecAck(course.rid))",
+        "wire.RecAck(course.reconfiguration_id))",
         "RECACK follows the corrections, which are then ignored",
     ),
     _in(
         "path",
         "refusal forgotten",
-        "if self._refusals.pop(rid, None) == path:",
+        "if self._refusals.pop(reconfiguration_id, None) == path:",
         "if False:",
         "PATH_REFUSED that overtook the tree's notice is lost",
     ),
     _in(
         "path",
         "the far old end is not told",
-        "self._source_router.send(path, wire.PathRefused(rid))",
+        "self._source_router.send(path, wire.PathRefused(reconfiguration_id))",
         "pass",
         "after a refusal the far old end waits for REC",
     ),
@@ -403,7 +403,7 @@ MUTANTS = [
     _in(
         "path",
         "the wait goes on",
-        "self.pending.restart(rid, self._config.unsubscription_timer)\n        if new in",
+        "self.pending.restart(reconfiguration_id, self._config.unsubscription_timer)\n        if new in",
         "if new in",
         "after a refusal unsubscriptions wait for as long as for REC",
     ),

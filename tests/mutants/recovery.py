@@ -55,8 +55,8 @@ MUTANTS = [
     _in(
         "gossip",
         "hops as published",
-        "hops = min(event.hops + len(route) - 1, 255)",
-        "hops = event.hops",
+        "hops = min(event.hop_count + len(route) - 1, 255)",
+        "hops = event.hop_count",
         "the way of an answer is not counted",
     ),
     _in(

@@ -42,14 +42,14 @@ MUTANTS = [
     _in(
         "sessions",
         "any turn",
-        "if not restarted and (sender.epoch, message.turn) <= (session.epoch, session.turn):",
+        "if not restarted and (sender.epoch, message.attach_sequence) <= (session.epoch, session.turn):",
         "if False:",
         "a late ATTACH opens an old turn again",
     ),
     _in(
         "sessions",
         "events of others",
-        "elif (event.source, event.epoch, event.hops) != (session.device, session.epoch, 0):",
+        "elif (event.source, event.epoch, event.hop_count) != (session.device, session.epoch, 0):",
         "elif False:",
         "a device publishes in another's name",
     ),
@@ -125,11 +125,17 @@ MUTANTS = [
     ),
     # ---- handoff
     _in("handoff", "STOP with any token", " or known.token != message.token", "", "another device stops a session"),
-    _in("handoff", "FETCH of any turn", " or stopped.turn != message.turn", "", "a stale FETCH discards the events"),
+    _in(
+        "handoff",
+        "FETCH of any turn",
+        " or stopped.turn != message.attach_sequence",
+        "",
+        "a stale FETCH discards the events",
+    ),
     _in(
         "handoff",
         "a late STOP",
-        "return (message.epoch, message.turn) <= (known.epoch, known.turn)",
+        "return (message.epoch, message.attach_sequence) <= (known.epoch, known.turn)",
         "return False",
         "a STOP of an earlier turn ends the present one",
     ),
@@ -237,8 +243,8 @@ MUTANTS = [
     _in(
         "device",
         "a path of long ago",
-        "if at is not None and at.is_open and (sender, message.nonce) == (at.broker, "
-        "at.nonce):\n            at.holding.path = message.path",
+        "if at is not None and at.is_open and (sender, message.link_token) == (at.broker, "
+        "at.link_token):\n            at.holding.path = message.path",
         "if False:\n            pass",
         "where the broker is in the tree is known from the attachment only",
     ),
@@ -310,7 +316,7 @@ MUTANTS = [
     _in(
         "device",
         "no goodbye",
-        "self.endpoint.unicast(at.broker.node, wire.MoveOut(at.nonce, False))",
+        "self.endpoint.unicast(at.broker.node, wire.MoveOut(at.link_token, False))",
         "pass",
         "a broker that is left is not told",
     ),
@@ -391,7 +397,7 @@ MUTANTS = [
     _in(
         "question",
         "anybody's answer",
-        "if self._of == (sender, message.nonce) and self._phase",
+        "if self._of == (sender, message.link_token) and self._phase",
         "if self._phase",
         "another broker's answer counts",
     ),

@@ -120,7 +120,7 @@ MUTANTS = [
     _in(
         "holding",
         "RECACK of any path",
-        "of.pop(rid, None)",
+        "of.pop(reconfiguration_id, None)",
         "of.clear()",
         "the acknowledgement of one walk ends the ignore table of another",
     ),
@@ -163,7 +163,7 @@ MUTANTS = [
     _in(
         "strategy",
         "no end of hops",
-        "if event.hops >= self._hop_limit:",
+        "if event.hop_count >= self._hop_limit:",
         "if False:",
         "an event's count of hops overflows",
     ),
@@ -204,7 +204,7 @@ MUTANTS = [
         "pass",
         "each copy of an event is repeated",
     ),
-    _in("flooding", "hops not counted", "event.hops < self._hop_limit", "True", "a flooded event's hops overflow"),
+    _in("flooding", "hops not counted", "event.hop_count < self._hop_limit", "True", "a flooded event's hops overflow"),
     _in("hierarchical", "not up", "links.append(up)", "pass", "events do not go to the parent"),
     _in(
         "hierarchical",
@@ -458,7 +458,7 @@ MUTANTS = [
     _in(
         "resync",
         "a part missing",
-        "if snapshot is None or message.part != snapshot.parts:",
+        "if snapshot is None or message.index != snapshot.parts:",
         "if snapshot is None:",
         "a snapshot without one of its parts counts",
     ),

@@ -83,7 +83,7 @@ MUTANTS = [
         "return 0.0",
         "a grant is forgotten before its root can use it",
     ),
-    _in("join", "granted twice", " or crossing.nonce:", ":", "a repeated GRANT names another link"),
+    _in("join", "granted twice", " or crossing.link_token:", ":", "a repeated GRANT names another link"),
     _in(
         "join",
         "no end of a walk",
@@ -94,32 +94,32 @@ MUTANTS = [
     _in(
         "join",
         "gained before replaced",
-        "self._notify(rid, new, message.path or None, route)\n        if opens:\n            tree.gain(node, "
-        "message.nonce, parent=True)",
-        "if opens:\n            tree.gain(node, message.nonce, parent=True)\n        self._notify(rid, new, "
+        "self._notify(reconfiguration_id, new, message.path or None, route)\n        if opens:\n            tree.gain(node, "
+        "message.link_token, parent=True)",
+        "if opens:\n            tree.gain(node, message.link_token, parent=True)\n        self._notify(reconfiguration_id, new, "
         "message.path or None, route)",
         "at the near new end routing hears too late what the link stands for",
     ),
     _in(
         "join",
         "gained before replaced, far",
-        "self._notify(rid, link, crossing.path, (key[0], near, self._local))\n        "
-        "self._tree.gain(near, link.nonce, parent=False)",
-        "self._tree.gain(near, link.nonce, parent=False)\n        self._notify(rid, link, crossing.path, "
+        "self._notify(reconfiguration_id, link, crossing.path, (key[0], near, self._local))\n        "
+        "self._tree.gain(near, link.link_token, parent=False)",
+        "self._tree.gain(near, link.link_token, parent=False)\n        self._notify(reconfiguration_id, link, crossing.path, "
         "(key[0], near, self._local))",
         "likewise at the far new end",
     ),
     _in(
         "join",
         "an old end by its id",
-        "(role not in OLD_ENDS or self._tree.had(rid))",
+        "(role not in OLD_ENDS or self._tree.had(reconfiguration_id))",
         "True",
         "who has restarted is told of a link that it never had",
     ),
     _in(
         "join",
         "the lost link stays",
-        'self._tree.lose(rid, "replaced")  # its other end',
+        'self._tree.lose(reconfiguration_id, "replaced")  # its other end',
         "pass  #",
         "an old end that is the far new end keeps the lost link",
     ),
@@ -133,7 +133,7 @@ MUTANTS = [
     _in(
         "join",
         "no LEAVE for a closed link",
-        'self._endpoint.dropped("unasked")\n            self._relay.send(far, wire.Leave(nonce))',
+        'self._endpoint.dropped("unasked")\n            self._relay.send(far, wire.Leave(link_token))',
         'self._endpoint.dropped("unasked")',
         "who holds a link open that is closed here never learns it",
     ),
@@ -169,7 +169,7 @@ MUTANTS = [
     _in(
         "search",
         "no hint from RREQ",
-        "if len(hops) == 1 and message.rid is not None and tree.links.get(seeker) == message.rid:",
+        "if len(hops) == 1 and message.reconfiguration_id is not None and tree.links.get(seeker) == message.reconfiguration_id:",
         "if False:",
         "the far end of a lost link does not learn of the loss from the request",
     ),
@@ -219,7 +219,7 @@ MUTANTS = [
     _in(
         "search",
         "abandoned in silence",
-        "self._listener.abandoned(rid)",
+        "self._listener.abandoned(reconfiguration_id)",
         "pass",
         "who elects itself does not say that nothing replaces the link",
     ),
@@ -256,7 +256,7 @@ MUTANTS = [
     _in(
         "maodv",
         "LEAVE ignored",
-        'self.lose(LinkId.between(self.local, sender.node, message.nonce), "left")',
+        'self.lose(LinkId.between(self.local, sender.node, message.link_token), "left")',
         "pass",
         "who is left by its neighbor does not notice",
     ),
@@ -299,7 +299,7 @@ MUTANTS = [
     _in(
         "maodv",
         "lost without a word",
-        "if tell:\n            self._relay.send(far, wire.Leave(link.nonce), last_word=True)",
+        "if tell:\n            self._relay.send(far, wire.Leave(link.link_token), last_word=True)",
         "if False:\n            pass",
         "the far end of a link that was given up is not told",
     ),

@@ -55,7 +55,7 @@ def test_a_chain_becomes_a_tree_and_events_cross_it():
     world.run(1.0)
     assert {node: len(events) for node, events in got.items()} == {0: 0, 1: 1, 2: 0, 3: 1, 4: 0, 5: 1}
     event = got[5][0]
-    assert (event.source, event.hops, event.payload, dict(event.attributes)) == (
+    assert (event.source, event.hop_count, event.payload, dict(event.attributes)) == (
         0,
         5,
         b"payload",
@@ -294,25 +294,25 @@ def test_malformed_and_replayed_datagrams_are_counted_and_change_nothing():
 
 
 class Hostile:
-    """Well-formed messages with values that no honest node sends, made of ids and nonces near the real ones."""
+    """Well-formed messages with values that no honest node sends, made of ids and link tokens near the real ones."""
 
     def __init__(self, chance, world, sender):
         self.chance = chance
         self.numbers = [0, 1, 2, 3, 4, 7, 64, 255, 2**16 - 1, 2**32 - 1]
-        self.channels = []  # (far end, nonce, sequence number that it waits for)
+        self.channels = []  # (far end, link_token, sequence number that it waits for)
         for node, broker in world.brokers.items():
             for link in broker.routing.links:
-                self.numbers += [link.nonce, broker.links.received_position(link)]
+                self.numbers += [link.link_token, broker.links.received_position(link)]
                 if link.other_end(node) == sender:
-                    self.channels.append((node, link.nonce, broker.links.received_position(link)))
+                    self.channels.append((node, link.link_token, broker.links.received_position(link)))
         self.filters = [parse(text) for text in ("*", "x > 1", 'kind = "a"')]
         self.inside = [table for table in schema.messages().values() if table.inside]
 
     def message(self, table):
         cls = getattr(wire, table.class_name)
         message = cls(*[self.value(field.type) for field in table.fields])
-        if self.channels and hasattr(message, "addressees"):
-            message = message._replace(addressees=[self.chance.choice(self.channels)])
+        if self.channels and hasattr(message, "recipients"):
+            message = message._replace(recipients=[self.chance.choice(self.channels)])
         return message
 
     def value(self, kind):

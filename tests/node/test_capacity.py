@@ -99,7 +99,7 @@ class FullBroker:
         channels, pieces = self.broker.links, wire.MAX_MESSAGE // PIECE
         for link in self.links + self.device_links:
             for sequence in (*range(pieces), *range(pieces + 1, pieces + SPAN)):
-                fragment = wire.Fragment(((0, link.nonce, sequence),), False, bytes(PIECE))
+                fragment = wire.Fragment(((0, link.link_token, sequence),), False, bytes(PIECE))
                 channels.hop_handlers[wire.Fragment](Peer(link.high, 1), fragment)
         while "queued_bytes" not in self.reached:
             for link in self.links:

@@ -56,7 +56,7 @@ class Script:
             self.notify(node, "lost", (link, "scripted"))
         self._notify_parent_changes(before)
 
-    def replace(self, rid: LinkId, near: Edge, far: Edge, name_path: bool = True) -> LinkId:
+    def replace(self, reconfiguration_id: LinkId, near: Edge, far: Edge, name_path: bool = True) -> LinkId:
         """Replace a link that was cut: `near` = (its near end, near end of the new link), `far` likewise.
 
         Without `name_path`, as a tree that could not find out: path None, and the far old end is not told. The new link
@@ -68,15 +68,15 @@ class Script:
         self._notify_parent_changes(before)
         for node, role in ((near[0], "old_near"), (far[0], "old_far"), (near[1], "new_near"), (far[1], "new_far")):
             if name_path or role != "old_far":
-                self.notify(node, "replaced", (rid, rid, new, route, role))
+                self.notify(node, "replaced", (reconfiguration_id, reconfiguration_id, new, route, role))
         for node in new[:2]:
             self.notify(node, "gained", (new,))
         return new
 
-    def abandon(self, rid: LinkId, ends: Iterable[NodeId]) -> None:
+    def abandon(self, reconfiguration_id: LinkId, ends: Iterable[NodeId]) -> None:
         """The link will not be replaced."""
         for node in ends:
-            self.notify(node, "abandoned", (rid,))
+            self.notify(node, "abandoned", (reconfiguration_id,))
 
     def exchange(self, plan: Plan) -> bool:
         """Swap the links of a planned exchange in one step, without `lost` or `gained`; whether its new link is there.
@@ -156,12 +156,12 @@ class Script:
         return self._parents[node]
 
     # ---- which link may replace a lost one -------------------------------------------------------
-    def choices(self, rid: LinkId, degree: int) -> Iterator[tuple[Edge, Edge]]:
+    def choices(self, reconfiguration_id: LinkId, degree: int) -> Iterator[tuple[Edge, Edge]]:
         """Yield (near, far) for `replace`, for each link that reconnects the lost link's ends within `degree`.
 
         The lost link is included. Nothing is yielded if its ends are connected.
         """
-        a, b = rid[:2]
+        a, b = reconfiguration_id[:2]
         near_side = self.component(a)
         if b in near_side:
             return

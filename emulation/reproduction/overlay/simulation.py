@@ -122,9 +122,9 @@ class Run:
 
     def _replace(self, change: Reconfiguration) -> None:
         path, turn = change.path, change.turn
-        rid, named = self._rids.pop(change), change.reconnects
+        reconfiguration_id, named = self._rids.pop(change), change.reconnects
         old = path[:: len(path) - 1] if named else change.lost
-        self.tree.replace(rid, (old[0], path[turn]), (old[1], path[turn + 1]), named)
+        self.tree.replace(reconfiguration_id, (old[0], path[turn]), (old[1], path[turn + 1]), named)
 
     def _subscribe(self, change: Subscription) -> None:
         dispatcher, wanted = self.dispatchers[change.node], pattern(change.pattern)

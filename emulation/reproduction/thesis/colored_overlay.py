@@ -105,10 +105,10 @@ class Broker:
     def tree_changed(self) -> None:
         self.routing.tree_changed()
 
-    def replaced(self, rid: LinkId, lost: LinkId, new: LinkId, path: Route | None, role: str) -> None:
+    def replaced(self, reconfiguration_id: LinkId, lost: LinkId, new: LinkId, path: Route | None, role: str) -> None:
         raise NotImplementedError("the colored tree repairs no links")
 
-    def abandoned(self, rid: LinkId) -> None:
+    def abandoned(self, reconfiguration_id: LinkId) -> None:
         raise NotImplementedError("the colored tree repairs no links")
 
     # ---- port and station -------------------------------------------------------------------------

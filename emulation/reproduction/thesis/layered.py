@@ -111,8 +111,8 @@ def forge(world: Overlay, sender: NodeId, link: LinkId) -> None:
             wire.ForTable(color, wire.Sub((wanted,), None)),
             wire.ForTable(color, wire.Unsub((wanted.hash,))),
             wire.AskPlace(0),
-            wire.Pointer(asked.nonce if asked else 0, draw.randrange(count)),
-            wire.Leave(link.nonce),
+            wire.Pointer(asked.link_token if asked else 0, draw.randrange(count)),
+            wire.Leave(link.link_token),
         ]
     )
     if type(message) in world.root.tree.relay_handlers:

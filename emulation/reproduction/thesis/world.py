@@ -137,10 +137,10 @@ class Broker:
         self.routing.remove_link(link)
         self.exchange.lost(link)
 
-    def replaced(self, rid: LinkId, lost: LinkId, new: LinkId, path: Route | None, role: str) -> None:
+    def replaced(self, reconfiguration_id: LinkId, lost: LinkId, new: LinkId, path: Route | None, role: str) -> None:
         """As in node/reconcile/strawman.py, `lost` and `gained` do all the work."""
 
-    def abandoned(self, rid: LinkId) -> None:
+    def abandoned(self, reconfiguration_id: LinkId) -> None:
         """Likewise."""
 
     def tree_changed(self) -> None:

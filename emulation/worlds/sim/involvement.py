@@ -139,8 +139,8 @@ class _TrackedBroker(Broker):
         tracker.run_with_cause(cause, lambda: handle(link, message))
 
     def routed_message(self, route: tuple[NodeId, ...], message: wire.Message) -> None:
-        rid = getattr(message, "rid", None)
-        cause = None if rid is None else ("lost", LinkId(*rid))
+        reconfiguration_id = getattr(message, "reconfiguration_id", None)
+        cause = None if reconfiguration_id is None else ("lost", LinkId(*reconfiguration_id))
         handle = super().routed_message
         self._tracker.run_with_cause(cause if cause in self._tracker.changes else None, lambda: handle(route, message))
 
@@ -152,13 +152,19 @@ class _TrackedBroker(Broker):
         handle = super().lost
         self._track(("lost", link), link, lambda: handle(link, reason))
 
-    def replaced(self, rid: LinkId, lost: LinkId, new: LinkId, path: tuple[NodeId, ...] | None, role: str) -> None:
+    def replaced(
+        self, reconfiguration_id: LinkId, lost: LinkId, new: LinkId, path: tuple[NodeId, ...] | None, role: str
+    ) -> None:
         handle = super().replaced
-        self._track(self._tracker.replaced(rid, new), new, lambda: handle(rid, lost, new, path, role))
+        self._track(
+            self._tracker.replaced(reconfiguration_id, new),
+            new,
+            lambda: handle(reconfiguration_id, lost, new, path, role),
+        )
 
-    def abandoned(self, rid: LinkId) -> None:
+    def abandoned(self, reconfiguration_id: LinkId) -> None:
         handle = super().abandoned
-        self._track(("lost", rid), rid, lambda: handle(rid))
+        self._track(("lost", reconfiguration_id), reconfiguration_id, lambda: handle(reconfiguration_id))
 
     def _track(self, cause: Cause, link: LinkId, action: Callable[[], None]) -> None:
         self._tracker.run_with_cause(self._tracker.begin(cause, self.env.now(), link), action)

@@ -52,10 +52,10 @@ class Places:
             self._timer.cancel()
         self._timer = self._env.call_later(2 * self._config.hop_delay_max + MARGIN, self.start)
         self.asked = LinkId.between(self._endpoint.local.node, node, self._env.random.getrandbits(32))
-        self._relay.send(node, wire.AskPlace(self.asked.nonce))
+        self._relay.send(node, wire.AskPlace(self.asked.link_token))
 
     def pointer_received(self, sender: Peer, message: wire.Pointer) -> None:
-        if self.asked != LinkId.between(self._endpoint.local.node, sender.node, message.nonce):
+        if self.asked != LinkId.between(self._endpoint.local.node, sender.node, message.link_token):
             self._endpoint.dropped("bad_place")
             return
         self._pointers += 1

@@ -14,7 +14,7 @@ from roamcast.node.types import LinkId
 class Share(NamedTuple):
     """One broker's part in a proposed exchange. The new and the old link cut the cycle into two sides."""
 
-    nonce: int  # of the new link; also names the exchange
+    link_token: int  # of the new link; also names the exchange
     first_side: bool  # the initiator's
     towards_new: LinkId  # the next link of the cycle in this direction, or the new link itself
     towards_old: LinkId  # likewise

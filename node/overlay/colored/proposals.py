@@ -40,13 +40,15 @@ class Proposals:
         self._tree = tree
         self.allowed = False
         self.share: Share | None = None
-        self.ready: dict[int, bool] = {}  # at the root, the thesis's set R: nonce -> whether the first side is below
+        self.ready: dict[
+            int, bool
+        ] = {}  # at the root, the thesis's set R: link_token -> whether the first side is below
         self._done: Callable[[str], None] | None = None
 
     def propose(self, cycle: Route, old: int, done: Callable[[str], None] | None) -> None:
         """See `ColoredTree.exchange`."""
-        nonce = self._endpoint.env.random.getrandbits(32)
-        message = wire.Propose(self._tree.color, cycle, old, nonce, False)
+        link_token = self._endpoint.env.random.getrandbits(32)
+        message = wire.Propose(self._tree.color, cycle, old, link_token, False)
         refusal = self._take_part(message, 0, None) if cycle[:1] == (self._local,) else "no_cycle"
         if refusal is None:
             self._done = done
@@ -75,16 +77,16 @@ class Proposals:
             return "unreachable"
         if at == last and self._link_to(cycle[0]) is not None:  # or it could have ever more links to it
             return "no_cycle"
-        new = LinkId.between(cycle[0], cycle[last], message.nonce)
+        new = LinkId.between(cycle[0], cycle[last], message.link_token)
         before, after = arrival or new, new if at == last else self._link_to(cycle[at + 1])
         if after is None:
             return "no_cycle"
         ends = at in (0, last), at in (old, old + 1)
-        self.share = Share(message.nonce, at <= old, *((before, after) if at <= old else (after, before)), *ends)
+        self.share = Share(message.link_token, at <= old, *((before, after) if at <= old else (after, before)), *ends)
         if at == old:
             message = message._replace(first_below=after == self._tree.new.parent)
         if at == last:
-            self._pass_up(wire.Proposed(message.color, message.nonce, message.first_below, 0))
+            self._pass_up(wire.Proposed(message.color, message.link_token, message.first_below, 0))
         else:
             self._channels.send([after], message)
         return None
@@ -93,7 +95,7 @@ class Proposals:
         return next((link for link in self._tree.new.links() if link.other_end(self._local) == node), None)
 
     def proposed_received(self, link: LinkId, message: wire.Proposed) -> None:
-        timely = message.color == self._tree.color and message.hops <= self._config.diameter
+        timely = message.color == self._tree.color and message.hop_count <= self._config.diameter
         if self.allowed and timely and link in self._tree.new.children:
             self._pass_up(message)
         else:
@@ -102,8 +104,8 @@ class Proposals:
     def _pass_up(self, message: wire.Proposed) -> None:
         parent = self._tree.new.parent
         if self._local == self._config.root and len(self.ready) < MOST:
-            self.ready.setdefault(message.nonce, message.first_below)
+            self.ready.setdefault(message.link_token, message.first_below)
         elif self._local != self._config.root and parent is not None:
-            self._channels.send([parent], message._replace(hops=message.hops + 1))
+            self._channels.send([parent], message._replace(hop_count=message.hop_count + 1))
         else:
             self._endpoint.dropped("no_exchange")

@@ -127,9 +127,9 @@ class ColoredTree:
             self._channels.send(sorted(self.silent), message._replace(depth=message.depth + 1))
         self.new.exchanged = bool(message.exchanges)
         share, announced = self.proposals.share, dict(message.exchanges)
-        if share is not None and share.nonce in announced:
-            self.new.exchange(share, announced[share.nonce])
-        self.proposals.end(share is not None and share.nonce in announced)
+        if share is not None and share.link_token in announced:
+            self.new.exchange(share, announced[share.link_token])
+        self.proposals.end(share is not None and share.link_token in announced)
         self._settle("recolored")
 
     def _acknowledged(self, link: LinkId, message: wire.Recolored) -> None:
@@ -150,7 +150,7 @@ class ColoredTree:
         if self._timer is not None:
             self._timer.cancel()
         for link in sorted(self._open):
-            self._relay.send(link.other_end(self._local), wire.Leave(link.nonce), last_word=True)
+            self._relay.send(link.other_end(self._local), wire.Leave(link.link_token), last_word=True)
         self._begin(None)
         self._settle(reason)
         self.places.start()
@@ -169,18 +169,18 @@ class ColoredTree:
         children = sorted(self.new.children - self.silent if overdue else self.new.children)
         stranded = self._waitlist.asks(sender.node)
         if not self._is_root and (self.new.parent is None or self.depth >= self._config.diameter):
-            self._relay.send(sender.node, wire.Pointer(message.nonce, None))
+            self._relay.send(sender.node, wire.Pointer(message.link_token, None))
         elif len(children) >= self._config.max_children and not stranded:
             child = self._env.random.choice(children).other_end(self._local)
-            self._relay.send(sender.node, wire.Pointer(message.nonce, child))
+            self._relay.send(sender.node, wire.Pointer(message.link_token, child))
         elif not can_add_link(self._endpoint, len(self._open)):
-            self._relay.send(sender.node, wire.Pointer(message.nonce, None))
+            self._relay.send(sender.node, wire.Pointer(message.link_token, None))
         elif not self._endpoint.limiter.allow("colored_tree_joins"):
             self._endpoint.dropped("many_places")
-            self._relay.send(sender.node, wire.Pointer(message.nonce, None))
+            self._relay.send(sender.node, wire.Pointer(message.link_token, None))
         else:
             self._waitlist.placed(sender.node)
-            link = LinkId.between(self._local, sender.node, message.nonce)
+            link = LinkId.between(self._local, sender.node, message.link_token)
             for layer in self.layers:
                 layer.children.add(link)
             self._gain(link)
@@ -214,7 +214,7 @@ class ColoredTree:
         for layer in self.layers:
             layer.remove(link)
         if tell:
-            self._relay.send(link.other_end(self._local), wire.Leave(link.nonce), last_word=True)
+            self._relay.send(link.other_end(self._local), wire.Leave(link.link_token), last_word=True)
 
     def _lose(self, link: LinkId, reason: str, tell: bool = False) -> None:
         if link not in self._open:
@@ -250,7 +250,7 @@ class ColoredTree:
         return sorted(link for link in self._open if link.other_end(self._local) == node)
 
     def _leave_received(self, sender: Peer, message: wire.Leave) -> None:
-        self._lose(LinkId.between(self._local, sender.node, message.nonce), "left")
+        self._lose(LinkId.between(self._local, sender.node, message.link_token), "left")
 
     def link_failed(self, link: LinkId, reason: str) -> None:
         self._lose(link, reason, tell=True)
@@ -268,7 +268,7 @@ class ColoredTree:
     def suspected(self, peer: Peer, tries: int) -> None:
         for link in self._links_to(peer.node):
             self._relay.send(
-                peer.node, wire.Probe(link.nonce), partial(self.link_failed, link, "unanswered"), tries=tries
+                peer.node, wire.Probe(link.link_token), partial(self.link_failed, link, "unanswered"), tries=tries
             )
 
     def hello_received(self, peer: Peer, hello: wire.Hello) -> None:

@@ -114,7 +114,7 @@ class Merge:
         if not tree.settled or heard.seeking or node in tree.links or not self._gives_in(heard):
             return
         if node in self._neighbors.two_way:
-            self._consider(wire.Offer(leader=heard.leader, depth=heard.depth, far=node, hops=()), 1)
+            self._consider(wire.Offer(leader=heard.leader, depth=heard.depth, neighbor=node, route=()), 1)
 
     def _gives_in(self, heard: Heard) -> bool:
         """Whether this tree joins the other, not vice versa: by order, unless a route were too long."""
@@ -144,20 +144,20 @@ class Merge:
     def _rise(self, message: wire.Offer) -> None:
         """One step up: to the parent, or into this leader's lot."""
         tree = self._tree
-        hops = (*message.hops, self._local)
+        hops = (*message.route, self._local)
         if tree.parent is None:
             self._gather(self._seen_from_here(message))
-        elif not message.hops:  # it comes from a beacon, which others have heard, too
-            tree.relay_up(message._replace(hops=hops), message.far, len(self._neighbors.two_way))
+        elif not message.route:  # it comes from a beacon, which others have heard, too
+            tree.relay_up(message._replace(route=hops), message.neighbor, len(self._neighbors.two_way))
         elif len(hops) < DEEP:
-            tree.relay_up(message._replace(hops=hops), hops[-2])
+            tree.relay_up(message._replace(route=hops), hops[-2])
 
     def _seen_from_here(self, message: wire.Offer) -> Offer:
-        hops = (*message.hops, self._local)
-        return Offer(message.leader, len(hops) + message.depth, (*reversed(hops), message.far))
+        hops = (*message.route, self._local)
+        return Offer(message.leader, len(hops) + message.depth, (*reversed(hops), message.neighbor))
 
     def _offer(self, sender: Peer, message: wire.Offer) -> None:
-        hops, far = message.hops, message.far
+        hops, far = message.route, message.neighbor
         if (
             not has_come(hops, self._local, sender.node)
             or far in hops

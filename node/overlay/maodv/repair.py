@@ -123,7 +123,7 @@ class Search:
         self._request = self._first_request = self._env.random.getrandbits(31)  # of this repair
         self._seen: ExpiringSet[tuple[NodeId, int]] = ExpiringSet(SEEN)
         self._phase = Phase.IDLE
-        self._rid: LinkId | None = None
+        self._reconfiguration_id: LinkId | None = None
         self._former: tuple[NodeId, ...] = ()
         self._depth = 0
         self._attempt = 0
@@ -139,15 +139,15 @@ class Search:
         self._phase = changed(CHANGES, self._phase, phase)
 
     # ---- the orphan ---------------------------------------------------------------------------
-    def begin(self, rid: LinkId | None, former: tuple[NodeId, ...], depth: int) -> None:
+    def begin(self, reconfiguration_id: LinkId | None, former: tuple[NodeId, ...], depth: int) -> None:
         """Seek a new link for this fragment. `former`, `depth`: where its root stood before the loss."""
         self._enter(Phase.COLLECTING)
-        self._rid, self._former, self._depth = rid, former, depth
+        self._reconfiguration_id, self._former, self._depth = reconfiguration_id, former, depth
         self._attempt = 0
         self._rivals = self._join.sought = self._answered = False
         self._first_request = (self._request + 1) & 0xFFFFFFFF
         self._began = self._env.now()
-        self._env.record("repair_started", rid=_text(rid), cause="repair")
+        self._env.record("repair_started", rid=_text(reconfiguration_id), cause="repair")
         self._next_attempt()
 
     def neighbor_up(self, node: NodeId) -> None:
@@ -161,8 +161,8 @@ class Search:
         if self._phase is not Phase.IDLE:
             self._join.cancel()
             self._end("joined")
-            if self._rid is not None:
-                self._listener.abandoned(self._rid)
+            if self._reconfiguration_id is not None:
+                self._listener.abandoned(self._reconfiguration_id)
 
     def _next_attempt(self) -> None:
         lonely = not self._neighbors.two_way
@@ -188,12 +188,12 @@ class Search:
         self._request = (self._request + 1) & 0xFFFFFFFF
         self._endpoint.broadcast(
             wire.Rreq(
-                rid=self._rid,
+                reconfiguration_id=self._reconfiguration_id,
                 request=self._request,
                 attempt=self._attempt,
                 depth=self._depth,
                 former=self._former[:PATH],
-                hops=(self._local,),
+                route=(self._local,),
                 crossing=None,
             )
         )
@@ -217,7 +217,7 @@ class Search:
         self._tries += 1
         self._enter(Phase.JOINING)
         hops = len(best.route) + best.far_depth
-        self._join.start(best.route, self._rid, self._path(best), hops, self._joined, left)
+        self._join.start(best.route, self._reconfiguration_id, self._path(best), hops, self._joined, left)
 
     def _path(self, candidate: Candidate) -> tuple[NodeId, ...] | None:
         return reconfiguration_path(self._former, candidate.route, candidate.far_path)
@@ -239,26 +239,26 @@ class Search:
             self._choose()
 
     def _end(self, outcome: str) -> None:
-        rid = self._rid
+        reconfiguration_id = self._reconfiguration_id
         self._enter(Phase.IDLE)
         self._candidates = []
         if self._timer is not None:
             self._timer.cancel()
         self._env.record(
             "repair_ended",
-            rid=_text(rid),
+            rid=_text(reconfiguration_id),
             cause="repair",
             outcome=outcome,
             attempts=self._attempt,
             seconds=self._env.now() - self._began,
         )
         if outcome == "elected":
-            if rid is not None:
-                self._listener.abandoned(rid)
+            if reconfiguration_id is not None:
+                self._listener.abandoned(reconfiguration_id)
             self._tree.elect()
 
     def _reply(self, sender: Peer, message: wire.Rrep) -> None:
-        hops, crossing = message.hops, message.crossing
+        hops, crossing = message.route, message.crossing
         back = place(hops[::-1], self._local, sender.node)
         at = len(hops) - 1 - back
         if not back or not 0 < crossing < len(hops) or message.path[:1] != hops[-1:]:
@@ -285,7 +285,7 @@ class Search:
     # ---- the others ---------------------------------------------------------------------------------
     def request_heard(self, sender: Peer, message: wire.Rreq) -> None:
         """A route request came by broadcast: from the parent, or over a non-tree link."""
-        hops = message.hops
+        hops = message.route
         if self._local in hops:
             return  # the echo of what this node passed on
         if not self._sound(sender, message) or message.crossing is not None:
@@ -293,11 +293,15 @@ class Search:
             return
         tree = self._tree
         seeker = hops[0]
-        if len(hops) == 1 and message.rid is not None and tree.links.get(seeker) == message.rid:
+        if (
+            len(hops) == 1
+            and message.reconfiguration_id is not None
+            and tree.links.get(seeker) == message.reconfiguration_id
+        ):
             tree.lose(tree.links[seeker], "other_end")  # the other end has noticed before we did
         if tree.parent == sender.node:
             if self._first(message) and len(hops) <= self._config.request_hops:
-                forward = message._replace(hops=(*hops, self._local))
+                forward = message._replace(route=(*hops, self._local))
                 self._env.call_later(
                     self._env.random.random() * FORWARD_JITTER, lambda: self._endpoint.broadcast(forward)
                 )
@@ -307,14 +311,14 @@ class Search:
     def _request_relayed(self, sender: Peer, message: wire.Rreq) -> None:
         """A route request on its way up the tree that it crossed to."""
         crossing = message.crossing or 0
-        if not self._sound(sender, message) or not 0 < crossing < len(message.hops):
+        if not self._sound(sender, message) or not 0 < crossing < len(message.route):
             self._endpoint.dropped("bad_route")
         elif self._tree.is_child(sender.node):
             self._crossed(message, crossing)
 
     def _crossed(self, message: wire.Rreq, crossing: int) -> None:
         """On the far side: reply if no deeper than the seeker was, else ask the parent. `crossing`: hops before it."""
-        tree, hops = self._tree, (*message.hops, self._local)
+        tree, hops = self._tree, (*message.route, self._local)
         seeking = tree.standing in SEEKING
         if not (tree.settled or seeking) or not set(hops[:crossing]).isdisjoint(tree.root_path):
             return  # not known whom one would join here, or below the seeker itself
@@ -329,7 +333,7 @@ class Search:
             return
         if tree.depth > message.depth and message.attempt <= 1 and not seeking:
             if len(hops) < HOPS and len(hops) - crossing <= self._config.request_hops:
-                tree.relay_up(message._replace(hops=hops, crossing=crossing), hops[-2], hearers)
+                tree.relay_up(message._replace(route=hops, crossing=crossing), hops[-2], hearers)
         elif not self._endpoint.limiter.allow("route_replies", hops[-2], response_cost(hearers)):
             self._endpoint.dropped("many_requests")
         else:
@@ -337,7 +341,7 @@ class Search:
                 hops[-2],
                 wire.Rrep(
                     request=message.request,
-                    hops=hops,
+                    route=hops,
                     crossing=crossing,
                     depth=tree.depth,
                     path=meeting(tree.root_path, message.former[1:]),
@@ -352,12 +356,12 @@ class Search:
         )
 
     def _sound(self, sender: Peer, message: wire.Rreq) -> bool:
-        hops = message.hops
+        hops = message.route
         return has_come(hops, self._local, sender.node) and len(hops) < HOPS and sender.node in self._neighbors.two_way
 
     def _first(self, message: wire.Rreq) -> bool:
         """Whether a request is new and within the rates: one request makes a whole tree send."""
-        seeker, neighbor = message.hops[0], message.hops[-1]
+        seeker, neighbor = message.route[0], message.route[-1]
         if not self._seen.add_if_new((seeker, message.request), self._env.now()):
             return False
         if self._endpoint.limiter.allow("route_requests", neighbor):
@@ -366,5 +370,5 @@ class Search:
         return False
 
 
-def _text(rid: LinkId | None) -> str | None:
-    return None if rid is None else str(rid)
+def _text(reconfiguration_id: LinkId | None) -> str | None:
+    return None if reconfiguration_id is None else str(reconfiguration_id)

@@ -92,7 +92,7 @@ class Turn:
         if plan.is_new_end:
             tree.adopt(plan.new, parent=lower)
         elif lower:
-            self._channels.send([tree.links[plan.outward]], wire.Turn(plan.new.nonce))
+            self._channels.send([tree.links[plan.outward]], wire.Turn(plan.new.link_token))
             tree.set_parent(plan.outward)
         return True
 
@@ -117,7 +117,12 @@ class Turn:
         plan, far = self._plan, link.other_end(self._endpoint.local.node)
         if far != self._tree.parent or self._tree.links.get(far) != link:
             self._endpoint.dropped("not_parent")
-        elif plan is not None and plan.new.nonce == message.nonce and plan.inward == far and not plan.is_old_end:
+        elif (
+            plan is not None
+            and plan.new.link_token == message.link_token
+            and plan.inward == far
+            and not plan.is_old_end
+        ):
             self._lower = True
         else:
             self._tree.lose(link, BROKEN, tell=True)  # its ends point at each other, and nobody will turn this one

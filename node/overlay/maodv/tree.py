@@ -111,7 +111,7 @@ class Maodv:
         link = self.links.get(peer.node)
         if link is not None:
             self._relay.send(
-                peer.node, wire.Probe(link.nonce), lambda: self.lose(link, "unanswered", tell=True), tries=tries
+                peer.node, wire.Probe(link.link_token), lambda: self.lose(link, "unanswered", tell=True), tries=tries
             )
 
     def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
@@ -164,9 +164,9 @@ class Maodv:
         self._become_root(Standing.LEADER)
 
     # ---- links ---------------------------------------------------------------------------------
-    def gain(self, node: NodeId, nonce: int, parent: bool) -> LinkId:
+    def gain(self, node: NodeId, link_token: int, parent: bool) -> LinkId:
         """Open the link to a neighbor, as its child or as its parent."""
-        link = LinkId.between(self.local, node, nonce)
+        link = LinkId.between(self.local, node, link_token)
         old = self.links.get(node)
         if old is not None:
             self.lose(old, "superseded")
@@ -186,7 +186,7 @@ class Maodv:
         del self.links[far]
         self._former.add_if_new(link)
         if tell:
-            self._relay.send(far, wire.Leave(link.nonce), last_word=True)
+            self._relay.send(far, wire.Leave(link.link_token), last_word=True)
         if self.parent != far:
             self._listener.lost(link, reason)
             return
@@ -215,10 +215,10 @@ class Maodv:
         """Whether this life has lost that link: who restarted is an end of it by its id only."""
         return link in self._former
 
-    def orphaned(self, rid: LinkId | None, former: tuple[NodeId, ...], depth: int) -> None:
+    def orphaned(self, reconfiguration_id: LinkId | None, former: tuple[NodeId, ...], depth: int) -> None:
         """The pointer upward is void: become the root of a fragment and look for a new link."""
         self._become_root(Standing.ORPHAN)
-        self.search.begin(rid, former, depth)
+        self.search.begin(reconfiguration_id, former, depth)
 
     def relay_up(
         self, message: wire.Message, asker: NodeId, hearers: int = 1, failed: Callable[[], None] | None = None
@@ -239,10 +239,10 @@ class Maodv:
         self._relay.send(self.parent, message, unanswered)
 
     def _probe(self, sender: Peer, message: wire.Probe) -> None:
-        self.join.held_open(sender.node, message.nonce)
+        self.join.held_open(sender.node, message.link_token)
 
     def _leave(self, sender: Peer, message: wire.Leave) -> None:
-        self.lose(LinkId.between(self.local, sender.node, message.nonce), "left")
+        self.lose(LinkId.between(self.local, sender.node, message.link_token), "left")
 
     # ---- the leader's beacons --------------------------------------------------------------------
     def _tick(self) -> None:

@@ -123,7 +123,7 @@ def test_scapy_reads_a_capture(capture, seal):
         -1,
         b"payload",
     )
-    assert ack.beyond == 2**64 - 1
+    assert ack.sack == 2**64 - 1
     assert layer.tag == datagram[-8:] if seal else layer.tag is None
     assert packet.summary() == "Ether / IP / UDP / Roamcast 17.3 #12 HELLO, DATA(EVENT), ACK, DATA(SUB)"
     shown = packet.show(dump=True)
@@ -210,9 +210,9 @@ def test_scapy_makes_datagrams_too():
         epoch=3,
         counter=1,
         messages=[
-            dissect.ROAMCAST[wire.Reset.code](nonce=7),
+            dissect.ROAMCAST[wire.Reset.code](link_token=7),
             dissect.ROAMCAST[wire.Data.code](
-                addressees=[[18, 99, 1]], message=dissect.ROAMCAST[wire.Unsub.code](filters=[bytes(8)])
+                recipients=[[18, 99, 1]], message=dissect.ROAMCAST[wire.Unsub.code](filters=[bytes(8)])
             ),
         ],
     )
@@ -293,7 +293,7 @@ def test_tshark_filters_by_fields(capture):
             "2",
         ),
         ("roamcast.hello.leader == 17 && roamcast.hello.seeking == 0", "1"),
-        ("roamcast.ack.beyond == 0xffffffffffffffff || roamcast.counter == 1", "1\n3"),
+        ("roamcast.ack.sack == 0xffffffffffffffff || roamcast.counter == 1", "1\n3"),
         ("roamcast.sender == 18", ""),
     ):
         assert tshark(files, "-Y", expression, "-T", "fields", "-e", "roamcast.counter").strip() == counters, expression

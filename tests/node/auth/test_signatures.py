@@ -156,7 +156,7 @@ def test_every_field_but_the_hops_is_signed():
         "payload": (b"", "bad_signature"),
         "signature": (b"", "unsigned"),
     }
-    assert {*changes, "hops"} == set(true._fields)
+    assert {*changes, "hop_count"} == set(true._fields)
     for name, (value, reason) in changes.items():
         group.send(true._replace(**{name: value}))
         group.run(0.2)
@@ -167,8 +167,8 @@ def test_every_field_but_the_hops_is_signed():
 @pytest.mark.parametrize(
     ("config", "send"),
     [
-        ({}, lambda group, event: group.send(event._replace(hops=255))),
-        (FLOODING, lambda group, event: flood(group, event._replace(hops=255))),
+        ({}, lambda group, event: group.send(event._replace(hop_count=255))),
+        (FLOODING, lambda group, event: flood(group, event._replace(hop_count=255))),
         ({}, lambda group, event: group.send(wire.Late(2**32 - 1, event))),
     ],
     ids=["hops", "hops of a flood", "age"],

@@ -245,7 +245,7 @@ def test_an_event_that_a_closing_channel_has_acknowledged_is_delivered():
 
 # ---- other parts -----------------------------------------------------------------------------------------
 def stalled(name="SEPARATOR", **config):
-    """An exchange in which no message of this name arrives, and the nonce."""
+    """An exchange in which no message of this name arrives, and the link token."""
     world = Line(**config)
     world.swallows = lambda sender, receiver, message: message.name == name
     world.exchange(CYCLE, OLD)
@@ -348,11 +348,17 @@ def test_a_lock_that_its_initiator_never_sent_changes_no_table():
     assert before == [core.table.by_hop().keys() for core in world.cores]
 
 
-def forgeries(nonce):
-    yield from (wire.Separator(nonce, left) for left in (True, False))
-    yield from (wire.End(nonce, ()), wire.Unlock(nonce), wire.Begin(nonce), wire.Abort(nonce, "timeout", True))
+def forgeries(link_token):
+    yield from (wire.Separator(link_token, left) for left in (True, False))
     yield from (
-        wire.Relayed(nonce, inner) for inner in (wire.Sub((parse("y = 1"),), None), wire.Separator(nonce, True))
+        wire.End(link_token, ()),
+        wire.Unlock(link_token),
+        wire.Begin(link_token),
+        wire.Abort(link_token, "timeout", True),
+    )
+    yield from (
+        wire.Relayed(link_token, inner)
+        for inner in (wire.Sub((parse("y = 1"),), None), wire.Separator(link_token, True))
     )
 
 
@@ -360,9 +366,15 @@ def forgeries(nonce):
 def test_forged_steps_from_beside_the_cycle_or_of_another_exchange_have_no_effect(at):
     world = Line(order="causal")
     outcome, due, forged = world.exchange(CYCLE, OLD), world.stream(), 0
-    nonce = world.cores[0].exchange.course.plan.new.nonce
+    link_token = world.cores[0].exchange.course.plan.new.link_token
     world.run(at)
-    for node, sender, said in ((1, 6, nonce), (4, 7, nonce), (2, 1, nonce + 1), (0, 1, nonce + 1), (6, 1, nonce)):
+    for node, sender, said in (
+        (1, 6, link_token),
+        (4, 7, link_token),
+        (2, 1, link_token + 1),
+        (0, 1, link_token + 1),
+        (6, 1, link_token),
+    ):
         for message in forgeries(said):
             world.cores[node].link_message(world.link(node, sender), message)
             forged += 1
@@ -373,13 +385,13 @@ def test_forged_steps_from_beside_the_cycle_or_of_another_exchange_have_no_effec
 
 def test_steps_of_a_neighbor_on_the_cycle_are_refused_before_their_turn():
     world, new = stalled("BEGIN")
-    nonce, forged = new.nonce, 0
+    link_token, forged = new.link_token, 0
     for node in CYCLE:
         course = world.cores[node].exchange.course
         for link in (course.place.inward, course.place.outward):
-            steps = [wire.Separator(nonce, True), wire.Separator(nonce, False), wire.Unlock(nonce)]
-            steps += [wire.End(nonce, ())] * (link != new) + [wire.Abort(nonce, "\x1b[2J", True)]
-            for message in (*steps, wire.Relayed(nonce, EVENT), wire.Lock(nonce, CYCLE, OLD)):
+            steps = [wire.Separator(link_token, True), wire.Separator(link_token, False), wire.Unlock(link_token)]
+            steps += [wire.End(link_token, ())] * (link != new) + [wire.Abort(link_token, "\x1b[2J", True)]
+            for message in (*steps, wire.Relayed(link_token, EVENT), wire.Lock(link_token, CYCLE, OLD)):
                 world.cores[node].link_message(link, message)
                 forged += 1
         assert not (course.colors.gray or course.colors.returned or course.colors.crossed or course.unlocked)

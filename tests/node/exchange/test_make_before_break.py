@@ -275,7 +275,7 @@ def test_a_flood_of_scouts_gets_few_answers():
 def test_a_search_keeps_few_answers_and_only_those_whose_cycle_has_the_weak_link():
     world = chain(3)
     fading, (_, link) = world.brokers[2].fading, world.edges()
-    fading.routed_handlers[wire.Fading]((1, 2), wire.Fading(link.nonce, 255))
+    fading.routed_handlers[wire.Fading]((1, 2), wire.Fading(link.link_token, 255))
     for cycle in (2, 0, 9), (2, 1, 1, 9), (2, 1, 8), *[(2, 1, 9)] * (SPARES + 1):
         fading.routed_handlers[wire.Spare]((9, 2), wire.Spare(fading._request, cycle, 0, 0))
     world.run(1)

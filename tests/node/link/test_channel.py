@@ -160,10 +160,10 @@ def test_receiver_gives_each_once_in_order_and_holds_no_more_than_a_window(seque
         assert came == list(range(expected)) and one.expected == expected
         assert len(one.held) < SPAN
         ack = one.acknowledgement()
-        assert ack.expected == expected
-        beyond = {expected + 1 + i for i in range(64) if ack.beyond >> i & 1}
+        assert ack.cumulative_ack == expected
+        beyond = {expected + 1 + i for i in range(64) if ack.sack >> i & 1}
         assert beyond == {s for s in seen if s > expected}
-        assert 0 <= ack.beyond < 2**64
+        assert 0 <= ack.sack < 2**64
 
 
 def test_pieces_are_bounded():

@@ -62,14 +62,14 @@ def test_everything_once_in_order_or_the_link_fails(seed, loss, duplication, slo
 
 def test_an_acknowledgement_of_an_unsent_message_fails_the_link():
     a, b, link = pair(Air())
-    a.links.hop_handlers[wire.Ack](b.local, wire.Ack(a.local.node, link.nonce, 5, 0))
+    a.links.hop_handlers[wire.Ack](b.local, wire.Ack(a.local.node, link.link_token, 5, 0))
     assert [failure[-1] for failure in a.failed] == ["out_of_sync"]
 
 
 def test_a_gap_that_the_sender_never_fills_fails_the_link():
     air = Air(loss=1.0)
     a, b, link = pair(air)
-    b.links.hop_handlers[wire.Data](a.local, wire.Data(((b.local.node, link.nonce, 1),), event(1)))
+    b.links.hop_handlers[wire.Data](a.local, wire.Data(((b.local.node, link.link_token, 1),), event(1)))
     air.run(GAP_TIMEOUT)
     assert not b.failed
     air.run(2 * GAP_TIMEOUT)
@@ -197,7 +197,7 @@ def test_a_link_that_fails_for_two_reasons_says_so_once():
     a.link_failed = lambda failed, reason: a.failed.append((air.time, failed, reason))  # and does not close it yet
     for _ in range(100):
         a.links.send([link], wire.Unsub((bytes(8),) * 200))
-    a.links.hop_handlers[wire.Reset](Peer(2, 1), wire.Reset(link.nonce))
+    a.links.hop_handlers[wire.Reset](Peer(2, 1), wire.Reset(link.link_token))
     air.run(0.1)
     assert [reason for _, _, reason in a.failed] == ["reset"]
 
@@ -428,7 +428,7 @@ def test_one_broadcast_for_several_and_repetitions_only_to_whom_they_concern():
         assert numbers(other, link) == list(range(100))
     shared = [m for _, to, m in datagrams_with(a, wire.Data) if to is None]
     alone = [to for _, to, m in datagrams_with(a, wire.Data) if to is not None]
-    assert len(shared) == 100 and len(shared[0].addressees) == 4
+    assert len(shared) == 100 and len(shared[0].recipients) == 4
     assert set(alone) == {3} and 10 < len(alone) < 60
     assert bystander.sent == [] and bystander.received == {}
 
@@ -436,14 +436,14 @@ def test_one_broadcast_for_several_and_repetitions_only_to_whom_they_concern():
 def test_a_broadcast_carries_acknowledgements_that_others_do_not_take_for_theirs():
     air = Air(delay=(0.001, 0.001), loss=lambda f, to: 1.0 if (f, to) == (4, 1) and air.time < 0.02 else 0.0)
     a, *others = hosts = [Host(air, n) for n in (1, 2, 3, 4)]
-    links = linked(*hosts)  # one nonce for all, the worst case
+    links = linked(*hosts)  # one link_token for all, the worst case
     for link, other in zip(links, others):
         other.links.send([link], event(0, source=other.local.node))  # that of 4 is lost
     air.run(0.005)
     a.links.send(links, event(0))
     air.run(0.006)
     (_, to, messages) = a.sent[-1]
-    assert to is None and [(m.to, m.expected) for m in messages if type(m) is wire.Ack] == [(2, 1), (3, 1)]
+    assert to is None and [(m.recipient, m.cumulative_ack) for m in messages if type(m) is wire.Ack] == [(2, 1), (3, 1)]
     air.run(3.0)
     for link, other in zip(links, others):
         assert numbers(other, link) == [0] and numbers(a, link) == [0]
@@ -460,8 +460,8 @@ def test_without_multicast_each_gets_its_own():
 
 def test_large_messages_to_many_neighbors_stay_below_the_datagram_bound():
     air = Air(loss=0.1)
-    a, *others = hosts = [Host(air, n) for n in range(2**32 - 20, 2**32)]  # ids and nonce of full length
-    links = linked(*hosts, nonce=2**32 - 1)
+    a, *others = hosts = [Host(air, n) for n in range(2**32 - 20, 2**32)]  # ids and link token of full length
+    links = linked(*hosts, link_token=2**32 - 1)
     for n in range(5):
         a.links.send(links, event(n, b"x" * (1500 * n)))
     air.run(20.0)
@@ -478,8 +478,8 @@ def test_the_rule_counts_air_bystanders_and_losses():
     assert broadcast_cost(200, base) == pytest.approx(473.5e-6, abs=1e-6)
     assert RECEPTION == pytest.approx(100e-6)
 
-    def cheaper(size, addressees, bystanders, missing=0.0, base=base, data=data):
-        return broadcast_is_cheaper(size, [missing] * addressees, bystanders, base, data)
+    def cheaper(size, recipients, bystanders, missing=0.0, base=base, data=data):
+        return broadcast_is_cheaper(size, [missing] * recipients, bystanders, base, data)
 
     assert not cheaper(200, 1, 0)
     assert cheaper(200, 2, 0) and not cheaper(200, 2, 1)
@@ -490,7 +490,7 @@ def test_the_rule_counts_air_bystanders_and_losses():
 
 
 @given(st.integers(1, 1165), st.integers(1, 16), st.integers(0, 50), st.floats(0, 1))
-def test_more_bystanders_or_losses_never_make_a_broadcast_cheaper(size, addressees, bystanders, missing):
-    if broadcast_is_cheaper(size, [missing] * addressees, bystanders, 6e6, 24e6):
-        assert broadcast_is_cheaper(size, [missing / 2] * addressees, bystanders // 2, 6e6, 24e6)
-        assert broadcast_is_cheaper(size, [missing] * addressees + [missing], bystanders, 6e6, 24e6)
+def test_more_bystanders_or_losses_never_make_a_broadcast_cheaper(size, recipients, bystanders, missing):
+    if broadcast_is_cheaper(size, [missing] * recipients, bystanders, 6e6, 24e6):
+        assert broadcast_is_cheaper(size, [missing / 2] * recipients, bystanders // 2, 6e6, 24e6)
+        assert broadcast_is_cheaper(size, [missing] * recipients + [missing], bystanders, 6e6, 24e6)

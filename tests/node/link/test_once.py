@@ -55,7 +55,7 @@ def test_an_event_that_a_frame_loses_is_lost_without_retransmission_only(retrans
     def first_frame(message):
         """The first frame with each event over each link is lost."""
         inner = getattr(message, "message", None)
-        if type(inner) not in wire.EVENTS or (key := (inner.sequence, inner.hops)) in lost:
+        if type(inner) not in wire.EVENTS or (key := (inner.sequence, inner.hop_count)) in lost:
             return False
         lost.append(key)
         return True
@@ -104,15 +104,15 @@ def test_only_what_nobody_counts_on_may_come_beside_the_channel():
     broker.endpoint.dropped = dropped.append
     counter = broker.neighbors._table[0].counter
 
-    def once(message, nonce=link.nonce):
+    def once(message, link_token=link.link_token):
         nonlocal counter
         counter += 1
-        broker.datagram_received(wire.encode(Peer(0, 1), counter, [wire.Once(((1, nonce), (7, 9)), message)]))
+        broker.datagram_received(wire.encode(Peer(0, 1), counter, [wire.Once(((1, link_token), (7, 9)), message)]))
 
     once(wire.Sub((parse("z = 1"),), None))
     once(wire.Unsub((parse("x exists").hash,)))
     assert dropped == ["misplaced"] * 2 and parse("z = 1").hash not in dict(broker.routing.table)
-    once(wire.Event(0, 1, 99, 0.0, 0, {"x": 1}, b""), nonce=12345)
+    once(wire.Event(0, 1, 99, 0.0, 0, {"x": 1}, b""), link_token=12345)
     assert dropped[2:] == ["dead_link"] and not world.got[1]
     once(wire.Event(0, 1, 99, 0.0, 0, {"x": 1}, b""))
     once(wire.Event(0, 1, 99, 0.0, 0, {"x": 1}, b""))

@@ -57,7 +57,7 @@ def test_a_parent_cannot_add_links_by_turning_the_pointer_again_and_again():
     tree, intruder, links = world.brokers[1].tree, with_neighbors(world, 1), []
     for name in NEIGHBORS:
         if (parent := tree.parent) is not None:
-            intruder.relay(parent, wire.Activate(None, (), (parent, 1, name), name, tree.links[parent].nonce))
+            intruder.relay(parent, wire.Activate(None, (), (parent, 1, name), name, tree.links[parent].link_token))
             links.append(len(tree.links))
     assert links == [2, 3, 4, 5, 4] and tree.parent is None  # the extra link goes with the parent
 

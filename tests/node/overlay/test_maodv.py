@@ -210,13 +210,13 @@ def test_without_a_common_ancestor_no_path_is_named():
 
 
 def test_roles():
-    rid = LinkId(1, 5, 77)
-    assert roles(5, rid, (5, 6, 7, 8)) == ["old_near"]
-    assert roles(6, rid, (5, 6, 7, 8)) == ["on_path"]
-    assert roles(7, rid, (5, 6, 7, 8)) == ["new_near"]
-    assert roles(8, rid, (5, 6, 7, 8)) == ["new_far"]
-    assert roles(5, rid, (5, 1)) == ["old_near", "new_near"]
-    assert roles(1, rid, (5, 1)) == ["new_far", "old_far"]
+    reconfiguration_id = LinkId(1, 5, 77)
+    assert roles(5, reconfiguration_id, (5, 6, 7, 8)) == ["old_near"]
+    assert roles(6, reconfiguration_id, (5, 6, 7, 8)) == ["on_path"]
+    assert roles(7, reconfiguration_id, (5, 6, 7, 8)) == ["new_near"]
+    assert roles(8, reconfiguration_id, (5, 6, 7, 8)) == ["new_far"]
+    assert roles(5, reconfiguration_id, (5, 1)) == ["old_near", "new_near"]
+    assert roles(1, reconfiguration_id, (5, 1)) == ["new_far", "old_far"]
     assert roles(5, None, (5, 1)) == []
 
 
@@ -352,7 +352,7 @@ def test_the_first_message_of_a_pending_link_opens_it():
     link = granted(world)
     tree = world.nodes[0].tree
     assert link not in world.nodes[0].open
-    assert tree.link_pending(link) and not tree.link_pending(link._replace(nonce=link.nonce ^ 1))
+    assert tree.link_pending(link) and not tree.link_pending(link._replace(link_token=link.link_token ^ 1))
     tree.link_heard(link)
     assert world.exists(link) and not tree.link_pending(link)
     tree.link_heard(link)
@@ -431,11 +431,11 @@ def test_a_leader_that_restarts_is_believed_although_its_count_began_anew():
 def test_an_old_end_that_restarted_hears_of_no_replacement():
     """0 lives anew when 1, its child before, has found its way to it over 2: the link was another life's."""
     world = quiet([(0, 1), (0, 2)])
-    rid = world.nodes[1].tree.links[0]
+    reconfiguration_id = world.nodes[1].tree.links[0]
     world.crash(0)
     world.boot(0)
     join = world.nodes[0].tree.join
-    join._replaced(world.nodes[2].local, wire.Replaced(rid, (1, 2, 99), (1, 2, 0)))
+    join._replaced(world.nodes[2].local, wire.Replaced(reconfiguration_id, (1, 2, 99), (1, 2, 0)))
     assert not world.nodes[0].listener and not world.nodes[0].drops
 
 
@@ -460,17 +460,17 @@ def test_a_tree_deeper_than_a_root_path_is_still_one_tree():
 
 def test_the_largest_messages_fit_a_datagram():
     far, epoch, local = 2**32 - 1, 2**32 - 1, Peer(2**32 - 1, 2**32 - 1)
-    rid = (far, far, far)
+    reconfiguration_id = (far, far, far)
     ids = (far,) * WALK
     largest = [
-        wire.Rreq(rid, far, 255, 255, ids[:PATH], ids[:18], 17),
+        wire.Rreq(reconfiguration_id, far, 255, 255, ids[:PATH], ids[:18], 17),
         wire.Rrep(far, ids[:18], 17, 255, ids[:PATH], True),
-        wire.Join(far, rid, ids[:PATH], ids[:ROUTE], ()),
-        wire.Join(far, rid, (), ids[:ROUTE], ids),
+        wire.Join(far, reconfiguration_id, ids[:PATH], ids[:ROUTE], ()),
+        wire.Join(far, reconfiguration_id, (), ids[:ROUTE], ids),
         wire.Grant(far, ids[:ROUTE], ids, far),
         wire.Refuse(far, ids[:ROUTE], ids, "busy"),
-        wire.Activate(rid, ids[:PATH], ids[:ROUTE], far, far),
-        wire.Replaced(rid, rid, ids[:PATH]),
+        wire.Activate(reconfiguration_id, ids[:PATH], ids[:ROUTE], far, far),
+        wire.Replaced(reconfiguration_id, reconfiguration_id, ids[:PATH]),
         wire.Offer(far, 255, far, ids[:63]),
         wire.Leave(far),
         wire.Probe(far),
@@ -538,7 +538,7 @@ def test_of_many_joins_the_one_granted_just_now_is_remembered():
     for request in range(REMEMBERED):
         handlers[wire.Relay](near, wire.Relay(10**6 + request, wire.Join(request, None, (), (3, 2), ())))
     handlers[wire.Relay](beyond, wire.Relay(10**6, wire.Grant(0, (3, 2), (2, 1), 0)))
-    assert tree.join._crossings[3][3, 0].nonce
+    assert tree.join._crossings[3][3, 0].link_token
     handlers[wire.Relay](near, wire.Relay(10**6 + REMEMBERED, wire.Join(REMEMBERED, None, (), (3, 2), ())))
     assert (3, 0) in tree.join._crossings[3] and (3, 1) not in tree.join._crossings[3]
 

@@ -297,7 +297,7 @@ def test_a_new_end_does_not_commit_once_its_neighbor_is_gone(chain):
 def test_a_turn_that_stops_halfway_is_repaired(chain, held):
     if held != "never":
         chain.tree(3).hold(mine := plan(3) if held == "released" else plan(3)._replace(new=LinkId(0, 4, 78)))
-    chain.brokers[2].links.send([chain.tree(2).links[3]], wire.Turn(NEW.nonce))
+    chain.brokers[2].links.send([chain.tree(2).links[3]], wire.Turn(NEW.link_token))
     chain.run(0.01)
     if held == "released":
         assert not lost(chain)
@@ -310,7 +310,7 @@ def test_a_turn_that_stops_halfway_is_repaired(chain, held):
 
 
 def test_a_turn_from_a_child_has_no_effect(chain):
-    chain.brokers[3].links.send([chain.tree(3).links[2]], wire.Turn(NEW.nonce))
+    chain.brokers[3].links.send([chain.tree(3).links[2]], wire.Turn(NEW.link_token))
     chain.run(0.1)
     chain.brokers[2].flush_records()
     assert not lost(chain) and chain.of_kind("traffic", 2)[-1]["dropped"] == [{"reason": "not_parent", "datagrams": 1}]

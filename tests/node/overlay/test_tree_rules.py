@@ -39,12 +39,12 @@ def beside():
 def request(hops, **fields):
     return wire.Rreq(
         **{
-            "rid": None,
+            "reconfiguration_id": None,
             "request": 7,
             "attempt": 1,
             "depth": 0,
             "former": hops[:1],
-            "hops": hops,
+            "route": hops,
             "crossing": None,
             **fields,
         }
@@ -70,9 +70,9 @@ def test_activate_turns_a_pointer_only_over_the_very_link():
     core = quiet(LINE).nodes[1]
     link = core.tree.links[0]
     sent = relayed(core)
-    receives(core, 0, wire.Activate(None, (), (0, 1, 2, 3), 77, link.nonce ^ 1))
+    receives(core, 0, wire.Activate(None, (), (0, 1, 2, 3), 77, link.link_token ^ 1))
     assert core.tree.parent == 0 and core.drops["not_parent"] == 1 and type(sent[0][1]) is wire.Leave
-    receives(core, 0, wire.Activate(None, (), (0, 1, 2, 3), 77, link.nonce))
+    receives(core, 0, wire.Activate(None, (), (0, 1, 2, 3), 77, link.link_token))
     assert core.tree.parent == 2
 
 
@@ -130,9 +130,11 @@ def test_a_request_alone_tells_the_far_end_of_the_loss():
     core = quiet(LINE).nodes[1]
     link = core.tree.links[2]
     relayed(core)
-    core.tree.search.request_heard(Peer(2, 1), request((2,), rid=link._replace(nonce=link.nonce ^ 1)))
+    core.tree.search.request_heard(
+        Peer(2, 1), request((2,), reconfiguration_id=link._replace(link_token=link.link_token ^ 1))
+    )
     assert link in core.open
-    core.tree.search.request_heard(Peer(2, 1), request((2,), rid=link))
+    core.tree.search.request_heard(Peer(2, 1), request((2,), reconfiguration_id=link))
     assert link not in core.open
 
 
@@ -169,7 +171,7 @@ def test_an_orphan_asks_so_often_each_time_longer_and_then_leads():
     assert [message.attempt for _, message in said] == [1, 2, 3]
     waits = [after - before for (before, _), (after, _) in zip(said, said[1:])]
     assert all(0.2 * 2**k <= wait <= 0.2 * 2**k * 1.2 for k, wait in enumerate(waits))
-    assert ("abandoned", said[0][1].rid) in core.listener
+    assert ("abandoned", said[0][1].reconfiguration_id) in core.listener
 
 
 def test_a_reply_to_an_earlier_repair_is_late():
@@ -193,7 +195,7 @@ def test_a_request_goes_so_far_and_no_farther():
     for hops in ((101, 0), (100, 101, 0)):
         core.tree.search.request_heard(Peer(0, 1), request(hops))
     world.run(world.now + 0.01)
-    assert [message.hops for message in said if type(message) is wire.Rreq] == [(101, 0, 1)]
+    assert [message.route for message in said if type(message) is wire.Rreq] == [(101, 0, 1)]
 
 
 # ---- beacons and merges
@@ -202,7 +204,7 @@ def test_whoever_gives_a_link_up_tells_its_far_end():
     sent = relayed(core)
     link = core.tree.links[3]
     core.tree.link_failed(link, "channel")
-    assert sent == [(3, wire.Leave(link.nonce))]
+    assert sent == [(3, wire.Leave(link.link_token))]
 
 
 def test_what_tells_nothing_new_of_the_leader_keeps_nobody_waiting():
@@ -272,7 +274,7 @@ def test_offers_come_from_children_and_so_many_are_passed_up():
 def test_a_leader_keeps_so_many_offers_takes_the_nearest_and_asks_again_who_was_busy():
     world = quiet(LINE)
     core, asked = world.nodes[0], []
-    core.tree.join.start = lambda route, rid, path, hops, answered: asked.append((route, answered))
+    core.tree.join.start = lambda route, reconfiguration_id, path, hops, answered: asked.append((route, answered))
     for number in range(OFFERS + 1):
         core.tree.merge._gather(Offer(7, 50 - number, (0, 100 + number)))
     assert len(core.tree.merge._offers) == OFFERS and core.drops["many_offers"] == 1
@@ -285,7 +287,10 @@ def test_a_leader_keeps_so_many_offers_takes_the_nearest_and_asks_again_who_was_
 def test_a_merge_ends_after_so_many_failed_joins():
     world = quiet(LINE)
     core, tried = world.nodes[0], []
-    core.tree.join.start = lambda route, rid, path, hops, answered: (tried.append(route), answered("timeout"))
+    core.tree.join.start = lambda route, reconfiguration_id, path, hops, answered: (
+        tried.append(route),
+        answered("timeout"),
+    )
     for number in range(TRIES + 2):
         core.tree.merge._gather(Offer(7, number, (0, 100 + number)))
     world.run(world.now + 3.0)

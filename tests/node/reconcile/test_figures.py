@@ -24,7 +24,7 @@ T_U, T_S, T_WAIT = 0.15, 0.2, 0.31
 
 def delay(link, sender):
     """Of its own for each direction of each link, so that no two messages come at once."""
-    return LINK * (1 + (link.low * 31 + link.high * 17 + link.nonce * 7 + sender * 3) % 211 / 1000)
+    return LINK * (1 + (link.low * 31 + link.high * 17 + link.link_token * 7 + sender * 3) % 211 / 1000)
 
 
 class Beside(TimedWorld):
@@ -49,8 +49,8 @@ class Beside(TimedWorld):
             net.opened(arguments[0])
             net.at(net.time, lambda: one.add_link_to(arguments[0]))
         elif name == "replaced":
-            rid, _, new, path, role = arguments
-            net.at(net.time, lambda: one.substitute_link_to(rid, new, path, role))
+            reconfiguration_id, _, new, path, role = arguments
+            net.at(net.time, lambda: one.substitute_link_to(reconfiguration_id, new, path, role))
         else:
             net.at(net.time, lambda: one.abandoned(arguments[0]))
 
@@ -112,12 +112,12 @@ def history(protocol, seed):
             if what == "exchange":
                 world.run(world.time + chance.choice([0.00031, 0.1]))
         if what in ("exchange", "repair") and broken:
-            rid = broken.pop(chance.randrange(len(broken)))
-            choices = list(world.script.choices(rid, 9))
+            reconfiguration_id = broken.pop(chance.randrange(len(broken)))
+            choices = list(world.script.choices(reconfiguration_id, 9))
             if choices:
-                world.replace(rid, *chance.choice(choices), name_path=chance.random() < 0.8)
+                world.replace(reconfiguration_id, *chance.choice(choices), name_path=chance.random() < 0.8)
             else:
-                world.script.abandon(rid, rid[:2])
+                world.script.abandon(reconfiguration_id, reconfiguration_id[:2])
         world.run(world.time + chance.choice([0.00007, 0.00133, 0.00291, 0.05017, 0.40003]))
     world.run(world.time + 2.0)
     world.compare()

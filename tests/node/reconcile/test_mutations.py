@@ -128,8 +128,8 @@ def InformedThatOpensTheLinkAtActivate(informed, routing):
 
 
 @on_routing(ReconfigurationPath, "assume")
-def PathThatLosesTheIgnoreTable(routing, assume, link, filters, rid):
-    assume(link, filters, rid)
+def PathThatLosesTheIgnoreTable(routing, assume, link, filters, reconfiguration_id):
+    assume(link, filters, reconfiguration_id)
     routing.holding.assumed.pop(link, None)
 
 

@@ -194,15 +194,15 @@ def test_more_filters_than_one_rec_carries_go_by_informed():
 def test_nonsense_is_refused():
     world = figure_6(ReconfigurationPath)
     core, link = world.cores[E], world.links[frozenset((A, E))]
-    rid, new = (A, B, 3), (C, D, 9)
+    reconfiguration_id, new = (A, B, 3), (C, D, 9)
     for path in ((), (A,), (E, A), (A, F, E), (A, E, E, C, D, B), (A, E, F, C, G, B), (A, E, F, C, D, X)):
         core.take_sent()
-        core.receive(link, wire.Reserve(rid, new, path))
-        assert core.take_sent() == [(A, "Reserved", wire.Reserved(rid, "unknown"))]
-    core.receive(link, wire.Rec(rid, (BLACK,), ()))  # never reserved: what A assumes is put right
-    core.receive(link, wire.RecAck(rid))
-    core.receive(link, wire.Broken(rid, True))
-    core.receive(link, wire.Reserved(rid, ""))
+        core.receive(link, wire.Reserve(reconfiguration_id, new, path))
+        assert core.take_sent() == [(A, "Reserved", wire.Reserved(reconfiguration_id, "unknown"))]
+    core.receive(link, wire.Rec(reconfiguration_id, (BLACK,), ()))  # never reserved: what A assumes is put right
+    core.receive(link, wire.RecAck(reconfiguration_id))
+    core.receive(link, wire.Broken(reconfiguration_id, True))
+    core.receive(link, wire.Reserved(reconfiguration_id, ""))
     assert (E in world.script.neighbors[A]) and core.take_sent()[0][1] == "RecAck"
 
 
@@ -285,10 +285,10 @@ def test_what_waits_for_links_that_never_open_is_bounded():
     reconciler = world.cores[C].reconciler
     routed, words = reconciler.routed_handlers, reconciler.new_end.words
     routed[wire.InformedActivate]((A, C), wire.InformedActivate((A, B, 1), 0, 2, ()))
-    for nonce in range(2, WORDS + 12):
-        rid, path = LinkId(A, C, nonce), (A, D, C)
-        routed[wire.PathRefused](path, wire.PathRefused(rid))
-        reconciler.replaced(rid, rid, LinkId(C, D, nonce), path, "old_far")
+    for link_token in range(2, WORDS + 12):
+        reconfiguration_id, path = LinkId(A, C, link_token), (A, D, C)
+        routed[wire.PathRefused](path, wire.PathRefused(reconfiguration_id))
+        reconciler.replaced(reconfiguration_id, reconfiguration_id, LinkId(C, D, link_token), path, "old_far")
     routed[wire.InformedActivate]((A, C), wire.InformedActivate((A, B, 1), 1, 2, ()))
     assert len(words) == WORDS and not words.is_complete(LinkId(A, B, 1))
     routed[wire.InformedActivate]((A, C), wire.InformedActivate((A, B, 1), 0, 2, ()))

@@ -214,16 +214,16 @@ def test_flush_on_the_back_of_subscriptions():
 
 def test_a_flush_that_comes_before_the_loss_is_noticed_counts():
     world = figure_6(Notified)
-    rid = world.links[frozenset((A, B))]
-    world.cores[A].receive(world.links[frozenset((A, E))], wire.Flush(rid, ()))
+    reconfiguration_id = world.links[frozenset((A, B))]
+    world.cores[A].receive(world.links[frozenset((A, E))], wire.Flush(reconfiguration_id, ()))
     world.cut(A, B)
     assert [(node, fields["cause"]) for node, fields in world.records("unsubscriptions_processed")] == [(A, "flush")]
 
 
 def test_abandoned_there_is_nothing_to_wait_for():
     world = figure_6(Notified)
-    rid = world.cut(A, B)
-    world.script.abandon(rid, [A])
+    reconfiguration_id = world.cut(A, B)
+    world.script.abandon(reconfiguration_id, [A])
     world.run(world.time)
     assert [(node, fields["cause"]) for node, fields in world.records("unsubscriptions_processed")] == [
         (A, "abandoned")
@@ -355,8 +355,8 @@ def test_activates_of_strangers_are_dropped_and_bounded():
     handler = core.reconciler.routed_handlers[wire.InformedActivate]
     handler((7, c), wire.InformedActivate((1, 2, 3), 0, 1, ()))
     assert core.drops == ["bad_path"]
-    for nonce in range(200):
-        handler((1, c), wire.InformedActivate((1, 2, nonce), 0, 2, ()))
+    for link_token in range(200):
+        handler((1, c), wire.InformedActivate((1, 2, link_token), 0, 2, ()))
     assert len(core.reconciler.new_end.words) <= 64
 
 

@@ -57,17 +57,17 @@ def test_a_flush_that_rides_goes_over_a_link_once():
 
 def test_subscriptions_count_also_where_their_flush_was_here_before():
     world = figure_6(Notified, flush="piggyback")
-    rid, core = LinkId(A, B, 77), world.cores[G]
+    reconfiguration_id, core = LinkId(A, B, 77), world.cores[G]
     for far, wanted in ((B, GRAY), (D, BLACK)):
-        core.receive(world.links[frozenset((G, far))], wire.SubFlush((wanted,), None, rid))
+        core.receive(world.links[frozenset((G, far))], wire.SubFlush((wanted,), None, reconfiguration_id))
     assert BLACK.hash in core.routing.table.filters_of(world.links[frozenset((G, D))])
 
 
 @pytest.mark.parametrize("protocol", BY_FLUSH)
 def test_a_flush_that_comes_before_this_end_notices_the_loss_counts(protocol):
     world = figure_6(protocol)
-    rid = world.links[frozenset((A, B))]
-    world.cores[A].receive(world.links[frozenset((A, E))], wire.Flush(rid, ()))
+    reconfiguration_id = world.links[frozenset((A, B))]
+    world.cores[A].receive(world.links[frozenset((A, E))], wire.Flush(reconfiguration_id, ()))
     world.cut(A, B)
     assert causes(world) == [(A, "flush")]
 
@@ -76,8 +76,8 @@ def test_a_flush_that_comes_before_this_end_notices_the_loss_counts(protocol):
 @pytest.mark.parametrize("protocol", BY_FLUSH)
 def test_once_the_link_is_given_up_there_is_nothing_to_wait_for(protocol):
     world = figure_6(protocol)
-    rid = world.cut(A, B)
-    world.script.abandon(rid, [A])
+    reconfiguration_id = world.cut(A, B)
+    world.script.abandon(reconfiguration_id, [A])
     world.run(world.time)
     assert causes(world) == [(A, "abandoned")]
 
@@ -105,10 +105,12 @@ def test_after_a_refused_path_t_u_runs_from_the_loss_on_at_both_old_ends():
 # ---- ACTIVATE
 def test_a_part_beyond_the_last_is_no_part_of_an_activate():
     world = figure_6(Informed)
-    core, rid = world.cores[C], LinkId(A, B, 77)
+    core, reconfiguration_id = world.cores[C], LinkId(A, B, 77)
     for part in (0, 2):
-        core.reconciler.routed_handlers[wire.InformedActivate]((A, C), wire.InformedActivate(rid, part, 2, ()))
-    assert core.drops == ["bad_path"] and not core.reconciler.new_end.words.is_complete(rid)
+        core.reconciler.routed_handlers[wire.InformedActivate](
+            (A, C), wire.InformedActivate(reconfiguration_id, part, 2, ())
+        )
+    assert core.drops == ["bad_path"] and not core.reconciler.new_end.words.is_complete(reconfiguration_id)
 
 
 def activated(*only):
@@ -139,12 +141,12 @@ def test_t_s_ends_with_its_link():
 # ---- the reconfiguration path
 def test_the_far_old_end_answers_a_reservation_once_it_has_noticed_the_loss():
     world = figure_6(ReconfigurationPath)
-    core, rid = world.cores[B], world.links[frozenset((A, B))]
+    core, reconfiguration_id = world.cores[B], world.links[frozenset((A, B))]
     core.take_sent()
-    core.receive(world.links[frozenset((B, G))], wire.Reserve(rid, (C, D, 77), (A, E, F, C, D, G, B)))
+    core.receive(world.links[frozenset((B, G))], wire.Reserve(reconfiguration_id, (C, D, 77), (A, E, F, C, D, G, B)))
     assert core.take_sent() == []
     world.cut(A, B)
-    assert core.take_sent() == [(G, "Reserved", wire.Reserved(rid, ""))]
+    assert core.take_sent() == [(G, "Reserved", wire.Reserved(reconfiguration_id, ""))]
 
 
 def test_what_a_rec_withdraws_counts_where_its_path_was_given_up_and_what_was_told_is_compared():
@@ -187,8 +189,10 @@ def test_activate_tells_p_also_where_flush_came_before_the_tree_named_the_new_li
     world = figure_6(Informed)
     told = []
     world.relay = lambda route, message: told.append((route, message))
-    rid, core = world.cut(A, B), world.cores[A]
-    core.receive(world.links[frozenset((A, E))], wire.Flush(rid, ()))
+    reconfiguration_id, core = world.cut(A, B), world.cores[A]
+    core.receive(world.links[frozenset((A, E))], wire.Flush(reconfiguration_id, ()))
     assert causes(world) == [(A, "flush")]
-    core.reconciler.replaced(rid, rid, LinkId(C, D, 77), (A, E, F, C, D, G, B), "old_near")
-    assert told == [((A, E, F, C), wire.InformedActivate(rid, 0, 1, (BLACK.hash,)))]
+    core.reconciler.replaced(
+        reconfiguration_id, reconfiguration_id, LinkId(C, D, 77), (A, E, F, C, D, G, B), "old_near"
+    )
+    assert told == [((A, E, F, C), wire.InformedActivate(reconfiguration_id, 0, 1, (BLACK.hash,)))]

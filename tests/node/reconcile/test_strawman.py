@@ -75,6 +75,6 @@ def test_it_needs_links_only_and_ignores_which_link_replaces_which():
     old = world.links[frozenset((1, 2))]
     reconciler = world.cores[1].reconciler
     assert isinstance(reconciler, Strawman) and not reconciler.link_handlers
-    reconciler.replaced(old, old, old._replace(nonce=77), (1, 2), "end")
+    reconciler.replaced(old, old, old._replace(link_token=77), (1, 2), "end")
     reconciler.abandoned(old)
     assert world.cores[1].take_sent() == []

@@ -110,14 +110,14 @@ def test_push_takes_the_answer_once_and_says_from_whom_after_how_many_rounds():
     core.over(1, wire.PushGossip((1,), A, digest(2)))
     core.time = 1.25
     core.routed((7, 2, ME), wire.GossipAnswer(0, event(2)))
-    assert core.delivered == [event(2)._replace(hops=4)]
+    assert core.delivered == [event(2)._replace(hop_count=4)]
     assert core.records == [
         ("event_recovered", {"event": "9.1.2", "published": 0.0, "giver": 7, "rounds": 2, "seconds": 1.25})
     ]
     assert core.has(2)
     core.routed((1, ME), wire.GossipAnswer(0, event(2)))
     core.over(1, wire.PushGossip((1,), A, digest(2)))
-    assert core.delivered == [event(2)._replace(hops=4)] and core.drops == ["late"]
+    assert core.delivered == [event(2)._replace(hop_count=4)] and core.drops == ["late"]
 
 
 def test_push_forgets_first_what_was_not_asked_for_lately():
@@ -131,7 +131,7 @@ def test_push_forgets_first_what_was_not_asked_for_lately():
     core.take()
     core.routed((2, ME), wire.GossipAnswer(0, event(2)))
     core.routed((2, ME), wire.GossipAnswer(0, event(1)))
-    assert core.drops == ["unasked"] and core.delivered == [event(1)._replace(hops=3)]
+    assert core.drops == ["unasked"] and core.delivered == [event(1)._replace(hop_count=3)]
 
 
 def test_push_with_covering_reaches_what_a_wider_filter_hides():
@@ -173,7 +173,7 @@ def test_a_recovered_event_is_passed_on_with_its_age_and_its_hops():
     core.take()
     core.routed((7, 3, ME), wire.GossipRequest(digest(2)))
     core.run(0.1)
-    assert core.take() == [((ME, 3, 7), wire.GossipAnswer(5000, event(2)._replace(hops=3)))]
+    assert core.take() == [((ME, 3, 7), wire.GossipAnswer(5000, event(2)._replace(hop_count=3)))]
 
 
 # ---- section 4.2: tags, and losses noticed by them -----------------------------------------------------
@@ -325,13 +325,13 @@ def test_pulls_take_the_answer_once_and_count_the_rounds(pull):
     core.time = 3.5
     answer = tagged(50, [("a", 3), ("b", 7)])
     core.routed((7, 2, ME), wire.GossipAnswer(0, answer))
-    assert core.delivered == [answer._replace(hops=4)] and len(core.recovery.lost) == 0
+    assert core.delivered == [answer._replace(hop_count=4)] and len(core.recovery.lost) == 0
     assert core.records == [
         ("event_recovered", {"event": "9.1.50", "published": 0.0, "giver": 7, "rounds": 3, "seconds": 3.5})
     ]
     core.routed((7, 2, ME), wire.GossipAnswer(0, answer))
     assert core.drops == ["late"] and len(core.delivered) == 1
-    assert core.recovery.cache.numbered((hash_of("b"), 9, 1, 7)) == answer._replace(hops=4)
+    assert core.recovery.cache.numbered((hash_of("b"), 9, 1, 7)) == answer._replace(hop_count=4)
 
 
 # ---- figure 3, right: publisher pull -------------------------------------------------------------------

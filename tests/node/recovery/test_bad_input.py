@@ -234,7 +234,7 @@ def test_a_node_under_a_flood_of_gossip_stays_small_and_the_network_delivers(flo
         if routed:
             wrapped = wire.Relay(k, wire.Routed((1, 2), message))
         else:
-            wrapped = wire.Once(((2, link.nonce),), message)
+            wrapped = wire.Once(((2, link.link_token),), message)
             if len(wire.encode_message(message)) > 1000:
                 return
             if type(message) is wire.Counters:

@@ -28,7 +28,7 @@ class Liar:
         world.sim.medium.host_up(host)
         world.sim.brokers[host] = self
         world.hear(host, [near])
-        self.nonce = 77
+        self.link_token = 77
         self.pause = 0.1  # s after each datagram
 
     def datagram_received(self, datagram: bytes, *_: object) -> None:
@@ -46,14 +46,14 @@ class Liar:
 
     def tell(self, message: wire.Message) -> None:
         """In the channel, and nothing of it is ever acknowledged."""
-        self.say(wire.Data(((self.near, self.nonce, self.sequence),), message))
+        self.say(wire.Data(((self.near, self.link_token, self.sequence),), message))
         self.sequence += 1
 
-    def attach(self, turn: int = 1, holders=(), filters=(), nonce: int = 77) -> str | None:
+    def attach(self, turn: int = 1, holders=(), filters=(), link_token: int = 77) -> str | None:
         """Why it is refused; None if it hears no answer, as when it says that it is another."""
-        self.nonce, self.sequence = nonce, 0
-        self.say(wire.Attach(nonce, turn, self.token, tuple(holders), ()))
-        answers = [m for m in self.heard if type(m) is wire.Attached and m.nonce == nonce]
+        self.link_token, self.sequence = link_token, 0
+        self.say(wire.Attach(link_token, turn, self.token, tuple(holders), ()))
+        answers = [m for m in self.heard if type(m) is wire.Attached and m.link_token == link_token]
         if not answers or not answers[-1].refused:
             if filters:
                 self.tell(wire.Want(tuple(map(parse, filters))))
@@ -130,10 +130,10 @@ def test_each_alive_is_answered_once_and_a_strange_one_by_a_reset():
     """No more goes out than came in, and nothing is remembered."""
     world, liar = liar_world()
     liar.attach()
-    for nonce in [liar.nonce] * 20 + [5] * 20:
-        liar.say(wire.Alive(nonce))
+    for link_token in [liar.link_token] * 20 + [5] * 20:
+        liar.say(wire.Alive(link_token))
     assert sum(type(message) is wire.Served for message in liar.heard) == 20
-    assert sum(type(message) is wire.Reset and message.nonce == 5 for message in liar.heard) == 20
+    assert sum(type(message) is wire.Reset and message.link_token == 5 for message in liar.heard) == 20
 
 
 def test_only_its_broker_answers_a_device():
@@ -143,11 +143,11 @@ def test_only_its_broker_answers_a_device():
     liar.near = DEVICE
     world.hear(DEVICE, [0])
     world.sim.medium.neighborhood.restore(DEVICE, 5)
-    nonce = world.sim.brokers[DEVICE]._at.nonce
+    link_token = world.sim.brokers[DEVICE]._at.link_token
     world.sim.medium._lossless = False
     world.sim.medium._link_loss[DEVICE, 0] = 1.0
     for _ in range(50):
-        liar.say(wire.Served(nonce, ()))
+        liar.say(wire.Served(link_token, ()))
     assert one(world, "moved_out")["reason"] == "unanswered"
 
 
@@ -189,7 +189,7 @@ def test_a_device_that_never_acknowledges_costs_a_bounded_buffer():
     for k in range(100):
         world.sim.brokers[3].publish(APP, {"kind": "a"}, bytes(200))
         if k % 10 == 9:
-            liar.attach(turn=2 + k, nonce=100 + k, filters=['kind = "a"'])
+            liar.attach(turn=2 + k, link_token=100 + k, filters=['kind = "a"'])
     world.run(8.0)
     session = world.sim.brokers[0].sessions.of[5]
     assert session.link is None and session.buffer.bytes <= 8192
@@ -235,7 +235,7 @@ def test_a_device_at_two_brokers_in_one_turn_is_at_either_for_no_longer_than_it_
 def test_an_old_turn_is_refused():
     _, liar = liar_world()
     assert liar.attach(turn=5) == ""
-    assert liar.attach(turn=4, nonce=1) == "moved"
+    assert liar.attach(turn=4, link_token=1) == "moved"
 
 
 @pytest.mark.parametrize("token", [b"k" * 16, b"x" * 16], ids=["same token", "other token"])
@@ -243,9 +243,9 @@ def test_a_silent_session_does_not_lock_the_device_out(token):
     world, liar = liar_world()
     liar.attach(turn=2**32 - 1, filters=['kind = "a"'])
     liar.token = token
-    assert liar.attach(nonce=1)
+    assert liar.attach(link_token=1)
     world.run(7.0)
-    assert 5 in world.sim.brokers[0].sessions.of and liar.attach(nonce=2) == ""
+    assert 5 in world.sim.brokers[0].sessions.of and liar.attach(link_token=2) == ""
 
 
 @pytest.mark.parametrize(("limit", "value"), [("entries", 3), ("encoded_bytes", 3 * len(parse("n = 1").key))])
@@ -339,7 +339,7 @@ def test_stops_with_a_loop_or_by_the_hundred_go_nowhere():
         broker.link_message(link, stop(1, route))
     assert world.drops()["bad_route"] == 6
     for way in ((0,), (0, 2), (2, 1), (0, 2, 1)):
-        broker.link_message(link, stop(1, (0,))._replace(way=way))
+        broker.link_message(link, stop(1, (0,))._replace(tree_path=way))
     assert world.drops()["bad_route"] == 10
     for request in range(500):
         broker.link_message(link, stop(request, (0,)))

@@ -103,7 +103,7 @@ def test_who_asks_again_because_the_answer_was_lost_is_answered_again():
     device, sessions = world.sim.brokers[DEVICE], world.sim.brokers[0].sessions
     session, said = sessions.of[DEVICE], []
     sessions._endpoint.unicast = lambda to, *messages: said.extend(messages)
-    sessions._attach(device.local, wire.Attach(session.nonce, session.turn, session.token, (), ()))
+    sessions._attach(device.local, wire.Attach(session.link_token, session.turn, session.token, (), ()))
     assert [(type(one), one.session, one.refused) for one in said] == [(wire.Attached, session.id, "")]
 
 
@@ -227,7 +227,7 @@ def test_it_names_the_latest_holders_and_no_more():
     device.move_out()
     device._holders = [Holding(100 + number, 1) for number in range(HOLDERS)]
     device._at = at = Attachment(Peer(0, 1), 9, 7, LinkId.between(0, DEVICE, 7), 0.0)
-    device._attached(at.broker, wire.Attached(at.nonce, 5, "", ()))
+    device._attached(at.broker, wire.Attached(at.link_token, 5, "", ()))
     assert [one.broker for one in device._holders] == [*range(101, 100 + HOLDERS), 0]
 
 

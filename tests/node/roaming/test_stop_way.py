@@ -72,7 +72,7 @@ def rewired(world, device):
 
 def test_a_way_that_has_changed_is_told_at_once_and_it_goes_to_all():
     world, stops = moved(6, start=5, goal=3, meanwhile=rewired)
-    assert [bool(stop.way) for stop in stops] == [True] + [False] * 5
+    assert [bool(stop.tree_path) for stop in stops] == [True] + [False] * 5
     done = one(world, "handoff", holder=5)
     assert done["asked"] == 2 and done["seconds"] < world.sim.brokers[3].config.handoff_wait / 2
 

@@ -241,7 +241,7 @@ def test_a_neighbor_that_advertises_without_end_is_limited(monkeypatch):
         core.receive(link, wire.Adv(part))
     assert len(core.routing.advertisements.table) == 50 + 1  # and the umbrella
     assert len(core.env.of_kind("limit_reached")) == 1
-    core.receive(link._replace(nonce=link.nonce + 1), wire.Adv((parse("*"),)))
+    core.receive(link._replace(link_token=link.link_token + 1), wire.Adv((parse("*"),)))
     assert core.drops == ["dead_link"]
 
 

@@ -81,7 +81,7 @@ def history(seed, forwarding, ads, limit, snapshots=False):
         if chance.random() < 0.05:
             routing.remove_link(link)
             assert not any(link in routing.table.match(event)[0] for event in EVENTS), seed
-            new = links[links.index(link)] = link._replace(nonce=link.nonce + chance.choice([0, 100]))
+            new = links[links.index(link)] = link._replace(link_token=link.link_token + chance.choice([0, 100]))
             held[new] = {}
             routing.add_link(new)
         elif snapshots and chance.random() < 0.4:

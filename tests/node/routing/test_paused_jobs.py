@@ -39,11 +39,11 @@ class History:
         more = {"strategy": AdvertisedForwarding, "advertisements": "on"} if advertised else {}
         self.core = TreeWorld(1, how, **more).cores[0]
         self.core.acknowledged_position = self.core.sent_position
-        self.routing, self.chance, self.advertised, self.nonces = self.core.routing, chance, advertised, count()
+        self.routing, self.chance, self.advertised, self.link_tokens = self.core.routing, chance, advertised, count()
         self.filters = [WIDE, VICTIM, *chance.sample(OTHERS, chance.choice((1, 1, 2, 3)))]
         self.held: dict[LinkId, dict[bytes, Filter]] = defaultdict(dict)  # by the far ends
         for far in 1, 2:
-            self.routing.add_link(LinkId(0, far, next(self.nonces)))
+            self.routing.add_link(LinkId(0, far, next(self.link_tokens)))
 
     def sub(self, link: LinkId, one: Filter) -> None:
         """This move and the next two withdraw a filter that is there already."""
@@ -63,7 +63,7 @@ class History:
 
     def relink(self, link: LinkId, one: Filter, held=()) -> None:
         self.routing.remove_link(link, keep=self.chance.random() < 0.5)
-        self.routing.add_link(link._replace(nonce=next(self.nonces)), held)
+        self.routing.add_link(link._replace(link_token=next(self.link_tokens)), held)
 
     def hold(self, link: LinkId, one: Filter) -> None:
         self.relink(link, one, self.chance.choice((EVERYTHING, [one.hash], [WIDE.hash])))

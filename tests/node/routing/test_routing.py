@@ -115,7 +115,7 @@ def test_held_back_filters_are_told_on_release_if_still_wanted():
     core, links = star()
     core.receive(links[1], wire.Sub((GRAY, parse("x = 1")), None))
     core.sent.clear()
-    link = links[3]._replace(nonce=99)
+    link = links[3]._replace(link_token=99)
     core.routing.add_link(link, [GRAY.hash, parse("x = 1").hash])
     assert texts(core) == []
     core.receive(links[1], wire.Unsub((parse("x = 1").hash,)))
@@ -142,7 +142,7 @@ def test_kept_filters_of_a_lost_link_are_withdrawn_when_let_go():
 
 @pytest.mark.parametrize("between", [False, True], ids=["while they are kept", "while they are withdrawn"])
 def test_a_link_that_is_lost_twice_leaves_no_filters_behind(between):
-    """A parent chooses the nonce, so a liar can give a link the id of one that was lost just now."""
+    """A parent chooses the link token, so a liar can give a link the id of one that was lost just now."""
     core, links = star()
     for lot in (range(600), range(600, 1200), range(1200, 1800)):
         core.routing.add_link(links[1])
@@ -156,7 +156,7 @@ def test_a_link_that_is_lost_twice_leaves_no_filters_behind(between):
 
 def test_messages_of_an_unknown_link_change_nothing():
     core, links = star()
-    strange = links[1]._replace(nonce=99)
+    strange = links[1]._replace(link_token=99)
     for message in (
         wire.Sub((GRAY,), None),
         wire.Unsub((GRAY.hash,)),
@@ -229,7 +229,7 @@ def test_own_events_that_come_back_are_duplicates():
     core.clients.subscribe("c", GRAY)
     core.clients.publish("c", {"kind": "gray"})
     assert len(core.delivered) == 1
-    core.receive(links[1], core.delivered[0][1]._replace(hops=2))
+    core.receive(links[1], core.delivered[0][1]._replace(hop_count=2))
     assert len(core.delivered) == 1 and len(core.env.of_kind("duplicate")) == 1
 
 
@@ -355,7 +355,7 @@ def test_requests_and_answers_are_bounded_in_rate():
         return [message for _, _, message in core.take_sent()]
 
     snapshots = ask() + ask() + ask()
-    assert [message.part for message in snapshots] == list(range(len(snapshots)))
+    assert [message.index for message in snapshots] == list(range(len(snapshots)))
     world.settle()
     assert not ask()
     core.env.time += resync.ANSWER_PAUSE

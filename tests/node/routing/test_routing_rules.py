@@ -66,7 +66,7 @@ def test_a_walk_that_is_acknowledged_leaves_what_another_assumed():
 def test_a_digest_that_crosses_rec_asks_for_nothing():
     core, link = core_of_two()
     core.routing.assume(link, [B], RID)
-    beacon = [(0, link.nonce, core.received_position(link), digest_of(()))]
+    beacon = [(0, link.link_token, core.received_position(link), digest_of(()))]
     core.routing.digests_received(1, beacon)
     assert not sent(core, wire.Resync)
     core.routing.assured(link, RID)

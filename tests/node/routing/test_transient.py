@@ -216,7 +216,7 @@ def withdraws_what_others_want(ctx):
 def holds_back_what_others_want(ctx):
     """Informed, but P is all that the lost link wanted."""
     one = RECONCILERS["informed"](ctx)
-    one.old_end.only = lambda rid: [wanted.hash for wanted in ctx.routing.kept(rid)]
+    one.old_end.only = lambda reconfiguration_id: [wanted.hash for wanted in ctx.routing.kept(reconfiguration_id)]
     return one
 
 

@@ -158,7 +158,9 @@ class Attacker:
         self.latest.pop((receiver, wire.Challenge), None)
         self.inject(receiver, self.encode(sender, counter, message, source, receiver), source)
         if challenge := self.latest.get((receiver, wire.Challenge)):
-            self.inject(receiver, self.encode(sender, counter, wire.Reply(challenge.nonce), source, receiver), source)
+            self.inject(
+                receiver, self.encode(sender, counter, wire.Reply(challenge.link_token), source, receiver), source
+            )
 
     def spoof(self, sender: int, receiver: int, message: wire.Message) -> None:
         """Send in the name of an honest host, with its next packet counter."""
@@ -168,7 +170,7 @@ class Attacker:
     def next_segment(self, sender: int, receiver: int, ahead: int = 0) -> tuple[tuple[int, int, int]]:
         """Return the recipient list of the segment that the receiver expects. ACKs reveal the same, only later."""
         link = self.links[sender, receiver]
-        return ((receiver, link.nonce, self.network.brokers[receiver].links.received_position(link) + ahead),)
+        return ((receiver, link.link_token, self.network.brokers[receiver].links.received_position(link) + ahead),)
 
     def spoof_in_channel(self, sender: int, receiver: int, message: wire.Message, ahead: int = 0) -> None:
         self.spoof(sender, receiver, wire.Data(self.next_segment(sender, receiver, ahead), message))
@@ -179,9 +181,9 @@ class Attacker:
         for message in messages:
             inner = message.message if type(message) is wire.Relay else message
             self.latest[sender, type(inner)] = inner
-            for receiver, nonce, _ in message.addressees if type(message) is wire.Data else ():
+            for receiver, link_token, _ in message.recipients if type(message) is wire.Data else ():
                 if receiver in self.network.hosts:
-                    link = LinkId.between(sender, receiver, nonce)
+                    link = LinkId.between(sender, receiver, link_token)
                     self.links[sender, receiver] = self.links[receiver, sender] = link
 
 

@@ -21,11 +21,11 @@ DURATION = 3.0  # s
 ABSENCE = 11.0  # s; a peer's verified state expires after 20 beacon intervals of silence
 
 
-def link_nonce(chain: Chain) -> int:
-    """Return the nonce of the link between the middle and the subscriber."""
+def link_token_of(chain: Chain) -> int:
+    """Return the token of the link between the middle and the subscriber."""
     messages = (message for packet in reversed(chain.capture) for message in packet.messages)
     segments = (message for message in messages if type(message) is wire.Data)
-    return next(nonce for segment in segments for node, nonce, _ in segment.addressees if node == SUBSCRIBER)
+    return next(link_token for segment in segments for node, link_token, _ in segment.recipients if node == SUBSCRIBER)
 
 
 def forgery(chain: Chain) -> None:
@@ -34,7 +34,7 @@ def forgery(chain: Chain) -> None:
 
     def forge(_: int) -> None:
         latest = chain.latest[MIDDLE]
-        chain.forge(SUBSCRIBER, latest.sender, latest.counter + 8, wire.Reset(link_nonce(chain)), source=MIDDLE)
+        chain.forge(SUBSCRIBER, latest.sender, latest.counter + 8, wire.Reset(link_token_of(chain)), source=MIDDLE)
 
     chain.every(0.1, DURATION, forge)
     chain.stream(DURATION)
@@ -80,7 +80,7 @@ def record_flood(chain: Chain) -> dict[str, int]:
     sender, counter = chain.latest[MIDDLE].sender, 0
     while len(chain.arrived) < 15_000 and chain.now() < 90.0:
         counter = max(counter, chain.latest[MIDDLE].counter) + 1
-        recipients = ((SUBSCRIBER, link_nonce(chain)),)
+        recipients = ((SUBSCRIBER, link_token_of(chain)),)
         events = (wire.Event(9, 1, 20 * counter + i, 0.0, 0, {"kind": "alarm"}, b"") for i in range(20))
         chain.forge(SUBSCRIBER, sender, counter, *(wire.Once(recipients, event) for event in events), source=MIDDLE)
         chain.run(0.01)

@@ -121,8 +121,8 @@ def test_parent_lost_while_a_new_parent_is_activated():
     lies = enumerate((wire.Lock(7, (9, 0, 1, 2), 0), wire.Turn(7)), victim.links.received_position(above))
     intruder.say(
         0,
-        *(wire.Data(((1, above.nonce, at),), lie) for at, lie in lies),
-        wire.Relay(1, wire.Activate(None, (), (0, 1, 2), 5, above.nonce)),
+        *(wire.Data(((1, above.link_token, at),), lie) for at, lie in lies),
+        wire.Relay(1, wire.Activate(None, (), (0, 1, 2), 5, above.link_token)),
     )
     world.crash(0)
     for number in victim.relay._flights.copy():
@@ -185,14 +185,22 @@ def test_fragment_nested_too_deeply_to_forward():
         deep = wire.Late(0, deep)
     piece = wire.encode_message(wire.Handed(9, 1, "events", 0, True, (deep,), (0, 1, 2)))
     link = world.brokers[0].tree.links[1]
-    unicast(world, 0, 1, wire.Fragment(((1, link.nonce, world.brokers[1].links.received_position(link)),), True, piece))
+    unicast(
+        world, 0, 1, wire.Fragment(((1, link.link_token, world.brokers[1].links.received_position(link)),), True, piece)
+    )
     world.run(8)
     assert not world.of_kind("link_lost", 2) and drops(world, "misplaced") == 1
 
 
 def test_rec_that_overtakes_its_reservation():
     world = tree_of((0, 1), reconcile="path")
-    rid = 0, 7, 1
-    send_on_link(world, 0, 1, wire.Reserve(rid, (1, 7, 2), (0, 1, 7)), wire.Rec(rid, (parse("x = 1"),), ()))
+    reconfiguration_id = 0, 7, 1
+    send_on_link(
+        world,
+        0,
+        1,
+        wire.Reserve(reconfiguration_id, (1, 7, 2), (0, 1, 7)),
+        wire.Rec(reconfiguration_id, (parse("x = 1"),), ()),
+    )
     world.run(10)
     assert not world.of_kind("link_lost") and not len(world.brokers[1].routing.table)

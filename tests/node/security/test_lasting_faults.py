@@ -54,9 +54,9 @@ def test_refused_colored_joins_leave_no_links():
     root, seeker = world.brokers[0], world.brokers[1]
 
     def tease(sender, message):
-        root.links.open(link := LinkId(0, 1, message.nonce))
+        root.links.open(link := LinkId(0, 1, message.link_token))
         root.links.send([link], wire.Recolored())
-        world.at(world.time + 0.005, lambda: root.relay.send(1, wire.Pointer(message.nonce, 0)))
+        world.at(world.time + 0.005, lambda: root.relay.send(1, wire.Pointer(message.link_token, 0)))
 
     root.relay.begin({**root.tree.relay_handlers, wire.AskPlace: tease})
     world.link(0, 1)
@@ -70,8 +70,8 @@ def by_a_session(intruder: Intruder) -> None:
     link = intruder.ask(0)
     intruder.part(0)
     intruder.tell(link, wire.Resync(9))
-    intruder.attach(0, link.nonce)
-    intruder.say(0, wire.MoveOut(link.nonce, True))
+    intruder.attach(0, link.link_token)
+    intruder.say(0, wire.MoveOut(link.link_token, True))
 
 
 def by_an_exchange(intruder: Intruder) -> None:
@@ -79,9 +79,9 @@ def by_an_exchange(intruder: Intruder) -> None:
     intruder.meet(0)
     intruder.meet(9)
     own, link = intruder.join(9), intruder.ask(0)
-    intruder.tell(own, wire.Lock(link.nonce, (0, 9, 1), 0), wire.Abort(link.nonce, "timeout", True))
+    intruder.tell(own, wire.Lock(link.link_token, (0, 9, 1), 0), wire.Abort(link.link_token, "timeout", True))
     intruder.activate(link)
-    intruder.say(0, wire.Reset(link.nonce))
+    intruder.say(0, wire.Reset(link.link_token))
 
 
 @pytest.mark.parametrize(("attack", "config"), [(by_a_session, {}), (by_an_exchange, {"make_before_break": "on"})])
@@ -95,7 +95,7 @@ def test_tree_link_does_not_outlive_its_channel(attack, config):
 
 
 def test_refused_join_opens_no_link():
-    """Until it is, its nonce is 0."""
+    """Until it is, its link_token is 0."""
     world = RadioWorld(2)
     world.link(0, 1)
     world.run(5)
@@ -252,9 +252,9 @@ def test_repeated_proposals_do_not_accumulate_links():
     above = victim.tree.new.parent
     victim.tree.proposals.allowed = True
     intruder.meet(7)
-    for nonce in range(1, 9):
-        victim.link_message(above, wire.Propose(victim.tree.color, (7, 0, 1), 0, nonce, True))
-        victim.link_message(above, wire.Recolor((victim.tree.color + 1) % 3, 1, ((nonce, True),)))
+    for link_token in range(1, 9):
+        victim.link_message(above, wire.Propose(victim.tree.color, (7, 0, 1), 0, link_token, True))
+        victim.link_message(above, wire.Recolor((victim.tree.color + 1) % 3, 1, ((link_token, True),)))
         for link in list(victim.tree.silent):
             victim.link_message(link, wire.Recolored())
     assert [link.other_end(1) for link in victim.routing.links] == [0, 7]

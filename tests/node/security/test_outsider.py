@@ -40,8 +40,13 @@ def withhold(network, receiver, seconds):
 )
 def test_forged_datagram_is_rejected_and_changes_only_a_counter(key, reason, receiver):
     (network, attacker), (control, _) = keyed_network(key=key), keyed_network(key=key)
-    nonce = attacker.links[0, receiver].nonce
-    for message in (wire.Reset(nonce), wire.Ack(receiver, nonce, 1000, 0), wire.Challenge(bytes(8)), hello(1000)):
+    link_token = attacker.links[0, receiver].link_token
+    for message in (
+        wire.Reset(link_token),
+        wire.Ack(receiver, link_token, 1000, 0),
+        wire.Challenge(bytes(8)),
+        hello(1000),
+    ):
         attacker.spoof(0, receiver, message)
         for sender in (Peer(0, 1), Peer(0, MAX_U32), Peer(99, 1)):
             attacker.send(sender, MAX_U32, receiver, message)

@@ -50,7 +50,7 @@ def empty_beacon(attacker, step):
 
 @attack()
 def device_as_neighbor(attacker, step):
-    attacker.spoof(DEVICE, 0, wire.MoveOut(attacker.links[DEVICE, 0].nonce, False))
+    attacker.spoof(DEVICE, 0, wire.MoveOut(attacker.links[DEVICE, 0].link_token, False))
     for sequence in (1, 17, 18, 19):
         attacker.spoof(DEVICE, 0, hello(20 * step + sequence, 0))
 
@@ -66,18 +66,18 @@ def invented_neighbors(attacker, step):
 @attack()
 def reset(attacker, step):
     for sender, victim in DIRECTIONS[::2]:
-        attacker.spoof(sender, victim, wire.Reset(attacker.links[sender, victim].nonce))
+        attacker.spoof(sender, victim, wire.Reset(attacker.links[sender, victim].link_token))
 
 
 def acknowledge_jammed_events(attacker, directions, cumulative, selective):
     network = attacker.network
     for sender, victim in directions:
-        ((_, nonce, expected),) = attacker.next_segment(victim, sender)
+        ((_, link_token, expected),) = attacker.next_segment(victim, sender)
         network.unlink(sender, victim)
         for _ in range(2):
             network.brokers[victim].publish("app", {"x": 0})
         network.run(0.01)
-        attacker.spoof(sender, victim, wire.Ack(victim, nonce, expected + cumulative, selective))
+        attacker.spoof(sender, victim, wire.Ack(victim, link_token, expected + cumulative, selective))
         network.link(sender, victim)
 
 

@@ -127,7 +127,7 @@ def test_pointers_that_lead_in_a_circle_are_not_followed_forever():
     places, asked = world.brokers[3].tree.places, []
     for _ in range(4):
         asked.append(places.asked.other_end(3))
-        places.pointer_received(Peer(asked[-1], 1), wire.Pointer(places.asked.nonce, 1))
+        places.pointer_received(Peer(asked[-1], 1), wire.Pointer(places.asked.link_token, 1))
         if places.asked is None:
             break
     assert asked == [0, 1, 1]
@@ -280,8 +280,8 @@ def test_a_forged_message_is_counted_and_has_no_effect(name):
 def test_exchanges_that_nobody_proposed_are_limited_and_change_nothing():
     world = chain(3)
     before = world.parents(NEW)
-    for nonce in range(MOST + 5):
-        world.send(1, up(world, 1), wire.Proposed(world.root.tree.color, nonce, True, 0))
+    for link_token in range(MOST + 5):
+        world.send(1, up(world, 1), wire.Proposed(world.root.tree.color, link_token, True, 0))
     assert layered.healing_time(world, 3) == 0 and world.parents(NEW) == before
     assert world.dropped == {"no_exchange": 5} and not world.root.tree.proposals.ready
 

@@ -67,10 +67,10 @@ class Dispatcher:
         self.held.pop(link, None)
         self.update()
 
-    def substitute_link_to(self, rid, new, path, role):
+    def substitute_link_to(self, reconfiguration_id, new, path, role):
         pass
 
-    def abandoned(self, rid):
+    def abandoned(self, reconfiguration_id):
         pass
 
 
@@ -84,8 +84,8 @@ class Timed(Dispatcher):
             self.net.later(self.node_id, "unsub", link, self.net.t_u)  # [1]
         super().remove_link_to(link)
 
-    def unsub_timer_expires(self, rid):
-        if self.pending.pop(rid, None) is not None:
+    def unsub_timer_expires(self, reconfiguration_id):
+        if self.pending.pop(reconfiguration_id, None) is not None:
             self.update()  # [3]
 
 
@@ -96,9 +96,9 @@ class Notified(Timed):
         super().__init__(node_id, net)
         self.replacement, self.flushed = {}, set()
 
-    def substitute_link_to(self, rid, new, path, role):
+    def substitute_link_to(self, reconfiguration_id, new, path, role):
         if role.startswith("new"):
-            self.replacement[new] = rid
+            self.replacement[new] = reconfiguration_id
 
     def remove_link_to(self, link):
         super().remove_link_to(link)
@@ -111,19 +111,19 @@ class Notified(Timed):
         if link in self.replacement:
             self.net.send(self.node_id, link, "FLUSH", self.replacement.pop(link))  # [3]
 
-    def flush_received(self, link, rid):
-        if rid not in self.flushed:
-            self.flushed.add(rid)
+    def flush_received(self, link, reconfiguration_id):
+        if reconfiguration_id not in self.flushed:
+            self.flushed.add(reconfiguration_id)
             for other in self.told:
                 if other != link:
-                    self.net.send(self.node_id, other, "FLUSH", rid)  # [4]
-            self.old_end_notified(rid)  # [5]
+                    self.net.send(self.node_id, other, "FLUSH", reconfiguration_id)  # [4]
+            self.old_end_notified(reconfiguration_id)  # [5]
 
-    def old_end_notified(self, rid):
-        self.unsub_timer_expires(rid)
+    def old_end_notified(self, reconfiguration_id):
+        self.unsub_timer_expires(reconfiguration_id)
 
-    def abandoned(self, rid):
-        self.unsub_timer_expires(rid)
+    def abandoned(self, reconfiguration_id):
+        self.unsub_timer_expires(reconfiguration_id)
 
 
 class Informed(Notified):
@@ -134,21 +134,26 @@ class Informed(Notified):
         super().__init__(node_id, net)
         self.waiting, self.said, self.overtaken = {}, {}, {}
 
-    def only(self, rid):
-        return {p for p in self.pending.get(rid, ()) if p not in self.wanted(rid)}
+    def only(self, reconfiguration_id):
+        return {p for p in self.pending.get(reconfiguration_id, ()) if p not in self.wanted(reconfiguration_id)}
 
-    def old_end_notified(self, rid):
-        if self.only(rid):
-            self.overtaken[rid] = self.only(rid)
-        super().old_end_notified(rid)
+    def old_end_notified(self, reconfiguration_id):
+        if self.only(reconfiguration_id):
+            self.overtaken[reconfiguration_id] = self.only(reconfiguration_id)
+        super().old_end_notified(reconfiguration_id)
 
-    def substitute_link_to(self, rid, new, path, role):
-        super().substitute_link_to(rid, (new, path), path, role)
+    def substitute_link_to(self, reconfiguration_id, new, path, role):
+        super().substitute_link_to(reconfiguration_id, (new, path), path, role)
         if role.startswith("old") and path is not None:
             crossing = next(i for i in range(len(path)) if {path[i], path[i + 1]} == set(new[:2]))
             to = path[crossing] if self.node_id == path[0] else path[crossing + 1]
             if to != self.node_id:
-                self.net.activate(self.node_id, to, rid, self.overtaken.pop(rid, None) or self.only(rid))  # [2]
+                self.net.activate(
+                    self.node_id,
+                    to,
+                    reconfiguration_id,
+                    self.overtaken.pop(reconfiguration_id, None) or self.only(reconfiguration_id),
+                )  # [2]
 
     def remove_link_to(self, link):
         self.waiting.pop(link, None)
@@ -161,31 +166,31 @@ class Informed(Notified):
         if found is None:
             super().add_link_to(link)
             return
-        rid, path = self.replacement.pop(found), found[1]
-        self.waiting[link] = rid
+        reconfiguration_id, path = self.replacement.pop(found), found[1]
+        self.waiting[link] = reconfiguration_id
         self.sub_tab[link], self.told[link], self.held[link] = set(), set(), _All()
         self.update()
-        if path is None or self.node_id in rid[:2]:
-            self.activate(link, self.only(rid) if path is not None else set())
-        elif rid in self.said:
-            self.activate(link, self.said.pop(rid))
+        if path is None or self.node_id in reconfiguration_id[:2]:
+            self.activate(link, self.only(reconfiguration_id) if path is not None else set())
+        elif reconfiguration_id in self.said:
+            self.activate(link, self.said.pop(reconfiguration_id))
         else:
             self.net.later(self.node_id, "wait", link, self.net.t_wait)
 
-    def activate_received(self, rid, patterns):
+    def activate_received(self, reconfiguration_id, patterns):
         for link, waits in self.waiting.items():
-            if waits == rid:
+            if waits == reconfiguration_id:
                 self.activate(link, patterns)
                 return
-        self.said[rid] = patterns
+        self.said[reconfiguration_id] = patterns
 
     def activate(self, link, patterns):
-        rid = self.waiting.pop(link)
+        reconfiguration_id = self.waiting.pop(link)
         self.held[link] = {p for p in patterns if p in self.wanted(link) and not self.local[p] > 0}
         if self.held[link]:
             self.net.later(self.node_id, "sub", link, self.net.t_s)  # [3]
         self.update()  # [4]
-        self.net.send(self.node_id, link, "FLUSH", rid)  # [5]
+        self.net.send(self.node_id, link, "FLUSH", reconfiguration_id)  # [5]
 
     def wait_ends(self, link):
         if link in self.waiting:
@@ -240,9 +245,9 @@ class Net:
             lambda: link in self.alive and getattr(self.dispatchers[far], receive)(link, content),
         )
 
-    def activate(self, sender, to, rid, patterns):
+    def activate(self, sender, to, reconfiguration_id, patterns):
         self.counts["ACTIVATE"] += 1
-        self.at(self.time + LINK, lambda: self.dispatchers[to].activate_received(rid, patterns))
+        self.at(self.time + LINK, lambda: self.dispatchers[to].activate_received(reconfiguration_id, patterns))
 
     def later(self, node, what, key, seconds):
         action = {"unsub": "unsub_timer_expires", "sub": "sub_timer_expires", "wait": "wait_ends"}[what]

@@ -301,8 +301,8 @@ def _argument(word):
     if word.isdigit():
         return int(word)
     if "-" in word and "." in word:
-        ends, _, nonce = word.partition(".")
-        return LinkId(*map(int, ends.split("-")), int(nonce, 16))
+        ends, _, link_token = word.partition(".")
+        return LinkId(*map(int, ends.split("-")), int(link_token, 16))
     return word
 
 

@@ -11,7 +11,7 @@ from tests.node.support.radio_world import RadioWorld
 
 
 class Intruder:
-    """It reads from the broker only what is on the air, too: nonces, and how far a channel has come."""
+    """It reads from the broker only what is on the air, too: link_tokens, and how far a channel has come."""
 
     def __init__(self, world: RadioWorld, node: int) -> None:
         self.world, self.node, self.broker = world, node, world.brokers[node]
@@ -50,32 +50,32 @@ class Intruder:
         self.relay(name, wire.Join(request, None, (), (name, self.node), ()))
         if self.broker.tree.parent is not None:
             self.world.run(0.02)
-        return LinkId.between(name, self.node, self.broker.tree.join._crossings[name][name, request].nonce)
+        return LinkId.between(name, self.node, self.broker.tree.join._crossings[name][name, request].link_token)
 
     def join(self, name: int) -> LinkId:
         """A neighbor becomes the broker's child."""
         if self.broker.config.tree == "colored":
-            self.relay(name, wire.AskPlace(nonce := next(self._numbers)))
-            return LinkId.between(name, self.node, nonce)
+            self.relay(name, wire.AskPlace(link_token := next(self._numbers)))
+            return LinkId.between(name, self.node, link_token)
         link = self.ask(name)
         self.activate(link)
         return link
 
     def activate(self, link: LinkId) -> None:
         name = link.other_end(self.node)
-        self.relay(name, wire.Activate(None, (), (name, self.node), link.nonce, link.nonce))
+        self.relay(name, wire.Activate(None, (), (name, self.node), link.link_token, link.link_token))
 
-    def attach(self, name: int, nonce: int) -> LinkId:
+    def attach(self, name: int, link_token: int) -> LinkId:
         """As a device."""
-        self.say(name, wire.Attach(nonce, 1, bytes(16), (), ()))
-        return LinkId.between(name, self.node, nonce)
+        self.say(name, wire.Attach(link_token, 1, bytes(16), (), ()))
+        return LinkId.between(name, self.node, link_token)
 
     def tell(self, link: LinkId, *messages: wire.Message) -> None:
         """In the link's channel."""
         first, self._sequences[link] = self._sequences[link], self._sequences[link] + len(messages)
-        data = (wire.Data(((self.node, link.nonce, at),), one) for at, one in enumerate(messages, first))
+        data = (wire.Data(((self.node, link.link_token, at),), one) for at, one in enumerate(messages, first))
         self.say(link.other_end(self.node), *data)
 
     def acknowledge(self, link: LinkId) -> None:
         if (channel := self.broker.links._links.get(link)) is not None and channel.flights:
-            self.say(link.other_end(self.node), wire.Ack(self.node, link.nonce, channel.next_sequence, 0))
+            self.say(link.other_end(self.node), wire.Ack(self.node, link.link_token, channel.next_sequence, 0))

@@ -217,10 +217,10 @@ def event(number: int, payload: bytes = b"", source: NodeId = 1) -> wire.Event:
     return wire.Event(source, 1, number, 0.0, 0, {"kind": "k", "n": number}, payload)
 
 
-def linked(*hosts: Host, nonce: int = 7) -> list[LinkId]:
+def linked(*hosts: Host, link_token: int = 7) -> list[LinkId]:
     """Open a link from the first host to each of the others, at both ends."""
     first, *others = hosts
-    links = [LinkId.between(first.local.node, other.local.node, nonce) for other in others]
+    links = [LinkId.between(first.local.node, other.local.node, link_token) for other in others]
     for link, other in zip(links, others):
         first.links.open(link)
         other.links.open(link)

@@ -121,17 +121,17 @@ class Core:
         self.listener.append(("lost", link))
         self.record("link_lost", link=link, reason=reason, parent=self.tree.standing in SEEKING)
 
-    def replaced(self, rid, lost, new, path, role):
+    def replaced(self, reconfiguration_id, lost, new, path, role):
         assert role in ("old_near", "old_far", "new_near", "new_far", "on_path")
         assert lost not in self.open, "replaced before lost"
         assert role not in ("old_near", "old_far") or any(notice[:2] == ("lost", lost) for notice in self.listener), (
             "replaced without lost"
         )
-        self.listener.append(("replaced", rid, new, path, role))
-        self.record("link_replaced", rid=rid, new=new, path=path, role=role)
+        self.listener.append(("replaced", reconfiguration_id, new, path, role))
+        self.record("link_replaced", rid=reconfiguration_id, new=new, path=path, role=role)
 
-    def abandoned(self, rid):
-        self.listener.append(("abandoned", rid))
+    def abandoned(self, reconfiguration_id):
+        self.listener.append(("abandoned", reconfiguration_id))
 
     # inputs
     def start(self):

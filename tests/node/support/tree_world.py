@@ -140,8 +140,8 @@ class Core:
     def tree_changed(self):
         self.routing.tree_changed()
 
-    def abandoned(self, rid):
-        self.reconciler.abandoned(rid)
+    def abandoned(self, reconfiguration_id):
+        self.reconciler.abandoned(reconfiguration_id)
 
     # inputs
     def receive(self, link, message):
@@ -189,8 +189,8 @@ class TreeWorld:
         self._connect(link)
         return link
 
-    def replace(self, rid, near, far, name_path=True):
-        link = self.script.replace(rid, near, far, name_path)
+    def replace(self, reconfiguration_id, near, far, name_path=True):
+        link = self.script.replace(reconfiguration_id, near, far, name_path)
         self._connect(link)
         return link
 

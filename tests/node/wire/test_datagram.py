@@ -85,8 +85,8 @@ def test_messages_are_values():
         and wire.Sub((), None) != ((),)
     )
     assert pickle.loads(pickle.dumps(HELLO)) == HELLO == copy.deepcopy(HELLO)
-    assert EVENT._replace(hops=1).hops == 1 and EVENT.hops == 0
-    assert repr(wire.Reset(5)) == "Reset(nonce=5)"
+    assert EVENT._replace(hop_count=1).hop_count == 1 and EVENT.hop_count == 0
+    assert repr(wire.Reset(5)) == "Reset(link_token=5)"
     assert isinstance(HELLO, wire.Message)
 
 
@@ -222,7 +222,7 @@ def event_item(**changes: object) -> list:
         "epoch": 3,
         "sequence": 9,
         "published": 12.5,
-        "hops": 0,
+        "hop_count": 0,
         "attributes": {},
         "payload": b"",
     }
@@ -235,8 +235,8 @@ def event_item(**changes: object) -> list:
         {"epoch": 0},
         {"source": -1},
         {"sequence": 2**32},
-        {"hops": 256},
-        {"hops": False},
+        {"hop_count": 256},
+        {"hop_count": False},
         {"published": 12},
         {"published": float("nan")},
         {"published": float("inf")},
@@ -348,10 +348,10 @@ def test_the_canonical_one_is_taken():
         ([], "at least one message"),
         ([EVENT], "EVENT does not travel by itself"),
         ([wire.Data((), HELLO)], "HELLO does not travel inside others"),
-        ([wire.Reset(2**32)], r"RESET.nonce is no integer from 0 to 4294967295"),
-        ([wire.Reset(True)], "RESET.nonce"),
-        ([wire.Reset(-1)], "RESET.nonce"),
-        ([wire.Reset(None)], "RESET.nonce"),
+        ([wire.Reset(2**32)], r"RESET.link_token is no integer from 0 to 4294967295"),
+        ([wire.Reset(True)], "RESET.link_token"),
+        ([wire.Reset(-1)], "RESET.link_token"),
+        ([wire.Reset(None)], "RESET.link_token"),
         ([HELLO._replace(heard=((1, 1),) * 65)], "HELLO.heard is no array of at most 64 items"),
         ([HELLO._replace(heard=((1, 0),))], "HELLO.heard holds no integer from 1"),
         ([HELLO._replace(heard=((1, 1, 1),))], "HELLO.heard is no array of 2 items"),
@@ -405,4 +405,4 @@ def test_the_largest_filter_fits_a_message():
 
 def test_reasons_are_slugs():
     assert all(re.fullmatch("[a-z]+", one) for one in wire.REASONS) and len(set(wire.REASONS)) == len(wire.REASONS)
-    assert str(wire.Malformed("field", "RESET.nonce is wrong")) == "field: RESET.nonce is wrong"
+    assert str(wire.Malformed("field", "RESET.link_token is wrong")) == "field: RESET.link_token is wrong"

@@ -54,7 +54,7 @@ def survives(intruder: Intruder, link: LinkId, alive: Callable[[], object], twic
     for sequence, encoded in enumerate(nested(twice)):
         alive()
         intruder.acknowledge(link)
-        intruder.say(NAME, wire.Fragment(((0, link.nonce, sequence),), True, encoded))
+        intruder.say(NAME, wire.Fragment(((0, link.link_token, sequence),), True, encoded))
         intruder.world.run(0.07)  # within every allowance
     return intruder.broker.links.received_position(link) == sequence + 1
 

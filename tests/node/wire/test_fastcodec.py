@@ -72,7 +72,7 @@ def test_every_byte_changed_to_every_value():
     [
         EVENT._replace(published=3),
         EVENT._replace(epoch=0),
-        EVENT._replace(hops=True),
+        EVENT._replace(hop_count=True),
         EVENT._replace(source=-1),
         EVENT._replace(sequence=2**32),
         EVENT._replace(published=float("nan")),
@@ -98,7 +98,7 @@ def test_lengths_at_the_edges_of_their_forms(length):
     both_ways(wire.encode_message, EVENT._replace(attributes={"t": "x" * length, "b": bytes(length)}))
     both_ways(wire.encode_message, wire.Unsub((bytes(8),) * min(length, 256)))
     datagram = both_ways(wire.encode, ME, 1, [wire.Fragment((), True, bytes(length))])
-    assert both_ways(wire.decode, datagram).messages[0].piece == bytes(length)
+    assert both_ways(wire.decode, datagram).messages[0].data == bytes(length)
 
 
 @pytest.mark.parametrize("number", [0, 23, 24, 255, 256, 65535, 65536, 2**32 - 1, 2**32, 2**53])

@@ -70,7 +70,7 @@ def test_missing_and_stray_entries_are_counted():
     table, link = experiment.world.brokers[0].table, next(iter(experiment.world.brokers[0].links))
     table.remove(link, next(iter(table.filters_of(link))))
     table.add(link, pattern(99))
-    table.add(link._replace(nonce=0), pattern(0))
+    table.add(link._replace(link_token=0), pattern(0))
     assert experiment.wrong() == 3
 
 
