@@ -1,4 +1,4 @@
-"""Finds the lines of logs that are copies of earlier ones (node/schema/copies.py).
+"""Finds the lines of logs that are copies of earlier ones (node/schema/duplicate_records.py).
 
 A copy may lie in another task's portion than its original. So the tasks only hand back a few lines that show whether a
 file can hold any (`portion.telling`), and the driver reads such a file once more, in order.
@@ -13,7 +13,7 @@ import pyarrow as pa
 
 from roamcast.analysis import records
 from roamcast.analysis.portion import Piece, blocks
-from roamcast.node.schema.copies import FAULTY, Copies
+from roamcast.node.schema.duplicate_records import DELIVERY_KINDS, DuplicateDetector
 
 COUNTS = pa.schema([("owner", pa.int64()), ("copies", pa.int64()), ("doubtful", pa.int64())])
 
@@ -23,7 +23,7 @@ def search(tasks: Sequence[Sequence[Piece]], telling: Sequence[pa.Table]) -> tup
     marked: dict[Piece, set[int]] = {piece: set() for pieces in tasks for piece in pieces}
     counts = []
     for owner in _suspects(telling):
-        copies: Copies[tuple[Piece, int]] = Copies()
+        copies: DuplicateDetector[tuple[Piece, int]] = DuplicateDetector()
         for piece in (piece for piece in marked if piece.owner == owner):
             for lines in blocks([piece]):
                 parsed = records.parse(lines)
@@ -32,7 +32,9 @@ def search(tasks: Sequence[Sequence[Piece]], telling: Sequence[pa.Table]) -> tup
                         copies.add((piece, row), t, kind, text)
         for piece, row in copies.found():
             marked[piece].add(row)
-        doubtful = sum(copies.doubtful[kind] for kind in FAULTY)  # of the others, the fingerprints or `collect` tell
+        doubtful = sum(
+            copies.doubtful[kind] for kind in DELIVERY_KINDS
+        )  # of the others, the fingerprints or `collect` tell
         counts.append({"owner": owner, "copies": len(copies.found()), "doubtful": doubtful})
     again = [[piece._replace(copies=frozenset(marked[piece])) for piece in pieces] for pieces in tasks]
     return again, pa.Table.from_pylist(counts, COUNTS)

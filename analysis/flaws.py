@@ -15,7 +15,7 @@ from operator import or_
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from roamcast.analysis.routing import Place, Right, Routing
-from roamcast.node.schema.bounds import TABLE_POLL
+from roamcast.node.schema.record_values import TABLE_POLL
 
 if TYPE_CHECKING:
     import pandas as pd

@@ -22,7 +22,7 @@ from roamcast.analysis.notes import Info
 from roamcast.analysis.routing import Routing
 from roamcast.analysis.run import Run, some
 from roamcast.node.schema import config, stabilization
-from roamcast.node.schema.bounds import TABLE_POLL
+from roamcast.node.schema.record_values import TABLE_POLL
 from roamcast.topologies.validation.stabilization import why_unmeasurable
 
 TOGETHER = 1.0  # s; faults that follow each other this closely are judged as one

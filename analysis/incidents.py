@@ -11,7 +11,7 @@ import pandas as pd
 
 from roamcast.analysis.facts import Protocol
 from roamcast.analysis.overhead import FRAGMENT
-from roamcast.node.schema.words import FLOOD_RATE, REJECTIONS
+from roamcast.node.schema.record_values import FLOOD_RATE, REJECTIONS
 
 SHOWN = 5  # names in a line
 UNREADABLE = ("authenticated", "unauthenticated", "key", "forged", "version")  # of codes.DROPPED

@@ -394,21 +394,21 @@ OURS = tuple(METRICS)  # without those from outside the checkout
 
 
 def _from_outside() -> list[Metric]:
-    """The metrics of others (docs/how-to/plugins.md). Raises OutsideError."""
+    """The metrics of others (docs/how-to/plugins.md). Raises PluginError."""
     found: list[Metric] = []
-    for part in plugins.parts(plugins.METRICS):
+    for part in plugins.discover(plugins.METRICS):
         for metric in part.value if isinstance(part.value, list | tuple) else [part.value]:
             if not isinstance(metric, Metric):
-                raise plugins.OutsideError(
+                raise plugins.PluginError(
                     f"{part.source}: found {type(metric).__name__} among its metrics; expected Metric"
                 )
             if metric.form not in FORMS or metric.key in (known.key for known in (*OURS, *found)):
-                raise plugins.OutsideError(
+                raise plugins.PluginError(
                     f"{part.source}: {metric.key}: found an unknown form, or a key that is taken; use one of the "
                     f"forms {', '.join(FORMS)} and another key"
                 )
             if (group := metric.computed.facts) not in (groups := {known.computed.facts for known in OURS}):
-                raise plugins.OutsideError(
+                raise plugins.PluginError(
                     f"{part.source}: {metric.key}: found {getattr(group, '__name__', group)}, which is not a group of "
                     f"facts; give `of` one of {', '.join(sorted(known.__name__ for known in groups))}"
                 )

@@ -21,7 +21,7 @@ import pyarrow.parquet as pq
 
 from roamcast.analysis import records
 from roamcast.analysis.records import Lines, Parsed
-from roamcast.node.schema.copies import FAULTY, ONCE
+from roamcast.node.schema.duplicate_records import DELIVERY_KINDS, UNIQUE_KINDS
 
 BLOCK = 8 << 20  # bytes of lines that are parsed at once
 LONGEST = 16 << 20  # bytes of a line; what goes on for longer is no record
@@ -238,7 +238,7 @@ def telling(lines: Lines, parsed: Parsed) -> pa.Table:
     """The records of a block that can show copies in their file (copies.py): those around a step back, those that
     stand twice, and those at its ends. `owner`, `t`, and a `sum` of the text; -1 where equal lines are sound."""
     rows = np.flatnonzero(parsed.kind.astype(bool))
-    t, owner, single = parsed.t[rows], lines.owner[rows], ONCE | FAULTY
+    t, owner, single = parsed.t[rows], lines.owner[rows], UNIQUE_KINDS | DELIVERY_KINDS
     text = [
         line if kind in single else b"" for line, kind in zip(lines.text, parsed.kind.tolist(), strict=True) if kind
     ]

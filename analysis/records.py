@@ -21,9 +21,9 @@ import pyarrow as pa
 import pyarrow.compute as pc
 import pyarrow.json
 
-from roamcast.node.schema import RecordType, faults, parse_record_type, words
+from roamcast.node.schema import RecordType, parse_record_type, record_errors, record_values
 from roamcast.node.schema import records as record_kinds
-from roamcast.node.schema.bounds import FORMS, HOSTS, LIFE, OF_THE_WORLD, bounds
+from roamcast.node.schema.record_values import HOST_FIELDS, MAX_UPTIME, TEXT_PATTERNS, WORLD_KIND_PREFIXES, number_range
 
 WORLD = "world.jsonl"
 # ways in which the fields of a kind are not its own, in a block of lines; characters of a name
@@ -107,7 +107,7 @@ def _whole(heads: pa.Table) -> pa.ChunkedArray:
     return pc.fill_null(
         pc.and_(
             pc.and_(
-                pc.and_(pc.greater_equal(t, 0.0), pc.less_equal(t, LIFE)),
+                pc.and_(pc.greater_equal(t, 0.0), pc.less_equal(t, MAX_UPTIME)),
                 pc.and_(pc.greater_equal(node, -1), pc.less_equal(node, MOST_NODES)),
             ),
             pc.is_valid(heads["kind"]),
@@ -129,7 +129,7 @@ def _records(
         sound = pa.array(np.ones(len(at), dtype=bool))
         for name, of in fields:
             sound = pc.and_(sound, pc.fill_null(_good(name, of, table[name].combine_chunks()), of.nullable))
-            if name in HOSTS and kind.startswith(OF_THE_WORLD):
+            if name in HOST_FIELDS and kind.startswith(WORLD_KIND_PREFIXES):
                 sound = pc.and_(sound, pc.fill_null(pc.less_equal(table[name].combine_chunks(), MOST_NODES), False))
         found.append(table.filter(sound))
         kept.append(at[sound.to_numpy(zero_copy_only=False)])
@@ -143,13 +143,13 @@ def _records(
 
 def unknown_words(kind: str, table: pa.Table) -> Iterator[tuple[str, int]]:
     """The words in records of a kind that their fields cannot hold, each `words.named` and with its count."""
-    for field, known in words.words().get(kind, {}).items():
+    for field, known in record_values.enumerations().get(kind, {}).items():
         outer, _, inner = field.partition(".")
         values = table[outer].combine_chunks()
         values = pc.struct_field(pc.list_flatten(values), inner) if inner else values
         found = pc.value_counts(values.filter(pc.invert(pc.is_in(values, pa.array(sorted(known))))))
         for one in found[:MOST_ODD].to_pylist():
-            yield words.named(kind, field, one["values"]), one["counts"]
+            yield record_values.describe_value(kind, field, one["values"]), one["counts"]
 
 
 def _lacking(kind: str, table: pa.Table, text: Sequence[bytes]) -> bool:
@@ -174,7 +174,7 @@ def _count_odd(kind: str, lines: Iterable[bytes], odd: Counter[str]) -> None:
 
 
 def _not_as_known(kind: str, record: dict[str, Any]) -> str | None:
-    told = [re.sub(r"\[\d+\]", "[]", fault.removeprefix(f"{kind}.")) for fault in faults(record)]
+    told = [re.sub(r"\[\d+\]", "[]", fault.removeprefix(f"{kind}.")) for fault in record_errors(record)]
     for end, word in ((": no such field", "has"), (": is missing", "lacks")):
         names = list(dict.fromkeys(fault.removesuffix(end)[:LONGEST_NAME] for fault in told if fault.endswith(end)))
         if names:
@@ -185,12 +185,12 @@ def _not_as_known(kind: str, record: dict[str, Any]) -> str | None:
 
 def _good(name: str, of: RecordType, values: pa.Array) -> pa.Array:
     """Whether values are complete, and numbers and names can be what a field of this name holds
-    (node/schema/bounds.py); null for null."""
+    (node/schema/record_values.py); null for null."""
     if of.kind in ("int", "float"):
-        least, most = bounds(name, of.kind == "int")
+        least, most = number_range(name, of.kind == "int")
         return pc.and_(pc.greater_equal(values, least), pc.less_equal(values, most))  # false for NaN
-    if of.kind == "text" and name in FORMS:
-        return pc.match_substring_regex(values, f"^{FORMS[name]}$")
+    if of.kind == "text" and name in TEXT_PATTERNS:
+        return pc.match_substring_regex(values, f"^{TEXT_PATTERNS[name]}$")
     good = pc.if_else(pc.is_valid(values), True, None)
     if of == _VALUE:
         told = reduce(pc.add, [pc.is_valid(pc.struct_field(values, part)).cast(pa.int8()) for part, _ in of.fields])

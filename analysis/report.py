@@ -16,7 +16,7 @@ from roamcast.analysis.metrics import METRICS, numbers
 from roamcast.analysis.outages import WAITED, survival
 from roamcast.analysis.playback import playback
 from roamcast.analysis.summary import Summary, one
-from roamcast.node.schema import codes
+from roamcast.node.schema import record_values
 
 _SCRIPTS = ("player.js", "map.js", "losses.js", "charts.js")
 _OUTCOMES = {
@@ -64,7 +64,7 @@ def write(whole: Findings, summary: Summary) -> Path:
         nodes=_hosts(whole, whole.parts.nodes, "node"),
         sources=_hosts(whole, whole.parts.sources, "source"),
         drops=whole.drops.to_dict("records"),
-        codes=codes,
+        codes=record_values,
         traffic=whole.traffic,
         givers=_givers(whole),
         moves=[] if whole.moves is None else roaming.by_speed(whole.moves),

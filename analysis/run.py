@@ -25,7 +25,7 @@ from roamcast.analysis.errors import AnalysisError
 from roamcast.analysis.notes import Info, of_fidelity
 from roamcast.analysis.timeline import moment
 from roamcast.diagnostics import format_stored
-from roamcast.node.schema.once import Twice, once
+from roamcast.node.schema.strict_parsing import DuplicateKeyError, unique_keys
 
 SECTIONS = ("run", "hosts", "mobility", "radio", "node", "workload")
 UNFINISHED = {"running": "the run is still in progress, or was killed", "killed": "the run was killed"}  # by outcome
@@ -548,8 +548,8 @@ def _manifest(path: Path, notes: list[str]) -> dict[str, Any]:
     try:
         text = path.read_text()
         try:
-            found = json.loads(text, object_pairs_hook=once)
-        except Twice:
+            found = json.loads(text, object_pairs_hook=unique_keys)
+        except DuplicateKeyError:
             notes.append("manifest.json has a key twice: the last value counts")
             found = json.loads(text)
         notes += intact.edits(found) if isinstance(found, dict) else []

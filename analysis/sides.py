@@ -487,7 +487,7 @@ def inputs(run: Run) -> str:
     """A digest of what decides a run's numbers besides its scenario: its records, its manifest, its movement, and the
     code of metrics from outside. The tables cannot vouch for a summary, because `ingest` renews them without it."""
     logs = [(log.name, fingerprint(log)) for log in (*run.logs, run.path / TRACE)]
-    code = sorted(map(plugins.code, plugins.parts(plugins.METRICS)))
+    code = sorted(map(plugins.source_digest, plugins.discover(plugins.METRICS)))
     during = run.manifest.get("fidelity", {}).get("notes")
     manifest = [*map(run.manifest.get, DECIDING), during, run.invalid_because, run.links_unknown, run.began]
     manifest += [note for note in run.notes if note in (intact.EDITED, intact.UNSEALED)]

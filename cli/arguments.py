@@ -57,7 +57,7 @@ def add_master(parser: argparse.ArgumentParser, purpose: str = "") -> None:
 
 def assignments(texts: Iterable[str], example: str, given: Mapping[str, object] = {}) -> dict[str, object]:
     """Parse each KEY=VALUE of --set, and add them to the values `given` by other options. Raises UserError."""
-    from roamcast.node.schema.secret import STAND_IN
+    from roamcast.node.schema.secret import PLACEHOLDER
     from roamcast.topologies import ScenarioError
     from roamcast.topologies.keys import has_secret, parse_value, split_key
 
@@ -82,7 +82,7 @@ def assignments(texts: Iterable[str], example: str, given: Mapping[str, object] 
     if has_secret(values):
         raise UserError(
             f"--set node.secret: found a secret, and other users can read arguments; "
-            f'put it into the scenario, or give "{STAND_IN}"'
+            f'put it into the scenario, or give "{PLACEHOLDER}"'
         )
     return values
 

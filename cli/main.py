@@ -65,7 +65,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         )
         return USAGE_ERROR
     except ImportError as error:
-        if type(error).__name__ != "OutsideError":  # a plug-in failed to load; importing the class would slow startup
+        if type(error).__name__ != "PluginError":  # a plug-in failed to load; importing the class would slow startup
             raise
         print_error(f"roamcast: {error}")
         return USAGE_ERROR

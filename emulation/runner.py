@@ -40,7 +40,7 @@ LOG = "publications.csv"  # in a run directory: the log that is replayed
 
 
 def check(scenario: Scenario) -> None:
-    """Run the validation that needs the node package. Raises WorkloadError, or OutsideError for a bad plug-in."""
+    """Run the validation that needs the node package. Raises WorkloadError, or PluginError for a bad plug-in."""
     trial.check(NodeConfig(**scenario.node.model_dump()))
     validation.check(scenario)
 
@@ -131,15 +131,15 @@ def _movement_manifest(scenario: Scenario, movement: mobility.Movement) -> dict[
 
 
 def _archive_plugins(scenario: Scenario, directory: RunDirectory) -> None:
-    """Store the plug-ins' source and hashes. Raises DiskFull, or OutsideError if a file changed since loading."""
-    loaded = {f"node.{key}": plugin for key, plugin in config.from_outside(scenario.node.model_dump()).items()}
+    """Store the plug-ins' source and hashes. Raises DiskFull, or PluginError if a file changed since loading."""
+    loaded = {f"node.{key}": plugin for key, plugin in config.selected_plugins(scenario.node.model_dump()).items()}
     extra: dict[str, dict[str, object]] = {}  # further manifest fields, by key
     if isinstance(scenario.mobility, PluginModel):
         loaded["mobility.name"] = plugins.models()[scenario.mobility.name]
         parameters = json.loads(json.dumps(scenario.mobility.parameters, default=str))  # JSON has no dates
         extra["mobility.name"] = {"parameters": parameters}
     for key, plugin in loaded.items():
-        if (code := plugins.code(plugin)) != plugin.sha256:
+        if (code := plugins.source_digest(plugin)) != plugin.sha256:
             extra.setdefault(key, {})["code"] = code
     if loaded:
         directory.manifest["parts"] = [

@@ -5,26 +5,26 @@ node/schema/plugins.py finds them by entry point or by file, just as it finds no
 
 from __future__ import annotations
 
-from roamcast.node.schema.plugins import Kind, OutsideError, Part, code, loaded, parts
+from roamcast.node.schema.plugins import Plugin, PluginError, PluginKind, discover, load, source_digest
 
-__all__ = ["METRICS", "MODELS", "OutsideError", "Part", "code", "loaded", "models", "parts"]
+__all__ = ["METRICS", "MODELS", "Plugin", "PluginError", "discover", "load", "models", "source_digest"]
 
 # group of entry points, variable with files, name in a file
-MODELS: Kind = ("roamcast.mobility", "ROAMCAST_MOBILITY", "MODELS")
-METRICS: Kind = ("roamcast.metrics", "ROAMCAST_METRICS", "METRICS")
+MODELS: PluginKind = ("roamcast.mobility", "ROAMCAST_MOBILITY", "MODELS")
+METRICS: PluginKind = ("roamcast.metrics", "ROAMCAST_METRICS", "METRICS")
 
 
-def models() -> dict[str, Part]:
-    """Return the mobility models by name. Raises OutsideError."""
-    by_name: dict[str, Part] = {}
-    for part in parts(MODELS):
+def models() -> dict[str, Plugin]:
+    """Return the mobility models by name. Raises PluginError."""
+    by_name: dict[str, Plugin] = {}
+    for part in discover(MODELS):
         functions = part.value if isinstance(part.value, dict) else {part.name: part.value}
         for name, model in functions.items():
             if not callable(model):
-                raise OutsideError(
+                raise PluginError(
                     f"{part.source}: {name}: found no function; a model is move(hosts, duration, seed, **parameters)"
                 )
             if name in by_name:
-                raise OutsideError(f"{part.source}: {name}: found in {by_name[name].source}, too; rename one of them")
+                raise PluginError(f"{part.source}: {name}: found in {by_name[name].source}, too; rename one of them")
             by_name[name] = part._replace(name=name, value=model)
     return by_name

@@ -46,8 +46,8 @@ from roamcast.node.routing.advertised import AdvertisedForwarding
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.strategy import Context, Strategy
 from roamcast.node.routing.table import SubscriptionTable
+from roamcast.node.schema.config import enabled_features
 from roamcast.node.schema.config import keys as config_keys
-from roamcast.node.schema.config import supplied
 from roamcast.node.settings_check import Agreement
 from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer
 from roamcast.node.util.timers import PeriodicTimer
@@ -110,7 +110,7 @@ class Broker:
         strategy = (
             AdvertisedForwarding if advertised and config.strategy == "subscription" else STRATEGIES[config.strategy]
         )
-        gate = Gate(self.links) if "exchanges" in supplied(asdict(config)) else None
+        gate = Gate(self.links) if "exchanges" in enabled_features(asdict(config)) else None
         ctx = Context(self.endpoint, gate or self.links, self.tree, self, table, seen, self.recovery)
         # Exchanges, reconfiguration paths and the bounds of self-stabilization need subscriptions to leave at once.
         may_wait = config.strategy == "subscription" and config.reconcile != "path" and gate is None
@@ -271,7 +271,7 @@ class Broker:
 
     def relies_on(self, node: NodeId) -> bool:
         """Whether it is a two-way neighbor or an attached device. Asking changes nothing."""
-        session = self.sessions.of.get(node)
+        session = self.sessions.by_device.get(node)
         return node in self.neighbors.two_way or session is not None and session.link is not None
 
     def linked(self) -> list[NodeId]:

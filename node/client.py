@@ -169,9 +169,9 @@ class Client:
         """
         for name in (name for name in attributes if not isinstance(name, str)):
             raise ClientError(f"attribute's name: found {name!r}; expected text")
-        request: dict[str, object] = {"do": "publish", "attributes": control_protocol.attributes_out(attributes)}
+        request: dict[str, object] = {"do": "publish", "attributes": control_protocol.encode_attributes(attributes)}
         if payload := as_payload(payload):
-            request["payload"] = control_protocol.binary_out(payload)
+            request["payload"] = control_protocol.encode_bytes(payload)
         if synced:
             request["synced"] = True
         answer = self._ask(request)
@@ -206,8 +206,10 @@ class Client:
             raise ClientError(
                 f"found an attribute of another type ({error}); give text, int, float, bool or bytes"
             ) from None
-        if len(raw) > control_protocol.LONGEST:
-            raise ClientError(f"found a request of {len(raw)} bytes; expected at most {control_protocol.LONGEST}")
+        if len(raw) > control_protocol.MAX_LINE_BYTES:
+            raise ClientError(
+                f"found a request of {len(raw)} bytes; expected at most {control_protocol.MAX_LINE_BYTES}"
+            )
         try:
             self._send(raw)
             while True:
@@ -246,8 +248,8 @@ class Client:
             self._events.append(
                 Received(
                     line["event"],
-                    control_protocol.attributes_in(line["attributes"]),
-                    control_protocol.binary_in("payload", line["payload"]),
+                    control_protocol.decode_attributes(line["attributes"]),
+                    control_protocol.decode_bytes("payload", line["payload"]),
                     line["hops"],
                     line["published"],
                     line.get("recovered", False),
@@ -266,7 +268,7 @@ class Client:
     def _line(self, deadline: float | None) -> dict[str, Any]:
         """The next line. Raises TimeoutError at `deadline` and ClientError when the node closed or babbles."""
         while (end := self._buffer.find(b"\n")) < 0:
-            if len(self._buffer) > control_protocol.LONGEST:
+            if len(self._buffer) > control_protocol.MAX_LINE_BYTES:
                 raise ClientError(f"{self._path}: found a program that is not a node; give a node's control socket")
             left = LOOK if deadline is None else deadline - time.monotonic()
             self._socket.settimeout(min(max(left, 0.0), LOOK))
@@ -285,7 +287,7 @@ class Client:
         del self._buffer[: end + 1]
         try:
             return control_protocol.decode(raw)
-        except control_protocol.BadLine:
+        except control_protocol.ProtocolError:
             raise ClientError(
                 f"{self._path}: found a program that is not a node; give a node's control socket"
             ) from None

@@ -26,21 +26,21 @@ class NodeConfig(Keys):
         for name, key in config.keys().items():  # a program may give anything
             if (kind := type(getattr(self, name))) is not key.python and (kind, key.python) != (int, float):
                 return iter([(name, kind.__name__, key.python.__name__)])
-        return config.faults(asdict(self))
+        return config.value_errors(asdict(self))
 
     def mismatches(self) -> Iterator[Finding]:
         """(key, found, expected) for each choice that conflicts with the others, and for a lease that is too short."""
         values = asdict(self)
-        yield from config.mismatches(values)
-        yield from stabilization.too_short(values)
+        yield from config.conflicts(values)
+        yield from stabilization.lease_errors(values)
 
     def doubts(self, given: Collection[str] = ()) -> Iterator[tuple[str, str]]:
         """(key, consequence) for each value that is valid but probably unintended. `given`: the keys of a file, whose
         author expects an effect even of a default."""
-        given = () if config.spells_out(given) else given
+        given = () if config.includes_defaults(given) else given
         values, defaults = asdict(self), config.defaults()
         chosen = {key for key in values if key in given or values[key] != defaults[key]}
-        for names, without in config.idle(values):
+        for names, without in config.unused_keys(values):
             yield from ((key, f"has no effect without {without}") for key in names if key in chosen)
         if (self.tree == "none" or not self.multicast) and self.optimize == "none":  # a scenario's radio uses them
             rates = (key for key in ("base_rate", "data_rate") if values[key] != defaults[key])
@@ -50,8 +50,8 @@ class NodeConfig(Keys):
         for key in ("max_devices", "client_buffer", "client_age", "handoff_wait"):
             if self.advertisements == "on" and values[key] != defaults[key]:
                 yield key, 'has no effect without roaming clients, which node.advertisements = "on" refuses'
-        yield from doubts.doubts(values, roaming=True)
-        yield from stabilization.doubts(values, max(self.diameter + 1, 2))
+        yield from doubts.check(values, roaming=True)
+        yield from stabilization.lease_warnings(values, max(self.diameter + 1, 2))
         if not self.diameter and stabilization.bound(values, 2) is not None:
             yield "diameter", "not set, so the lease was checked for one hop only; give the number of brokers minus one"
 
@@ -60,8 +60,8 @@ def parts(key: str) -> dict[str, Any]:
     """The implementing class for each choice of a key, by name; choices without a class are omitted."""
     found = {}
     for name, choice in config.keys()[key].choices.items():
-        if choice.outside is not None:
-            found[name] = choice.outside.value
+        if choice.plugin is not None:
+            found[name] = choice.plugin.value
         elif choice.part:
             module, _, cls = choice.part.partition(":")
             found[name] = getattr(import_module(f"{__package__}.{module.removeprefix('node.')}"), cls)

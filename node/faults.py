@@ -18,7 +18,7 @@ from roamcast.node.interfaces import Host, Source
 from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.strategy import Strategy
 from roamcast.node.routing.table import FilterHash, Hop
-from roamcast.node.schema.bounds import TABLE_POLL
+from roamcast.node.schema.record_values import TABLE_POLL
 from roamcast.node.types import LinkId
 
 REJOIN = 10.0  # s after a restart during which a link to a former neighbor inherits that neighbor's old entries

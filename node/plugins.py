@@ -20,8 +20,8 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Timer
 from roamcast.node.reconcile import ChannelManager, Reconciler, Routing
 from roamcast.node.routing.strategy import Strategy
-from roamcast.node.schema.config import from_outside, keys
-from roamcast.node.schema.plugins import OutsideError, Part
+from roamcast.node.schema.config import keys, selected_plugins
+from roamcast.node.schema.plugins import Plugin, PluginError
 from roamcast.node.types import NodeId
 
 _PLACES: dict[str, type] = {"strategy": Strategy, "reconcile": Reconciler}
@@ -29,14 +29,14 @@ _MESSAGES = {"strategy": ("link_handlers", "hop_handlers"), "reconcile": ("link_
 
 
 def check(config: NodeConfig) -> None:
-    """Raises OutsideError, one sentence, for a part that does not fit, or if the library for signatures is missing."""
+    """Raises PluginError, one sentence, for a part that does not fit, or if the library for signatures is missing."""
     if config.signatures:
         signing.require()
-    found = from_outside(asdict(config))
+    found = selected_plugins(asdict(config))
     for key, part in found.items():
         where = f"{part.source}: {part.name}"
         if lack := next(_lacks(key, part), None):
-            raise OutsideError(f"{where}: {lack}")
+            raise PluginError(f"{where}: {lack}")
     if not found:
         return
     where = ", ".join(f"{part.source}: {part.name}" for part in found.values())
@@ -44,7 +44,7 @@ def check(config: NodeConfig) -> None:
         broker = Broker(0, 1, replace(config, signatures=False), _Nowhere())
         broker.start()
     except Exception as error:  # other people's code
-        raise OutsideError(
+        raise PluginError(
             f"{where}: a node with it cannot start ({type(error).__name__}: {error}); correct it"
         ) from None
     made = {"strategy": broker.routing, "reconcile": broker.reconciler}
@@ -53,13 +53,13 @@ def check(config: NodeConfig) -> None:
             continue  # without tables there is nothing to reconcile: node.strategy says so, and a note of the scenario
         for name in _MESSAGES[key]:
             if not isinstance(getattr(made[key], name, None), dict):
-                raise OutsideError(
+                raise PluginError(
                     f"{part.source}: {part.name}: {part.value.__name__} has no {name}; give each instance a dict "
                     "from message class to handler"
                 )
 
 
-def _lacks(key: str, part: Part) -> Iterator[str]:
+def _lacks(key: str, part: Plugin) -> Iterator[str]:
     """What the class has not that it needs in its place."""
     for place in (_PLACES[key], *((Routing, ChannelManager) if _has_tables(key, part) else ())):
         for name, operation in _operations(place):
@@ -73,7 +73,7 @@ def _lacks(key: str, part: Part) -> Iterator[str]:
                 yield f"{part.value.__name__}.{name} takes {_call(own)}; it needs {call} ({_page(place)})"
 
 
-def _has_tables(key: str, part: Part) -> bool:
+def _has_tables(key: str, part: Plugin) -> bool:
     return key == "strategy" and "tables" in keys()["strategy"].choices[part.name].supplies
 
 

@@ -18,7 +18,7 @@ from roamcast.topologies.schema import aliases
 from roamcast.topologies.schema.run import NAME
 
 Finding = tuple[str, str, str]  # key, the value found, hint
-PLUGIN_KEYS = tuple(f"node.{key}" for key in config.OPEN)
+PLUGIN_KEYS = tuple(f"node.{key}" for key in config.PLUGIN_KEYS)
 MAX_REPORTED = 20
 HOST_LISTS = ("hosts", "link", "roam")  # keys that name several hosts
 HOST_KEYS = ("host", "from", "to", *HOST_LISTS)
@@ -157,7 +157,7 @@ def _translate(path: Path | str, problem: Mapping[str, Any], schema: type[BaseMo
     if kind == "tuple_type" and isinstance(problem["input"], dict):
         return format_problem(path, key, "one table", f"expected a list of tables, each under [[{key}]]")
     if kind == "literal_error" and key in PLUGIN_KEYS:
-        return format_problem(path, key, found, f"{_hint(kind, context)}, or {config.FROM_OUTSIDE}")
+        return format_problem(path, key, found, f"{_hint(kind, context)}, or {config.PLUGIN_HINT}")
     return format_problem(path, key, found, _hint(kind, context))
 
 

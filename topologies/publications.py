@@ -19,7 +19,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import NamedTuple
 
-from roamcast.node.schema.numbers import beyond_doubles
+from roamcast.node.schema.strict_parsing import loses_precision
 from roamcast.topologies.errors import show
 from roamcast.topologies.hosts import HostError, Naming
 
@@ -190,7 +190,7 @@ def _parse_number(line: int, name: str, cell: str) -> int | float:
         raise LogError(f"{show(cell)} in line {line} of the column {show(name)}", "expected a number")
     if cell.lstrip("+-").isdecimal() and len(cell) < 400:  # longer ones are infinite, and int() refuses some
         return int(cell)
-    if beyond_doubles(cell) or not math.isfinite(float(cell)):
+    if loses_precision(cell) or not math.isfinite(float(cell)):
         raise LogError(
             f"{show(cell)} in line {line} of the column {show(name)}, with more digits than a number can hold",
             f"call the column {name}:text, or shorten it",

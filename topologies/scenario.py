@@ -83,7 +83,7 @@ class Scenario(Section):
     @property
     def has_all_defaults(self) -> bool:
         """Whether the file lists every default, like a run's scenario.toml, so that its keys are not the user's."""
-        return config.spells_out(self.node.model_fields_set)
+        return config.includes_defaults(self.node.model_fields_set)
 
     @property
     def obstacles(self) -> Obstacles | None:
@@ -161,8 +161,8 @@ class Scenario(Section):
         tables["hosts"].update(tables["hosts"].pop("each"))
         if isinstance(self.mobility, PluginModel):  # JSON has no dates
             tables["mobility"]["parameters"] = self.mobility.parameters
-        tables["node"]["secret"] = secret.stored(self.node.secret)
-        tables["parts"] = {part.name: part.sha256 for part in config.from_outside(tables["node"]).values()}
+        tables["node"]["secret"] = secret.redacted(self.node.secret)
+        tables["parts"] = {part.name: part.sha256 for part in config.selected_plugins(tables["node"]).values()}
         for optional in ("parts", "groups"):
             if not tables[optional]:
                 del tables[optional]

@@ -196,7 +196,7 @@ def _expand_settings(path: Path, file: StudyFile, seed_count: int) -> list[tuple
         if key in RESERVED:
             raise ScenarioError.at(path, key, "a value for each setting", f"leave it out; {RESERVED[key]}")
     if any(has_secret(setting) for _, setting in values):
-        hint = f'give "" or "{secret.STAND_IN}", because a study\'s table shows its values'
+        hint = f'give "" or "{secret.PLACEHOLDER}", because a study\'s table shows its values'
         raise ScenarioError.at(path, "node.secret", "a secret", hint)
     short = _short_keys(keys)
     labelled = [(label if label is not None else _label(setting, short), setting) for label, setting in values]

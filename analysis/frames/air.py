@@ -13,9 +13,9 @@ import pyarrow.compute as pc
 
 from roamcast.analysis.frames.layers import LOOPBACK, MONITOR, TO_GROUP
 from roamcast.node.schema.ieee80211 import (
-    AROUND,
     DSSS,
     DSSS_PREAMBLE,
+    EXTRA_HEADER_BYTES,
     HT_PREAMBLE,
     OFDM,
     PREAMBLE,
@@ -37,7 +37,7 @@ def airtimes(frames: pa.RecordBatch, rates: tuple[float, float], medium: bool = 
     """s of each frame. `rates` (bit/s): of broadcasts and of unicasts, for frames whose capture tells none. `medium`:
     they went through the emulated medium."""
     wired = pc.subtract(frames["length"], pc.fill_null(frames["trailer"], 0))
-    size = _numbers(pc.coalesce(frames["air"], pc.add(wired, AROUND)))
+    size = _numbers(pc.coalesce(frames["air"], pc.add(wired, EXTRA_HEADER_BYTES)))
     told, rate = _numbers(frames["airtime"]), np.where(to_all(frames), *rates)
     symbols = np.ceil((SERVICE_AND_TAIL + 8 * size) / (rate * SYMBOL) - 1e-9)
     off_air = pc.is_in(frames["kind"], pa.array([LOOPBACK, MONITOR])).to_numpy(zero_copy_only=False)

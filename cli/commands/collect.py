@@ -55,13 +55,13 @@ def run(args: Arguments) -> int:
     from roamcast.emulation.records import DiskFull
     from roamcast.emulation.rundir import RunDirError
     from roamcast.node.host.settings import SettingsError, read
-    from roamcast.node.schema.secret import STAND_IN
+    from roamcast.node.schema.secret import PLACEHOLDER
 
     try:
         file = None if args.config is None else read(args.config)
         config = None if file is None else file.config
         if file is not None and "keys" in file.keys:  # the report must say that the nodes had a group key
-            config = replace(file.config, secret=STAND_IN)
+            config = replace(file.config, secret=PLACEHOLDER)
         result = collect(args.source, args.out, config, args.walk)
     except (CollectError, RunDirError, SettingsError) as error:
         raise UserError(str(error)) from None

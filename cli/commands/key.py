@@ -42,9 +42,9 @@ def run(args: Arguments) -> int:
 
 def _create_signing_key(args: Arguments) -> None:
     from roamcast.node.host import roster
-    from roamcast.node.host.settings import fault
+    from roamcast.node.host.settings import value_error
 
-    if (problem := fault({"id": args.id})) is not None:
+    if (problem := value_error({"id": args.id})) is not None:
         raise UserError(f"--id {problem[1]}: it takes {problem[2]}")
     new, count = roster.enroll(args.id, args.file, args.roster)
     print(f"{args.file}: {'wrote' if new else 'kept'} the signing key of node {args.id}; {args.roster} lists it")

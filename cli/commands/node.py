@@ -15,7 +15,7 @@ from roamcast.cli.errors import UserError
 if TYPE_CHECKING:
     from roamcast.node.auth.keys import Keyring
     from roamcast.node.auth.signing import Signing
-    from roamcast.node.host.settings import File, Settings
+    from roamcast.node.host.settings import NodeFile, Settings
 
 HELP = "run the node of this host on a real interface"
 STATE, RUNTIME = Path("/var/lib/roamcast"), Path("/run/roamcast")  # created by systemd
@@ -104,10 +104,10 @@ def run(args: Arguments) -> int:
         settings = _merge_settings(args, file)
     except SettingsError as error:
         raise UserError(str(error)) from None
-    from roamcast.node.host import DaemonError, daemon, say
+    from roamcast.node.host import DaemonError, daemon, print_status
 
     for key, message in settings.config.doubts(file.given if file else ()):
-        say(f"node.{key}: {message}")
+        print_status(f"node.{key}: {message}")
     try:
         daemon.run(settings)
     except DaemonError as error:
@@ -115,11 +115,11 @@ def run(args: Arguments) -> int:
     return 0
 
 
-def _merge_settings(args: Arguments, file: File | None) -> Settings:
+def _merge_settings(args: Arguments, file: NodeFile | None) -> Settings:
     """Return the file's settings, overridden by the flags."""
-    from roamcast.node.host import say
-    from roamcast.node.host.settings import PATHS, Settings, clash, fault
-    from roamcast.node.schema.bounds import LIFE
+    from roamcast.node.host import print_status
+    from roamcast.node.host.settings import PATHS, Settings, path_error, value_error
+    from roamcast.node.schema.record_values import MAX_UPTIME
 
     flags = {"node": args.id, "address": args.bind} | {
         key: getattr(args, key)
@@ -141,10 +141,10 @@ def _merge_settings(args: Arguments, file: File | None) -> Settings:
     }
     flags = {key: value for key, value in flags.items() if value is not None}
     scalars = {("id" if key == "node" else key): value for key, value in flags.items() if not isinstance(value, Path)}
-    if (problem := fault(scalars)) is not None:
+    if (problem := value_error(scalars)) is not None:
         key = {"address": "bind"}.get(problem[0], problem[0])
         raise UserError(f"--{key} {problem[1]}: it takes {problem[2]}")
-    if args.began is not None and not abs(time.time() - args.began) <= LIFE:
+    if args.began is not None and not abs(time.time() - args.began) <= MAX_UPTIME:
         raise UserError(f"--began {args.began:g}: it takes a Unix time within three years of now")
     keys: dict[str, Any] = {} if file is None else dict(file.keys)  # validated by settings.read
     if "interface" in flags or "address" in flags:
@@ -160,13 +160,15 @@ def _merge_settings(args: Arguments, file: File | None) -> Settings:
             f'{source}: interface: not found; set `interface = "wlan0"` in node.toml or give --interface wlan0'
         )
     addressing: dict[str, Any] = {key: keys[key] for key in ("family", "address", "broadcast") if key in keys}
-    if (problem := fault(addressing) or clash(keys)) is not None:
+    if (problem := value_error(addressing) or path_error(keys)) is not None:
         raise UserError(f"{source}: {problem[0]}: found {problem[1]}; it takes {problem[2]}")
     if args.config is not None and args.config.resolve().parent != Path.cwd():
         for key in (key for key in PATHS if key in keys and key not in flags and not keys[key].is_absolute()):
-            say(f"{args.config}: {key}: relative to the current folder, not to this file, so {keys[key].absolute()}")
+            print_status(
+                f"{args.config}: {key}: relative to the current folder, not to this file, so {keys[key].absolute()}"
+            )
     if file is not None and file.config.tree == "colored" and "root" not in file.given and keys["node"] != 0:
-        say("node.root: not set, so no tree forms unless a node has the id 0; give the id of the root")
+        print_status("node.root: not set, so no tree forms unless a node has the id 0; give the id of the root")
     keys["key_file"] = keys.pop("keys", None)
     settings = Settings(**keys) if file is None else Settings(**keys, config=file.config)
     return replace(settings, keys=_load_keys(settings, args.config), signing=_load_signing(settings, source))
@@ -177,7 +179,7 @@ def _load_signing(settings: Settings, source: Path | str) -> Signing | None:
     from roamcast.node.host import keyfile, roster
 
     keyed = settings.keyed or settings.key_file is not None
-    if problem := roster.fault(settings.config.signatures, keyed, settings.signing_key, settings.roster):
+    if problem := roster.settings_error(settings.config.signatures, keyed, settings.signing_key, settings.roster):
         raise UserError(f"{source}: {problem}")
     if settings.signing_key is None or settings.roster is None:
         return None
@@ -190,18 +192,18 @@ def _load_signing(settings: Settings, source: Path | str) -> Signing | None:
 def _load_keys(settings: Settings, config: Path | None) -> Keyring | None:
     """Return the group keys from the key file or the passphrase."""
     from roamcast.node.auth.keys import Keyring
-    from roamcast.node.host import keyfile, say
-    from roamcast.node.schema.secret import STAND_IN
+    from roamcast.node.host import keyfile, print_status
+    from roamcast.node.schema.secret import PLACEHOLDER
 
     secret = settings.config.secret
     if secret and settings.key_file is not None:
         raise UserError(f"{config}: node.secret: found together with a key file; give only one of the two")
-    if secret == STAND_IN:
+    if secret == PLACEHOLDER:
         raise UserError(
-            f'{config}: node.secret: found "{STAND_IN}", which everybody knows; use `roamcast key new` and `keys`'
+            f'{config}: node.secret: found "{PLACEHOLDER}", which everybody knows; use `roamcast key new` and `keys`'
         )
     if secret and config is not None and config.stat().st_mode & 0o077:
-        say(f"{config}: node.secret: the file is open to other users; chmod 600 it")
+        print_status(f"{config}: node.secret: the file is open to other users; chmod 600 it")
     try:
         return Keyring.of_text(secret) if settings.key_file is None else keyfile.read(settings.key_file)
     except keyfile.KeyFileError as error:
@@ -217,11 +219,11 @@ def _refuse_flags(args: Arguments) -> None:
             )
 
 
-def _print_unit(config: Path | None, file: File | None) -> int:
+def _print_unit(config: Path | None, file: NodeFile | None) -> int:
     from importlib import resources
 
     from roamcast import node
-    from roamcast.node.host.settings import WRITTEN
+    from roamcast.node.host.settings import OUTPUT_PATHS
 
     if config is None or file is None:
         raise UserError(
@@ -230,7 +232,7 @@ def _print_unit(config: Path | None, file: File | None) -> int:
     unit = Template(resources.files(node).joinpath("host/roamcast.service").read_text(encoding="utf-8"))
     installed, checkout = Path(sys.executable).parent / "roamcast", Path(__file__).resolve().parents[2] / "roamcast"
     command = installed if installed.is_file() else checkout
-    written = [file.keys[key] for key in WRITTEN if key in file.keys]
+    written = [file.keys[key] for key in OUTPUT_PATHS if key in file.keys]
     folders = {STATE, *((STATE / str(path)).parent for path in written)} - {RUNTIME}
     print(
         unit.substitute(

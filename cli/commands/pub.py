@@ -133,13 +133,13 @@ def _warn_about_numeric_text(attributes: Attributes) -> None:
 
 
 def _parse_json(line: str) -> Attributes:
-    from roamcast.node.schema.once import Twice, once
+    from roamcast.node.schema.strict_parsing import DuplicateKeyError, unique_keys
 
     try:
         attributes = json.loads(
-            line, parse_float=lambda number: _parse_float(line.strip(), number), object_pairs_hook=once
+            line, parse_float=lambda number: _parse_float(line.strip(), number), object_pairs_hook=unique_keys
         )
-    except Twice:
+    except DuplicateKeyError:
         raise UserError(f"{_shorten(line.strip())}: a name appears twice; an event has one value per name") from None
     except (ValueError, RecursionError):
         raise UserError(f'{_shorten(line.strip())}: not a JSON object; write {{"kind": "temp", "value": 31}}') from None
@@ -162,9 +162,9 @@ def _is_number_or_bool(text: str) -> bool:
 
 def _parse_float(word: str, number: str) -> float:
     """Parse a float, refusing digits that a double would lose."""
-    from roamcast.node.schema.numbers import beyond_doubles
+    from roamcast.node.schema.strict_parsing import loses_precision
 
-    if beyond_doubles(number):
+    if loses_precision(number):
         raise UserError(
             f"{_shorten(word)}: a number cannot hold all these digits and would be {float(number)!r}; "
             "write that, or text"

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any
 from roamcast.cli.errors import UserError
 
 if TYPE_CHECKING:
-    from roamcast.node.host.settings import File
+    from roamcast.node.host.settings import NodeFile
     from roamcast.node.host.wifi_setup import Interface, Network, Step
 
 from roamcast.cli.arguments import integer, number
@@ -131,7 +131,7 @@ def _resolve_network(args: Arguments) -> tuple[str, Network | None]:
     return name, network
 
 
-def _read_config(path: Path) -> File:
+def _read_config(path: Path) -> NodeFile:
     from roamcast.node.host import settings
 
     try:
@@ -150,7 +150,7 @@ def _up(args: Arguments, name: str, network: Network) -> int:
         _run_steps(country)
     _, radio = _run_command("iw", "phy", f"phy{interface.phy}", "info")
     domain = _run_command("iw", "reg", "get")[1]
-    megahertz = wifi_setup.frequency(network, wifi_setup.phy(radio), wifi_setup.country(domain))
+    megahertz = wifi_setup.frequency(network, wifi_setup.parse_phy(radio), wifi_setup.parse_country(domain))
     steps = wifi_setup.up(interface, network, megahertz)
     _print_steps(steps)
     if args.dry_run:
@@ -183,9 +183,9 @@ def _check_interface(args: Arguments, name: str) -> Interface:
             raise UserError(
                 f"{program} is not installed here; `apt install {'iw' if program == 'iw' else 'iproute2'}` installs it"
             )
-    interfaces = wifi_setup.interfaces(_run_command("iw", "dev")[1])
-    interface = wifi_setup.choose(interfaces, name, [other for _, other in socket.if_nameindex()])
-    conflict = wifi_setup.manager(interface, interfaces, *_find_managers())
+    interfaces = wifi_setup.parse_interfaces(_run_command("iw", "dev")[1])
+    interface = wifi_setup.find_interface(interfaces, name, [other for _, other in socket.if_nameindex()])
+    conflict = wifi_setup.manager_conflict(interface, interfaces, *_find_managers())
     if conflict is not None and args.action == "up":
         raise UserError(conflict)
     if os.geteuid() != 0 and not args.dry_run:
@@ -234,7 +234,7 @@ def _wait_until_joined(name: str, network: Network, wait: float) -> None:
     from roamcast.node.host import wifi_setup
 
     deadline = time.monotonic() + wait
-    while not wifi_setup.joined(
+    while not wifi_setup.is_joined(
         network.mode, *(_run_command("iw", "dev", name, query)[1] for query in ("link", "info"))
     ):
         if time.monotonic() >= deadline:

@@ -54,12 +54,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     """Return 1 if --check finds a difference, otherwise 0."""
-    from roamcast.node.host.journal import JournalError, NoJournal, replay
-    from roamcast.node.host.logs import pieces
+    from roamcast.node.host.journal import JournalError, NotAJournalError, replay
+    from roamcast.node.host.logs import rotated_files
 
     if owner := describe_owner(args.journal):
         info(owner)
-    if earlier := pieces(args.journal):
+    if earlier := rotated_files(args.journal):
         info(
             f"{args.journal}: earlier lives are in files of their own, up to {earlier[-1].name}; replay them one by one"
         )
@@ -77,7 +77,7 @@ def run(args: Arguments) -> int:
             return _compare(replayed, _RecordFile(args.check), until)
         print_lines(map(json.dumps, replayed))
     except JournalError as error:
-        raise UserError(f"{error}; {JOURNAL_HELP}" if isinstance(error, NoJournal) else str(error)) from None
+        raise UserError(f"{error}; {JOURNAL_HELP}" if isinstance(error, NotAJournalError) else str(error)) from None
     except OSError as error:
         explanation = f"; {JOURNAL_HELP}" if str(error.filename) == str(args.journal) else ""
         raise UserError(f"{error.filename}: {error.strerror}{explanation}") from None
@@ -130,14 +130,14 @@ class _RecordFile:
 
     def _read(self) -> Iterator[Record]:
         from roamcast.node.host.journal import JournalError, read_lines
-        from roamcast.node.host.kinds import of_the_shell
+        from roamcast.node.host.record_kinds import is_host_record
 
         for self.position, record in read_lines(self.path, "a record", info):
             if not isinstance(record.get("t"), int | float):
                 raise JournalError(f"{self.position}: not a record; restore the file from a copy")
             if record.get("kind") in GAP_KINDS:
                 self.gaps.add(record["kind"])
-            if not of_the_shell(record):
+            if not is_host_record(record):
                 yield record
 
 

@@ -100,12 +100,12 @@ def _count_unread(client: Client, filters: list[str]) -> int:
 
 
 def _format_event(event: Received) -> str:
-    from roamcast.node.host.control_protocol import attributes_out
+    from roamcast.node.host.control_protocol import encode_attributes
 
     return json.dumps(
         {
             "event": event.id,
-            "attributes": attributes_out(event.attributes),
+            "attributes": encode_attributes(event.attributes),
             "bytes": len(event.payload),
             "hops": event.hops,
             "published": event.published,

@@ -15,7 +15,7 @@ from roamcast.analysis.frames import table as frames
 from roamcast.cli import arguments, main
 from roamcast.mobility.models import MODELS
 from roamcast.node import schema
-from roamcast.node.schema import codes, config
+from roamcast.node.schema import config, record_values
 from roamcast.topologies.schema import faults, groups, obstacles, radio, run, workload, worlds
 from roamcast.topologies.schema.mobility import PluginModel, Static, Trace
 
@@ -166,6 +166,6 @@ GENERATORS = {
     "records": _records,
     "formats": _formats,
     "warnings": lambda: [_table("Code | Meaning", sorted(diagnostics.CODES.items()))],
-    "link-loss-reasons": lambda: [_table("Reason | Meaning", codes.LINK_LOST.items())],
-    "drop-reasons": lambda: [_table("Reason | Meaning", codes.DROPPED.items())],
+    "link-loss-reasons": lambda: [_table("Reason | Meaning", record_values.LINK_LOST.items())],
+    "drop-reasons": lambda: [_table("Reason | Meaning", record_values.DROPPED.items())],
 }

@@ -26,9 +26,9 @@ from roamcast.emulation.field.logs import NodeLog, Record
 from roamcast.emulation.records import AppendOnlyFile
 from roamcast.emulation.rundir import COMPLETE, RunDirectory
 from roamcast.node.config import NodeConfig
-from roamcast.node.host.logs import pieces
-from roamcast.node.schema.copies import OF_THE_SHELL
-from roamcast.node.schema.secret import STAND_IN
+from roamcast.node.host.logs import rotated_files
+from roamcast.node.schema.duplicate_records import LOG_WRITER_KINDS
+from roamcast.node.schema.secret import PLACEHOLDER
 from roamcast.node.types import NodeId
 from roamcast.topologies.schema.run import Run
 from roamcast.util.stages import stage
@@ -67,7 +67,7 @@ def collect(
     """
     settings = config or NodeConfig()
     settings = replace(
-        settings, secret=STAND_IN if settings.secret or settings.signatures else ""
+        settings, secret=PLACEHOLDER if settings.secret or settings.signatures else ""
     )  # never the real key
     with stage("scan the records"):
         node_logs = _scan(sources)
@@ -146,9 +146,9 @@ def _scan(sources: Sequence[Path]) -> list[NodeLog]:
 def _identify_node(path: Path) -> NodeId:
     """Return the node that wrote a log. Raises CollectError if the path is not a usable log."""
     base = path.with_suffix("")
-    if path.suffix[1:].isdecimal() and (base.exists() or len(pieces(base)) > 1):
+    if path.suffix[1:].isdecimal() and (base.exists() or len(rotated_files(base)) > 1):
         raise CollectError(f"{path}: a rotated segment; give {base} to read all segments (create it empty if lost)")
-    for segment in (path, *pieces(path)):
+    for segment in (path, *rotated_files(path)):
         if not segment.is_file():
             raise CollectError(f"{segment}: {'not a regular' if segment.exists() else 'no such'} file; {_HINT}")
     node: NodeId | None = next((line.record["node"] for line in logs.read(path) if line.record), None)
@@ -170,7 +170,7 @@ class _Timing:
         self._jumps: dict[IncarnationId, list[Jump]] = {}
         for log in node_logs:
             for name, record in log.records():
-                if record["kind"] not in OF_THE_SHELL:
+                if record["kind"] not in LOG_WRITER_KINDS:
                     self._add(name, record)
         for receiver, event, claimed, t in self._deliveries:
             publisher, actual = self.published.get(event, (receiver, claimed))

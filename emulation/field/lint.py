@@ -13,8 +13,8 @@ from roamcast.emulation.field.clocks.bounds import IncarnationId
 from roamcast.emulation.field.clocks.suspend import Suspensions
 from roamcast.emulation.field.logs import NodeLog
 from roamcast.node.config import NodeConfig
-from roamcast.node.host.locks import LOCK
-from roamcast.node.host.logs import pieces
+from roamcast.node.host.locks import LOCK_SUFFIX
+from roamcast.node.host.logs import rotated_files
 from roamcast.node.schema.config import as_text, keys
 from roamcast.node.types import NodeId
 
@@ -88,9 +88,11 @@ def check_logs(logs: Sequence[NodeLog], clocks: Clocks, suspensions: Suspensions
 
 def check_folders(sources: Sequence[Path], logs: Sequence[NodeLog]) -> Iterator[str]:
     """Report files in the source folders that look like logs but were not read."""
-    read = {path for log in logs for path in (log.path, *pieces(log.path))}
+    read = {path for log in logs for path in (log.path, *rotated_files(log.path))}
     for source in filter(Path.is_dir, sources):
-        unread = [path.relative_to(source) for path in set(source.rglob("*.jsonl*")) - read if path.suffix != LOCK]
+        unread = [
+            path.relative_to(source) for path in set(source.rglob("*.jsonl*")) - read if path.suffix != LOCK_SUFFIX
+        ]
         if unread:
             yield f"{source}: not read: {abbreviate(sorted(unread))}; give them too if they belong to this walk"
 

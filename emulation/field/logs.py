@@ -20,12 +20,21 @@ from typing import Any, NamedTuple
 
 from roamcast.emulation.field.clocks.bounds import IncarnationId
 from roamcast.node import schema
-from roamcast.node.host.log_compaction import PRECIOUS
-from roamcast.node.host.logs import STANDING, pieces
+from roamcast.node.host.log_compaction import ESSENTIAL_KINDS
+from roamcast.node.host.logs import STATE_RECORDS, rotated_files
 from roamcast.node.schema import checksum
-from roamcast.node.schema.bounds import EPOCH, FORMS, ID, LIFE, LINK, OF_THE_WORLD, TOLD, bounds
-from roamcast.node.schema.copies import OF_THE_SHELL, Copies
-from roamcast.node.schema.once import once
+from roamcast.node.schema.duplicate_records import LOG_WRITER_KINDS, DuplicateDetector
+from roamcast.node.schema.record_values import (
+    EPOCH,
+    ID,
+    LINK,
+    MAX_UPTIME,
+    REPORTED_LINK_FIELDS,
+    TEXT_PATTERNS,
+    WORLD_KIND_PREFIXES,
+    number_range,
+)
+from roamcast.node.schema.strict_parsing import unique_keys
 from roamcast.node.types import NodeId
 
 MAX_LINE_BYTES = 1 << 20
@@ -95,11 +104,11 @@ class NodeLog:
         if kind == "node_started" and not (line.carried and current and current.id[1] == record["epoch"]):
             current = Incarnation((self.node, record["epoch"]), number, line.carried)
             self.incarnations.append(current)
-        if current is None or current.stopped and kind not in OF_THE_SHELL:
+        if current is None or current.stopped and kind not in LOG_WRITER_KINDS:
             return "written while the node was not running"
         if line.carried and current.times and record["t"] < current.times[-1]:
             return ""
-        if kind not in OF_THE_SHELL:  # those borrow the time of a later record
+        if kind not in LOG_WRITER_KINDS:  # those borrow the time of a later record
             current.lines.append(number)
             current.times.append(record["t"])
         author = current.id
@@ -142,7 +151,7 @@ class NodeLog:
 
 def scan(path: Path, node: NodeId) -> NodeLog:
     """Index the log of `node`. Raises OSError."""
-    log, copies = NodeLog(node, path), Copies[int]()
+    log, copies = NodeLog(node, path), DuplicateDetector[int]()
     for number, line in enumerate(read(path, log._add_checksum_failure)):
         if (reason := log._add(number, line)) is not None:
             log.skipped[number] = reason
@@ -166,7 +175,7 @@ def read(path: Path, on_checksum_failure: Callable[[float], None] = lambda t: No
     checker = checksum.Checker()
     seen: set[bytes] = set()
     previous = 0  # number of the preceding segment
-    for segment in [*pieces(path), path]:
+    for segment in [*rotated_files(path), path]:
         header_lines, header_time, consecutive = 0, 0.0, False
         for line in _parse_file(segment):
             record = line.record or {"kind": ""}
@@ -179,14 +188,14 @@ def read(path: Path, on_checksum_failure: Callable[[float], None] = lambda t: No
             if kind == "continued":
                 header_lines, header_time = record["carried"], record["t"]
                 consecutive = record["piece"] == previous + 1
-            elif header_lines and kind in STANDING and record["t"] <= header_time:
+            elif header_lines and kind in STATE_RECORDS and record["t"] <= header_time:
                 header_lines -= 1
-                if line.text not in seen and (kind in PRECIOUS or not consecutive):  # else thinning removed it
+                if line.text not in seen and (kind in ESSENTIAL_KINDS or not consecutive):  # else thinning removed it
                     yield line._replace(carried=True)
             else:
                 header_lines = 0 if line.record else max(header_lines - 1, 0)
                 yield line
-            if kind in STANDING:
+            if kind in STATE_RECORDS:
                 seen.add(line.text)
         if segment != path:
             previous = int(segment.suffix[1:])
@@ -204,7 +213,7 @@ def is_interleaved(stray_lines: int, total: int) -> bool:
 
 
 def _missing_segments(path: Path) -> list[range]:
-    numbers = [int(segment.suffix[1:]) for segment in pieces(path)]
+    numbers = [int(segment.suffix[1:]) for segment in rotated_files(path)]
     present = [range(1), *(range(number, number + 1) for number in numbers)]
     first = next((line.record for line in _parse_file(path) if line.record), None)
     if first and first["kind"] == "continued":
@@ -228,18 +237,20 @@ def _parse_file(path: Path) -> Iterator[Line]:
 def _parse_record(raw: bytes) -> Record | None:
     """Return the record, or None if it is invalid. Kinds and fields of other versions are accepted."""
     try:
-        record = json.loads(raw, parse_constant=int, object_pairs_hook=once)  # int() rejects NaN and Infinity
+        record = json.loads(raw, parse_constant=int, object_pairs_hook=unique_keys)  # int() rejects NaN and Infinity
     except (ValueError, RecursionError):
         return None
     if not isinstance(record, dict) or not isinstance(record.get("kind"), str):
         return None
     t, node = record.get("t", math.inf), record.get("node")
-    if type(t) not in (int, float) or abs(t) > LIFE or type(node) is not int or not 0 <= node <= ID[1]:
+    if type(t) not in (int, float) or abs(t) > MAX_UPTIME or type(node) is not int or not 0 <= node <= ID[1]:
         return None
     if record["kind"] not in schema.records():
         return record
-    well_typed = all(fault.endswith("no such field") for fault in schema.faults(record))
-    return record if well_typed and _in_range("", record) and not record["kind"].startswith(OF_THE_WORLD) else None
+    well_typed = all(fault.endswith("no such field") for fault in schema.record_errors(record))
+    return (
+        record if well_typed and _in_range("", record) and not record["kind"].startswith(WORLD_KIND_PREFIXES) else None
+    )
 
 
 def _in_range(name: str, value: object) -> bool:
@@ -252,20 +263,20 @@ def _in_range(name: str, value: object) -> bool:
         return _is_valid_text(name, value)
     if value is None or isinstance(value, bool) or name in ("t", "node"):
         return True
-    low, high = bounds(name, not isinstance(value, float))
+    low, high = number_range(name, not isinstance(value, float))
     return isinstance(value, int | float) and low <= value <= high
 
 
 def _is_valid_text(name: str, text: str) -> bool:
-    if name not in FORMS:
+    if name not in TEXT_PATTERNS:
         return text.isascii() or not re.search("[\ud800-\udfff]", text)  # UTF-8 cannot encode lone surrogates
-    match = re.fullmatch(FORMS[name], text)
+    match = re.fullmatch(TEXT_PATTERNS[name], text)
     if match and name == "event":
         source, epoch, sequence = map(int, match.groups())
         return source <= ID[1] and 1 <= epoch <= EPOCH[1] and sequence < 2**53
-    if match and FORMS[name] == LINK:
+    if match and TEXT_PATTERNS[name] == LINK:
         low, high = int(match[1]), int(match[2])
-        return max(low, high) <= ID[1] and (low < high or name in TOLD)
+        return max(low, high) <= ID[1] and (low < high or name in REPORTED_LINK_FIELDS)
     return match is not None
 
 

@@ -20,7 +20,7 @@ from typing import Protocol
 from roamcast.emulation.guest import GuestError, packages, qemu, uml
 from roamcast.emulation.guest.packages import Package, Step
 from roamcast.emulation.linux import programs
-from roamcast.node.host import users_folder
+from roamcast.node.host import xdg_directory
 
 KIND_VARIABLE = "ROAMCAST_GUEST"  # environment variable: the kind to use if both are built
 CACHE_HINT = "set XDG_CACHE_HOME to another folder"
@@ -54,7 +54,7 @@ KINDS: dict[str, Kind] = {"uml": uml, "qemu": qemu}  # the better one first
 
 def root() -> Path:
     """Return the folder that holds all guests."""
-    return users_folder("XDG_CACHE_HOME", ".cache") / "roamcast" / "guest"
+    return xdg_directory("XDG_CACHE_HOME", ".cache") / "roamcast" / "guest"
 
 
 def folder(kind: Kind) -> Path:

@@ -39,10 +39,10 @@ from roamcast.emulation.workload.driver import Driver
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import daemon
-from roamcast.node.host.control import Control
-from roamcast.node.host.logs import Journal, Records
+from roamcast.node.host.control import ControlServer
+from roamcast.node.host.logs import JournalFile, RecordLog
 from roamcast.node.host.settings import Settings
-from roamcast.node.host.udp import Radio
+from roamcast.node.host.udp import UdpTransport
 from roamcast.node.roaming.device import Device
 
 END_SIGNAL = signal.SIGUSR1  # tells a node that the run is over
@@ -50,7 +50,7 @@ COUNTER_INTERVAL = 0.5  # s between updates of the shared counters
 CLOCK_TOLERANCE = 0.005  # s; a larger difference means a clock step or preemption between two readings
 
 
-class _UnbufferedRecords(Records):
+class _UnbufferedRecords(RecordLog):
     """Each record is in the file when `append` returns."""
 
     def append(self, t: float, kind: str, fields: dict[str, object]) -> None:
@@ -78,15 +78,15 @@ async def _serve(plan: Plan, host: int, epoch: int, began: float | None, channel
         config=NodeConfig(**plan.scenario.node.model_dump()),
     )
     stats = plan.nodes[host]
-    radio = Radio(settings)
+    radio = UdpTransport(settings)
     control = None
     try:
         first = began is None
         origin = await _await_start(channel) if began is None else began
         port = _port(settings, radio, epoch, plan, origin)
-        journal = None if settings.journal is None else Journal(settings.journal)
+        journal = None if settings.journal is None else JournalFile(settings.journal)
         broker = _make_node(plan, settings, port, journal)
-        control = Control(control_path, broker, port.tick, port.records)
+        control = ControlServer(control_path, broker, port.tick, port.records)
         client = _Client(plan, host, port, broker, journal)
         if first:
             await trio.sleep(max(origin - time.monotonic(), 0.0))
@@ -109,7 +109,9 @@ async def _serve(plan: Plan, host: int, epoch: int, began: float | None, channel
     port.records.close()
 
 
-def _make_node(plan: Plan, settings: Settings, port: daemon.Port, journal: Journal | None) -> Broker | Device:
+def _make_node(
+    plan: Plan, settings: Settings, port: daemon.HostEnvironment, journal: JournalFile | None
+) -> Broker | Device:
     """Return the host's broker, or its device if the host roams."""
     if settings.node in plan.scenario.workload.roam:
         return Device(
@@ -133,13 +135,13 @@ async def _await_start(channel: Channel) -> float:
     return float(answer["began"])
 
 
-def _port(settings: Settings, radio: Radio, epoch: int, plan: Plan, began: float) -> daemon.Port:
+def _port(settings: Settings, radio: UdpTransport, epoch: int, plan: Plan, began: float) -> daemon.HostEnvironment:
     """Return a port whose time counts from monotonic time `began`, even if the wall clock is stepped."""
     stats = plan.nodes[settings.node]
     error = 1.0
     while abs(error) > CLOCK_TOLERANCE:
         wall = time.time() - (time.monotonic() - began)
-        port = daemon.Port(replace(settings, began=wall), radio, epoch)
+        port = daemon.HostEnvironment(replace(settings, began=wall), radio, epoch)
         error = port.tick() - (time.monotonic() - began)
     port.random = keyed_random.stream(plan.scenario.run.seed, "node", settings.node, epoch)
     port.records = _UnbufferedRecords(Path("nodes", f"{settings.node}.jsonl"), settings.node)
@@ -174,7 +176,7 @@ class _Client:
     """Runs the host's share of the workload, with the same random streams as in `sim`."""
 
     def __init__(
-        self, plan: Plan, host: int, port: daemon.Port, broker: Broker | Device, journal: Journal | None
+        self, plan: Plan, host: int, port: daemon.HostEnvironment, broker: Broker | Device, journal: JournalFile | None
     ) -> None:
         self._host, self._port, self._broker, self._journal = host, port, broker, journal
         self._stats = plan.nodes[host]

@@ -12,7 +12,7 @@ from pathlib import Path
 from roamcast.emulation.studies import engine, store
 from roamcast.emulation.studies.backends import Backend
 from roamcast.emulation.studies.engine import Params, Result
-from roamcast.node.schema.once import Twice, once
+from roamcast.node.schema.strict_parsing import DuplicateKeyError, unique_keys
 from roamcast.topologies import ScenarioError
 from roamcast.topologies.keys import has_secret
 
@@ -46,9 +46,9 @@ def read(lines: Iterable[str]) -> dict[str, Params]:
 
 def _parse(line: str) -> tuple[str, Params]:
     try:
-        entry = json.loads(line, object_pairs_hook=once)
+        entry = json.loads(line, object_pairs_hook=unique_keys)
         key, params = entry["key"], {**entry["parameters"]}
-    except Twice as error:
+    except DuplicateKeyError as error:
         raise BatchError(f"found {str(error)[:60]!r} twice; give it once") from None
     except (ValueError, KeyError, TypeError, RecursionError):
         raise BatchError(f"not a JSON object with key and parameters: {line[:60]!r}") from None

@@ -248,12 +248,12 @@ def _key(scenario: dict[str, Any]) -> str:
     if any(names != sorted(names) for names in drawn):  # attributes are drawn in their order, which a key would lose
         workload["order"] = drawn
     if mobility.get("model") == "outside":
-        mobility["sha256"] = plugins.code(plugins.models()[mobility["name"]])
+        mobility["sha256"] = plugins.source_digest(plugins.models()[mobility["name"]])
         if files := list(files_in(mobility.get("parameters"))):
             mobility["files"] = [_digest(name, with_sidecars=True) for name in files]
-    if parts := config.from_outside(scenario["node"]):
-        scenario = scenario | {"parts": {part.name: plugins.code(part) for part in parts.values()}}
-    metrics = sorted(map(plugins.code, plugins.parts(plugins.METRICS)))
+    if parts := config.selected_plugins(scenario["node"]):
+        scenario = scenario | {"parts": {part.name: plugins.source_digest(part) for part in parts.values()}}
+    metrics = sorted(map(plugins.source_digest, plugins.discover(plugins.METRICS)))
     return store.key(
         scenario | {"mobility": mobility, "workload": workload} | ({"metrics": metrics} if metrics else {})
     )

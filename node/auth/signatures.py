@@ -35,7 +35,7 @@ class Signatures:
     """`seams.Signer` and `seams.Verifier` of a broker or a device."""
 
     def __init__(self, endpoint: Endpoint, given: Signing | None) -> None:
-        """Without `given`, it uses the stand-ins. ValueError without a group key, OutsideError without the library."""
+        """Without `given`, it uses the stand-ins. ValueError without a group key, PluginError without the library."""
         if not endpoint.keyed:
             raise ValueError("signatures: found true without a group key; give the node one")
         signing.require()

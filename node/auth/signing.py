@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from hashlib import blake2s
 
-from roamcast.node.schema.plugins import OutsideError
+from roamcast.node.schema.plugins import PluginError
 from roamcast.node.types import NodeId
 
 KEY_BYTES = 32  # of a private key, and of a public one
@@ -37,11 +37,11 @@ def stand_in(node: NodeId) -> bytes:
 
 
 def require() -> None:
-    """Import the library. Raises OutsideError if it is missing."""
+    """Import the library. Raises PluginError if it is missing."""
     try:
         from cryptography.hazmat.primitives.asymmetric import ed25519  # noqa: F401
     except ImportError:
-        raise OutsideError(
+        raise PluginError(
             "node.signatures: signed events need the package cryptography, which is not installed; install Roamcast "
             "with its extra `sign`, or run `pip install cryptography`"
         ) from None

@@ -27,7 +27,7 @@ from roamcast.node.filters.language import (
     FilterError,
     Value,
 )
-from roamcast.node.schema.numbers import beyond_doubles
+from roamcast.node.schema.strict_parsing import loses_precision
 
 MAX_TEXT = 65536  # characters read
 
@@ -241,7 +241,7 @@ def _number(token: Token) -> int | float:
         raise FilterError(
             f"column {token.column}: found `{token.text[:40]}`, which is too close to 0 to tell apart; write 0"
         )
-    if beyond_doubles(token.text):
+    if loses_precision(token.text):
         raise FilterError(
             f"column {token.column}: found `{token.text[:40]}`, which has more digits than a number can "
             f"hold; write {value!r}, "

@@ -29,9 +29,9 @@ from roamcast.node.event import id_of
 from roamcast.node.filters import Filter, FilterError, parse
 from roamcast.node.filters.language import Attributes, check_attributes
 from roamcast.node.host import control_protocol
-from roamcast.node.host.kinds import CLIENT_QUEUE_BYTES, CONTROL_CONNECTIONS
-from roamcast.node.host.locks import Held, Lock
-from roamcast.node.host.logs import Records
+from roamcast.node.host.locks import FileLock, Held
+from roamcast.node.host.logs import RecordLog
+from roamcast.node.host.record_kinds import CLIENT_QUEUE_BYTES, CONTROL_CONNECTIONS
 from roamcast.node.local_clients import ClientError
 from roamcast.node.roaming.device import Device
 from roamcast.node.routing import flooding
@@ -54,14 +54,14 @@ class ControlError(Exception):
     """The control socket cannot be created; the text says why and what to do."""
 
 
-class Control:
+class ControlServer:
     """The listening end at `path`. `tick()` is called before each input of the broker.
 
     `serve` runs until it is cancelled; `close` removes the socket.
     """
 
     def __init__(
-        self, path: Path, broker: Broker | Device, tick: Callable[[], object], records: Records | None = None
+        self, path: Path, broker: Broker | Device, tick: Callable[[], object], records: RecordLog | None = None
     ) -> None:
         """`records`: of the node. A program gets an answer or event only once that is written there."""
         self.broker, self.tick, self.records = broker, tick, records
@@ -133,7 +133,7 @@ class Control:
 class _Connection:
     """One local program: reads its requests, writes answers and events."""
 
-    def __init__(self, name: str, stream: trio.SocketStream, control: Control) -> None:
+    def __init__(self, name: str, stream: trio.SocketStream, control: ControlServer) -> None:
         self._name = name
         self._stream = stream
         self._control = control
@@ -201,8 +201,8 @@ class _Connection:
                 self._put(control_protocol.encode(await self._answer(raw)))
                 await trio.lowlevel.checkpoint()
                 await self._written(MAX_WAITING)  # backpressure on a program that does not read its answers
-            if len(buffer) > control_protocol.LONGEST:
-                error = f"found a line of more than {control_protocol.LONGEST} bytes; send shorter lines (the connection ends)"
+            if len(buffer) > control_protocol.MAX_LINE_BYTES:
+                error = f"found a line of more than {control_protocol.MAX_LINE_BYTES} bytes; send shorter lines (the connection ends)"
                 self._put(control_protocol.encode({"ok": False, "error": error}))
                 with trio.move_on_after(1):
                     await self._written()
@@ -234,7 +234,7 @@ class _Connection:
                 done |= await self._kept(done["event"], request.get("synced", False))
             elif request["do"] == "settle" and not self._left:
                 done = await self._settled(float(request["within"]))
-        except (control_protocol.BadLine, ClientError, FilterError) as error:
+        except (control_protocol.ProtocolError, ClientError, FilterError) as error:
             return {"ok": False, "error": _abridged(str(error))}
         return {"ok": True, **done}
 
@@ -259,8 +259,8 @@ class _Connection:
             return {"held": self._broker.unadvertise(self._name, request["filter"])}
         if what == "settle":
             return {}
-        attributes = control_protocol.attributes_in(request["attributes"])
-        payload = control_protocol.binary_in("payload", request.get("payload", ""))
+        attributes = control_protocol.decode_attributes(request["attributes"])
+        payload = control_protocol.decode_bytes("payload", request.get("payload", ""))
         _refuse_oversized(self._broker.config, self._broker.local, attributes, payload)
         if request.get("synced") and (self._records is None or not self._records.kept):
             raise ClientError("this node keeps no records to sync; start it with --records, or publish without synced")
@@ -306,8 +306,8 @@ class _Connection:
         raw = control_protocol.encode(
             {
                 "event": str(name),
-                "attributes": control_protocol.attributes_out(event.attributes),
-                "payload": control_protocol.binary_out(event.payload),
+                "attributes": control_protocol.encode_attributes(event.attributes),
+                "payload": control_protocol.encode_bytes(event.payload),
                 "hops": event.hop_count,
                 "published": event.published,
                 "recovered": recovered,
@@ -372,7 +372,7 @@ class _Connection:
 def _request(raw: bytes) -> dict[str, Any]:
     """Decode a request and parse its filter. Raises BadLine and FilterError."""
     request = control_protocol.decode(raw)
-    control_protocol.check(request)
+    control_protocol.check_request(request)
     return request | {"filter": parse(request["filter"])} if "filter" in request else request
 
 
@@ -397,10 +397,10 @@ def _refuse_oversized(config: NodeConfig, local: Peer, attributes: dict[str, obj
         raise ClientError(f"found an event of {size} bytes with its header; expected at most {limit} ({why})")
 
 
-def _own(path: Path) -> Lock:
+def _own(path: Path) -> FileLock:
     """Of two nodes that start at once over a dead socket one has it. Raises ControlError."""
     try:
-        return Lock(path)
+        return FileLock(path)
     except Held:
         raise ControlError(f"{path}: a node already listens here; stop it, or give another path") from None
     except OSError as error:

@@ -36,15 +36,14 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
-from roamcast.node.schema.numbers import beyond_doubles
-from roamcast.node.schema.once import Twice, once
+from roamcast.node.schema.strict_parsing import DuplicateKeyError, loses_precision, unique_keys
 
 PROTOCOL = 1
-LONGEST_WAIT = 60.0  # s
-LONGEST = 1 << 18  # bytes of one line: an event with all its bounds used up, in base64 and escapes, fits
+MAX_SETTLE_TIME = 60.0  # s
+MAX_LINE_BYTES = 1 << 18  # bytes of one line: an event with all its bounds used up, in base64 and escapes, fits
 
 
-class BadLine(ValueError):
+class ProtocolError(ValueError):
     """A line that says nothing this protocol knows; the text is a sentence."""
 
 
@@ -53,23 +52,23 @@ def encode(line: Mapping[str, object]) -> bytes:
 
 
 def _exact(number: str) -> float:
-    if beyond_doubles(number):
-        raise BadLine(f"{number[:40]} has more digits than a number can hold; write {float(number)!r}, or text")
+    if loses_precision(number):
+        raise ProtocolError(f"{number[:40]} has more digits than a number can hold; write {float(number)!r}, or text")
     return float(number)
 
 
 def decode(raw: bytes) -> dict[str, Any]:
     """One line as an object. Raises BadLine."""
     try:
-        line = json.loads(raw, object_pairs_hook=once, parse_float=_exact)
-    except BadLine:
+        line = json.loads(raw, object_pairs_hook=unique_keys, parse_float=_exact)
+    except ProtocolError:
         raise
-    except Twice as error:
-        raise BadLine(f"{str(error)!r} stands there twice") from None
+    except DuplicateKeyError as error:
+        raise ProtocolError(f"{str(error)!r} stands there twice") from None
     except (ValueError, RecursionError):
         line = None
     if not isinstance(line, dict):
-        raise BadLine("not a JSON object on one line")
+        raise ProtocolError("not a JSON object on one line")
     return line
 
 
@@ -85,61 +84,61 @@ _REQUESTS: dict[str, dict[str, tuple[type, bool]]] = {
 _CALLED = {str: "a text", dict: "an object of names and values", bool: "true or false", float: "a number of seconds"}
 
 
-def check(request: Mapping[str, Any]) -> None:
+def check_request(request: Mapping[str, Any]) -> None:
     """Whether it is a request as above, nothing more and nothing less. Raises BadLine."""
     what = request.get("do")
     keys = _REQUESTS.get(what) if isinstance(what, str) else None
     if keys is None:
-        raise BadLine(f'"do" is one of {", ".join(_REQUESTS)}')
+        raise ProtocolError(f'"do" is one of {", ".join(_REQUESTS)}')
     for key, value in request.items():
         if key != "do" and key not in keys:
-            raise BadLine(f'"{what}" takes no {key!r}; it takes {" and ".join(keys)}')
+            raise ProtocolError(f'"{what}" takes no {key!r}; it takes {" and ".join(keys)}')
         wanted = keys[key][0] if key != "do" else str
         if wanted is float and type(value) is int:
             continue
         if type(value) is not wanted:
-            raise BadLine(f'"{what}" takes "{key}", {_CALLED[wanted]}')
+            raise ProtocolError(f'"{what}" takes "{key}", {_CALLED[wanted]}')
     for key, (wanted, needed) in keys.items():
         if needed and key not in request:
-            raise BadLine(f'"{what}" takes "{key}", {_CALLED[wanted]}')
-    if what == "settle" and not 0 <= request["within"] <= LONGEST_WAIT:
-        raise BadLine(f'"within" is a number of seconds from 0 to {LONGEST_WAIT:g}')
+            raise ProtocolError(f'"{what}" takes "{key}", {_CALLED[wanted]}')
+    if what == "settle" and not 0 <= request["within"] <= MAX_SETTLE_TIME:
+        raise ProtocolError(f'"within" is a number of seconds from 0 to {MAX_SETTLE_TIME:g}')
 
 
-def attributes_out(attributes: Mapping[str, object]) -> dict[str, object]:
+def encode_attributes(attributes: Mapping[str, object]) -> dict[str, object]:
     return {
-        name: {"bytes": binary_out(bytes(value))} if isinstance(value, bytes | bytearray) else value
+        name: {"bytes": encode_bytes(bytes(value))} if isinstance(value, bytes | bytearray) else value
         for name, value in attributes.items()
     }
 
 
-def attributes_in(found: object) -> dict[str, object]:
+def decode_attributes(found: object) -> dict[str, object]:
     """The attributes of a line; their names and values are checked by whoever publishes them. Raises BadLine."""
     if not isinstance(found, dict):
-        raise BadLine('"attributes" is an object of names and values')
+        raise ProtocolError('"attributes" is an object of names and values')
     return {name: _value_in(name, value) for name, value in found.items()}
 
 
 def _value_in(name: str, value: object) -> object:
     if isinstance(value, dict):
         if set(value) != {"bytes"}:
-            raise BadLine(f'attribute {name!r}: bytes are {{"bytes": BASE64}}')
-        return binary_in(f"attribute {name!r}", value["bytes"])
+            raise ProtocolError(f'attribute {name!r}: bytes are {{"bytes": BASE64}}')
+        return decode_bytes(f"attribute {name!r}", value["bytes"])
     if not isinstance(value, str | int | float):
-        raise BadLine(f"attribute {name!r}: a value is text, a number, true, false or bytes")
+        raise ProtocolError(f"attribute {name!r}: a value is text, a number, true, false or bytes")
     return value
 
 
-def binary_out(data: bytes) -> str:
+def encode_bytes(data: bytes) -> str:
     return base64.b64encode(data).decode()
 
 
-def binary_in(what: str, text: object) -> bytes:
+def decode_bytes(what: str, text: object) -> bytes:
     """The bytes that a text of base64 says. Raises BadLine, also for one that would be written otherwise: bits that are
     not zero behind the last byte belong to bytes that are not there."""
     try:
-        if isinstance(text, str) and binary_out(data := base64.b64decode(text, validate=True)) == text:
+        if isinstance(text, str) and encode_bytes(data := base64.b64decode(text, validate=True)) == text:
             return data
     except (binascii.Error, ValueError):
         pass
-    raise BadLine(f"{what}: not base64")
+    raise ProtocolError(f"{what}: not base64")

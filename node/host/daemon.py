@@ -21,18 +21,18 @@ import trio
 
 from roamcast.node import plugins
 from roamcast.node.broker import Broker
-from roamcast.node.host import DaemonError, keyfile, roster, say
-from roamcast.node.host.control import Control, ControlError
+from roamcast.node.host import DaemonError, keyfile, print_status, roster
+from roamcast.node.host.control import ControlError, ControlServer
 from roamcast.node.host.epoch import default_state, machine_clock, next_epoch, random_epoch
 from roamcast.node.host.journal import JournaledBroker
-from roamcast.node.host.locks import Held, Lock
-from roamcast.node.host.logs import FieldRecords, Journal, Records
+from roamcast.node.host.locks import FileLock, Held
+from roamcast.node.host.logs import FieldRecordLog, JournalFile, RecordLog
 from roamcast.node.host.settings import MEGABYTE, Settings
-from roamcast.node.host.udp import Radio
+from roamcast.node.host.udp import UdpTransport
 from roamcast.node.link.endpoint import DATAGRAMS
 from roamcast.node.roaming.device import Device
 from roamcast.node.routing.flooding import TOO_LARGE
-from roamcast.node.schema.config import shared
+from roamcast.node.schema.config import shared_settings
 from roamcast.node.types import Epoch
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import HOST_BUDGET
@@ -52,7 +52,7 @@ UNREADABLE = {
 
 
 def run(settings: Settings) -> None:
-    """Run a node until SIGTERM or SIGINT, then end its life in order. Raises DaemonError, and OutsideError for parts
+    """Run a node until SIGTERM or SIGINT, then end its life in order. Raises DaemonError, and PluginError for parts
     from outside the checkout that do not fit."""
     plugins.check(settings.config)
     gc.freeze()  # a full collection stops the node, and need not look at all that was imported
@@ -64,18 +64,18 @@ def run(settings: Settings) -> None:
 
 async def _main(settings: Settings) -> None:
     state = settings.state or default_state(settings.node)
-    locks = hold({"records": settings.records, "journal": settings.journal, "state": state})
+    locks = lock_files({"records": settings.records, "journal": settings.journal, "state": state})
     radio = control = port = None
     try:
-        radio = Radio(settings)
+        radio = UdpTransport(settings)
         epoch = random_epoch() if settings.keyed else next_epoch(state, settings.node)
         budget = None if settings.disk is None else settings.disk * MEGABYTE // (2 if settings.journal else 1)
-        journal = None if settings.journal is None else Journal(settings.journal, budget)
-        port = Port(settings, radio, epoch, FieldRecords(settings.records, settings.node, budget, journal))
+        journal = None if settings.journal is None else JournalFile(settings.journal, budget)
+        port = HostEnvironment(settings, radio, epoch, FieldRecordLog(settings.records, settings.node, budget, journal))
         radio.record = port.record
         broker = make_broker(settings, port, journal)
         if settings.control is not None:
-            control = Control(settings.control, broker, port.tick, port.records)
+            control = ControlServer(settings.control, broker, port.tick, port.records)
         radio.warn()
         await serve(
             port,
@@ -97,16 +97,19 @@ async def _main(settings: Settings) -> None:
             lock.release()
 
 
-def _announce(settings: Settings, port: Port) -> None:
+def _announce(settings: Settings, port: HostEnvironment) -> None:
     port.record(
-        "settings", shared=[{"key": key, "value": value} for key, value in shared(asdict(settings.config)).items()]
+        "settings",
+        shared=[{"key": key, "value": value} for key, value in shared_settings(asdict(settings.config)).items()],
     )
-    say(f"node {settings.node}, epoch {port.epoch}, on {port.radio.describe()}")
+    print_status(f"node {settings.node}, epoch {port.epoch}, on {port.radio.describe()}")
     if not settings.keyed:
-        say("no group key, so anyone in range can forge events and disrupt the network; see `roamcast key new`")
+        print_status(
+            "no group key, so anyone in range can forge events and disrupt the network; see `roamcast key new`"
+        )
 
 
-async def _follow_keys(settings: Settings, port: Port, broker: Broker) -> None:
+async def _follow_keys(settings: Settings, port: HostEnvironment, broker: Broker) -> None:
     """Read the key file, the signing key and the roster again at each SIGHUP."""
     with trio.open_signal_receiver(signal.SIGHUP) as signals:
         async for _ in signals:
@@ -116,36 +119,36 @@ async def _follow_keys(settings: Settings, port: Port, broker: Broker) -> None:
                 _change_signing(settings.signing_key, settings.roster, port, broker)
 
 
-def _rekey(path: Path, port: Port, broker: Broker) -> None:
+def _rekey(path: Path, port: HostEnvironment, broker: Broker) -> None:
     try:
         keys = keyfile.read(path)
     except keyfile.KeyFileError as error:
-        say(f"{error}; the node keeps the keys that it has")
+        print_status(f"{error}; the node keeps the keys that it has")
         return
     port.tick()
     broker.rekey(keys)
-    say(f"{path}: accepting the keys {', '.join(map(str, keys.numbers))}, and sending with key {keys.sending}")
+    print_status(f"{path}: accepting the keys {', '.join(map(str, keys.numbers))}, and sending with key {keys.sending}")
 
 
-def _change_signing(key: Path, path: Path, port: Port, broker: Broker) -> None:
+def _change_signing(key: Path, path: Path, port: HostEnvironment, broker: Broker) -> None:
     try:
         signing = roster.read(broker.local.node, key, path)
     except keyfile.KeyFileError as error:
-        say(f"{error}; the node keeps the signing key and the roster that it has")
+        print_status(f"{error}; the node keeps the signing key and the roster that it has")
         return
     port.tick()
     broker.change_signing(signing)
-    say(f"{path}: accepting the events of {len(signing.roster or ())} publishers, and signing with {key}")
+    print_status(f"{path}: accepting the events of {len(signing.roster or ())} publishers, and signing with {key}")
 
 
-def hold(files: Mapping[str, Path | None]) -> list[Lock]:
+def lock_files(files: Mapping[str, Path | None]) -> list[FileLock]:
     """Locks on a node's files, by the options that name them: two nodes on one of them would ruin both lives. Raises
     DaemonError when another node has one."""
-    locks: list[Lock] = []
+    locks: list[FileLock] = []
     try:
         for option, path in files.items():
             if path is not None and (path.is_file() or not path.exists()):  # no terminal, no pipe
-                locks.append(Lock(path))
+                locks.append(FileLock(path))
     except (Held, OSError) as error:
         for lock in locks:
             lock.release()
@@ -158,9 +161,9 @@ def hold(files: Mapping[str, Path | None]) -> list[Lock]:
 
 
 async def serve(
-    port: Port,
+    port: HostEnvironment,
     broker: Broker | Device,
-    control: Control | None,
+    control: ControlServer | None,
     *others: Callable[[], Awaitable[None]],
     started: Callable[[], object] = lambda: None,
 ) -> None:
@@ -186,7 +189,7 @@ async def serve(
             world.cancel_scope.cancel()
 
 
-def make_broker(settings: Settings, port: Port, journal: Journal | None = None) -> Broker:
+def make_broker(settings: Settings, port: HostEnvironment, journal: JournalFile | None = None) -> Broker:
     """The node's broker on its port, with a journal where there is one."""
     keys, signing = settings.keys, settings.signing
     if journal is None:
@@ -208,14 +211,14 @@ class _Timer:
         self.action = None
 
 
-class Port:
+class HostEnvironment:
     """node.environment.Environment over trio's clock, one heap of timers, the radio and the records."""
 
-    def __init__(self, settings: Settings, radio: Radio, epoch: Epoch, records: Records | None = None) -> None:
+    def __init__(self, settings: Settings, radio: UdpTransport, epoch: Epoch, records: RecordLog | None = None) -> None:
         self.epoch = epoch
         self.radio = radio
         self.random = random.Random(f"{settings.node}/{epoch}/{random.SystemRandom().getrandbits(128)}")
-        self.records = records or Records(settings.records, settings.node)
+        self.records = records or RecordLog(settings.records, settings.node)
         self.broadcast = radio.broadcast
         self.unicast = radio.unicast
         self.source = radio.source
@@ -267,9 +270,13 @@ class Port:
                 "unless it is forged, give both nodes the same roster and group keys, and `signatures = true`"
             )
         elif kind == "diameter_exceeded":
-            say(f"the tree has a path of {fields['hops']} hops, so leases may expire too early; raise node.diameter")
+            print_status(
+                f"the tree has a path of {fields['hops']} hops, so leases may expire too early; raise node.diameter"
+            )
         elif kind == "limit_reached" and fields["name"] == DATAGRAMS:
-            say("the node has reached its datagram limit for this life and is now silent; start the node again")
+            print_status(
+                "the node has reached its datagram limit for this life and is now silent; start the node again"
+            )
         elif kind == "limit_reached" and fields["name"] == TOO_LARGE:
             self._say_once(f"an event is too large for a flood ({fields['limit']} bytes), so no other node gets it")
         elif kind == "event_dropped" and fields["reason"] == "overflow":
@@ -278,7 +285,7 @@ class Port:
     def _say_once(self, sentence: str) -> None:
         if sentence not in self._said and len(self._said) < MAX_WARNINGS:
             self._said.add(sentence)
-            say(f"{sentence} (further cases appear only in the records)")
+            print_status(f"{sentence} (further cases appear only in the records)")
 
     def call_later(self, delay: float, action: Callable[[], None]) -> _Timer:
         timer = _Timer(action)

@@ -12,9 +12,9 @@ import secrets
 import time
 from pathlib import Path
 
-from roamcast.node.host import DaemonError, say, users_folder
+from roamcast.node.host import DaemonError, print_status, xdg_directory
 from roamcast.node.host.files import create
-from roamcast.node.schema.once import once
+from roamcast.node.schema.strict_parsing import unique_keys
 from roamcast.node.types import Epoch, NodeId
 
 BORN = 1_672_531_200  # unix time: 2023; no clock that is right says less
@@ -25,7 +25,7 @@ def default_state(node: NodeId) -> Path:
     if os.geteuid() == 0:
         folder = Path("/var/lib/roamcast")
     else:
-        folder = users_folder("XDG_STATE_HOME", ".local/state") / "roamcast"
+        folder = xdg_directory("XDG_STATE_HOME", ".local/state") / "roamcast"
     return folder / f"node-{node}.json"
 
 
@@ -58,7 +58,7 @@ def next_epoch(path: Path, node: NodeId) -> Epoch:
         clock = int(time.time())
         epoch = max(last + 1, clock if last == 0 and clock < 2**32 - 2**20 else 1)
         if last == 0 and epoch < BORN:
-            say(
+            print_status(
                 f"{path}: not found, and the clock is wrong: this life has epoch {epoch}; if this node ran "
                 "before, other nodes will consider this life older; set the clock and start again"
             )
@@ -87,7 +87,7 @@ def _last_epoch(path: Path, node: NodeId) -> Epoch:
     if not path.exists():
         return 0
     try:
-        state = json.loads(path.read_bytes(), object_pairs_hook=once)
+        state = json.loads(path.read_bytes(), object_pairs_hook=unique_keys)
         owner, epoch = state["node"], state["epoch"]
         if not (type(epoch) is int and 0 < epoch < 2**32):
             raise ValueError

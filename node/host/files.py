@@ -7,7 +7,7 @@ import os
 from pathlib import Path
 from typing import BinaryIO
 
-from roamcast.node.host import say
+from roamcast.node.host import print_status
 
 SEARCHED = 1 << 16  # bytes; a card may have damaged the first lines, and the node must still start
 UNWRITTEN = b"\0\xff"  # what a power cut can leave in place of data
@@ -37,4 +37,4 @@ def check_appending(path: Path, what: str, *openings: bytes) -> None:
             raise OSError(errno.EEXIST, f"it holds something other than {what}")
         file.seek(-1, os.SEEK_END)
         if file.read() != b"\n":
-            say(f"{path}: its last line was cut short, and is left out")
+            print_status(f"{path}: its last line was cut short, and is left out")

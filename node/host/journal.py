@@ -48,16 +48,16 @@ from roamcast.node.environment import Environment, Timer
 from roamcast.node.event import id_of
 from roamcast.node.faults import ORDERS, Injection
 from roamcast.node.filters import Filter, FilterError, parse
-from roamcast.node.host.control_protocol import binary_in, binary_out
+from roamcast.node.host.control_protocol import decode_bytes, encode_bytes
 from roamcast.node.host.journal_replay import Replayed
 from roamcast.node.host.journaldoubts import Doubts, code_digest
 from roamcast.node.link.endpoint import ONLY_COUNTED, Decode
 from roamcast.node.local_clients import ClientError, Deliver
 from roamcast.node.schema import secret
 from roamcast.node.schema.config import defaults as config_defaults
-from roamcast.node.schema.config import from_outside
-from roamcast.node.schema.once import once
-from roamcast.node.schema.plugins import PARTS, Part, code
+from roamcast.node.schema.config import selected_plugins
+from roamcast.node.schema.plugins import PARTS, Plugin, source_digest
+from roamcast.node.schema.strict_parsing import unique_keys
 from roamcast.node.types import Epoch, EventId, NodeId
 
 FORMAT = 1
@@ -68,7 +68,7 @@ class JournalError(Exception):
     """A journal that cannot be replayed; the text is one line with file and line number."""
 
 
-class NoJournal(JournalError):
+class NotAJournalError(JournalError):
     """Something else altogether, such as a node's records."""
 
 
@@ -140,7 +140,7 @@ class JournaledBroker(Broker):
         self._junk: Counter[str] = Counter()
         if keys is None and secret.is_private(config.secret):
             keys = Keyring.of_text(config.secret)
-        parts = {key: _told(part) for key, part in from_outside(asdict(config)).items()}
+        parts = {key: _told(part) for key, part in selected_plugins(asdict(config)).items()}
         self._write(
             {
                 "journal": FORMAT,
@@ -151,7 +151,7 @@ class JournaledBroker(Broker):
                 **({"parts": parts} if parts else {}),
                 **({} if keys is None else _numbers(keys)),
                 **as_json(signing),
-                "config": asdict(config) | {"secret": secret.stored(config.secret)},
+                "config": asdict(config) | {"secret": secret.redacted(config.secret)},
                 "work_budget": work_budget,
                 "random": env.random.getstate(),
                 "t": env.now(),  # parts look at the clock when they are made
@@ -204,9 +204,9 @@ class JournaledBroker(Broker):
             return False
         self._input(
             "datagram",
-            data=binary_out(datagram),
+            data=encode_bytes(datagram),
             **({} if signal is None else {"signal": signal}),
-            **({"source": binary_out(source)} if source else {}),
+            **({"source": encode_bytes(source)} if source else {}),
         )
         return super().datagram_received(datagram, signal, source)
 
@@ -249,14 +249,14 @@ class JournaledBroker(Broker):
         self._input(
             "publish",
             client=client,
-            payload=binary_out(payload),
+            payload=encode_bytes(payload),
             attributes={name: _to_json(value) for name, value in attributes.items()},
         )
         return super().publish(client, attributes, payload)
 
 
-def _told(part: Part) -> dict[str, str]:
-    more = {} if code(part) == part.sha256 else {"code": code(part)}
+def _told(part: Plugin) -> dict[str, str]:
+    more = {} if source_digest(part) == part.sha256 else {"code": source_digest(part)}
     return {"name": part.name, "sha256": part.sha256, **more}
 
 
@@ -270,11 +270,11 @@ def _check(key: Key) -> str:
 
 
 def _to_json(value: object) -> object:
-    return {"bytes": binary_out(value)} if isinstance(value, bytes) else value
+    return {"bytes": encode_bytes(value)} if isinstance(value, bytes) else value
 
 
 def _from_json(value: Any) -> Any:
-    return binary_in("an attribute", value["bytes"]) if isinstance(value, dict) else value
+    return decode_bytes("an attribute", value["bytes"]) if isinstance(value, dict) else value
 
 
 # ---- replay ------------------------------------------------------------------------------------
@@ -305,10 +305,10 @@ def replay(
                 continue
             if "journal" in line:
                 life = _begin(line, keys)
-                doubts.parts(where, line.get("parts", {}), from_outside(asdict(life[0].config)))
+                doubts.parts(where, line.get("parts", {}), selected_plugins(asdict(life[0].config)))
                 continue
             if life is None and "in" not in line:
-                raise NoJournal("not a journal")
+                raise NotAJournalError("not a journal")
             if life is None:
                 raise JournalError("an input before the first header line")
             broker, env = life
@@ -321,7 +321,7 @@ def replay(
                 f"{where}: damaged line ({type(error).__name__}: {error}); restore the file from a copy"
             ) from None
     if life is None:
-        raise NoJournal(f"{path}: there is no whole line in it")
+        raise NotAJournalError(f"{path}: there is no whole line in it")
     if before is not None:
         yield from _done(*before)
     doubts.end()
@@ -365,7 +365,7 @@ def read_lines(
                 say(f"{path}:{number}: cut short, and left out")
                 return
             try:
-                line = json.loads(raw, object_pairs_hook=once)
+                line = json.loads(raw, object_pairs_hook=unique_keys)
             except (ValueError, RecursionError):
                 line = None
             if not isinstance(line, dict):
@@ -423,7 +423,7 @@ def _ring(line: Mapping[str, Any], keys: Keyring | None) -> Keyring:
 
 def _same_parts(header: Mapping[str, Any]) -> None:
     """The parts from outside the checkout are the very ones that the journaled node had. Raises JournalError."""
-    given = from_outside({**config_defaults(), **header["config"]})
+    given = selected_plugins({**config_defaults(), **header["config"]})
     cure = f"name the copy in the run's parts folder, or its file, in {PARTS[1]}"
     for key, told in header.get("parts", {}).items():
         part = given.get(key)
@@ -453,10 +453,10 @@ def _action(broker: Broker, env: Replayed, line: dict[str, Any], keys: Keyring |
         signal = line.get("signal")
         if signal is not None and type(signal) is not int:
             raise ValueError("the signal is not a whole number")
-        source = binary_in("source", line.get("source", ""))
+        source = decode_bytes("source", line.get("source", ""))
         if len(source) > 255:
             raise ValueError("the source is longer than 255 bytes")
-        data = binary_in("data", line["data"])
+        data = decode_bytes("data", line["data"])
         if broker.endpoint.only_counts(data, source) in ("forged", "key"):
             raise ValueError("the datagram's tag is wrong, and no node journals such a one")
         return partial(broker.datagram_received, data, signal, source)
@@ -509,7 +509,7 @@ def _client_operation(broker: Broker, env: Replayed, line: dict[str, Any]) -> Ca
         return partial(getattr(broker, kind), line["client"], line["filter"])
     if kind == "publish":
         attributes = {name: _from_json(value) for name, value in line["attributes"].items()}
-        return partial(broker.publish, line["client"], attributes, binary_in("payload", line["payload"]))
+        return partial(broker.publish, line["client"], attributes, decode_bytes("payload", line["payload"]))
     raise JournalError(f"unknown input {kind!r}")
 
 

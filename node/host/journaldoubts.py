@@ -8,7 +8,7 @@ from functools import cache
 from pathlib import Path
 
 from roamcast.node import __version__
-from roamcast.node.schema.plugins import Part, code
+from roamcast.node.schema.plugins import Plugin, source_digest
 
 
 @cache
@@ -48,10 +48,10 @@ class Doubts:
             self._next_input = number + 1
         self._running_at = "" if line.get("in") in ("stop", "flush") else where
 
-    def parts(self, where: str, journaled: Mapping[str, Mapping[str, str]], loaded: Mapping[str, Part]) -> None:
+    def parts(self, where: str, journaled: Mapping[str, Mapping[str, str]], loaded: Mapping[str, Plugin]) -> None:
         """Check that the modules which each plugin imports are unchanged."""
         for key, part in journaled.items():
-            if part.get("code", part["sha256"]) != code(loaded[key]):
+            if part.get("code", part["sha256"]) != source_digest(loaded[key]):
                 self._warn(
                     f"{where}: the node's {key} {loaded[key].name!r} had other modules or another package than now, "
                     "so the records may differ from the node's"

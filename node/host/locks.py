@@ -11,18 +11,18 @@ import fcntl
 import os
 from pathlib import Path
 
-LOCK = ".lock"  # behind the name of what is locked
+LOCK_SUFFIX = ".lock"  # behind the name of what is locked
 
 
 class Held(Exception):
     """Another process has the lock."""
 
 
-class Lock:
+class FileLock:
     """Locks `path` for this process until `release`. Raises Held, and OSError if the lock file cannot be created."""
 
     def __init__(self, path: Path) -> None:
-        self._path = path.with_name(path.name + LOCK)
+        self._path = path.with_name(path.name + LOCK_SUFFIX)
         path.parent.mkdir(parents=True, exist_ok=True)
         while True:
             self._file = os.open(self._path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC | os.O_NOFOLLOW, 0o600)

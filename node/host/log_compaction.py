@@ -13,7 +13,7 @@ from roamcast.node.schema import checksum
 
 STEP = 1 << 20  # bytes read at a time, so that the next sync does not wait for a whole piece
 # Who wanted what, what was published and delivered, the tree, the clocks, and what is known to be missing.
-PRECIOUS = frozenset(
+ESSENTIAL_KINDS = frozenset(
     """node_started node_stopped subscribed unsubscribed advertised unadvertised published delivered undelivered
     link_gained link_lost tree_state clock machine_clock settings datagram_sent continued records_lost
     records_thinned""".split()
@@ -24,7 +24,7 @@ _PREFIX = re.compile(
 _CARRIED = re.compile(rb'"carried":(\d+)')
 
 
-def thin(piece: Path, scratch: Path) -> Generator[None, None, None]:
+def compact(piece: Path, scratch: Path) -> Generator[None, None, None]:
     """Rewrite a segment without its dispensable records, atomically. Yields after each STEP. Raises OSError."""
     try:
         with piece.open("rb") as source, create(scratch) as target:
@@ -61,7 +61,7 @@ def _compacted(lines: Iterable[bytes]) -> Iterator[bytes]:
             yield _summary(previous, removed)
             removed = 0
         aligns_clocks = kind == "datagram_heard" and record["peer"] in neighbors
-        if kind in PRECIOUS or aligns_clocks:
+        if kind in ESSENTIAL_KINDS or aligns_clocks:
             yield line
         elif kind != checksum.KIND:  # a checksum would no longer match, and is no loss
             removed += 1

@@ -27,17 +27,17 @@ from typing import BinaryIO, TextIO
 
 import trio
 
-from roamcast.node.host import DaemonError, log_compaction, say
+from roamcast.node.host import DaemonError, log_compaction, print_status
 from roamcast.node.host.files import check_appending, no_link
 from roamcast.node.host.journal import open_journal
-from roamcast.node.host.log_compaction import thin
+from roamcast.node.host.log_compaction import compact
 from roamcast.node.schema import checksum
 from roamcast.node.types import NodeId
 
 PIECES = 8  # in a budget, the one being written included
 SLOW = 0.5  # s; a disk that takes longer to sync is told of
 # what a record begins, and which fields it is known by; the record that ends it; a later one takes its place
-STANDING = {
+STATE_RECORDS = {
     "node_started": (),
     "subscribed": ("client", "hash"),
     "advertised": ("client", "hash"),
@@ -57,7 +57,7 @@ ENDS = {
 }
 
 
-def pieces(path: Path) -> list[Path]:
+def rotated_files(path: Path) -> list[Path]:
     """The full pieces of a rotated file, oldest first."""
     found = [p for p in path.parent.glob(f"{glob.escape(path.name)}.*") if p.name[len(path.name) + 1 :].isdecimal()]
     return sorted(found, key=lambda p: int(p.suffix[1:]))
@@ -65,7 +65,7 @@ def pieces(path: Path) -> list[Path]:
 
 def rotate(path: Path) -> Path:
     """Make the file its newest piece and return that path."""
-    before = pieces(path)
+    before = rotated_files(path)
     return path.rename(path.with_name(f"{path.name}.{int(before[-1].suffix[1:]) + 1 if before else 1}"))
 
 
@@ -81,7 +81,7 @@ def sync_folder(path: Path) -> None:
 def shrink(path: Path, budget: int, own: int) -> int:
     """Remove the oldest pieces until they fit `budget` bytes together with the file's `own`. Returns the bytes in
     use."""
-    old = pieces(path)
+    old = rotated_files(path)
     sizes = [p.stat().st_size for p in old]
     taken = own + sum(sizes)
     for piece, size in zip(old, sizes, strict=True):
@@ -100,7 +100,7 @@ class _Sync:
         self.wanted = self.worked = False
 
 
-class Records:
+class RecordLog:
     """JSON Lines, appended. A full disk loses records, counts them and stops nothing."""
 
     def __init__(self, path: Path | None, node: NodeId) -> None:
@@ -188,7 +188,7 @@ class Records:
             self._put(lines)
         except OSError as error:
             if not self.lost:
-                say(f"{self._disk.name}: {error.strerror}; records are lost until this is fixed")
+                print_status(f"{self._disk.name}: {error.strerror}; records are lost until this is fixed")
             self.lost += len(lines)
             return False
         return True
@@ -220,10 +220,10 @@ class Records:
             self._disk.truncate(end)
 
 
-class FieldRecords(Records):
+class FieldRecordLog(RecordLog):
     """Records of a node in the field: synced, and rotated within `budget` bytes. Also syncs `journal`."""
 
-    def __init__(self, path: Path | None, node: NodeId, budget: int | None, journal: Journal | None) -> None:
+    def __init__(self, path: Path | None, node: NodeId, budget: int | None, journal: JournalFile | None) -> None:
         super().__init__(path, node)
         self._path, self._budget, self._journal = path or Path(), budget, journal  # there is no file without a path
         self._standing: dict[tuple[object, ...], str] = {}
@@ -250,9 +250,9 @@ class FieldRecords(Records):
             return
         if kind in ENDS:
             began = ENDS[kind]
-            self._standing.pop((began, *(fields[name] for name in STANDING[began])), "")
-        elif kind in STANDING:
-            key = kind, *(fields[name] for name in STANDING[kind])
+            self._standing.pop((began, *(fields[name] for name in STATE_RECORDS[began])), "")
+        elif kind in STATE_RECORDS:
+            key = kind, *(fields[name] for name in STATE_RECORDS[kind])
             self._standing.pop(key, None)
             self._standing[key] = self._waiting[-1]
 
@@ -277,10 +277,10 @@ class FieldRecords(Records):
         """Write the lines, and a checksum if one is due."""
         if not self._write(lines):
             return False
-        self._crc = checksum.extended(self._crc, (line.encode("utf-8", "replace") for line in lines))
+        self._crc = checksum.update(self._crc, (line.encode("utf-8", "replace") for line in lines))
         if self._unchecked_since is None:
             self._unchecked_since = json.loads(lines[0])["t"]
-        if self._now - self._unchecked_since >= checksum.EVERY:
+        if self._now - self._unchecked_since >= checksum.INTERVAL:
             self._write_checksum()
         return True
 
@@ -327,7 +327,7 @@ class FieldRecords(Records):
             self._journal.sync()
         if (took := time.monotonic() - began) > SLOW and not self._slow and self._file is not None:
             self._slow = True
-            say(
+            print_status(
                 f"the disk took {took:.1f} s to sync {self._path}: a power cut may lose that much more than "
                 "the last second"
             )
@@ -348,7 +348,9 @@ class FieldRecords(Records):
             os.fsync(self._disk.fileno())
         except OSError as error:
             self._sync = self._synced = False
-            say(f"{self._path}: cannot be synced ({error.strerror}); a power cut may lose more than the last second")
+            print_status(
+                f"{self._path}: cannot be synced ({error.strerror}); a power cut may lose more than the last second"
+            )
         return self._sync
 
     def _size(self) -> int:
@@ -386,11 +388,11 @@ class FieldRecords(Records):
         most = budget - 2 * budget // PIECES  # room for the next piece, and for the copy of one
         scratch = self._path.with_name(f".{self._path.name}.thinned")
         try:
-            while self._taken(budget) > most and (old := pieces(self._path)):
+            while self._taken(budget) > most and (old := rotated_files(self._path)):
                 if fresh := [piece for piece in old if piece not in self._thinned]:
                     self._thinned.add(fresh[0])
                     with contextlib.suppress(OSError):  # without room for its copy, the piece stays as it is
-                        yield from thin(fresh[0], scratch)
+                        yield from compact(fresh[0], scratch)
                 else:
                     old[0].unlink()
                     self._thinned.remove(old[0])
@@ -400,14 +402,14 @@ class FieldRecords(Records):
 
     def _taken(self, budget: int) -> int:
         """Bytes. A flood may have made the file far longer than a piece; it will be thinned, so nothing goes for it."""
-        return min(self._size(), budget // PIECES) + sum(piece.stat().st_size for piece in pieces(self._path))
+        return min(self._size(), budget // PIECES) + sum(piece.stat().st_size for piece in rotated_files(self._path))
 
     def _no_more_pieces(self, error: OSError) -> None:
-        say(f"{self._path}: cannot be rotated ({error.strerror}); it will exceed its part of the disk budget")
+        print_status(f"{self._path}: cannot be rotated ({error.strerror}); it will exceed its part of the disk budget")
         self._budget = None
 
 
-class Journal:
+class JournalFile:
     """The journal of one life; each line is written at once. It ends at the first line that cannot be written or
     does not fit the budget, because with a gap it would not replay."""
 
@@ -425,7 +427,7 @@ class Journal:
                 sync_folder(path.parent)
         except OSError as error:
             raise DaemonError(f"{path}: {error.strerror}; give another path for --journal") from None
-        self._taken = sum(p.stat().st_size for p in [*pieces(path), path] if p.is_file())
+        self._taken = sum(p.stat().st_size for p in [*rotated_files(path), path] if p.is_file())
         self._written = 0
         self.synced = True
 
@@ -466,5 +468,5 @@ class Journal:
             self._file = None
 
     def _end(self, why: str) -> None:
-        say(f"{self._path}: {why}; the journal ends here, the node continues")
+        print_status(f"{self._path}: {why}; the journal ends here, the node continues")
         self.close()

@@ -31,7 +31,7 @@ _LINE_END = re.compile("\r\n?|\n")
 _CURE = "give a file that `roamcast key sign` wrote"
 
 
-def fault(on: bool, keyed: bool, key: object, roster: object) -> str | None:
+def settings_error(on: bool, keyed: bool, key: object, roster: object) -> str | None:
     """What is wrong with a real host's settings for signatures, as "key: what was found; what would do"."""
     for name, path in (("signing_key", key), ("roster", roster)):
         if on and path is None:
@@ -45,7 +45,7 @@ def fault(on: bool, keyed: bool, key: object, roster: object) -> str | None:
 
 def read(node: NodeId, key: Path, roster: Path) -> Signing:
     """A node's signing key and its roster. Raises KeyFileError, also if others would reject the node's events by this
-    roster, and OutsideError without the library."""
+    roster, and PluginError without the library."""
     signing.require()
     found = Signing(_private(key), _entries(roster, _text(roster, 0o022)))
     if signing.public(found.private) not in found.keys_of(node):

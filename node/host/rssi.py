@@ -28,7 +28,7 @@ RESOLVE = 5.0  # s between two attempts to learn the Ethernet address of one sen
 ADDRESSES = 1024  # senders that are remembered
 
 
-class Signals:
+class SignalMonitor:
     """Signals by IP address. `resolve(address)` must make the kernel look up that address on the link."""
 
     def __init__(self, resolve: Callable[[str], object]) -> None:
@@ -66,10 +66,10 @@ def stations(interface: int) -> dict[bytes, int]:
     found = attributes(next(_answers(NETLINK_GENERIC, CONTROLLER, REQUEST, name)), GENERIC.size)
     (family,) = struct.unpack("=H", found[FAMILY_ID])
     question = GENERIC.pack(GET_STATION, 0, 0) + attribute(IFINDEX, struct.pack("=I", interface))
-    return signals_in(_answers(NETLINK_GENERIC, family, REQUEST | DUMP, question))
+    return parse_station_dump(_answers(NETLINK_GENERIC, family, REQUEST | DUMP, question))
 
 
-def signals_in(answers: Iterable[bytes]) -> dict[bytes, int]:
+def parse_station_dump(answers: Iterable[bytes]) -> dict[bytes, int]:
     """dBm by Ethernet address, from a dump of stations. Raises ValueError for an answer that is cut off."""
     found = {}
     for answer in answers:

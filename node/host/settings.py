@@ -46,8 +46,8 @@ OWN = {
     "roster": str,
     "disk": int,
 }
-WRITTEN = ("control", "records", "journal", "state")
-PATHS = (*WRITTEN, "keys", "signing_key", "roster")
+OUTPUT_PATHS = ("control", "records", "journal", "state")
+PATHS = (*OUTPUT_PATHS, "keys", "signing_key", "roster")
 RADIO = {"ibss": str, "mesh": str, "channel": int, "addresses": list, "bssid": str, "country": str}
 RATES = ("base_rate", "data_rate")  # of a scenario's [radio]
 _AN = {str: "a text", bool: "true or false", int: "a whole number", float: "a number", list: "a list of texts"}
@@ -86,7 +86,7 @@ class Settings:
 
 
 @dataclass(frozen=True, slots=True)
-class File:
+class NodeFile:
     """What a file says: the keys of a node by their names in `Settings`, and its tables."""
 
     keys: Mapping[str, object]
@@ -96,7 +96,7 @@ class File:
     scenario: bool = False  # a run's; of it only [node] counts, and the rates of its radio
 
 
-def read(path: Path) -> File:
+def read(path: Path) -> NodeFile:
     """The file's settings, each checked by itself. Raises SettingsError."""
     try:
         document = tomllib.loads(path.read_text(encoding="utf-8-sig"))
@@ -109,16 +109,16 @@ def read(path: Path) -> File:
         return _of_scenario(path, document, config)
     keys = {key: value for key, value in document.items() if key not in ("node", "radio")}
     _known(path, "", keys, OWN, ("node", "radio"))
-    if (wrong := fault(keys)) is not None:
+    if (wrong := value_error(keys)) is not None:
         raise SettingsError(f"{path}: {wrong[0]}: found {wrong[1]}; it takes {wrong[2]}")
     if "interface" in keys and "address" in keys:
         raise SettingsError(f"{path}: address: found together with interface; give only one of the two")
     keys = {("node" if key == "id" else key): Path(value) if key in PATHS else value for key, value in keys.items()}
     network = _network(path, _table(path, document, "radio")) if "radio" in document else None
-    return File(keys, network, config, tuple(_table(path, document, "node")))
+    return NodeFile(keys, network, config, tuple(_table(path, document, "node")))
 
 
-def _of_scenario(path: Path, document: Mapping[str, Any], config: NodeConfig) -> File:
+def _of_scenario(path: Path, document: Mapping[str, Any], config: NodeConfig) -> NodeFile:
     if own := [key for key in OWN if key in document]:
         raise SettingsError(
             f"{path}: {own[0]}: found together with [run] or [hosts], which mark a scenario, and a node reads only "
@@ -134,7 +134,7 @@ def _of_scenario(path: Path, document: Mapping[str, Any], config: NodeConfig) ->
             f'{path}: node.root: found {config.root} with hosts.numbers = "names", but a node takes it for an id; '
             "give the scenario.toml of a run directory, which has the id"
         )
-    return File({}, None, _with_rates(path, document, config), tuple(_table(path, document, "node")), scenario=True)
+    return NodeFile({}, None, _with_rates(path, document, config), tuple(_table(path, document, "node")), scenario=True)
 
 
 def _with_rates(path: Path, document: Mapping[str, Any], config: NodeConfig) -> NodeConfig:
@@ -145,7 +145,7 @@ def _with_rates(path: Path, document: Mapping[str, Any], config: NodeConfig) -> 
     return _config(path, {**node, **rates}) if rates else config
 
 
-def fault(keys: Mapping[str, Any]) -> tuple[str, str, str] | None:
+def value_error(keys: Mapping[str, Any]) -> tuple[str, str, str] | None:
     """(key, what was found, what it takes) of the first value that cannot be, whether from a file or a flag."""
     ranges = {"id": (0, 2**32 - 1), "port": (1, 65535), "disk": DISK}
     for key, (low, high) in ranges.items():
@@ -172,7 +172,7 @@ def fault(keys: Mapping[str, Any]) -> tuple[str, str, str] | None:
     return None
 
 
-def clash(keys: Mapping[str, Any]) -> tuple[str, str, str] | None:
+def path_error(keys: Mapping[str, Any]) -> tuple[str, str, str] | None:
     """(key, what was found, what it takes) where two keys do not go together; of all keys, from file and flags."""
     paths: dict[Path, str] = {}
     for key in PATHS:

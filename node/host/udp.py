@@ -21,10 +21,10 @@ from typing import Protocol
 import trio
 
 from roamcast.node import schema
-from roamcast.node.host import DaemonError, say
+from roamcast.node.host import DaemonError, print_status
 from roamcast.node.host.interface import Bell, Look, look, managed, misses_neighbors, named
-from roamcast.node.host.kinds import RECEIVE_QUEUE
-from roamcast.node.host.rssi import Signals, stations
+from roamcast.node.host.record_kinds import RECEIVE_QUEUE
+from roamcast.node.host.rssi import SignalMonitor, stations
 from roamcast.node.host.send_buffer import Room, look_up
 from roamcast.node.host.settings import Settings
 from roamcast.node.types import NodeId
@@ -35,7 +35,7 @@ MAX_ADDRESSES = 1024  # nodes whose address is remembered; more than a node has 
 RECEIVE = 2048  # bytes; longer than any datagram of ours, so that an oversized one is seen to be one
 FETCHED = 256  # datagrams that are taken from the kernel before each turn
 MAX_QUEUED = 1024  # received datagrams; further ones are dropped
-TURN = 0.01  # s of handling datagrams before timers and local programs run
+TIME_SLICE = 0.01  # s of handling datagrams before timers and local programs run
 ECHOES = 2048  # broadcasts of ours of which the kernel may still bring us the echo; one turn can send hundreds
 SAMPLE = 32  # one datagram in so many is recorded by who sends and who hears it: it aligns their clocks
 IP_PKTINFO = 8  # linux/in.h; Python names it only from 3.12
@@ -74,7 +74,7 @@ class Receiver(Protocol):
         """Whether that node is a partner, which keeps its address."""
 
 
-class Radio:
+class UdpTransport:
     """Sends to and receives from one interface. What cannot be sent is counted in `unsent`."""
 
     def __init__(self, settings: Settings) -> None:
@@ -91,7 +91,7 @@ class Radio:
         self._known: BoundedDict[NodeId, str] = BoundedDict(MAX_ADDRESSES)
         self._waiting: deque[tuple[str, int, bytes]] = deque()  # source address, source port, datagram
         self._echoes: dict[int, None] = {}  # by their hashes
-        self._signals = Signals(self._resolve) if settings.config.make_before_break == "on" else None
+        self._signals = SignalMonitor(self._resolve) if settings.config.make_before_break == "on" else None
         self._room = Room()
         self._scope: tuple[int, ...] = ()
         self._seen = look(self.interface, self._family)
@@ -134,7 +134,7 @@ class Radio:
             self._socket.sendmsg([datagram], [self._pinned()], 0, (address, self._port, *self._scope))
         except OSError as error:  # a full queue, an interface that is down, a route that went
             if not self.unsent and not isinstance(error, BlockingIOError):
-                say(f"{self.interface}: cannot send to {address} ({error.strerror}); the node continues")
+                print_status(f"{self.interface}: cannot send to {address} ({error.strerror}); the node continues")
             self.unsent += 1
             self.refused += 1
             return False
@@ -161,7 +161,7 @@ class Radio:
         """Pass received datagrams to the broker, for one turn. Returns False after an error of an earlier datagram, or
         if the interface went down."""
         worked = self._fetch(port)
-        end = port.tick() + TURN
+        end = port.tick() + TIME_SLICE
         while self._waiting and port.tick() <= end:
             self._from, source_port, datagram = self._waiting.popleft()
             self._hand(broker, datagram, source(self._from, source_port, self._port))
@@ -220,7 +220,7 @@ class Radio:
         """Tell people if the interface is in a mode in which the node hears no neighbors, or lacks a signal, or if
         nobody will hear its broadcasts."""
         if self._broadcast is not None and misses_neighbors(self.interface, self._broadcast):
-            say(
+            print_status(
                 f"broadcast: {self._broadcast} is not a broadcast address of {self.interface}, so neighbors will "
                 "not hear this node; leave it out, or use 255.255.255.255"
             )
@@ -228,9 +228,11 @@ class Radio:
             try:
                 stations(self._seen.number)
             except OSError:
-                say(f"{self.interface} reports no signal, so make_before_break relies on lost beacons and retries")
+                print_status(
+                    f"{self.interface} reports no signal, so make_before_break relies on lost beacons and retries"
+                )
         if managed(self.interface):
-            say(
+            print_status(
                 f"{self.interface} is in managed mode, so it hears only what an access point forwards, and no "
                 "neighbor directly; "
                 f"use `roamcast radio up {self.interface} --ibss NAME --channel N` for ad hoc mode"
@@ -254,25 +256,25 @@ class Radio:
         before, self._seen = self._seen, now
         name = self.interface
         if now is None:
-            say(f"{name} has vanished; the node continues and uses it again when it returns")
+            print_status(f"{name} has vanished; the node continues and uses it again when it returns")
         elif before is None or now.number != before.number:
             try:
                 fresh = self._open()
             except DaemonError as error:
-                say(f"{error}; trying again later")
+                print_status(f"{error}; trying again later")
                 self._seen = before
                 return
             trio.lowlevel.notify_closing(self._socket)
             self._socket.close()
             self._socket = fresh
-            say(f"{name} is back" + (f" with the address {now.address}" if now.address else ""))
+            print_status(f"{name} is back" + (f" with the address {now.address}" if now.address else ""))
             self.warn()
         elif now.up != before.up:
-            say(f"{name} is {'up again' if now.up else 'down; the node continues and waits for it'}")
+            print_status(f"{name} is {'up again' if now.up else 'down; the node continues and waits for it'}")
         elif now.address is not None:
-            say(f"{name} now has the address {now.address}")
+            print_status(f"{name} now has the address {now.address}")
         else:
-            say(f"{name} has no {_NAMES[self._family]} address any more; the node continues and waits for one")
+            print_status(f"{name} has no {_NAMES[self._family]} address any more; the node continues and waits for one")
         self._take(now)
         self._tell(now, tick)
 

@@ -77,7 +77,7 @@ class Network:
 
 
 # ---- what iw says ------------------------------------------------------------------------------------
-def interfaces(text: str) -> list[Interface]:
+def parse_interfaces(text: str) -> list[Interface]:
     """The interfaces of `iw dev`, also those without a name (a P2P device), whose name is then empty."""
     found, phy = [], 0
     for line in text.splitlines():
@@ -97,7 +97,7 @@ def interfaces(text: str) -> list[Interface]:
     return found
 
 
-def phy(text: str) -> Phy:
+def parse_phy(text: str) -> Phy:
     """Modes and channels of `iw phy NAME info`, of iw 4 to 6."""
     modes, channels, listing = set(), [], False
     for line in text.splitlines():
@@ -120,13 +120,13 @@ def _forbidden(flags: str) -> str:
     return ""
 
 
-def country(text: str) -> str:
+def parse_country(text: str) -> str:
     """The regulatory domain of `iw reg get`: two letters, 00 for the world's common part."""
     match = re.search(r"^country (\w\w):", text, re.MULTILINE)
     return match[1] if match else "00"
 
 
-def joined(mode: str, link: str, info: str) -> bool:
+def is_joined(mode: str, link: str, info: str) -> bool:
     """Whether an interface is in its network, from `iw dev NAME link` and `iw dev NAME info`."""
     if mode == "ibss":
         return link.startswith("Joined IBSS")
@@ -134,7 +134,7 @@ def joined(mode: str, link: str, info: str) -> bool:
 
 
 # ---- what cannot be ----------------------------------------------------------------------------------
-def choose(found: Sequence[Interface], name: str, others: Sequence[str]) -> Interface:
+def find_interface(found: Sequence[Interface], name: str, others: Sequence[str]) -> Interface:
     """The interface of this name. `others`: all interfaces of this host. Raises WirelessError."""
     for interface in found:
         if interface.name == name:
@@ -198,7 +198,7 @@ def frequency(network: Network, radio: Phy, domain: str) -> int:
     )
 
 
-def manager(
+def manager_conflict(
     interface: Interface,
     found: Sequence[Interface],
     nmcli: str,

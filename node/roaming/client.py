@@ -37,14 +37,14 @@ from roamcast.node.filters import FilterError
 from roamcast.node.host import DaemonError, daemon, keyfile
 from roamcast.node.host import roster as rosters
 from roamcast.node.host.epoch import next_epoch, random_epoch
-from roamcast.node.host.locks import Lock
-from roamcast.node.host.logs import FieldRecords
-from roamcast.node.host.settings import Settings, clash, fault
-from roamcast.node.host.udp import Radio
+from roamcast.node.host.locks import FileLock
+from roamcast.node.host.logs import FieldRecordLog
+from roamcast.node.host.settings import Settings, path_error, value_error
+from roamcast.node.host.udp import UdpTransport
 from roamcast.node.local_clients import ClientError as Refused
 from roamcast.node.roaming.device import TOKEN_BYTES, Device
-from roamcast.node.schema.config_warnings import doubts
-from roamcast.node.schema.plugins import OutsideError
+from roamcast.node.schema.config_warnings import check
+from roamcast.node.schema.plugins import PluginError
 from roamcast.node.types import NodeId
 
 T = TypeVar("T")
@@ -87,7 +87,7 @@ class RoamingClient:
             raise ClientError("state belongs to one device: give its id, too")
         paths = {"keys": keys, "state": state, "records": records, "signing_key": signing_key, "roster": roster}
         given = {"id": id, "interface": interface, "address": address, "port": port, **paths}
-        if wrong := fault(given) or clash(given):
+        if wrong := value_error(given) or path_error(given):
             raise ClientError(f"{wrong[0]}: found {wrong[1]}; it takes {wrong[2]}")
         _check(config := config or NodeConfig())
         if keys is not None and config.secret:
@@ -112,14 +112,14 @@ class RoamingClient:
         )
         self._up = threading.Event()
         self._failure: BaseException | None = None
-        self._locks: list[Lock] = []
+        self._locks: list[FileLock] = []
         try:
             state = None if state is None else Path(state)
-            self._locks = daemon.hold({"records": self._settings.records, "state": state})
+            self._locks = daemon.lock_files({"records": self._settings.records, "state": state})
             self._epoch, self._session_token = _identity(self.id, state)
             if self._settings.keyed:
                 self._epoch = random_epoch()
-            self._radio = Radio(self._settings)
+            self._radio = UdpTransport(self._settings)
         except (DaemonError, OSError) as error:
             self._release()
             raise ClientError(str(error)) from None
@@ -231,8 +231,8 @@ class RoamingClient:
                 self._events.put_nowait(None)
 
     async def _live(self) -> None:
-        records = FieldRecords(self._settings.records, self.id, None, None)  # for their rates
-        port = daemon.Port(self._settings, self._radio, self._epoch, records)
+        records = FieldRecordLog(self._settings.records, self.id, None, None)  # for their rates
+        port = daemon.HostEnvironment(self._settings, self._radio, self._epoch, records)
         self._port, self._radio.record = port, port.record
         self._device = Device(
             self.id,
@@ -312,7 +312,7 @@ def _check(config: NodeConfig) -> None:
         if (value := getattr(config, key)) != needed:
             found = f'{key} = "{value}", with which brokers serve no roaming clients'
             raise ClientError(f'config: found {found}; use "{needed}" everywhere')
-    for key, told in doubts(asdict(config), roaming=True):
+    for key, told in check(asdict(config), roaming=True):
         _LOG.warning("config.%s: %s", key, told)
 
 
@@ -320,7 +320,7 @@ def _signing(
     device: NodeId | None, config: NodeConfig, keyed: bool, key: str | Path | None, roster: str | Path | None
 ) -> Signing | None:
     """The device's signing key and roster, if it signs. Raises ClientError."""
-    if wrong := rosters.fault(config.signatures, keyed or bool(config.secret), key, roster):
+    if wrong := rosters.settings_error(config.signatures, keyed or bool(config.secret), key, roster):
         raise ClientError(wrong)
     if key is None or roster is None:
         return None
@@ -328,7 +328,7 @@ def _signing(
         raise ClientError("signing_key belongs to one device: give its id, too")
     try:
         return rosters.read(device, Path(key), Path(roster))
-    except (keyfile.KeyFileError, OutsideError) as error:
+    except (keyfile.KeyFileError, PluginError) as error:
         raise ClientError(str(error)) from None
 
 

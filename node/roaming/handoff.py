@@ -48,7 +48,7 @@ class Owner(Protocol):
     """All sessions of this broker."""
 
     @property
-    def of(self) -> Mapping[NodeId, Session]: ...
+    def by_device(self) -> Mapping[NodeId, Session]: ...
     def serve(self, session: Session, waited: bool) -> None: ...
     def end(self, session: Session, reason: str) -> None: ...
     def release(self, session: Session, reason: str) -> list[Entry]: ...
@@ -295,7 +295,7 @@ class Handoffs:
     # ---- the former broker --------------------------------------------------------------------------
     def _asked(self, message: wire.Stop) -> None:
         """What a STOP means for what is held here."""
-        session, stopped = self._sessions.of.get(message.device), self._stopped.get(message.device)
+        session, stopped = self._sessions.by_device.get(message.device), self._stopped.get(message.device)
         named = [(held, had) for node, held, had in message.previous_brokers if node == self._local]
         known = session or stopped
         if known is None or known.token != message.token:

@@ -53,7 +53,7 @@ class Sessions:
         self._routing = routing
         self._tree = tree
         self._quota = capacity.FilterQuota(capacity.DEVICE_FILTERS)
-        self.of: dict[NodeId, Session] = {}
+        self.by_device: dict[NodeId, Session] = {}
         self.links: dict[LinkId, Session] = {}
         self.hops: dict[str, Session] = {}
         self._sweeping = False
@@ -76,18 +76,18 @@ class Sessions:
         """The broker ends its life in order: attached devices are told, and what it holds for any is lost."""
         for link, session in self.links.items():
             self._endpoint.unicast(session.device, wire.Reset(link.link_token))
-        for session in self.of.values():
+        for session in self.by_device.values():
             record_dropped(self._env, session.device, session.buffer.clear(), "broker_stopped")
         self.handoffs.stop()
 
     def is_attached(self, device: Peer) -> bool:
-        session = self.of.get(device.node)
+        session = self.by_device.get(device.node)
         return session is not None and session.link is not None and session.epoch == device.epoch
 
     # ---- attaching ------------------------------------------------------------------------------
     def _attach(self, sender: Peer, message: wire.Attach) -> None:
         device = sender.node
-        session = self.of.get(device)
+        session = self.by_device.get(device)
         if (
             session is not None
             and (session.epoch, session.turn, session.link_token)
@@ -117,7 +117,7 @@ class Sessions:
 
     def _begin(self, device: Peer, token: bytes) -> Session:
         session = Session(self._endpoint, self._channels, device.node, device.epoch, token)
-        self.of[device.node] = self.hops[session.hop] = session
+        self.by_device[device.node] = self.hops[session.hop] = session
         return session
 
     def _answer(self, device: NodeId, message: wire.Attach, session: int, refused: str = "") -> None:
@@ -135,7 +135,7 @@ class Sessions:
         if link not in self.links and self._channels.is_open(link):  # for the tree or an exchange
             return "identity"
         if session is None:
-            return "" if len(self.of) < self._config.max_devices or self._make_room() else "full"
+            return "" if len(self.by_device) < self._config.max_devices or self._make_room() else "full"
         if self._is_silent(session):  # a stale or forged session must not lock the device out
             return ""
         if message.token != session.token:
@@ -149,7 +149,7 @@ class Sessions:
 
     def _make_room(self) -> bool:
         """End the session that is away for longest; False, and a record, when all are attached."""
-        away = [session for session in self.of.values() if session.link is None]
+        away = [session for session in self.by_device.values() if session.link is None]
         if away:
             self.end(min(away, key=lambda session: session.away_since), "room")
             return True
@@ -259,7 +259,7 @@ class Sessions:
         while exceeded := self._quota.exceeded_by(wanted):
             unit, limit = exceeded
             self._endpoint.limiter.limit_reached("session_filters", limit, f"{unit}, device {session.device}")
-            away = (one for one in self.of.values() if one.link is None)
+            away = (one for one in self.by_device.values() if one.link is None)
             largest = max([session, *away], key=lambda one: one.filter_bytes)
             if largest is session:
                 return False
@@ -290,7 +290,7 @@ class Sessions:
 
     # ---- absence ----------------------------------------------------------------------------------
     def _alive(self, sender: Peer, message: wire.Alive) -> None:
-        session = self.of.get(sender.node)
+        session = self.by_device.get(sender.node)
         if (
             session is None
             or session.link is None
@@ -314,7 +314,7 @@ class Sessions:
         return state.fails(not session.is_telling and digest == audit.digest(session.filters, session.is_served), now)
 
     def _move_out(self, sender: Peer, message: wire.MoveOut) -> None:
-        session = self.of.get(sender.node)
+        session = self.by_device.get(sender.node)
         if session is not None and (session.link_token, session.epoch) == (message.link_token, sender.epoch):
             if message.leave:
                 self.end(session, "left")
@@ -349,7 +349,7 @@ class Sessions:
     def _sweep(self) -> None:
         """Every beacon interval while there are sessions: who is silent, and whom to forget."""
         now, config = self._env.now(), self._config
-        for session in list(self.of.values()):
+        for session in list(self.by_device.values()):
             session.buffer.expire(now)
             lapsed = now - session.alive_at > ROLE_LAPSES * config.hello_interval
             if session.link is not None and (lapsed or self._is_silent(session)):
@@ -358,7 +358,7 @@ class Sessions:
                 self._away(session, "superseded")  # a former owner of the link's id has closed it late
             elif session.link is None and now - session.away_since >= config.client_age:
                 self.end(session, "expired")
-        self._sweeping = bool(self.of)
+        self._sweeping = bool(self.by_device)
         if self._sweeping:
             self._env.call_later(config.hello_interval, self._sweep)
 
@@ -374,7 +374,7 @@ class Sessions:
         if linked is not None and reason != "left":
             self._endpoint.unicast(session.device, wire.Reset(linked.link_token))
         self._take_back(session, list(session.filters))
-        del self.of[session.device], self.hops[session.hop]
+        del self.by_device[session.device], self.hops[session.hop]
         self.handoffs.forget(session)
         self._env.record(
             "session_closed", device=session.device, turn=session.turn, reason=reason, events=len(session.buffer)

@@ -12,7 +12,7 @@ from __future__ import annotations
 from roamcast.node import wire
 from roamcast.node.event import AnyEvent, Version, id_of, named, version_of
 from roamcast.node.routing.strategy import MAX_HOPS, Context, Strategy
-from roamcast.node.schema.words import FLOOD_RATE
+from roamcast.node.schema.record_values import FLOOD_RATE
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.util.containers import SeenSet
 from roamcast.node.util.ratelimit import Limit, Rate

@@ -277,7 +277,7 @@ def records() -> dict[str, RecordSchema]:
     return found
 
 
-def faults(record: dict[str, Any]) -> list[str]:
+def record_errors(record: dict[str, Any]) -> list[str]:
     """The ways in which a record (one decoded line of JSON) violates records.toml; empty if it is valid."""
     kind = record.get("kind")
     schema = records().get(str(kind))

@@ -10,11 +10,11 @@ import zlib
 from collections.abc import Iterable
 
 KIND = "checksum"
-EVERY = 2.0  # s of records between two checksums
-BEGINNINGS = ("node_started", "continued")
+INTERVAL = 2.0  # s of records between two checksums
+RESET_KINDS = ("node_started", "continued")
 
 
-def extended(crc: int, lines: Iterable[bytes]) -> int:
+def update(crc: int, lines: Iterable[bytes]) -> int:
     """The sum after these lines."""
     return zlib.crc32(b"".join(line.strip() for line in lines), crc)
 
@@ -28,10 +28,10 @@ class Checker:
 
     def take(self, kind: str, line: bytes) -> None:
         """Any line but a checksum. `kind`: "" if it is no record."""
-        if kind in BEGINNINGS:
+        if kind in RESET_KINDS:
             self._sums[kind] = 0
         for since, crc in self._sums.items():
-            self._sums[since] = extended(crc, [line])
+            self._sums[since] = update(crc, [line])
 
     def fits(self, stated: int) -> bool:
         """Whether the lines since the last checksum are as written. Later lines are judged on their own."""

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 
 from roamcast.node.schema import SchemaError, read
 from roamcast.node.schema import plugins as outside
-from roamcast.node.schema.plugins import OutsideError, Part
+from roamcast.node.schema.plugins import Plugin, PluginError
 
 Finding = tuple[str, str, str]
 
@@ -29,7 +29,7 @@ class Choice(NamedTuple):
     needs: tuple[str, ...] = ()
     excludes: tuple[str, ...] = ()
     keys: tuple[str, ...] = ()
-    outside: Part | None = None  # from outside the checkout; its value is the class
+    plugin: Plugin | None = None  # from outside the checkout; its value is the class
 
 
 class Key(NamedTuple):
@@ -64,81 +64,84 @@ class Supply(NamedTuple):
 _PYTHON: dict[str, type] = {"int": int, "float": float, "bool": bool, "text": str, "choice": str}
 _KEY = set("type default range at_least at_most longest unit doc shared with keys choices".split())
 _CHOICE = {"doc", "part", "supplies", "needs", "excludes", "keys"}
-OPEN = ("strategy", "reconcile")  # keys that take choices from outside the checkout
+PLUGIN_KEYS = ("strategy", "reconcile")  # keys that take choices from outside the checkout
 LEAST_REPLAY = 1.0  # s of replay_window with advertisements
-FROM_OUTSIDE = f"one from outside, whose file {outside.PARTS[1]} names (docs/how-to/plugins.md)"
+PLUGIN_HINT = f"one from outside, whose file {outside.PARTS[1]} names (docs/how-to/plugins.md)"
 
 
 @cache
 def keys() -> dict[str, Key]:
-    """All keys in the order of config.toml, with the choices from outside the checkout. Raises OutsideError."""
-    found = dict(ours())
-    for part in outside.parts(outside.PARTS):
+    """All keys in the order of config.toml, with the choices from outside the checkout. Raises PluginError."""
+    found = dict(builtin_keys())
+    for part in outside.discover(outside.PARTS):
         for key, name, choice in _choices_from_outside(part):
-            if taken := [other for other in OPEN if name in found[other].choices]:
-                raise OutsideError(f"{part.source}: {name}: a node.{taken[0]} has that name already; give it another")
+            if taken := [other for other in PLUGIN_KEYS if name in found[other].choices]:
+                raise PluginError(f"{part.source}: {name}: a node.{taken[0]} has that name already; give it another")
             found[key] = found[key]._replace(choices={**found[key].choices, name: choice})
     return found
 
 
 @cache
-def ours() -> dict[str, Key]:
+def builtin_keys() -> dict[str, Key]:
     """The same without what comes from outside."""
     return keys_from(read("config.toml"))
 
 
-def _choices_from_outside(part: Part) -> Iterator[tuple[str, str, Choice]]:
-    """(key, name, choice) of what a file of PARTS declares, in the form of config.toml. Raises OutsideError."""
+def _choices_from_outside(part: Plugin) -> Iterator[tuple[str, str, Choice]]:
+    """(key, name, choice) of what a file of PARTS declares, in the form of config.toml. Raises PluginError."""
     tables = part.value
     if not isinstance(tables, dict) or not all(isinstance(table, dict) for table in tables.values()):
-        raise OutsideError(
+        raise PluginError(
             f'{part.source}: found {type(tables).__name__} as PARTS; give {{"strategy": {{NAME: '
             f'{{"part": CLASS, "doc": ...}}}}}}'
         )
     for key, table in tables.items():
-        if key not in OPEN:
-            raise OutsideError(f"{part.source}: found {key!r} in PARTS; an outside part can be a {_or(OPEN)}")
+        if key not in PLUGIN_KEYS:
+            raise PluginError(f"{part.source}: found {key!r} in PARTS; an outside part can be a {_or(PLUGIN_KEYS)}")
         for name, inner in table.items():
             yield key, name, _choice_from_outside(part, f"{part.source}: [{key}.{name}]", name, inner)
 
 
-def _choice_from_outside(part: Part, where: str, name: object, table: object) -> Choice:
+def _choice_from_outside(part: Plugin, where: str, name: object, table: object) -> Choice:
     if not isinstance(name, str) or not name.isidentifier() or len(name) > 64 or not isinstance(table, dict):
-        raise OutsideError(
+        raise PluginError(
             f"{where}: found {type(table).__name__} under {str(name)[:64]!r}; expected a name of letters, digits and "
             "_, and a table"
         )
     made = table.get("part")
     if not isinstance(made, type):
-        raise OutsideError(f"{where} part: found {'nothing' if made is None else repr(made)[:64]}; give the class")
+        raise PluginError(f"{where} part: found {'nothing' if made is None else repr(made)[:64]}; give the class")
     words = {key: table.get(key, ()) for key in ("supplies", "needs", "excludes", "keys")}
     if odd := [
         key
         for key, value in words.items()
         if isinstance(value, str) or not all(isinstance(word, str) for word in value)
     ]:
-        raise OutsideError(f"{where} {odd[0]}: found {words[odd[0]]!r}; give a list of texts")
-    for key, known in (("supplies", supplies()), ("needs", supplies()), ("excludes", supplies()), ("keys", ours())):
+        raise PluginError(f"{where} {odd[0]}: found {words[odd[0]]!r}; give a list of texts")
+    for key, known in (
+        ("supplies", supplies()),
+        ("needs", supplies()),
+        ("excludes", supplies()),
+        ("keys", builtin_keys()),
+    ):
         if strange := [word for word in words[key] if word not in known]:
             near = (
                 f"; known are {', '.join(known)}"
                 if key != "keys"
                 else "; give keys of [node], as docs/reference/node-settings.md lists them"
             )
-            raise OutsideError(f"{where} {key}: found {strange[0]!r}, which is none{near}")
+            raise PluginError(f"{where} {key}: found {strange[0]!r}, which is none{near}")
     try:
         choice = _choice(where, name, {key: value for key, value in table.items() if key != "part"})
     except SchemaError as error:
-        raise OutsideError(f"{error}; docs/how-to/plugins.md has an example") from None
-    return choice._replace(outside=part._replace(name=name, value=made))
+        raise PluginError(f"{error}; docs/how-to/plugins.md has an example") from None
+    return choice._replace(plugin=part._replace(name=name, value=made))
 
 
-def from_outside(values: Mapping[str, Any]) -> dict[str, Part]:
+def selected_plugins(values: Mapping[str, Any]) -> dict[str, Plugin]:
     """By key the parts from outside the checkout that this configuration has."""
-    chosen = {name: keys()[name].choices.get(values[name]) for name in OPEN}
-    return {
-        name: choice.outside for name, choice in chosen.items() if choice is not None and choice.outside is not None
-    }
+    chosen = {name: keys()[name].choices.get(values[name]) for name in PLUGIN_KEYS}
+    return {name: choice.plugin for name, choice in chosen.items() if choice is not None and choice.plugin is not None}
 
 
 @cache
@@ -151,7 +154,7 @@ def defaults() -> dict[str, Any]:
     return {name: key.default for name, key in keys().items()}
 
 
-def spells_out(given: Collection[str]) -> bool:
+def includes_defaults(given: Collection[str]) -> bool:
     """Whether a table [node] with these keys lists the defaults too, as a run directory's does."""
     return 2 * len(given) > len(keys())
 
@@ -224,7 +227,7 @@ def _choice(where: str, name: str, table: Mapping[str, Any]) -> Choice:
 # ---- what cannot be --------------------------------------------------------------------------------
 
 
-def faults(values: Mapping[str, Any]) -> Iterator[Finding]:
+def value_errors(values: Mapping[str, Any]) -> Iterator[Finding]:
     """The values, of all keys, that cannot be, each of its type: by themselves, or beside a key that bounds them."""
     for name, key in keys().items():
         value = values[name]
@@ -251,11 +254,11 @@ def _value_faults(key: Key, value: Any) -> Iterator[Finding]:
         yield (
             key.name,
             _shown(value),
-            f"{_or(key.choices)}, or {FROM_OUTSIDE}" if key.name in OPEN else _or(key.choices),
+            f"{_or(key.choices)}, or {PLUGIN_HINT}" if key.name in PLUGIN_KEYS else _or(key.choices),
         )
 
 
-def mismatches(values: Mapping[str, Any]) -> Iterator[Finding]:
+def conflicts(values: Mapping[str, Any]) -> Iterator[Finding]:
     """The choices that do not go together, each of them one that there is: what one needs and no other supplies, or
     what it excludes and another supplies."""
     chosen = {name: key.choices[values[name]] for name, key in keys().items() if key.choices}
@@ -264,11 +267,11 @@ def mismatches(values: Mapping[str, Any]) -> Iterator[Finding]:
             yield _finding(name, choice, supply, by, chosen)
     if values["advertisements"] == "on" and values["strategy"] == "wrapped" and values["hierarchical"]:
         yield "hierarchical", 'true with node.advertisements = "on"', "use only one of the two"
-    if "exchanges" in supplied(values) and not values["retransmission"]:
+    if "exchanges" in enabled_features(values) and not values["retransmission"]:
         yield "retransmission", "false with a choice that exchanges links on purpose", "an exchange needs true"
 
 
-def supplied(values: Mapping[str, Any]) -> set[str]:
+def enabled_features(values: Mapping[str, Any]) -> set[str]:
     """What the choices of a configuration supply."""
     return {supply for name, key in keys().items() if key.choices for supply in key.choices[values[name]].supplies}
 
@@ -313,9 +316,9 @@ def _finding(name: str, choice: Choice, supply: str, by: str, chosen: Mapping[st
     return name, found, "use " + ", or ".join(cures)
 
 
-def idle(values: Mapping[str, Any]) -> Iterator[tuple[tuple[str, ...], str]]:
+def unused_keys(values: Mapping[str, Any]) -> Iterator[tuple[tuple[str, ...], str]]:
     """(keys, what it would take) of keys that nothing looks at in this configuration."""
-    present = supplied(values)
+    present = enabled_features(values)
     without: dict[str, list[str]] = {}
     for name in keys():
         users = _users(name)
@@ -342,9 +345,9 @@ def idle(values: Mapping[str, Any]) -> Iterator[tuple[tuple[str, ...], str]]:
         yield ("hierarchical", "replay_window", "hop_delay_min"), "subscriptions that are forwarded"
 
 
-def shared(values: Mapping[str, Any]) -> dict[str, str]:
+def shared_settings(values: Mapping[str, Any]) -> dict[str, str]:
     """The settings that all nodes need in common and that this configuration uses, as text by key."""
-    unused = {name for names, _ in idle(values) for name in names}
+    unused = {name for names, _ in unused_keys(values) for name in names}
     return {name: as_text(values[name]) for name, key in keys().items() if key.shared and name not in unused}
 
 
@@ -353,7 +356,7 @@ def as_text(value: object) -> str:
     return str(value).lower() if isinstance(value, bool) else value if isinstance(value, str) else f"{value:.10g}"
 
 
-def used(name: str) -> tuple[str, ...]:
+def dependent_keys(name: str) -> tuple[str, ...]:
     """The keys that one choice or another of this key looks at, in the order of config.toml."""
     return tuple(key for key in keys() if name in _users(key))
 

@@ -11,9 +11,9 @@ Doubt = tuple[str, str]  # the key, and what follows from its value
 FEWEST_TRIES = 3  # of a message before its link is given up, as in node/link/channel.py
 
 
-def doubts(values: Mapping[str, Any], roaming: bool) -> Iterator[Doubt]:
+def check(values: Mapping[str, Any], roaming: bool) -> Iterator[Doubt]:
     """`values`: a complete configuration by key. `roaming`: whether there may be roaming clients."""
-    idle = {key for keys, _ in config.idle(values) for key in keys}
+    idle = {key for keys, _ in config.unused_keys(values) for key in keys}
     for kind in (_links, _recovery, _exchanges):
         yield from ((key, told) for key, told in kind(values) if key not in idle)
     if roaming and (age := values["client_age"]) < (wait := values["handoff_wait"]):
@@ -23,14 +23,14 @@ def doubts(values: Mapping[str, Any], roaming: bool) -> Iterator[Doubt]:
         yield "flush", 'with reconcile = "path", no subscriptions go with the FLUSH that answers REC: it is broadcast'
     if values["flush"] == "piggyback" and values["advertisements"] == "on" and "flush" not in idle:
         yield "flush", 'with advertisements = "on", a new link gets its subscriptions only after FLUSH: it is broadcast'
-    if weak := secret.doubt(values["secret"]):
+    if weak := secret.warning(values["secret"]):
         yield "secret", weak
 
 
 def keeps_order(values: Mapping[str, Any]) -> bool:
     """Whether `order` matters to nodes with this configuration. The colored tree has rules for it too, but no key
     starts an exchange there."""
-    return "exchanges" in config.supplied(values)
+    return "exchanges" in config.enabled_features(values)
 
 
 def _links(values: Mapping[str, Any]) -> Iterator[Doubt]:

@@ -81,7 +81,7 @@ def _keys() -> str:
     return _KEYS.format(
         fields="\n".join(
             f"    {key.name}: {key.python.__name__} = {_literal(key.default)}  # {_unit(key)}{key.doc}"
-            for key in config.ours().values()
+            for key in config.builtin_keys().values()
         )
     )
 

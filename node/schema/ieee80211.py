@@ -21,12 +21,14 @@ DSSS, DSSS_PREAMBLE = (1e6, 2e6, 5.5e6, 11e6), 192e-6  # bit/s, s
 SHORT_PREAMBLE = 96e-6  # s, of DSSS above 1 Mbit/s
 HT_PREAMBLE, GREENFIELD_PREAMBLE = 36e-6, 24e-6  # s, for one stream; each further training field adds a symbol
 SHORT_SYMBOL = 3.6e-6  # s, with HT's short guard interval
-FRAME = 2e-4  # s, about, of a frame on the air, whatever it carries
+TYPICAL_FRAME_TIME = 2e-4  # s, about, of a frame on the air, whatever it carries
 
 MAC_BYTES = 24 + 4  # header and frame check sequence
 LLC_BYTES = 8  # LLC/SNAP
 ETHERNET_BYTES = 14  # of the header that a frame of Ethernet has in place of both, and that is not on the air
-AROUND = MAC_BYTES + LLC_BYTES - ETHERNET_BYTES  # bytes that a frame of 802.11 has more than one of Ethernet
+EXTRA_HEADER_BYTES = (
+    MAC_BYTES + LLC_BYTES - ETHERNET_BYTES
+)  # bytes that a frame of 802.11 has more than one of Ethernet
 IP_BYTES = 20
 UDP_BYTES = 8
 OVERHEAD_BYTES = MAC_BYTES + LLC_BYTES + IP_BYTES + UDP_BYTES  # in front of and behind a datagram

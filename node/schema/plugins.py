@@ -21,10 +21,10 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, NamedTuple
 
-Kind = tuple[str, str, str]
+PluginKind = tuple[str, str, str]
 # group of entry points, variable with files, name in a file
-PARTS: Kind = ("roamcast.parts", "ROAMCAST_PARTS", "PARTS")
-_loading: set[Kind] = set()
+PARTS: PluginKind = ("roamcast.parts", "ROAMCAST_PARTS", "PARTS")
+_loading: set[PluginKind] = set()
 _OURS = ("roamcast", "node", "mobility", "topologies", "emulation", "analysis", "cli")
 _LIBRARIES = tuple(
     Path(folder).resolve()
@@ -32,11 +32,11 @@ _LIBRARIES = tuple(
 )
 
 
-class OutsideError(ImportError):
+class PluginError(ImportError):
     """A part that cannot be loaded; str() is one line with the cure."""
 
 
-class Part(NamedTuple):
+class Plugin(NamedTuple):
     """What was found, and where it came from."""
 
     name: str  # of the entry point, or of the file
@@ -50,34 +50,34 @@ class Part(NamedTuple):
         return {"name": self.name, "from": self.source, "file": self.file.name, "sha256": self.sha256}
 
     def text(self) -> bytes:
-        """What was loaded. Raises OutsideError where the file says something else by now."""
+        """What was loaded. Raises PluginError where the file says something else by now."""
         try:
             text = self.file.read_bytes()
         except OSError as error:
-            raise OutsideError(
+            raise PluginError(
                 f"{self.file}: cannot be read any more: {error.strerror}; put it back and start again"
             ) from None
         if hashlib.sha256(text).hexdigest() != self.sha256:
-            raise OutsideError(f"{self.file}: has changed since it was loaded; start again")
+            raise PluginError(f"{self.file}: has changed since it was loaded; start again")
         return text
 
 
-def parts(kind: Kind) -> tuple[Part, ...]:
-    """All parts of a kind. Raises OutsideError."""
+def discover(kind: PluginKind) -> tuple[Plugin, ...]:
+    """All parts of a kind. Raises PluginError."""
     if kind in _loading:
-        raise OutsideError(
+        raise PluginError(
             f"{kind[1]}: a file imports a module that is itself built from the parts, such as the broker; import "
             "only the modules listed in docs/how-to/plugins.md"
         )
     _loading.add(kind)
     try:
-        return loaded(kind, os.environ.get(kind[1], ""))
+        return load(kind, os.environ.get(kind[1], ""))
     finally:
         _loading.discard(kind)
 
 
 @lru_cache(maxsize=8)
-def loaded(kind: Kind, files: str) -> tuple[Part, ...]:
+def load(kind: PluginKind, files: str) -> tuple[Plugin, ...]:
     """The same, of these files and what is installed; each is loaded once."""
     group, variable, attribute = kind
     return (
@@ -86,41 +86,41 @@ def loaded(kind: Kind, files: str) -> tuple[Part, ...]:
     )
 
 
-def _installed(group: str) -> Iterator[Part]:
+def _installed(group: str) -> Iterator[Plugin]:
     for point in sorted(metadata.entry_points(group=group), key=lambda point: point.name):
         source = f"{point.dist.name} {point.dist.version}" if point.dist else point.value
         try:
             value = point.load()
             spec = importlib.util.find_spec(point.module)
         except Exception as error:  # other people's code
-            raise OutsideError(
+            raise PluginError(
                 f"{source}: {group}: {point.value}: cannot be loaded ({type(error).__name__}: {error}); "
                 "correct or uninstall it"
             ) from None
         file = Path(spec.origin) if spec is not None and spec.origin is not None else Path(point.module)
-        yield Part(point.name, value, file, source, _digest(file))
+        yield Plugin(point.name, value, file, source, _digest(file))
 
 
-def _of_file(file: Path, variable: str, attribute: str) -> Part:
+def _of_file(file: Path, variable: str, attribute: str) -> Plugin:
     try:
         digest = hashlib.sha256(file.read_bytes()).hexdigest()
     except OSError as error:
-        raise OutsideError(
+        raise PluginError(
             f"{variable}: {file}: cannot be read: {error.strerror}; give Python files, with {os.pathsep} between them"
         ) from None
     spec = importlib.util.spec_from_file_location(f"roamcast_part_{file.stem}_{digest[:8]}", file)
     if spec is None or spec.loader is None:
-        raise OutsideError(f"{variable}: {file}: not a Python file; give one whose name ends in .py")
+        raise PluginError(f"{variable}: {file}: not a Python file; give one whose name ends in .py")
     module: ModuleType = importlib.util.module_from_spec(spec)
     try:
         spec.loader.exec_module(module)
     except Exception as error:
-        raise OutsideError(
+        raise PluginError(
             f"{variable}: {file}: cannot be loaded ({type(error).__name__}: {error}); correct it"
         ) from None
     if not hasattr(module, attribute):
-        raise OutsideError(f"{variable}: {file}: found no {attribute} in it; see docs/how-to/plugins.md")
-    return Part(file.stem, getattr(module, attribute), file, file.name, digest)
+        raise PluginError(f"{variable}: {file}: found no {attribute} in it; see docs/how-to/plugins.md")
+    return Plugin(file.stem, getattr(module, attribute), file, file.name, digest)
 
 
 def _digest(file: Path) -> str:
@@ -130,7 +130,7 @@ def _digest(file: Path) -> str:
         return ""
 
 
-def code(part: Part) -> str:
+def source_digest(part: Plugin) -> str:
     """A digest of what decides the results of a part: its file, its author's modules that this imports, and the version
     of its package. For a file that stands alone, it is its SHA-256."""
     version = "" if part.source == part.file.name else part.source

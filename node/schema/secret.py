@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-STAND_IN = "emulated"  # a public passphrase: experiments cost and behave the same with it, and real nodes refuse it
+PLACEHOLDER = "emulated"  # a public passphrase: experiments cost and behave the same with it, and real nodes refuse it
 SHORTEST = 16  # characters, below which there is a warning
 # a path, a shell's variable or its command; random base64 has no dot and is rarely all lower case
 _REFERENCE = re.compile(
@@ -13,14 +13,14 @@ _REFERENCE = re.compile(
 
 
 def is_private(secret: object) -> bool:
-    return secret not in ("", STAND_IN)
+    return secret not in ("", PLACEHOLDER)
 
 
-def stored(secret: str) -> str:
-    return STAND_IN if secret else ""
+def redacted(secret: str) -> str:
+    return PLACEHOLDER if secret else ""
 
 
-def doubt(secret: str) -> str | None:
+def warning(secret: str) -> str | None:
     if _REFERENCE.fullmatch(secret):
         return "looks like a path or a variable, but this very text is the passphrase; give a key file as `keys`"
     if is_private(secret) and len(secret) < SHORTEST:

@@ -92,7 +92,7 @@ def bound(values: Mapping[str, Any], brokers: int) -> Bound | None:
     return leased_bound(timing(values, brokers), values["forwarding"], values["variant"])
 
 
-def too_short(values: Mapping[str, Any], brokers: int = 2) -> Iterator[tuple[str, str, str]]:
+def lease_errors(values: Mapping[str, Any], brokers: int = 2) -> Iterator[tuple[str, str, str]]:
     """(key, found, what to do) if a lease could expire between two renewals, or before a table is rebuilt."""
     if bound(values, brokers) is None or values["forwarding"] == "flooding":  # which only needs refresh <= lease
         return
@@ -122,11 +122,11 @@ def too_short(values: Mapping[str, Any], brokers: int = 2) -> Iterator[tuple[str
     )
 
 
-def doubts(values: Mapping[str, Any], brokers: int) -> Iterator[tuple[str, str]]:
+def lease_warnings(values: Mapping[str, Any], brokers: int) -> Iterator[tuple[str, str]]:
     """(key, consequence) for values that satisfy the equations, but that real links may not keep up with."""
     if bound(values, brokers) is None or values["forwarding"] == "flooding":
         return
-    if values["hop_delay_min"] and any(too_short({**values, "hop_delay_min": 0.0}, brokers)):
+    if values["hop_delay_min"] and any(lease_errors({**values, "hop_delay_min": 0.0}, brokers)):
         yield (
             "hop_delay_min",
             f"the lease is long enough only if no hop ever takes less than {values['hop_delay_min']:g} s, which "

@@ -15,14 +15,14 @@ from roamcast.analysis.summary import Summary
 from roamcast.emulation.field import logs
 from roamcast.node import schema
 from roamcast.node.optimize.consensus import DEAREST_ESTIMATE
-from roamcast.node.schema.bounds import HOSTS
+from roamcast.node.schema.record_values import HOST_FIELDS
 from tests.analysis.rundirs import Log
 
 TOP = 2**32 - 1
 OF_THE_WORLD = ("radio_", "host_")
 # what the wire can bring into a field; the ends of a link that a message names need not be in order
 BROUGHT = {
-    **dict.fromkeys((*HOSTS, "holders", "cycle", "path", "epoch", "epochs", "turn", "counter"), TOP),
+    **dict.fromkeys((*HOST_FIELDS, "holders", "cycle", "path", "epoch", "epochs", "turn", "counter"), TOP),
     **dict.fromkeys(("cost", "expected"), 2 * DEAREST_ESTIMATE),
     **dict.fromkeys(("hops", "depth"), 255),
     "published": sys.float_info.max,
@@ -67,7 +67,7 @@ def test_collect_reads_the_extremes_of_every_kind(tmp_path):
 @pytest.mark.parametrize("kind", [kind for kind in schema.records() if kind not in KINDS and kind != "radio_traffic"])
 def test_the_world_names_only_its_hosts(kind):
     """Tables are indexed by these."""
-    small = {name: 1 if name in HOSTS else value for name, value in fields(kind).items()}
+    small = {name: 1 if name in HOST_FIELDS else value for name, value in fields(kind).items()}
     assert read([{"kind": kind, **small}, {"kind": kind, **fields(kind)}], -1) == [kind, None]
 
 

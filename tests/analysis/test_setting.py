@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from roamcast.analysis import run, setting
-from roamcast.node.schema import codes
+from roamcast.node.schema import record_values
 from tests.analysis.rundirs import Log
 
 ROOT = Path(__file__).parents[2]
@@ -64,8 +64,8 @@ def test_a_long_scenario_is_cut_and_says_so(tmp_path):
 @pytest.mark.parametrize(
     "pattern, known",
     [
-        (r'(?:lose|_down|_fail)\([^"\n]*"([a-z_]+)"', codes.LINK_LOST),
-        (r'dropped\("([a-z_]+)"|Malformed\("([a-z_]+)"', codes.DROPPED),
+        (r'(?:lose|_down|_fail)\([^"\n]*"([a-z_]+)"', record_values.LINK_LOST),
+        (r'dropped\("([a-z_]+)"|Malformed\("([a-z_]+)"', record_values.DROPPED),
     ],
 )
 def test_every_code_of_the_nodes_has_a_description(pattern, known):

@@ -15,8 +15,7 @@ from roamcast.analysis import run as runs
 from roamcast.analysis.findings import findings
 from roamcast.analysis.local import Local
 from roamcast.node import schema
-from roamcast.node.schema.bounds import FORMS
-from roamcast.node.schema.words import unknown, words
+from roamcast.node.schema.record_values import TEXT_PATTERNS, enumerations, unknown_values
 from tests.support.field_logs import node_records, notes, record
 
 NODE = Path(__file__).parents[2] / "node"
@@ -24,7 +23,7 @@ NODE = Path(__file__).parents[2] / "node"
 FREE = set(
     "version client filter hash name s op events removed setting ours theirs what machine key value address".split()
 )
-FIELDS = [(kind, field) for kind, fields in words().items() for field in fields]
+FIELDS = [(kind, field) for kind, fields in enumerations().items() for field in fields]
 
 
 def texts(name: str, of: schema.RecordType) -> Iterator[str]:
@@ -44,13 +43,13 @@ def test_every_text_of_a_record_has_words_or_a_form_or_is_free():
         for field in texts(name, of)
     }
     assert set(FIELDS) <= found
-    assert {field.rpartition(".")[2] for _, field in found - set(FIELDS)} <= FREE | FORMS.keys()
+    assert {field.rpartition(".")[2] for _, field in found - set(FIELDS)} <= FREE | TEXT_PATTERNS.keys()
 
 
 def test_the_words_that_the_schema_lists_in_its_docs_are_known():
     for kind, field in FIELDS:
         if listed := re.search(rf"\b{field}: ((?:\w+, )+\w+)(?:;|$)", schema.records()[kind].doc):
-            assert set(listed[1].split(", ")) <= words()[kind][field], kind
+            assert set(listed[1].split(", ")) <= enumerations()[kind][field], kind
 
 
 def test_the_words_that_a_node_writes_in_so_many_letters_are_known():
@@ -63,21 +62,21 @@ def test_the_words_that_a_node_writes_in_so_many_letters_are_known():
         for key in call.keywords
         if isinstance(kind, ast.Constant) and isinstance(key.value, ast.Constant) and (kind.value, key.arg) in FIELDS
     ]
-    assert len(found) > 5 and [one for one in found if one[2] not in words()[one[0]][one[1]]] == []
+    assert len(found) > 5 and [one for one in found if one[2] not in enumerations()[one[0]][one[1]]] == []
 
 
 @pytest.mark.parametrize(("kind", "field"), FIELDS)
 def test_both_readers_name_an_unknown_word(kind, field):
     def holding(word: str | None) -> dict:
         found = {"kind": kind}
-        for name, known in words()[kind].items():
+        for name, known in enumerations()[kind].items():
             outer, _, inner = name.partition(".")
             value = word if word is not None and name == field else min(known)
             found[outer] = [{inner: value}] if inner else value
         return found
 
     said = f"{kind}.{field} 'n\\x1bo'"
-    assert list(unknown(holding("n\x1bo"))) == [said] and not list(unknown(holding(None)))
+    assert list(unknown_values(holding("n\x1bo"))) == [said] and not list(unknown_values(holding(None)))
     table = pa.Table.from_pylist([holding("n\x1bo"), holding(None), holding("n\x1bo")])
     assert list(records.unknown_words(kind, table)) == [(said, 2)]
 

@@ -34,7 +34,7 @@ def test_records_are_as_the_schema_says(run):
     _, directory = run
     for file in [*(directory / "nodes").iterdir(), directory / "world.jsonl"]:
         for record in records.read(file):
-            assert schema.faults(record) == []
+            assert schema.record_errors(record) == []
 
 
 def test_a_broker_with_devices_is_replayed_exactly(run):

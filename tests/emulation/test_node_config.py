@@ -165,10 +165,10 @@ def test_what_a_mismatch_names_would_do():
     offered = 0
     for names in product(*(CHOICES[key] for key in ("tree", "reconcile", "strategy", "forwarding", "recovery"))):
         chosen = config.defaults() | dict(zip(("tree", "reconcile", "strategy", "forwarding", "recovery"), names))
-        for key, found, cure in config.mismatches(chosen):
+        for key, found, cure in config.conflicts(chosen):
             for other, words in re.findall(r'node\.(\w+) = ((?:"\w+"(?:, | or )?)+)', cure):
                 for name in re.findall(r'"(\w+)"', words):
-                    assert (key, found, cure) not in config.mismatches(chosen | {other: name}), (chosen, cure)
+                    assert (key, found, cure) not in config.conflicts(chosen | {other: name}), (chosen, cure)
                     offered += 1
     assert offered > 1000
 

@@ -97,13 +97,13 @@ def test_a_model_from_an_installed_package_has_its_version(parts, monkeypatch):
     (parts / "site" / "walks_of_mine.py").write_text(example("circle.py"))
     monkeypatch.syspath_prepend(str(parts / "site"))
     monkeypatch.setenv("ROAMCAST_MOBILITY", "")
-    plugins.loaded.cache_clear()
+    plugins.load.cache_clear()
     part = plugins.models()["round"]
     assert (
         part.told() | {"sha256": ""} == {"name": "round", "from": "walks 1.2", "file": "walks_of_mine.py", "sha256": ""}
         and len(part.sha256) == 64
     )
-    plugins.loaded.cache_clear()
+    plugins.load.cache_clear()
 
 
 @pytest.mark.parametrize(
@@ -130,11 +130,11 @@ def test_an_invalid_model_is_refused(parts, text, message):
             (parts / "circle.toml").write_text(example("circle.toml").replace("parameters", "# parameters"))
     else:
         (parts / "circle.toml").write_text(example("circle.toml").replace("speed = 2.0", "sped = 2.0"))
-    plugins.loaded.cache_clear()
+    plugins.load.cache_clear()
     with pytest.raises(topologies.ScenarioError) as error:
         topologies.load(parts / "circle.toml")
     assert message in str(error.value) and "\n" not in str(error.value) and "mobility.name: found " in str(error.value)
-    plugins.loaded.cache_clear()
+    plugins.load.cache_clear()
 
 
 @pytest.mark.extended
@@ -174,7 +174,7 @@ def site(tmp_path, monkeypatch):
         for name in [name for name in sys.modules if name.startswith("my_")]:
             del sys.modules[name]
         importlib.invalidate_caches()
-        for cached in (plugins.loaded, outside._imported, study._digest):
+        for cached in (plugins.load, outside._imported, study._digest):
             cached.cache_clear()
 
     def write(files: dict[str, str]) -> Path:

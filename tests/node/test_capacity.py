@@ -90,7 +90,7 @@ class FullBroker:
     def fill_event_buffers(self):
         for source in range(2000, 2001 + capacity.SEEN_SOURCES):
             self.broker.link_message(self.links[0], self.event(source))
-        for session in self.broker.sessions.of.values():
+        for session in self.broker.sessions.by_device.values():
             self.reached.discard("buffer_dropped")
             while "buffer_dropped" not in self.reached:
                 session.deliver(self.event(), None)

@@ -29,7 +29,7 @@ def combinations():
     for values in product(*CHOICES.values()):
         chosen = {key: value for key, value in zip(CHOICES, values) if value != config.defaults()[key]}
         whole = NodeConfig(**chosen)
-        if any(whole.mismatches()) or any(chosen.keys() & set(keys) for keys, _ in config.idle(asdict(whole))):
+        if any(whole.mismatches()) or any(chosen.keys() & set(keys) for keys, _ in config.unused_keys(asdict(whole))):
             continue
         if "reconcile" not in chosen or whole.strategy == "subscription":
             quick = whole.forwarding in ("simple", "merging") and len(chosen) == 2 and "reconcile" not in chosen

@@ -12,7 +12,7 @@ from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import daemon
 from roamcast.node.host.settings import Settings
-from roamcast.node.host.udp import Radio
+from roamcast.node.host.udp import UdpTransport
 from tests.node.support.radio_world import RadioWorld
 
 LEASED = {"strategy": "leased"}
@@ -79,11 +79,11 @@ def logged(world, capsys) -> list[str]:
 
     async def lives(radio):
         for node in (0, 1):
-            port = daemon.Port(Settings(node), radio, 1)
+            port = daemon.HostEnvironment(Settings(node), radio, 1)
             for one in (*world.of_kind("settings_differ", node), *world.of_kind("traffic", node)):
                 port.record(**one)
 
-    with closing(Radio(Settings(1, "lo", broadcast="127.255.255.255", port=0))) as radio:
+    with closing(UdpTransport(Settings(1, "lo", broadcast="127.255.255.255", port=0))) as radio:
         trio.run(lives, radio)
     return capsys.readouterr().err.splitlines()
 

@@ -95,7 +95,7 @@ def test_case_18_settle_waits_until_neighbors_have_the_subscription(three):
     with Client(a.socket) as one, Client(b.socket) as two:
         for turn in range(20):
             one.subscribe(f'kind = "{turn}"')
-            assert one.settle(control_protocol.LONGEST_WAIT) is True
+            assert one.settle(control_protocol.MAX_SETTLE_TIME) is True
             two.publish({"kind": f"{turn}"})  # once, and it comes
             assert one.receive(PATIENCE).attributes == {"kind": f"{turn}"}
         b.process.send_signal(signal.SIGSTOP)

@@ -71,14 +71,14 @@ def with_checksums(records: list[dict | bytes]) -> Iterator[bytes]:
     """Yield the lines with valid checksums added, so that only other checks can detect damage."""
     crc, start = 0, None
     for one in [*records, None]:
-        begins = isinstance(one, dict) and one.get("kind") in checksum.BEGINNINGS
+        begins = isinstance(one, dict) and one.get("kind") in checksum.RESET_KINDS
         if start is not None and (begins or one is None):
             yield line_of(record(0, start["node"], "checksum", crc=crc))
         if begins:
             crc, start = 0, one
         if one is not None:
             yield line_of(one)
-            crc = checksum.extended(crc, [line_of(one)])
+            crc = checksum.update(crc, [line_of(one)])
 
 
 def written(run: Path) -> dict[int, list[dict]]:

@@ -17,7 +17,7 @@ from roamcast.analysis.routing import Place, Routing
 from roamcast.analysis.summary import Summary
 from roamcast.emulation import records, runner
 from roamcast.node.host import journal
-from roamcast.node.host.kinds import of_the_shell
+from roamcast.node.host.record_kinds import is_host_record
 from roamcast.node.schema import config
 from roamcast.topologies.validation.stabilization import corruptible_state
 from tests.analysis.test_causes import LIMITS
@@ -210,7 +210,7 @@ def test_a_restart_brings_back_the_old_table_and_the_journal_replays_it(tmp_path
     assert [(one["node"], one["link"][:3]) for one in restored if "gone" in str(one["added"])] == [(1, "1-2")]
     assert verdicts(found) == [HEALED, HEALED], found.notes
     assert all(one.tables > 0 for one in found.episodes) and found.episodes[1].what == sorted(EVERYTHING)
-    written = [one for one in records.read(path / "nodes" / "1.jsonl") if not of_the_shell(one)]
+    written = [one for one in records.read(path / "nodes" / "1.jsonl") if not is_host_record(one)]
     replayed = list(journal.replay(path / "journals" / "1.journal"))
     if world == "netns":  # the kill can come between an input's entry in the journal and its records
         second = [k for k, one in enumerate(written) if one["kind"] == written[0]["kind"]][1]

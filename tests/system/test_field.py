@@ -20,7 +20,7 @@ from roamcast.emulation.field.clocks.alignment import DATAGRAMS, MACHINE, REFERE
 from roamcast.emulation.field.collect import collect
 from roamcast.node.client import Client
 from roamcast.node.config import NodeConfig
-from roamcast.node.host.logs import pieces
+from roamcast.node.host.logs import rotated_files
 from tests.node.support.field_hosts import Host, as_root, environment, hosts, received
 from tests.support.field_logs import lines
 
@@ -59,7 +59,7 @@ class Device(Host):
 
     def rotated(self) -> bool:
         """Whether the records were rotated, and the newest piece's name has reached the card."""
-        return any(f'"{piece.name}"' in self.fsyncs.read_text() for piece in pieces(self.records)[-1:])
+        return any(f'"{piece.name}"' in self.fsyncs.read_text() for piece in rotated_files(self.records)[-1:])
 
     def power_cut(self, card: Path) -> tuple[float, float]:
         """Leave on `card` what was synced. Returns when the power went (unix time), and how long a sync took at
@@ -120,11 +120,11 @@ def test_a_power_cut_costs_the_last_second_and_the_rest_is_analysed(hosts, tmp_p
             device, tmp_path / f"card-{device.node}", gone, 1.0 + max(slowest - 0.5, 0.0)
         )
     cards = [tmp_path / f"card-{device.node}" / f"{device.node}.jsonl" for device in devices]
-    assert all(pieces(card) for card in cards)
+    assert all(rotated_files(card) for card in cards)
     shared = collect(cards, tmp_path / "one machine", NodeConfig())
     assert sorted(clock.method for clock in shared.clocks.values()) == [MACHINE, REFERENCE]
     assert_aligned(shared, cards)
-    for piece in (cards[0], *pieces(cards[0])):  # as if it came from another machine
+    for piece in (cards[0], *rotated_files(cards[0])):  # as if it came from another machine
         piece.write_bytes(piece.read_bytes().replace(b'"machine":"', b'"machine":"0'))
     result = collect(cards, tmp_path / "walk", NodeConfig())
     assert (

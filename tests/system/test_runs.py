@@ -13,7 +13,7 @@ from roamcast.emulation.capture import pcap
 from roamcast.emulation.rundir import RunDirError
 from roamcast.node import schema
 from roamcast.node.host.journal import replay
-from roamcast.node.schema import words
+from roamcast.node.schema import record_values
 from tests.support.runs import CHAIN, LIBRARY, ROOT, contents, manifest, of_kind, run, scenario_file
 
 HEADERS = 14 + 20 + 8  # bytes of Ethernet, IPv4 and UDP before a datagram
@@ -60,7 +60,7 @@ def test_every_record_is_as_the_schema_says(chain, park):
         for file in [*(directory / "nodes").iterdir(), directory / "world.jsonl"]:
             last = 0.0
             for record in records.read(file):
-                assert schema.faults(record) == list(words.unknown(record)) == []
+                assert schema.record_errors(record) == list(record_values.unknown_values(record)) == []
                 assert record["t"] >= last
                 last = record["t"]
                 seen.add(record["kind"])

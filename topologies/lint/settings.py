@@ -15,8 +15,8 @@ def check(scenario: Scenario) -> Iterator[Diagnostic]:
     yield from _check_window(scenario)
     values = scenario.node.model_dump()
     for key, message in (
-        *config_warnings.doubts(values, roaming=bool(scenario.workload.roam)),
-        *stabilization.doubts(values, len(scenario.brokers)),
+        *config_warnings.check(values, roaming=bool(scenario.workload.roam)),
+        *stabilization.lease_warnings(values, len(scenario.brokers)),
     ):
         yield Diagnostic("node-setting", f"node.{key}", message)
     for key, message, hint in _node_conflicts(scenario):

@@ -30,7 +30,7 @@ def check(scenario: Scenario) -> Iterator[Diagnostic]:
 def _unused_keys(scenario: Scenario) -> Iterator[tuple[str, tuple[str, ...], str]]:
     """Yield (table, keys, missing requirement) for the keys that this scenario does not use."""
     workload = scenario.workload
-    for names, requirement in config.idle(scenario.node.model_dump()):
+    for names, requirement in config.unused_keys(scenario.node.model_dump()):
         yield "node", names, requirement
     if not workload.roam:
         # An external program may roam, but brings its own client settings.

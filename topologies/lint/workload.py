@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from roamcast.diagnostics import Diagnostic
-from roamcast.node.schema.ieee80211 import FRAME
+from roamcast.node.schema.ieee80211 import TYPICAL_FRAME_TIME
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.distributions import mean
 from roamcast.topologies.schema.workload import Publish, Workload
@@ -41,7 +41,7 @@ def _check_capacity(scenario: Scenario) -> Iterator[Diagnostic]:
     if workload.kinds and workload.publish_interval:
         sources["workload"] = len(workload.hosts or names) / workload.publish_interval, workload.payload
     for key, (rate, payload) in sources.items():
-        if (load := rate * (FRAME + payload * 8 / scenario.radio.data_rate)) > 1:
+        if (load := rate * (TYPICAL_FRAME_TIME + payload * 8 / scenario.radio.data_rate)) > 1:
             message = f"{rate:,.0f} events per second need {load:.3g} times the capacity of a shared channel"
             yield Diagnostic("overload", key, message, "publish fewer or smaller events")
 

@@ -33,7 +33,7 @@ class PluginModel(Section):
         """Call the plug-in. Raises TraceError if it is missing, fails, or returns the wrong hosts."""
         try:
             part = plugins.models()[self.name]
-        except (plugins.OutsideError, KeyError) as error:
+        except (plugins.PluginError, KeyError) as error:
             raise TraceError(self.name, None, f"the model cannot be loaded ({error})") from None
         try:
             movement = part.value(hosts, duration, seed, **self.parameters)

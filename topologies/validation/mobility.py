@@ -55,7 +55,7 @@ def _check_plugin(scenario: Scenario, table: PluginModel) -> Iterator[Finding]:
         else:
             source_names = scenario.base_movement().names
             yield from _check_name_order(scenario, source_names, "model", "give the names in the model's order")
-    except (plugins.OutsideError, mobility.TraceError) as error:
+    except (plugins.PluginError, mobility.TraceError) as error:
         found, _, hint = str(error).rpartition("; ")
         yield "mobility.name", found or str(error), hint
 

@@ -105,9 +105,9 @@ def _check_radio(scenario: Scenario) -> Iterator[Finding]:
 
 def _check_node(scenario: Scenario) -> Iterator[Finding]:
     node, radio = scenario.node, scenario.radio
-    for key, found, hint in config.faults(node.model_dump()):
+    for key, found, hint in config.value_errors(node.model_dump()):
         yield f"node.{key}", found, f"expected {hint}"
-    for key, found, hint in config.mismatches(node.model_dump()):
+    for key, found, hint in config.conflicts(node.model_dump()):
         yield f"node.{key}", found, hint
     if node.signatures and not node.secret:
         yield "node.signatures", "true without a group key", 'set node.secret = "emulated" as well'
@@ -122,9 +122,9 @@ def _check_node(scenario: Scenario) -> Iterator[Finding]:
 
 def _check_plugins(scenario: Scenario) -> Iterator[Finding]:
     """Check that the installed plug-ins have the SHA-256 that the scenario records."""
-    known = {name: choice for key in config.OPEN for name, choice in config.keys()[key].choices.items()}
+    known = {name: choice for key in config.PLUGIN_KEYS for name, choice in config.keys()[key].choices.items()}
     for name, digest in scenario.parts.items():
-        part = known[name].outside if name in known else None
+        part = known[name].plugin if name in known else None
         hint = f"name the copy in the run's parts folder, or that file, in {PARTS[1]}"
         if name in known and part is None:
             yield f"parts.{name}", "a built-in part", "list only plug-ins here"

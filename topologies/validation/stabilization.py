@@ -21,9 +21,9 @@ MAX_POSITIONS = 2000  # beyond this, a stated diameter is not compared with the 
 def check_lease(scenario: Scenario) -> Iterator[Finding]:
     """Check that the lease is long enough, and that the root and the stated diameter are possible."""
     values, count = scenario.node.model_dump(), len(scenario.brokers)
-    if stabilization.bound(values, count) is None or any(config.faults(values)):
+    if stabilization.bound(values, count) is None or any(config.value_errors(values)):
         return
-    for key, found, hint in stabilization.too_short(values, count):
+    for key, found, hint in stabilization.lease_errors(values, count):
         yield f"node.{key}", found, hint
     root = scenario.node.root
     if scenario.node.tree == "colored" and not (root < len(scenario.names) and scenario.hosts.runs_node(root)):

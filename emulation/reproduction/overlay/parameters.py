@@ -36,7 +36,7 @@ MEMORIES = ("told", "none")
 ENTRIES = ("taken", "kept")
 NUMBERINGS = ("chance", "root", "leaves")
 FLUSHES = (*config.keys()["flush"].choices, "none")
-RECOVERY = ("recovery", *config.used("recovery"))  # keys that a node's configuration has too
+RECOVERY = ("recovery", *config.dependent_keys("recovery"))  # keys that a node's configuration has too
 
 
 BIN = 0.1  # s, the resolution of time series
@@ -153,7 +153,7 @@ class Parameters:
                 f"first: found {_format(self.first)} with duration {_format(self.duration)}; at least {BIN} less, as "
                 "counting begins there"
             )
-        for key, what, hint in config.mismatches(
+        for key, what, hint in config.conflicts(
             config.defaults() | {"strategy": self.strategy, "recovery": self.recovery}
         ):
             raise OverlayError(f"{key}: found {what}; {hint}".replace("node.", ""))
@@ -212,7 +212,7 @@ class Parameters:
         chosen = {"strategy": self.strategy, "reconcile": self.protocol, "recovery": self.recovery}
         idle = [
             (keys, without.replace("node.reconcile", "protocol").replace("node.", ""))
-            for keys, without in config.idle(config.defaults() | chosen)
+            for keys, without in config.unused_keys(config.defaults() | chosen)
         ]
         if not self.publish:
             idle.append((("loss", "letters", "event_bits"), "events; give publish"))

@@ -12,7 +12,7 @@ from roamcast.emulation.realtime.carrier import Power, RadioModel, device_drops
 from roamcast.emulation.realtime.fidelity import BROADCASTS_READ, INTERFACE_RECEIVED
 from roamcast.emulation.realtime.plan import CarrierContext
 from roamcast.node import wire
-from roamcast.node.schema.ieee80211 import AROUND
+from roamcast.node.schema.ieee80211 import EXTRA_HEADER_BYTES
 
 ETHER_TYPES = {b"\x08\x00", b"\x08\x06", b"\x86\xdd"}  # IPv4, ARP, IPv6
 _NODE_PORT, _UDP = wire.PORT.to_bytes(2), 17
@@ -22,7 +22,7 @@ _FRAGMENT, _LATER_FRAGMENT = 0x3FFF, 0x1FFF  # bits of the IPv4 header that any 
 class Taps:
     """`Devices` for TAPs. Also counts the nodes' datagrams, to detect losses inside a host."""
 
-    overhead = AROUND
+    overhead = EXTRA_HEADER_BYTES
 
     def __init__(self, context: CarrierContext, power: Power) -> None:
         self.refused = 0

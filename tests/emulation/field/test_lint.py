@@ -13,7 +13,7 @@ from roamcast.analysis.findings import findings
 from roamcast.analysis.local import Local
 from roamcast.emulation.field.collect import collect
 from roamcast.node.config import NodeConfig
-from roamcast.node.schema.config import shared
+from roamcast.node.schema.config import shared_settings
 from tests.support.command import here
 from tests.support.field_logs import WALK, node_records, notes, record, reporting, with_traffic, write
 
@@ -53,7 +53,7 @@ def test_the_analysis_names_nodes_that_could_not_read_each_other(tmp_path, reaso
 
 def set_up(node: int, **values) -> list[dict]:
     life = node_records(node, 1 - node, until=15)
-    told = [{"key": key, "value": value} for key, value in shared(asdict(NodeConfig(**values))).items()]
+    told = [{"key": key, "value": value} for key, value in shared_settings(asdict(NodeConfig(**values))).items()]
     return [life[0], record(0, node, "settings", shared=told), *life[1:]]
 
 

@@ -17,9 +17,9 @@ from roamcast.emulation.field.logs import scan
 from roamcast.node import schema
 from roamcast.node.config import NodeConfig
 from roamcast.node.exchange.participant import FALLBACKS, REFUSALS
-from roamcast.node.host.logs import FieldRecords, pieces
-from roamcast.node.schema.copies import FAULTY, ONCE
-from roamcast.node.schema.words import words
+from roamcast.node.host.logs import FieldRecordLog, rotated_files
+from roamcast.node.schema.duplicate_records import DELIVERY_KINDS, UNIQUE_KINDS
+from roamcast.node.schema.record_values import enumerations
 from tests.support.field_logs import (
     WALK,
     delivery,
@@ -39,7 +39,7 @@ def write_as_node(
     path: Path, epoch: int = 100, until: int = 12, budget: int | None = None, crash: bool = False
 ) -> None:
     """Write a life as a node does."""
-    records = FieldRecords(path, 0, budget, None)
+    records = FieldRecordLog(path, 0, budget, None)
     for one in node_records(0, 1, epoch, until=until)[: -1 if crash else None]:
         records.append(one.pop("t"), one.pop("kind"), {key: one[key] for key in one if key != "node"})
         trio.run(records.keep)
@@ -59,8 +59,8 @@ def test_checksums_of_intact_logs_match(tmp_path, budget, crash):
     path = tmp_path / "0.jsonl"
     for epoch in (100, 101, 102):
         write_as_node(path, epoch, until=101, budget=budget, crash=crash)
-    assert bool(pieces(path)) == (budget is not None) and checksum_failures(path) == []
-    for piece in [*pieces(path), path]:
+    assert bool(rotated_files(path)) == (budget is not None) and checksum_failures(path) == []
+    for piece in [*rotated_files(path), path]:
         piece.write_bytes(piece.read_bytes().replace(b"\n", b"\r\n"))
     assert checksum_failures(path) == []
 
@@ -133,7 +133,7 @@ def test_concatenated_segments_are_read(tmp_path):
 
 
 def test_the_known_outcomes_of_an_exchange_are_those_of_the_node():
-    assert set(words()["exchange_ended"]["outcome"]) == {"done", *FALLBACKS, *REFUSALS}
+    assert set(enumerations()["exchange_ended"]["outcome"]) == {"done", *FALLBACKS, *REFUSALS}
 
 
 AGAIN = record(4.5, 0, "duplicate", event="1.100.4", link=None)  # a sound node may write it twice
@@ -207,4 +207,4 @@ def test_a_second_incarnation_with_the_same_epoch_is_no_copy(tmp_path):
 
 
 def test_the_kinds_exist():
-    assert schema.records().keys() >= ONCE | FAULTY
+    assert schema.records().keys() >= UNIQUE_KINDS | DELIVERY_KINDS

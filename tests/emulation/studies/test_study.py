@@ -306,10 +306,10 @@ def test_a_log_or_a_model_of_other_content_is_another_run(tmp_path, monkeypatch)
     for place, value in ((1, 1), (2, 1), (2, 2), (2, 2)):
         (tmp_path / "still.py").write_text(model.format(place))
         (tmp_path / "log.csv").write_text(f"time,host,a\n1,0,{value}\n")
-        for cached in (plugins.loaded, study._digest):
+        for cached in (plugins.load, study._digest):
             cached.cache_clear()
         keys.append(study._key(study._tables(topologies.load(tmp_path / "x.toml"))))
-    plugins.loaded.cache_clear()
+    plugins.load.cache_clear()
     study._digest.cache_clear()
     assert len(set(keys)) == 3 and keys[2] == keys[3]
     (tmp_path / "more.py").write_text("METRICS = []\n")

@@ -20,7 +20,7 @@ from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.host.journal import JournaledBroker, JournalError, replay
 from roamcast.node.host.settings import Settings
-from roamcast.node.host.udp import TURN, Radio, source
+from roamcast.node.host.udp import TIME_SLICE, UdpTransport, source
 from roamcast.node.roaming.device import Device
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import LIMITS
@@ -226,7 +226,7 @@ def test_the_radio_learns_an_address_only_from_what_the_core_accepts():
     with socket.socket(type=socket.SOCK_DGRAM) as free:
         free.bind(("", 0))
         port = free.getsockname()[1]
-    radio = Radio(Settings(1, "lo", broadcast="127.255.255.255", port=port))
+    radio = UdpTransport(Settings(1, "lo", broadcast="127.255.255.255", port=port))
     sent = []
     radio._send = lambda datagram, address: sent.append(address)
 
@@ -263,8 +263,8 @@ def test_the_radio_keeps_the_order_of_datagrams_and_yields_to_timers():
     with socket.socket(type=socket.SOCK_DGRAM) as free:
         free.bind(("", 0))
         port = free.getsockname()[1]
-    radio, handled = Radio(Settings(1, "lo", broadcast="127.255.255.255", port=port)), []
-    clock = SimpleNamespace(tick=lambda: len(handled) * 0.6 * TURN)  # two datagrams use up a turn
+    radio, handled = UdpTransport(Settings(1, "lo", broadcast="127.255.255.255", port=port)), []
+    clock = SimpleNamespace(tick=lambda: len(handled) * 0.6 * TIME_SLICE)  # two datagrams use up a turn
     broker = SimpleNamespace(datagram_received=lambda datagram, *_: handled.append(datagram), linked=list)
     try:
         for datagrams in ([b"%d" % number for number in range(40)], [b"probe"]):
@@ -304,7 +304,7 @@ def test_a_device_that_returns_elsewhere_with_a_lower_epoch_ends_its_old_session
     world.hear(DEVICE, [2])
     world.restart(DEVICE)
     world.run(8.0)
-    assert broker_of(world) == 2 and DEVICE not in world.sim.brokers[0].sessions.of and world.delivers()
+    assert broker_of(world) == 2 and DEVICE not in world.sim.brokers[0].sessions.by_device and world.delivers()
 
 
 def test_a_device_roams_without_loss():

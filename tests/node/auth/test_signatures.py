@@ -264,7 +264,7 @@ def altered(world, source):
 def test_devices_sign_and_check_like_brokers(on):
     world = roaming(on)
     broker, device = world.sim.brokers[0], world.sim.brokers[DEVICE]
-    broker.sessions.of[DEVICE].deliver(altered(world, 1))
+    broker.sessions.by_device[DEVICE].deliver(altered(world, 1))
     device.links.send(list(broker.sessions.links), wire.Publish(altered(world, DEVICE)))
     world.run(1)
     true = [world.publish(host, n=1) for host in (DEVICE, 1)]
@@ -279,7 +279,7 @@ def test_a_former_broker_hands_over_only_true_events(on):
     world = roaming(on)
     world.hear(DEVICE, [])
     world.run(0.5)
-    world.sim.brokers[0].sessions.of[DEVICE].deliver(altered(world, 1))
+    world.sim.brokers[0].sessions.by_device[DEVICE].deliver(altered(world, 1))
     true = [world.publish(0, n=number) for number in range(70)]  # more than one part
     world.hear(DEVICE, [1])
     world.run(15)

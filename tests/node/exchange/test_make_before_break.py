@@ -289,13 +289,13 @@ def test_signals_are_read_from_a_dump_of_stations():
 
     heard, unheard = (attribute(rssi.SIGNAL, struct.pack("b", dbm)) for dbm in (-71, 0))
     dump = [endpoint(b"first!", attribute(1, bytes(4)), heard), endpoint(b"second", unheard), endpoint(b"third!")]
-    assert rssi.signals_in(dump) == {b"first!": -71}
+    assert rssi.parse_station_dump(dump) == {b"first!": -71}
     with pytest.raises(ValueError, match="cut off"):
-        rssi.signals_in([dump[0][:-6]])
+        rssi.parse_station_dump([dump[0][:-6]])
 
 
 def test_an_interface_that_is_no_radio_has_no_signal():
     loopback, asked = socket.if_nametoindex("lo"), []
     with pytest.raises(OSError):
         rssi.stations(loopback)
-    assert rssi.Signals(asked.append).of(loopback, "127.0.0.1") is None and not asked
+    assert rssi.SignalMonitor(asked.append).of(loopback, "127.0.0.1") is None and not asked

@@ -344,7 +344,7 @@ def test_attributes_within_bounds():
 def test_records_are_as_the_schema_says(f, event):
     common = {"t": 0.0, "node": 1, "client": "c"}
     assert (
-        schema.faults(
+        schema.record_errors(
             {
                 **common,
                 "kind": "subscribed",
@@ -356,7 +356,7 @@ def test_records_are_as_the_schema_says(f, event):
         == []
     )
     assert (
-        schema.faults(
+        schema.record_errors(
             {
                 **common,
                 "kind": "published",

@@ -15,7 +15,7 @@ import trio.testing
 from roamcast.node import wire
 from roamcast.node.client import Client, ClientError
 from roamcast.node.host import control_protocol
-from roamcast.node.host.control import Control
+from roamcast.node.host.control import ControlServer
 from tests.node.support.field_hosts import environment
 from tests.node.support.roaming_world import World
 
@@ -36,12 +36,12 @@ def at_the_socket(path, ask) -> object:
     found = []
 
     async def both() -> None:
-        control = Control(path, broker, lambda: None)
+        control = ControlServer(path, broker, lambda: None)
         with trio.fail_after(60):
             await served(control)
         control.close()
 
-    async def served(control: Control) -> None:
+    async def served(control: ControlServer) -> None:
         async with trio.open_nursery() as nursery:
             nursery.start_soon(control.serve)
             nursery.start_soon(feed)
@@ -100,7 +100,7 @@ def after_requests(path, requests: bytes, reads: bool) -> tuple[int, list[dict]]
     broker.subscribe("counter", "number exists")
 
     async def both() -> None:
-        control = Control(path, broker, lambda: None)
+        control = ControlServer(path, broker, lambda: None)
         with trio.fail_after(60), trio.socket.socket(socket.AF_UNIX) as program:
             await program.connect(str(path))
             await trio.SocketStream(program).send_all(requests)
@@ -134,7 +134,7 @@ def test_a_slow_program_that_has_ended_its_requests_is_told_of_all_that_it_lost(
     broker = World(1, devices=0).sim.brokers[0]
     broker.attach("publisher", lambda event: None)
 
-    async def accounted(control: Control, size: int) -> int:
+    async def accounted(control: ControlServer, size: int) -> int:
         with trio.socket.socket(socket.AF_UNIX) as program:
             await program.connect(str(tmp_path / "node.sock"))
             await program.send(control_protocol.encode({"do": "subscribe", "filter": WANTED}))
@@ -150,7 +150,7 @@ def test_a_slow_program_that_has_ended_its_requests_is_told_of_all_that_it_lost(
         return sum(json.loads(line).get("lost", 1) for line in got.splitlines()[2:])
 
     async def both() -> None:
-        control = Control(tmp_path / "node.sock", broker, lambda: None)
+        control = ControlServer(tmp_path / "node.sock", broker, lambda: None)
         with trio.fail_after(60):
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(control.serve)
@@ -189,5 +189,5 @@ def test_an_answer_that_comes_too_late_is_not_taken_for_that_of_the_next_request
 @pytest.mark.parametrize("number", [b"9007199254740993.0", b"1e-400"])
 def test_the_control_socket_rounds_no_number(number):
     assert control_protocol.decode(b'{"a": 0.10000000000000001}') == {"a": 0.1}
-    with pytest.raises(control_protocol.BadLine, match="more digits"):
+    with pytest.raises(control_protocol.ProtocolError, match="more digits"):
         control_protocol.decode(b'{"a": %s}' % number)

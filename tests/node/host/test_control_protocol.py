@@ -24,11 +24,11 @@ from roamcast.node.host import control_protocol
     ],
 )
 def test_requests_that_say_more_or_less_than_they_can_are_refused(request_, says):
-    with pytest.raises(control_protocol.BadLine) as refused:
-        control_protocol.check(request_)
+    with pytest.raises(control_protocol.ProtocolError) as refused:
+        control_protocol.check_request(request_)
     assert says in str(refused.value)
 
 
 def test_a_key_that_stands_twice_is_refused():
-    with pytest.raises(control_protocol.BadLine, match="'a' stands there twice"):
+    with pytest.raises(control_protocol.ProtocolError, match="'a' stands there twice"):
         control_protocol.decode(b'{"do":"publish","attributes":{"a":1,"a":2}}')

@@ -25,11 +25,11 @@ from trio.testing import MockClock
 
 from roamcast.node.client import Client, ClientError
 from roamcast.node.host import DaemonError, control_protocol
-from roamcast.node.host.daemon import Port
+from roamcast.node.host.daemon import HostEnvironment
 from roamcast.node.host.epoch import next_epoch
-from roamcast.node.host.logs import Records
+from roamcast.node.host.logs import RecordLog
 from roamcast.node.host.settings import Settings
-from roamcast.node.host.udp import Radio
+from roamcast.node.host.udp import UdpTransport
 from tests.node.support.field_hosts import (
     PATIENCE,
     QUICK,
@@ -196,7 +196,7 @@ def test_garbage_on_both_sockets_changes_nothing(three):
         b'{"do":"publish","attributes":{"a":{"bytes":"!"}}}\n',
         b'{"do":' + b"[" * 100_000 + b"\n",
         b'{"do":"publish","attributes":{"n":NaN}}\n',
-        b"x" * (2 * control_protocol.LONGEST),
+        b"x" * (2 * control_protocol.MAX_LINE_BYTES),
     ]:
         with socket.socket(socket.AF_UNIX) as program:
             program.settimeout(PATIENCE)
@@ -209,7 +209,7 @@ def test_garbage_on_both_sockets_changes_nothing(three):
                     answer = json.loads(answers.readline())
                     assert answer["ok"] is False and answer["error"]
             except ConnectionError:
-                assert len(rubbish) > control_protocol.LONGEST  # turned away while it was still talking
+                assert len(rubbish) > control_protocol.MAX_LINE_BYTES  # turned away while it was still talking
     with Client(a.socket) as one, Client(b.socket) as two:
         two.subscribe('kind = "temp"')
         assert received(one, two, {"kind": "temp"})[1].attributes == {"kind": "temp"}
@@ -331,7 +331,7 @@ def test_the_epoch_grows_at_every_start_with_and_without_a_clock(tmp_path, monke
 def test_records_begin_on_a_line_of_their_own(tmp_path):
     path = tmp_path / "records.jsonl"
     path.write_bytes(b'{"t":1}\n{"t":2,"torn' + b"x" * 100_000)
-    records = Records(path, 3)
+    records = RecordLog(path, 3)
     records.append(2.5, "node_started", {"epoch": 7, "version": "1"})
     records.close()
     assert [json.loads(line) for line in path.read_text().splitlines()] == [
@@ -341,7 +341,7 @@ def test_records_begin_on_a_line_of_their_own(tmp_path):
 
 
 def test_a_full_disk_loses_records_and_nothing_else(capsys):
-    records = Records(Path("/dev/full"), 3)
+    records = RecordLog(Path("/dev/full"), 3)
     for _ in range(2):
         records.append(1.0, "node_stopped", {"epoch": 1})
         records.flush()
@@ -351,7 +351,7 @@ def test_a_full_disk_loses_records_and_nothing_else(capsys):
 
 def test_a_loopback_is_told_the_broadcast_address_that_it_can_have():
     with pytest.raises(DaemonError, match="lo has no broadcast address; give --broadcast 127.255.255.255$"):
-        Radio(Settings(node=1, interface="lo", port=0))
+        UdpTransport(Settings(node=1, interface="lo", port=0))
 
 
 @pytest.mark.parametrize(
@@ -362,7 +362,7 @@ def test_a_loopback_is_told_the_broadcast_address_that_it_can_have():
     ],
 )
 def test_a_broadcast_address_that_is_none_is_said(capsys, address, heard):
-    radio = Radio(Settings(node=1, interface="lo", broadcast=address, port=0))
+    radio = UdpTransport(Settings(node=1, interface="lo", broadcast=address, port=0))
     radio.warn()
     radio.close()
     assert ("is not a broadcast address of lo" in capsys.readouterr().err) != heard
@@ -380,18 +380,18 @@ def test_a_stall_between_two_readings_at_start_does_not_shift_a_nodes_clock(monk
     async def life(radio):
         with monkeypatch.context() as patch:
             patch.setattr(time, "time", wall)
-            port = Port(Settings(node=1, began=990.0), radio, 1)
+            port = HostEnvironment(Settings(node=1, began=990.0), radio, 1)
         assert port.tick() == pytest.approx(10.0 + clock.current_time())
 
-    with closing(Radio(Settings(node=1, interface="lo", broadcast="127.255.255.255", port=0))) as radio:
+    with closing(UdpTransport(Settings(node=1, interface="lo", broadcast="127.255.255.255", port=0))) as radio:
         trio.run(life, radio, clock=clock)
 
 
 def test_what_the_people_at_the_node_must_mend_is_said_to_them(capsys):
     async def life():
-        radio = Radio(Settings(node=1, interface="lo", broadcast="127.255.255.255", port=0))
+        radio = UdpTransport(Settings(node=1, interface="lo", broadcast="127.255.255.255", port=0))
         try:
-            port = Port(Settings(node=1), radio, 1)
+            port = HostEnvironment(Settings(node=1), radio, 1)
             port.record("identity_conflict", other=7, epochs=[3, 9])
             port.record("limit_reached", name="datagram_counter", limit=2**32 - 1)
             port.record("limit_reached", name="neighbors", limit=256)
@@ -431,8 +431,10 @@ def test_a_client_without_a_node_says_what_would_do(tmp_path):
 
 def test_attributes_cross_the_socket_unchanged():
     attributes = {"text": 'say "it"\n\u2028', "n": -0.5, "i": 2**53, "b": False, "raw": bytes(range(256))}
-    line = control_protocol.decode(control_protocol.encode({"attributes": control_protocol.attributes_out(attributes)}))
-    assert control_protocol.attributes_in(line["attributes"]) == attributes
+    line = control_protocol.decode(
+        control_protocol.encode({"attributes": control_protocol.encode_attributes(attributes)})
+    )
+    assert control_protocol.decode_attributes(line["attributes"]) == attributes
     for bad in (
         [],
         {"a": None},
@@ -441,14 +443,14 @@ def test_attributes_cross_the_socket_unchanged():
         {"a": {"byte": "AA=="}},
         *({"a": {"bytes": text}} for text in ("YR==", "YWJ=", "YQ", "YQ=", "Y Q==", "-_==", "YQ==YQ==")),
     ):
-        with pytest.raises(control_protocol.BadLine):
-            control_protocol.attributes_in(bad)
+        with pytest.raises(control_protocol.ProtocolError):
+            control_protocol.decode_attributes(bad)
 
 
 def test_a_nodes_time_does_not_go_back_if_the_run_begins_later():
     async def life(radio):
-        port = Port(Settings(node=1, began=time.time() + 3600), radio, 1)
+        port = HostEnvironment(Settings(node=1, began=time.time() + 3600), radio, 1)
         assert port.now() <= port.tick() < 0
 
-    with closing(Radio(Settings(node=1, interface="lo", broadcast="127.255.255.255", port=0))) as radio:
+    with closing(UdpTransport(Settings(node=1, interface="lo", broadcast="127.255.255.255", port=0))) as radio:
         trio.run(life, radio)

@@ -8,11 +8,11 @@ import pytest
 
 from roamcast.node.host import DaemonError
 from roamcast.node.host.epoch import next_epoch
-from roamcast.node.host.log_compaction import thin
-from roamcast.node.host.logs import Journal, Records
+from roamcast.node.host.log_compaction import compact
+from roamcast.node.host.logs import JournalFile, RecordLog
 
 LINE = b'{"t":1.0,"node":3,"kind":"datagram_heard"}\n'
-writers = pytest.mark.parametrize("writer", [partial(Records, node=3), Journal, partial(Journal, budget=4)])
+writers = pytest.mark.parametrize("writer", [partial(RecordLog, node=3), JournalFile, partial(JournalFile, budget=4)])
 
 
 @writers
@@ -36,7 +36,7 @@ def test_a_file_of_another_kind_is_refused_and_kept(tmp_path, writer, content):
     assert path.read_bytes() == content
 
 
-@pytest.mark.parametrize("writer", [partial(Records, node=3), Journal])
+@pytest.mark.parametrize("writer", [partial(RecordLog, node=3), JournalFile])
 @pytest.mark.parametrize("whole", [b"", LINE, b"damaged\n" + LINE])
 @pytest.mark.parametrize("torn", [b"", b"{", LINE[:20], bytes(512), b'{"' + bytes(9)], ids=len)
 def test_what_a_power_cut_leaves_is_taken_up_with_a_word(tmp_path, capsys, writer, whole, torn):
@@ -52,5 +52,5 @@ def test_scratch_files_are_made_anew(tmp_path, link):
     for name in "state.new", "thinned":
         getattr(tmp_path / name, link)(victim)
     next_epoch(tmp_path / "state", 3)
-    list(thin(piece, tmp_path / "thinned"))
+    list(compact(piece, tmp_path / "thinned"))
     assert victim.read_text() == "mine"

@@ -14,7 +14,7 @@ import trio
 from roamcast.emulation.field.logs import scan
 from roamcast.node.host import log_compaction, logs
 from roamcast.node.host.journal import JournaledBroker, replay
-from roamcast.node.host.logs import FieldRecords, Journal, pieces
+from roamcast.node.host.logs import FieldRecordLog, JournalFile, rotated_files
 from tests.node.support.radio_world import RadioWorld
 from tests.support.field_logs import lines
 
@@ -23,17 +23,17 @@ as_root = pytest.mark.skipif(os.geteuid() != 0, reason="mounting a small disk ne
 pytestmark = pytest.mark.usefixtures("quick_disk")
 
 
-def kept(records: FieldRecords) -> None:
+def kept(records: FieldRecordLog) -> None:
     trio.run(records.keep)
 
 
 def taken(path) -> int:
-    return sum(p.stat().st_size for p in [*pieces(path), path])
+    return sum(p.stat().st_size for p in [*rotated_files(path), path])
 
 
 def a_long_life(path, budget: int = BUDGET, rounds: int = 400) -> list[dict]:
     """A node that subscribes twice, takes one subscription back, meets a neighbor and loses it, and publishes much."""
-    records, told = FieldRecords(path, 3, budget, None), []
+    records, told = FieldRecordLog(path, 3, budget, None), []
 
     def record(t: float, kind: str, **fields: object) -> None:
         told.append({"t": round(t, 6), "node": 3, "kind": kind, **fields})
@@ -60,14 +60,14 @@ def a_long_life(path, budget: int = BUDGET, rounds: int = 400) -> list[dict]:
 def test_what_a_budget_has_room_for_is_read_back_as_it_was_written(tmp_path):
     path = tmp_path / "3.jsonl"
     told = a_long_life(path, budget=10**6)
-    assert len(pieces(path)) >= 2
+    assert len(rotated_files(path)) >= 2
     assert [json.loads(line) for line in lines(path)] == told
 
 
 def test_the_oldest_records_go_and_what_still_stands_stays(tmp_path):
     path = tmp_path / "3.jsonl"
     told = a_long_life(path)
-    assert pieces(path)[0].suffix != ".1" and taken(path) > BUDGET // 2
+    assert rotated_files(path)[0].suffix != ".1" and taken(path) > BUDGET // 2
     found = [json.loads(line) for line in lines(path)]
     assert [(r["kind"], r["t"] < 1) for r in found[:4]] == [
         ("node_started", True),
@@ -82,7 +82,7 @@ def test_the_oldest_records_go_and_what_still_stands_stays(tmp_path):
 def test_cheap_records_go_before_any_publication_does(tmp_path, monkeypatch):
     monkeypatch.setattr(log_compaction, "STEP", 4000)  # several steps to a piece
     path = tmp_path / "3.jsonl"
-    records = FieldRecords(path, 3, BUDGET, None)
+    records = FieldRecordLog(path, 3, BUDGET, None)
     records.append(0.0, "node_started", {"epoch": 7, "version": "1"})
     records.append(0.0, "neighbor_up", {"neighbor": 4, "epoch": 1})
     for k in range(150):
@@ -98,13 +98,13 @@ def test_cheap_records_go_before_any_publication_does(tmp_path, monkeypatch):
     assert kinds["node_started"] == 1 and not scan(path, 3).skipped
     thinned = sum(record["records"] for record in found if record["kind"] == "records_thinned")
     assert thinned > 1500 and thinned + kinds["datagram_heard"] == 150 * 16 + 1  # and the neighbor_up
-    assert sorted(tmp_path.iterdir()) == sorted([*pieces(path), path])
+    assert sorted(tmp_path.iterdir()) == sorted([*rotated_files(path), path])
 
 
 def test_each_piece_is_whole_by_itself(tmp_path):
     path = tmp_path / "3.jsonl"
     a_long_life(path)
-    for piece in [*pieces(path), path]:
+    for piece in [*rotated_files(path), path]:
         found = [json.loads(line) for line in piece.read_text().splitlines()]
         assert found[0]["kind"] == "continued" and found[1]["kind"] == "node_started"
         assert found[0]["carried"] == 4  # this life, a subscription, a link, where it stands in its tree
@@ -114,8 +114,8 @@ def test_each_piece_is_whole_by_itself(tmp_path):
 def test_pieces_of_a_name_are_no_others(tmp_path):
     for name in ("1.jsonl.2", "1.jsonl.10", "1.jsonl.1x", "11.jsonl.1", "1.jsonl.", "1_jsonl.3"):
         (tmp_path / name).touch()
-    assert [p.name for p in pieces(tmp_path / "1.jsonl")] == ["1.jsonl.2", "1.jsonl.10"]
-    assert pieces(tmp_path / "[1].jsonl") == []
+    assert [p.name for p in rotated_files(tmp_path / "1.jsonl")] == ["1.jsonl.2", "1.jsonl.10"]
+    assert rotated_files(tmp_path / "[1].jsonl") == []
 
 
 @pytest.fixture
@@ -134,7 +134,7 @@ def small_disk(tmp_path):
 @as_root
 def test_a_full_disk_is_said_once_and_what_was_recorded_is_kept(small_disk, capsys):
     path, ballast = small_disk / "3.jsonl", small_disk / "ballast"
-    records = FieldRecords(path, 3, None, None)
+    records = FieldRecordLog(path, 3, None, None)
     records.append(0.5, "node_started", {"epoch": 7, "version": "1"})
     kept(records)
     before = path.read_bytes()
@@ -164,7 +164,7 @@ def test_a_full_disk_is_said_once_and_what_was_recorded_is_kept(small_disk, caps
 @as_root
 def test_where_no_more_files_fit_the_records_go_on_in_the_last(small_disk, capsys):
     path = small_disk / "3.jsonl"
-    records = FieldRecords(path, 3, BUDGET, None)
+    records = FieldRecordLog(path, 3, BUDGET, None)
     records.append(0.0, "node_started", {"epoch": 7, "version": "1"})
     for k in range(700):
         records.append(float(k), "published", {"client": "a", "event": f"3.7.{k}", "attributes": [], "bytes": 100})
@@ -177,7 +177,7 @@ def test_where_no_more_files_fit_the_records_go_on_in_the_last(small_disk, capsy
 
 @as_root
 def test_a_full_disk_ends_the_journal_and_nothing_else(small_disk, capsys):
-    journal = Journal(small_disk / "3.journal")
+    journal = JournalFile(small_disk / "3.journal")
     for k in range(300):
         journal.write(f'{{"n":{k},"x":"{"y" * 2000}"}}\n')
     journal.close()
@@ -190,7 +190,7 @@ def test_a_full_disk_ends_the_journal_and_nothing_else(small_disk, capsys):
 
 def lived(path, budget: int, inputs: int) -> int:
     """A life that is journaled; how many inputs are in its file afterwards."""
-    journal = Journal(path, budget)
+    journal = JournalFile(path, budget)
     world = RadioWorld(1, seed=3, make=lambda *arguments: JournaledBroker(journal, *arguments))
     for k in range(inputs):
         world.brokers[0].datagram_received(bytes(50 + k % 7))
@@ -204,12 +204,12 @@ def test_a_journals_earlier_lives_go_first_and_then_it_ends(tmp_path, capsys):
     for life in range(8):
         lived(path, size, 150)
         assert taken(path) <= size, life
-    assert pieces(path) and pieces(path)[0].suffix != ".1" and capsys.readouterr().err == ""
-    for piece in [*pieces(path), path]:
+    assert rotated_files(path) and rotated_files(path)[0].suffix != ".1" and capsys.readouterr().err == ""
+    for piece in [*rotated_files(path), path]:
         assert [r["kind"] for r in replay(piece)][0] == "node_started"
     before = lived(path, size, 20_000)
     assert 300 < before < 20_000 and capsys.readouterr().err.count("budget is used up; the journal ends here") == 1
-    assert pieces(path) == [] and list(replay(path))[0]["kind"] == "node_started"
+    assert rotated_files(path) == [] and list(replay(path))[0]["kind"] == "node_started"
 
 
 def test_a_sync_that_began_during_a_write_is_not_taken_for_one_of_it(tmp_path, monkeypatch):
@@ -222,7 +222,7 @@ def test_a_sync_that_began_during_a_write_is_not_taken_for_one_of_it(tmp_path, m
 
     monkeypatch.setattr(logs.os, "fsync", fsync)
     for moment in ("before", "behind"):
-        records = FieldRecords(path, 3, None, None)
+        records = FieldRecordLog(path, 3, None, None)
         write = records._write
 
         def interrupted(lines, write=write, moment=moment, records=records) -> bool:
@@ -243,7 +243,7 @@ def test_a_sync_that_began_during_a_write_is_not_taken_for_one_of_it(tmp_path, m
 def test_a_slow_disk_is_told_of_once(tmp_path, monkeypatch, capsys):
     clock = iter([0.0, 0.1, 1.0, 2.5, 3.0, 9.0, 9.0, 9.0])
     monkeypatch.setattr(logs, "time", SimpleNamespace(monotonic=lambda: next(clock)))
-    records = FieldRecords(tmp_path / "3.jsonl", 3, None, None)
+    records = FieldRecordLog(tmp_path / "3.jsonl", 3, None, None)
     for t in range(3):
         records.append(float(t), "node_stopped", {"epoch": 1})
         records.flush()

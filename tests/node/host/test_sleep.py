@@ -12,7 +12,7 @@ import trio.testing
 
 from roamcast.node.host import daemon
 from roamcast.node.host.settings import Settings
-from roamcast.node.host.udp import Radio
+from roamcast.node.host.udp import UdpTransport
 
 
 @pytest.mark.parametrize("asleep", [0, 300])
@@ -22,7 +22,7 @@ def test_the_first_record_after_a_sleep_is_the_clock(tmp_path, monkeypatch, asle
     monkeypatch.setattr(daemon, "time", machine)  # a test cannot put the machine to sleep
 
     async def life(radio):
-        port = daemon.Port(Settings(1, records=tmp_path / "r"), radio, 1)
+        port = daemon.HostEnvironment(Settings(1, records=tmp_path / "r"), radio, 1)
         async with trio.open_nursery() as nursery:
             nursery.start_soon(port.watch_clock)
             await trio.testing.wait_all_tasks_blocked()
@@ -34,7 +34,7 @@ def test_the_first_record_after_a_sleep_is_the_clock(tmp_path, monkeypatch, asle
             nursery.cancel_scope.cancel()
         port.records.close()
 
-    with closing(Radio(Settings(1, "lo", broadcast="127.255.255.255", port=0))) as radio:
+    with closing(UdpTransport(Settings(1, "lo", broadcast="127.255.255.255", port=0))) as radio:
         trio.run(life, radio, clock=clock)
     records = map(json.loads, (tmp_path / "r").read_text().splitlines())
     assert [(one["t"], one.get("wall")) for one in records if one["kind"] != "machine_clock"] == [

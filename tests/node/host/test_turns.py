@@ -12,20 +12,20 @@ import pytest
 import trio
 import trio.testing
 
-from roamcast.node.host.daemon import Port
-from roamcast.node.host.kinds import of_the_shell
+from roamcast.node.host.daemon import HostEnvironment
+from roamcast.node.host.record_kinds import is_host_record
 from roamcast.node.host.settings import Settings
-from roamcast.node.host.udp import TURN, Radio
+from roamcast.node.host.udp import TIME_SLICE, UdpTransport
 from tests.node.support.field_hosts import PATIENCE, own_port
 
 
 @pytest.fixture
 def radio():
-    with closing(Radio(Settings(1, "lo", broadcast="127.255.255.255", port=own_port()))) as opened:
+    with closing(UdpTransport(Settings(1, "lo", broadcast="127.255.255.255", port=own_port()))) as opened:
         yield opened
 
 
-def send(radio: Radio, count: int) -> None:
+def send(radio: UdpTransport, count: int) -> None:
     for number in range(count):
         radio._socket.sendto(bytes([number]), ("127.0.0.1", radio._socket.getsockname()[1]))
 
@@ -34,11 +34,11 @@ def test_slow_datagrams_and_slow_timers_do_not_starve_each_other(radio):
     clock, kinds = trio.testing.MockClock(), []
 
     async def run() -> None:
-        port = Port(Settings(1), radio, 1)
+        port = HostEnvironment(Settings(1), radio, 1)
 
         def handle(kind: str) -> None:
             kinds.append(kind)
-            clock.jump(2 * TURN)
+            clock.jump(2 * TIME_SLICE)
             port.tick()
             if kind == "timer" and kinds.count("datagram") < 20:
                 port.call_later(0.0, lambda: handle("timer"))
@@ -60,18 +60,18 @@ def test_a_full_queue_drops_the_newest_datagrams_and_records_that_once(radio, mo
     received, path = [], tmp_path / "records"
 
     async def run() -> None:
-        port = Port(Settings(1, records=path), radio, 1)
+        port = HostEnvironment(Settings(1, records=path), radio, 1)
         send(radio, 10)
         radio.read(port, SimpleNamespace(datagram_received=lambda datagram, *_: received.extend(datagram)))
         port.records.close()
 
     trio.run(run, clock=trio.testing.MockClock())
     record = json.loads(path.read_text())
-    assert received == [0, 1, 2] and record["name"] == "receive_queue" and of_the_shell(record)
+    assert received == [0, 1, 2] and record["name"] == "receive_queue" and is_host_record(record)
 
 
 def test_the_echoes_of_a_long_burst_do_not_pass_for_a_twin():
-    radio = Radio(Settings(1, "lo", broadcast="127.255.255.255", port=own_port()))
+    radio = UdpTransport(Settings(1, "lo", broadcast="127.255.255.255", port=own_port()))
     try:
         for number in range(100):  # as answers to a request for lost events go, before the next turn
             radio.broadcast(number.to_bytes(40))

@@ -87,22 +87,22 @@ MANET = Network("ibss", "manet", 1)
 
 
 def test_interfaces_with_and_without_a_name():
-    assert wifi_setup.interfaces(HWSIM) == [
+    assert wifi_setup.parse_interfaces(HWSIM) == [
         Interface("", 3, "42:00:00:00:03:00", "P2P-device", "", 0),
         Interface("wlan3", 3, "02:00:00:00:03:00", "managed", "", 0),
         Interface("wlan0", 0, "02:00:00:00:00:00", "IBSS", "manet", 2412),
     ]
-    assert wifi_setup.interfaces("") == []
-    assert wifi_setup.interfaces("phy#0\n\tInterface w\n\t\tssid two words \n")[0].ssid == "two words "
+    assert wifi_setup.parse_interfaces("") == []
+    assert wifi_setup.parse_interfaces("phy#0\n\tInterface w\n\t\tssid two words \n")[0].ssid == "two words "
 
 
 def test_modes_and_channels_of_old_and_new_iw():
-    radio = wifi_setup.phy(PHY)
+    radio = wifi_setup.parse_phy(PHY)
     assert radio.modes == {"IBSS", "managed", "AP/VLAN", "mesh point", "P2P-device"}
     assert [c.number for c in radio.channels if not c.forbidden] == [1, 11, 36]
-    assert [c.number for c in wifi_setup.phy(PI).channels if not c.forbidden] == [1]
-    assert wifi_setup.phy(OLD).channels[0].forbidden and wifi_setup.phy(NEW).channels == ((1, 2412, ""),)
-    assert wifi_setup.country(REG) == "US" and wifi_setup.country("nothing") == "00"
+    assert [c.number for c in wifi_setup.parse_phy(PI).channels if not c.forbidden] == [1]
+    assert wifi_setup.parse_phy(OLD).channels[0].forbidden and wifi_setup.parse_phy(NEW).channels == ((1, 2412, ""),)
+    assert wifi_setup.parse_country(REG) == "US" and wifi_setup.parse_country("nothing") == "00"
 
 
 @pytest.mark.parametrize(
@@ -122,18 +122,20 @@ def test_modes_and_channels_of_old_and_new_iw():
 )
 def test_what_a_radio_or_its_country_forbids_is_one_sentence(network, text, says):
     with pytest.raises(WirelessError, match=says):
-        wifi_setup.frequency(network, wifi_setup.phy(text), "US")
+        wifi_setup.frequency(network, wifi_setup.parse_phy(text), "US")
 
 
 def test_a_forbidden_channel_is_not_replaced_by_its_namesake_in_another_band():
-    radio = wifi_setup.phy("\t* 2412 MHz [1] (20.0 dBm)\n\t* 2472 MHz [13] (disabled)\n\t* 6015 MHz [13] (12.0 dBm)\n")
+    radio = wifi_setup.parse_phy(
+        "\t* 2412 MHz [1] (20.0 dBm)\n\t* 2472 MHz [13] (disabled)\n\t* 6015 MHz [13] (12.0 dBm)\n"
+    )
     with pytest.raises(WirelessError, match="channel 13 is forbidden .* use one of 1, or set"):
         wifi_setup.frequency(Network("ibss", "manet", 13), radio._replace(modes=frozenset(["IBSS"])), "US")
 
 
 def test_the_channel_is_a_frequency():
-    assert wifi_setup.frequency(MANET, wifi_setup.phy(PI), "DE") == 2412
-    assert wifi_setup.frequency(Network("mesh", "web", 36), wifi_setup.phy(PHY), "US") == 5180
+    assert wifi_setup.frequency(MANET, wifi_setup.parse_phy(PI), "DE") == 2412
+    assert wifi_setup.frequency(Network("mesh", "web", 36), wifi_setup.parse_phy(PHY), "US") == 5180
 
 
 @pytest.mark.parametrize(
@@ -155,14 +157,14 @@ def test_a_network_that_cannot_be(network, says):
 
 
 def test_no_such_interface_and_one_that_is_no_radio():
-    found = wifi_setup.interfaces(HWSIM)
+    found = wifi_setup.parse_interfaces(HWSIM)
     with pytest.raises(WirelessError, match="there is no interface wlan9; the radios here are wlan3, wlan0"):
-        wifi_setup.choose(found, "wlan9", ["lo", "eth0"])
+        wifi_setup.find_interface(found, "wlan9", ["lo", "eth0"])
     with pytest.raises(WirelessError, match="eth0 is no radio; the radios here are wlan3, wlan0"):
-        wifi_setup.choose(found, "eth0", ["lo", "eth0"])
+        wifi_setup.find_interface(found, "eth0", ["lo", "eth0"])
     with pytest.raises(WirelessError, match="this host has no radio"):
-        wifi_setup.choose([], "wlan0", ["lo"])
-    assert wifi_setup.choose(found, "wlan3", []).phy == 3
+        wifi_setup.find_interface([], "wlan0", ["lo"])
+    assert wifi_setup.find_interface(found, "wlan3", []).phy == 3
 
 
 @pytest.mark.parametrize(
@@ -181,8 +183,8 @@ def test_no_such_interface_and_one_that_is_no_radio():
     ],
 )
 def test_whoever_holds_the_interface_is_named_with_the_way_to_end_that(name, nmcli, supplicants, sockets, says):
-    found = wifi_setup.interfaces(HWSIM)
-    holder = wifi_setup.manager(wifi_setup.choose(found, name, []), found, nmcli, supplicants, sockets)
+    found = wifi_setup.parse_interfaces(HWSIM)
+    holder = wifi_setup.manager_conflict(wifi_setup.find_interface(found, name, []), found, nmcli, supplicants, sockets)
     assert holder is None if says is None else says in holder
 
 
@@ -246,10 +248,12 @@ def test_a_link_local_address_is_the_same_each_time_and_in_its_range():
 
 
 def test_joined_is_what_iw_says_of_the_link():
-    assert wifi_setup.joined("ibss", "Joined IBSS 52:d7:30:53:f0:8c (on wlan1)\n\tSSID: manet\n\tfreq: 2412\n", "")
-    assert not wifi_setup.joined("ibss", "Not connected.\n", HWSIM)
-    assert wifi_setup.joined("mesh", "Not connected.\n", "\ttype mesh point\n\tchannel 6 (2437 MHz), width: 20 MHz\n")
-    assert not wifi_setup.joined("mesh", "Not connected.\n", "\ttype mesh point\n\twiphy 0\n")
+    assert wifi_setup.is_joined("ibss", "Joined IBSS 52:d7:30:53:f0:8c (on wlan1)\n\tSSID: manet\n\tfreq: 2412\n", "")
+    assert not wifi_setup.is_joined("ibss", "Not connected.\n", HWSIM)
+    assert wifi_setup.is_joined(
+        "mesh", "Not connected.\n", "\ttype mesh point\n\tchannel 6 (2437 MHz), width: 20 MHz\n"
+    )
+    assert not wifi_setup.is_joined("mesh", "Not connected.\n", "\ttype mesh point\n\twiphy 0\n")
 
 
 @pytest.mark.parametrize(

@@ -40,7 +40,7 @@ def test_filters_are_counted_where_messages_carry_any():
         "REC_ACK": (1, None),
     }
     assert sum(row["bytes"] for row in rows.values()) == 1100
-    assert schema.faults(found[0]) == []
+    assert schema.record_errors(found[0]) == []
 
 
 def test_no_message_with_filters_is_missed():

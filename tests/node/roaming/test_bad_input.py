@@ -86,7 +86,7 @@ def test_a_second_device_with_the_same_id_is_recorded_and_does_not_end_the_sessi
     liar = Liar(world, 5, 3)
     liar.host = DEVICE
     liar.counter = 100_000
-    liar.attach(turn=9, holders=[(0, world.sim.brokers[0].sessions.of[DEVICE].id, 0)])
+    liar.attach(turn=9, holders=[(0, world.sim.brokers[0].sessions.by_device[DEVICE].id, 0)])
     world.run(1.0)
     assert one(world, "limit_reached", name="devices_per_id") and not world.kinds("session_closed")
     events = published(world, 5)
@@ -99,18 +99,18 @@ def test_who_has_the_token_takes_the_place_of_the_device():
     device is turned out, comes back, and goes on beside the other, of whose later turn it is not told."""
     world = begun()
     device = world.sim.brokers[DEVICE]
-    held = world.sim.brokers[0].sessions.of[DEVICE].id
+    held = world.sim.brokers[0].sessions.by_device[DEVICE].id
     liar = Liar(world, 5, 3, token=device._token)
     liar.host = DEVICE
     liar.counter = 100_000
     liar.attach(turn=9, holders=[(0, held, 0)], filters=['kind = "a"'])
     world.run(0.3)
-    assert one(world, "handed_over", to=3) and DEVICE in world.sim.brokers[3].sessions.of
+    assert one(world, "handed_over", to=3) and DEVICE in world.sim.brokers[3].sessions.by_device
     assert one(world, "moved_out", broker=0)["reason"] == "reset"
     world.run(3.0)
     assert broker_of(world) == 0 and world.drops()["late"] >= 1
     events = published(world, 5)
-    assert len(world.sim.brokers[3].sessions.of[DEVICE].buffer) == 5  # the other gets them, too
+    assert len(world.sim.brokers[3].sessions.by_device[DEVICE].buffer) == 5  # the other gets them, too
     world.run(1.0)
     assert world.got(DEVICE) == events
 
@@ -122,7 +122,7 @@ def test_a_stranger_with_the_token_and_without_the_secret_is_not_heard():
     liar.host = DEVICE
     liar.counter = 100_000
     liar.attach(turn=9)
-    assert DEVICE not in world.sim.brokers[3].sessions.of and broker_of(world) == 0
+    assert DEVICE not in world.sim.brokers[3].sessions.by_device and broker_of(world) == 0
     assert world.drops()["unauthenticated"] >= 1
 
 
@@ -157,7 +157,7 @@ def test_nobody_is_a_broker_that_is_heard():
     world.sim.sources[liar.radio] = world.sim.sources[1]
     liar.counter = 100_000
     liar.attach()
-    assert world.drops()["attach_identity"] == 1 and not world.sim.brokers[0].sessions.of
+    assert world.drops()["attach_identity"] == 1 and not world.sim.brokers[0].sessions.by_device
 
 
 def test_a_device_that_publishes_as_another_is_not_heeded():
@@ -177,7 +177,7 @@ def test_a_flood_of_filters_is_bounded():
     liar.attach()
     for part in range(20):
         liar.tell(wire.Want(tuple(parse(f"n = {64 * part + k}") for k in range(64))))
-    assert len(world.sim.brokers[0].sessions.of[5].filters) == 1024
+    assert len(world.sim.brokers[0].sessions.by_device[5].filters) == 1024
     assert world.drops()["too_many_filters"] == 4
     assert one(world, "limit_reached")["limit"] == 1024 and len(world.kinds("limit_reached")) == 1
 
@@ -191,13 +191,13 @@ def test_a_device_that_never_acknowledges_costs_a_bounded_buffer():
         if k % 10 == 9:
             liar.attach(turn=2 + k, link_token=100 + k, filters=['kind = "a"'])
     world.run(8.0)
-    session = world.sim.brokers[0].sessions.of[5]
+    session = world.sim.brokers[0].sessions.by_device[5]
     assert session.link is None and session.buffer.bytes <= 8192
     assert one(world, "session_away")["reason"] == "channel"
     dropped = {fields["event"] for _, _, _, fields in world.kinds("buffer_dropped")}
     assert len(dropped) + len(session.buffer) == 100
     world.run(80.0)
-    assert not world.sim.brokers[0].sessions.of
+    assert not world.sim.brokers[0].sessions.by_device
 
 
 def test_a_device_at_two_brokers_is_at_the_later_one():
@@ -209,7 +209,7 @@ def test_a_device_at_two_brokers_is_at_the_later_one():
     other.counter = 1000
     other.attach(turn=2, filters=['kind = "a"'])
     world.run(1.0)
-    assert 5 not in world.sim.brokers[0].sessions.of and 5 in world.sim.brokers[3].sessions.of
+    assert 5 not in world.sim.brokers[0].sessions.by_device and 5 in world.sim.brokers[3].sessions.by_device
     assert one(world, "session_closed")["reason"] == "unclaimed"
 
 
@@ -222,13 +222,13 @@ def test_a_device_at_two_brokers_in_one_turn_is_at_either_for_no_longer_than_it_
     other.counter = 1000
     other.attach(filters=['kind = "a"'], holders=[(0, 99, 0)])
     world.run(1.0)
-    assert world.drops()["late"] >= 1 and all(5 in world.sim.brokers[host].sessions.of for host in (0, 3))
+    assert world.drops()["late"] >= 1 and all(5 in world.sim.brokers[host].sessions.by_device for host in (0, 3))
     for _ in range(100):
         world.sim.brokers[1].publish(APP, {"kind": "a"}, bytes(200))
     world.run(2.0)
-    assert all(0 < world.sim.brokers[host].sessions.of[5].buffer.bytes <= 8192 for host in (0, 3))
+    assert all(0 < world.sim.brokers[host].sessions.by_device[5].buffer.bytes <= 8192 for host in (0, 3))
     world.run(30.0)
-    assert not any(5 in world.sim.brokers[host].sessions.of for host in (0, 3))
+    assert not any(5 in world.sim.brokers[host].sessions.by_device for host in (0, 3))
     assert not any(len(world.sim.brokers[host].routing.table) for host in range(4))
 
 
@@ -245,7 +245,7 @@ def test_a_silent_session_does_not_lock_the_device_out(token):
     liar.token = token
     assert liar.attach(link_token=1)
     world.run(7.0)
-    assert 5 in world.sim.brokers[0].sessions.of and liar.attach(link_token=2) == ""
+    assert 5 in world.sim.brokers[0].sessions.by_device and liar.attach(link_token=2) == ""
 
 
 @pytest.mark.parametrize(("limit", "value"), [("entries", 3), ("encoded_bytes", 3 * len(parse("n = 1").key))])
@@ -257,7 +257,7 @@ def test_a_full_broker_denies_filters_until_the_larger_session_is_absent(monkeyp
     liar.attach(filters=["n = 1", "n = 2", "n = 3"])
     world.subscribe(DEVICE, "n = 4")
     world.run(0.2)
-    held = world.sim.brokers[0].sessions.of
+    held = world.sim.brokers[0].sessions.by_device
     assert not held[DEVICE].filters and one(world, "limit_reached", limit=value)
     world.run(12.0)
     assert held[DEVICE].filters and one(world, "session_closed", device=5)["reason"] == "room"
@@ -271,11 +271,11 @@ def test_more_devices_than_a_broker_serves():
     for device in world.devices:
         world.hear(device, [0])
     world.run(10.0)
-    assert len(world.sim.brokers[0].sessions.of) == 2
+    assert len(world.sim.brokers[0].sessions.by_device) == 2
     assert one(world, "limit_reached", name="max_devices") and world.drops()["attach_full"] >= 1
     world.hear(2, [])  # away: who is there needs the room more
     world.run(70.0)
-    assert 2 not in world.sim.brokers[0].sessions.of
+    assert 2 not in world.sim.brokers[0].sessions.by_device
 
 
 def handed(request: int, holder: int, events=(), serial: int = 0) -> wire.Handed:
@@ -302,7 +302,7 @@ def test_a_broker_that_answers_for_a_device_that_it_never_had():
     assert world.drops()["unasked"] == 3
     # broker 3 has answered that it knows nothing; the handoff is over
     assert one(world, "handoff")["outcome"] == "unknown" and one(world, "handoff_waited")["seconds"] < 0.5
-    assert not len(broker.sessions.of[5].buffer)
+    assert not len(broker.sessions.by_device[5].buffer)
 
 
 def test_an_answer_with_a_wrong_route_or_too_many_events_is_refused(monkeypatch):
@@ -317,14 +317,14 @@ def test_an_answer_with_a_wrong_route_or_too_many_events_is_refused(monkeypatch)
     for route in ((), (0,), (1,), (2, 0), (1, 1, 0), (0, 1, 0)):
         broker.link_message(link, handed(asked, 1, events=[forged()])._replace(route=route))
     assert world.drops()["bad_route"] == 6
-    assert not broker.sessions.of[5].buffer and broker.sessions.handoffs._open[5].open
+    assert not broker.sessions.by_device[5].buffer and broker.sessions.handoffs._open[5].open
     # more than a holder can have is not taken in for ever
     for serial in range(0, 400, 50):
         events = tuple(wire.Event(3, 1, serial + k + 1, 0.0, 0, {"kind": "a"}, bytes(1000)) for k in range(50))
         part = handed(asked, 1, events=events, serial=serial)._replace(last=False)
         broker.link_message(link, part)
     assert world.drops()["too_much"] == 1 and one(world, "handoff_waited")["holders"] == 1
-    assert broker.sessions.of[5].buffer.bytes <= broker.config.client_buffer
+    assert broker.sessions.by_device[5].buffer.bytes <= broker.config.client_buffer
 
 
 def test_stops_with_a_loop_or_by_the_hundred_go_nowhere():
@@ -350,7 +350,8 @@ def test_stops_with_a_loop_or_by_the_hundred_go_nowhere():
     assert all(
         faults == []
         for faults in (
-            schema.faults({"t": t, "node": host, "kind": kind, **fields}) for t, host, kind, fields in world.records
+            schema.record_errors({"t": t, "node": host, "kind": kind, **fields})
+            for t, host, kind, fields in world.records
         )
     )
 

@@ -19,7 +19,7 @@ from roamcast.node import wire
 from roamcast.node.client import ClientError
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import DaemonError
-from roamcast.node.host.locks import Lock
+from roamcast.node.host.locks import FileLock
 from roamcast.node.host.udp import SAMPLE
 from roamcast.node.roaming.client import RoamingClient, _identity
 from tests.node.support.field_hosts import as_root
@@ -94,7 +94,7 @@ def test_a_device_is_known_again_by_its_state(tmp_path):
 
 @pytest.mark.parametrize("option", ["state", "records"])
 def test_a_file_that_another_has_is_refused(tmp_path, option):
-    lock = Lock(tmp_path / "file")
+    lock = FileLock(tmp_path / "file")
     with pytest.raises(
         ClientError, match=f"another running node uses this file; stop it or choose another path for --{option}"
     ):

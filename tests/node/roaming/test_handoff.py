@@ -36,7 +36,7 @@ def test_an_announced_move(monkeypatch):
     done = one(world, "handoff", device=DEVICE, holder=0)
     assert (done["outcome"], done["events"], done["late"]) == ("fetched", 20, False)
     assert one(world, "handed_over", to=2)["events"] == 20
-    assert DEVICE not in world.sim.brokers[0].sessions.of  # no subscription is left behind
+    assert DEVICE not in world.sim.brokers[0].sessions.by_device  # no subscription is left behind
     assert not world.sim.brokers[0].routing.table.filters_of(f"@{DEVICE}")
 
 
@@ -243,7 +243,7 @@ def test_a_device_that_stays_away_is_forgotten():
     world.run(20.0)
     assert one(world, "session_closed")["reason"] == "expired"
     assert {fields["event"] for _, _, _, fields in world.kinds("buffer_dropped")} == set(map(str, events))
-    assert not world.sim.brokers[0].sessions.of and not world.sim.brokers[3].routing.table.filters_of("@4")
+    assert not world.sim.brokers[0].sessions.by_device and not world.sim.brokers[3].routing.table.filters_of("@4")
 
 
 def test_a_device_that_stops_in_order_is_forgotten_at_once():

@@ -30,6 +30,6 @@ def test_it_stays_attached_and_each_filter_is_admitted_or_denied(filters, queue,
     device.publish(APP, {"kind": "other"})
     world.run(0.5)
     assert len(world.got(DEVICE)) == 1 and not device.unsent and not world.kinds("moved_out")
-    assert sorted(denied) == sorted(wanted - broker.sessions.of[DEVICE].filters.keys())
+    assert sorted(denied) == sorted(wanted - broker.sessions.by_device[DEVICE].filters.keys())
     assert bool(denied) == (len(filters) > 40)  # a short event queue does not limit filters
     assert (DEVICE in [host for _, host, _, _ in world.kinds("limit_reached")]) == bool(denied)

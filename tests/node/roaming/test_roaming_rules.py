@@ -37,13 +37,13 @@ def test_the_present_broker_stays_a_holder_whatever_is_settled():
 
 
 def test_what_was_merged_is_known_when_the_tree_brings_it():
-    session = begun().sim.brokers[0].sessions.of[DEVICE]
+    session = begun().sim.brokers[0].sessions.by_device[DEVICE]
     session.merge([Entry(Held(EVENT))])
     assert not session.deliver(EVENT)
 
 
 def test_a_device_gets_nothing_of_its_own_and_what_comes_late_is_late():
-    session = begun(hears=(0,)).sim.brokers[0].sessions.of[DEVICE]
+    session = begun(hears=(0,)).sim.brokers[0].sessions.by_device[DEVICE]
     session.link = None
     assert not session.deliver(EVENT._replace(source=DEVICE))
     assert session.deliver(EVENT, published_at=5.0) and session.buffer._entries[-1].late
@@ -52,7 +52,7 @@ def test_a_device_gets_nothing_of_its_own_and_what_comes_late_is_late():
 def test_a_device_names_its_own_events_only():
     world = begun()
     sessions = world.sim.brokers[0].sessions
-    link = sessions.of[DEVICE].link
+    link = sessions.by_device[DEVICE].link
     world.subscribe(0, 'kind = "x"')
     mine = world.publish(DEVICE, kind="x")
     sessions.device_handlers[wire.Publish](link, wire.Publish(EVENT._replace(attributes={"kind": "x"})))
@@ -62,7 +62,7 @@ def test_a_device_names_its_own_events_only():
 
 def test_a_device_that_is_back_names_what_it_had_and_does_not_get_it_again():
     sessions = begun(hears=(0,)).sim.brokers[0].sessions
-    session = sessions.of[DEVICE]
+    session = sessions.by_device[DEVICE]
     for serial in (1, 2):
         session.buffer.add(held(serial), 9.0)
         session.buffer.sent(serial, serial)
@@ -74,7 +74,7 @@ def test_publications_are_taken_once_the_handoff_is_over():
     world = begun()
     world.subscribe(0, 'kind = "x"')
     sessions = world.sim.brokers[0].sessions
-    session = sessions.of[DEVICE]
+    session = sessions.by_device[DEVICE]
     message = wire.Publish(EVENT._replace(source=DEVICE, attributes={"kind": "x"}))
     for session.phase in (Phase.TELLING, Phase.FETCHING):
         sessions.device_handlers[wire.Publish](session.link, message)
@@ -94,14 +94,14 @@ def test_who_is_away_for_longest_makes_room():
         world.hear(device, [])
     world.run(10.0)
     sessions = world.sim.brokers[0].sessions
-    assert set(sessions.of) == {DEVICE, other} and sessions._make_room()
-    assert set(sessions.of) == {DEVICE}
+    assert set(sessions.by_device) == {DEVICE, other} and sessions._make_room()
+    assert set(sessions.by_device) == {DEVICE}
 
 
 def test_who_asks_again_because_the_answer_was_lost_is_answered_again():
     world = begun()
     device, sessions = world.sim.brokers[DEVICE], world.sim.brokers[0].sessions
-    session, said = sessions.of[DEVICE], []
+    session, said = sessions.by_device[DEVICE], []
     sessions._endpoint.unicast = lambda to, *messages: said.extend(messages)
     sessions._attach(device.local, wire.Attach(session.link_token, session.turn, session.token, (), ()))
     assert [(type(one), one.session, one.refused) for one in said] == [(wire.Attached, session.id, "")]
@@ -155,7 +155,7 @@ def test_the_byte_limit_bounds_the_number_of_small_events():
 # ---- the handoff
 def test_a_part_that_comes_twice_counts_once():
     handoffs = begun().sim.brokers[0].sessions.handoffs
-    session = handoffs._sessions.of[DEVICE]
+    session = handoffs._sessions.by_device[DEVICE]
     session.holders = ((3, 9, 0),)
     handoff = Handoff(session, 0.0, 1.0)
     holder = handoff.holders[3]
@@ -166,7 +166,7 @@ def test_a_part_that_comes_twice_counts_once():
 
 def test_a_holder_keeps_all_until_the_last_part_is_fetched():
     broker = begun().sim.brokers[0]
-    handoffs, session = broker.sessions.handoffs, broker.sessions.of[DEVICE]
+    handoffs, session = broker.sessions.handoffs, broker.sessions.by_device[DEVICE]
     (link,) = broker.routing.links
     events = [Entry(held(number)) for number in range(PART_EVENTS + 1)]
     handoffs._stopped.put(DEVICE, Stopped(session, 1, 2, events, 0.0, 99.0))
@@ -180,7 +180,7 @@ def test_a_holder_keeps_all_until_the_last_part_is_fetched():
 def test_who_is_back_before_its_new_broker_fetched_finds_what_was_held():
     world = begun()
     handoffs, device = world.sim.brokers[0].sessions.handoffs, world.sim.brokers[DEVICE].local
-    session = handoffs._sessions.of[DEVICE]
+    session = handoffs._sessions.by_device[DEVICE]
     message = wire.Attach(7, 9, session.token, (), ())
     events = [Entry(held(1))]
     for epoch, found in ((device.epoch, events), (device.epoch + 1, [])):

@@ -71,7 +71,7 @@ def records(values):
 @pytest.mark.parametrize("chosen", choices(), ids=lambda chosen: ",".join(chosen.values()))
 def test_keys_that_are_said_to_have_no_effect_have_none(chosen):
     values = asdict(NodeConfig(**LEASES | chosen))
-    idle = {key: another(config.keys()[key], values[key]) for keys, _ in config.idle(values) for key in keys}
+    idle = {key: another(config.keys()[key], values[key]) for keys, _ in config.unused_keys(values) for key in keys}
     if "order" in dict(NodeConfig(**values | {"order": "fifo"}).doubts()):
         idle["order"] = "fifo"
     assert records(values | idle) == records(values)
@@ -148,8 +148,8 @@ def test_each_choice_that_is_not_built_is_idle():
     keys = config.keys()
     for strategy, tree in itertools.product(keys["strategy"].choices, keys["tree"].choices):
         values = asdict(NodeConfig(strategy=strategy, tree=tree))
-        if not any(config.mismatches(values)):
-            idle = [key for names, _ in config.idle(values) for key in names]
+        if not any(config.conflicts(values)):
+            idle = [key for names, _ in config.unused_keys(values) for key in names]
             assert ("reconcile" in idle) == ("tables" not in keys["strategy"].choices[strategy].supplies)
             assert idle.count("reconcile") <= 1 >= idle.count("digest")
 
@@ -161,4 +161,4 @@ def test_a_real_node_says_that_it_keeps_no_order_by_itself():
 
 @pytest.mark.parametrize("text", ["roamcast-walk.keys", "/home/pi/Documents/walk.keys", "keys/park-walk.keys"])
 def test_the_name_of_a_key_file_is_hardly_a_passphrase(text):
-    assert "looks like a path" in secret.doubt(text)
+    assert "looks like a path" in secret.warning(text)

@@ -168,7 +168,7 @@ COMMON = {"t": 1.5, "node": 3}
     ],
 )
 def test_right_records(record):
-    assert schema.faults(COMMON | record) == []
+    assert schema.record_errors(COMMON | record) == []
 
 
 @pytest.mark.parametrize(
@@ -208,4 +208,4 @@ def test_right_records(record):
     ],
 )
 def test_wrong_records(record, fault):
-    assert schema.faults(COMMON | record) == [fault]
+    assert schema.record_errors(COMMON | record) == [fault]

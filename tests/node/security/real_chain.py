@@ -32,7 +32,7 @@ from roamcast.node import wire
 from roamcast.node.auth.keys import KEY_BYTES, Key
 from roamcast.node.client import Client, ClientError
 from roamcast.node.host import daemon, keyfile, udp
-from roamcast.node.host.logs import pieces
+from roamcast.node.host.logs import rotated_files
 from roamcast.node.types import Peer
 
 SUBSCRIBER, MIDDLE, PUBLISHER, ATTACKER = 1, 2, 3, 66  # ids, and the last bytes of their addresses
@@ -175,12 +175,12 @@ class Chain:
         def note(seconds: float) -> None:
             self.timer_delays[node] = max(self.timer_delays[node], seconds)
 
-        class MeasuredPort(daemon.Port):
+        class MeasuredPort(daemon.HostEnvironment):
             def __init__(self, *arguments) -> None:
                 super().__init__(*arguments)
                 self.late = note
 
-        daemon.Port = MeasuredPort
+        daemon.HostEnvironment = MeasuredPort
         sys.exit(command.main(["node", f"--config={config}", f"--began={self._began}"]))
 
     def start_all(self, settings: str = "") -> None:
@@ -218,7 +218,9 @@ class Chain:
         return self.folder / f"{host}.{suffix}"
 
     def record_files(self, node: int) -> list[Path]:
-        return [path for path in (*pieces(self.path(node, "records")), self.path(node, "records")) if path.exists()]
+        return [
+            path for path in (*rotated_files(self.path(node, "records")), self.path(node, "records")) if path.exists()
+        ]
 
     def records(self, node: int, *kinds: str) -> list[dict]:
         lines = [line for path in self.record_files(node) for line in path.read_text().split("\n")[:-1]]

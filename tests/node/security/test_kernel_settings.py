@@ -18,7 +18,7 @@ from roamcast.emulation.linux import kernel
 from roamcast.node import wire
 from roamcast.node.host import wifi_setup
 from roamcast.node.host.settings import Settings
-from roamcast.node.host.udp import Radio
+from roamcast.node.host.udp import UdpTransport
 from roamcast.node.types import Peer
 from tests.node.security.real_chain import ETH_P_IP, FORK
 from tests.node.support.field_hosts import PATIENCE, as_root, ip
@@ -66,7 +66,10 @@ def _sizes_after_forged_errors() -> list[int]:
     udp = struct.pack("!4H", wire.PORT, wire.PORT, 8, 0)
     unreachable = [struct.pack("!BB4xH", 3, code, 68) for code in range(16)]  # code 4 names an MTU
     redirects = [struct.pack("!BB2x4s", 5, code, socket.inet_aton(ATTACKER)) for code in range(4)]
-    with closing(Radio(Settings(1, "radio"))) as radio, socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM) as air:
+    with (
+        closing(UdpTransport(Settings(1, "radio"))) as radio,
+        socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM) as air,
+    ):
         air.bind(("air", ETH_P_IP))
         air.settimeout(PATIENCE)
         to_radio = "air", ETH_P_IP, 0, 0, bytes.fromhex(MAC.replace(":", ""))
@@ -118,7 +121,7 @@ def _changes_after_an_advertisement() -> set[str]:
 
     _radio_up("ip", "sysctl")
     before, prefix = state(), struct.pack("!4B2I4xI12x", 3, 4, 64, 0xC0, 9000, 9000, 0x20010DB8)
-    with closing(Radio(Settings(1, "radio", family="ipv6"))) as radio:
+    with closing(UdpTransport(Settings(1, "radio", family="ipv6"))) as radio:
         with socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM) as air:
             send(socket.IPPROTO_ICMPV6, struct.pack("!B5xH2I", 134, 9000, 1, 3_600_000) + prefix, 2)
             send(socket.IPPROTO_UDP, struct.pack("!4H", wire.PORT, wire.PORT, 8, 0), 6)
@@ -141,7 +144,7 @@ def _answers_after_radio_up(family: str) -> tuple[Counter[str], float]:
     ping = with_checksum(struct.pack("!B7x", 8), 2)
     datagram, far = wire.encode(Peer(1, 1), 1, [wire.Reset(1)]), FAR if family == "ipv4" else "fe80::2"
     ip("neigh", "replace", far, "lladdr", FAR_MAC, "dev", "radio", "nud", "permanent")
-    radio, sent = Radio(Settings(1, "radio", family=family)), Counter()
+    radio, sent = UdpTransport(Settings(1, "radio", family=family)), Counter()
     with closing(radio), socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM) as air:
         air.bind(("air", ETH_P_ALL))
         began = time.monotonic()

@@ -192,7 +192,7 @@ class World:
 
 def in_memory(broker: Broker) -> Iterable[tuple[int, EventId]]:
     """(device, event) of all that a broker holds for devices."""
-    for device, session in broker.sessions.of.items():
+    for device, session in broker.sessions.by_device.items():
         yield from ((device, EventId(*held.event[:3])) for held in session.buffer.events())
     for device, stopped in broker.sessions.handoffs._stopped.items():
         yield from ((device, EventId(*one.event[:3])) for one in stopped.events)

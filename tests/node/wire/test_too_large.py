@@ -10,9 +10,9 @@ import trio
 from roamcast.node.client import Client, ClientError
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import daemon
-from roamcast.node.host.control import Control
+from roamcast.node.host.control import ControlServer
 from roamcast.node.host.settings import Settings
-from roamcast.node.host.udp import Radio
+from roamcast.node.host.udp import UdpTransport
 
 FLOOD = NodeConfig(tree="none", strategy="flood")
 
@@ -27,14 +27,14 @@ def publish(folder, config, sizes, attributes=None):
                 client.publish(attributes or {"a": 1}, bytes(size))
 
     async def life(radio):
-        port = daemon.Port(settings, radio, 1)
-        with closing(Control(folder / "c", daemon.make_broker(settings, port), port.tick)) as control:
+        port = daemon.HostEnvironment(settings, radio, 1)
+        with closing(ControlServer(folder / "c", daemon.make_broker(settings, port), port.tick)) as control:
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(control.serve)
                 await trio.to_thread.run_sync(program)
                 nursery.cancel_scope.cancel()
 
-    with closing(Radio(settings)) as radio:
+    with closing(UdpTransport(settings)) as radio:
         trio.run(life, radio)
 
 
@@ -51,22 +51,22 @@ def test_one_that_comes_past_the_control_socket_is_said_once(capsys):
     settings = Settings(1, "lo", broadcast="127.255.255.255", port=0, config=FLOOD)
 
     async def life(radio):
-        broker = daemon.make_broker(settings, daemon.Port(settings, radio, 1))
+        broker = daemon.make_broker(settings, daemon.HostEnvironment(settings, radio, 1))
         broker.attach("app", lambda event: None)
         for _ in range(2):
             broker.publish("app", {"a": 1}, bytes(1145))
 
-    with closing(Radio(settings)) as radio:
+    with closing(UdpTransport(settings)) as radio:
         trio.run(life, radio)
     assert capsys.readouterr().err.count("too large for a flood") == 1
 
 
 def test_a_full_queue_is_said_once(capsys):
     async def life(radio):
-        port = daemon.Port(Settings(1), radio, 1)
+        port = daemon.HostEnvironment(Settings(1), radio, 1)
         for reason in ("link_lost", "overflow", "overflow"):
             port.record("event_dropped", event="1.1.1", link="1-2-3", reason=reason)
 
-    with closing(Radio(Settings(1, "lo", broadcast="127.255.255.255", port=0))) as radio:
+    with closing(UdpTransport(Settings(1, "lo", broadcast="127.255.255.255", port=0))) as radio:
         trio.run(life, radio)
     assert capsys.readouterr().err.count("node.channel_queue") == 1

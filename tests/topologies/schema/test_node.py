@@ -58,7 +58,7 @@ def claims() -> list[tuple[str, str, str]]:
     """(key with choices, a choice, a key that it claims)."""
     return [
         (name, choice.name, claimed)
-        for name, key in config.ours().items()
+        for name, key in config.builtin_keys().items()
         for choice in key.choices.values()
         for claimed in (*choice.keys, *(key.keys if choice.part else ()))
         if (choice.name, claimed) not in RARE
@@ -66,7 +66,7 @@ def claims() -> list[tuple[str, str, str]]:
 
 
 def others(name: str, value: object) -> tuple[object, ...]:
-    key = config.ours()[name]
+    key = config.builtin_keys()[name]
     if key.choices or key.python is bool:
         return tuple(other for other in key.choices or (False, True) if other != value)
     low, high = key.range
@@ -84,7 +84,11 @@ def outcome(network: int, node: tuple[tuple[str, object], ...]) -> tuple[object,
     records = hashlib.sha256()
     observe(scenario, lambda *record: records.update(repr(record).encode()))
     values, hosts = scenario.node.model_dump(), len(scenario.names)
-    return records.digest(), stabilization.bound(values, hosts), *stabilization.too_short(values | {"lease": 0}, hosts)
+    return (
+        records.digest(),
+        stabilization.bound(values, hosts),
+        *stabilization.lease_errors(values | {"lease": 0}, hosts),
+    )
 
 
 def build(network: int, node: dict[str, object]) -> topologies.Scenario:

@@ -25,7 +25,7 @@ from roamcast.emulation.radio import airtime
 from roamcast.emulation.realtime import probe
 from roamcast.emulation.worlds.base import WorldError
 from roamcast.node import schema, wire
-from roamcast.node.schema.ieee80211 import AROUND, DIFS, ETHERNET_BYTES
+from roamcast.node.schema.ieee80211 import DIFS, ETHERNET_BYTES, EXTRA_HEADER_BYTES
 from roamcast.topologies.schema.radio import UnitDiskRadio
 from tests.support import runs
 from tests.support.netns import CHAIN, LIMITS, NETNS_MARKS, TIMEOUT, environment, family, running, supervisor, until
@@ -101,7 +101,7 @@ def test_a_run_leaves_what_the_simulator_leaves(tmp_path):
     due = [2.5 + 0.25 * number for number in range(len(events(ours, "published")))]
     assert all(record["t"] > at - 0.001 for at, record in zip(due, runs.of_kind(ours, "published"), strict=True))
     for record in runs.of_kind(ours, *schema.records()):
-        assert not schema.faults(record)
+        assert not schema.record_errors(record)
     truth = ("radio_up", "host_up")
     assert [{**r, "t": 0} for r in runs.of_kind(ours, *truth)] == [{**r, "t": 0} for r in runs.of_kind(sim, *truth)]
     assert not (ours / "control").exists() and not (ours / "live.json").exists()
@@ -516,7 +516,7 @@ def test_the_radios_rate_bounds_what_a_program_gets(tmp_path):
     assert runs.manifest(out)["fidelity"]["invalid_because"] == []
     flow = json.loads((out / "flow.json").read_text())
     segment, radio = flow["start"]["tcp_mss_default"], UnitDiskRadio()
-    air = airtime.frame_time(segment + TCP_BYTES + AROUND + ETHERNET_BYTES, radio.data_rate)
+    air = airtime.frame_time(segment + TCP_BYTES + EXTRA_HEADER_BYTES + ETHERNET_BYTES, radio.data_rate)
     bound = 8 * segment / (DIFS + air + airtime.ack_time(radio.base_rate))
     assert bound / 50 < flow["end"]["sum_received"]["bits_per_second"] < bound < radio.data_rate
 

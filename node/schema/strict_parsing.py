@@ -1,12 +1,14 @@
-"""Which decimal numbers a double holds: one rule for filters, attributes, the command line and scenarios."""
+"""Checks for input that Python's parsers would alter silently."""
 
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 from decimal import Context, Decimal, InvalidOperation
+from typing import Any
 
 
-def beyond_doubles(text: str) -> bool:
+def loses_precision(text: str) -> bool:
     """Whether a decimal number says more than the nearest double holds: 9007199254740993.0, which would become
     another number. 0.1 does not, although its double is a little more: as far as it is written, it is that."""
     held = float(text)
@@ -20,3 +22,17 @@ def beyond_doubles(text: str) -> bool:
         return False
     digits = max(len(written.as_tuple().digits), 1)
     return written != Context(prec=digits).create_decimal(held)
+
+
+class DuplicateKeyError(ValueError):
+    """An object has a name twice; str() is the name."""
+
+
+def unique_keys(pairs: Sequence[tuple[str, Any]]) -> dict[str, Any]:
+    """For `object_pairs_hook` of json.loads, which takes the last of two without a word. Raises Twice."""
+    found: dict[str, Any] = {}
+    for name, value in pairs:
+        if name in found:
+            raise DuplicateKeyError(name)
+        found[name] = value
+    return found

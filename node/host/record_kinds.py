@@ -25,7 +25,7 @@ CONTROL_CONNECTIONS = "control_connections"
 CLIENT_QUEUE_BYTES = "client_queue_bytes"
 
 
-def of_the_shell(record: Mapping[str, object]) -> bool:
+def is_host_record(record: Mapping[str, object]) -> bool:
     """Whether a record is one that no replay makes."""
     return record.get("kind") in OF_THE_SHELL or (
         record.get("kind") == "limit_reached"

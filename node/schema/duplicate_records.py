@@ -10,20 +10,25 @@ from collections import Counter
 from typing import Generic, TypeVar
 
 # reports on the time since the last one, and records that carry a number which is used only once
-ONCE = frozenset(
+UNIQUE_KINDS = frozenset(
     """node_started node_stopped traffic clock machine_clock settings datagram_sent datagram_heard records_limited
     published publication_dropped event_recovered link_gained link_lost repair_started repair_ended exchange_started
     moved_in let_in moved_out session_opened handoff_waited table_watched host_up radio_traffic
     radio_overflow""".split()
 )
 # Only a faulty node writes these twice in an instant. To leave one out would hide that fault, so they are only named.
-FAULTY = frozenset({"delivered", "undelivered"})
-OF_THE_SHELL = ("records_lost", "records_thinned", "slow_sync", "continued")  # written with the time of a later record
+DELIVERY_KINDS = frozenset({"delivered", "undelivered"})
+LOG_WRITER_KINDS = (
+    "records_lost",
+    "records_thinned",
+    "slow_sync",
+    "continued",
+)  # written with the time of a later record
 
 Place = TypeVar("Place")
 
 
-class Copies(Generic[Place]):
+class DuplicateDetector(Generic[Place]):
     """Takes the records of one file in their order. `doubtful`: the kinds of those that may be copies."""
 
     def __init__(self) -> None:
@@ -44,9 +49,9 @@ class Copies(Generic[Place]):
             if not self._restarts or starts or t >= self._latest:  # else a second life with that epoch began alike
                 self._found += self._block
             self._block, self._restarts = [], False
-            if kind not in OF_THE_SHELL:
+            if kind not in LOG_WRITER_KINDS:
                 self._latest = t
-        elif self._block or kind in ONCE or t != self._latest and kind not in OF_THE_SHELL:
+        elif self._block or kind in UNIQUE_KINDS or t != self._latest and kind not in LOG_WRITER_KINDS:
             self._restarts |= starts and not self._block
             self._block.append(place)
         else:

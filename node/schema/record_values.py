@@ -1,10 +1,52 @@
-"""What the codes in records mean that the report shows: why tree links closed, why nodes dropped messages.
-
-The nodes' own words (node/trees, node/link/neighbors.py, node/link/channels.py, node/wire/__init__.py); docs/concepts/delivery.md
-has the same list, and a test holds all three together.
-"""
+"""The values that record fields can hold."""
 
 from __future__ import annotations
+
+import sys
+from collections.abc import Collection, Iterator, Mapping
+from functools import cache
+from typing import Any
+
+from roamcast.node.schema import messages
+
+MAX_UPTIME = (
+    1e8  # s, three years: longer than the datagrams of one life last, so no record of a life is of a later time
+)
+TABLE_POLL = 0.1  # s between two looks at a watched table, so a `table_changed` may be this late
+ID, EPOCH = (0, 2**32 - 1), (1, 2**32 - 1)  # of a node, and of one of its lives; node/types.py
+# of whole numbers that no range is for, as beyond 2**53 JSON's may be another's; of others
+COUNT, NUMBER = (0, 2**53), (-1e15, 1e15)
+WORLD_KIND_PREFIXES = ("radio_", "host_")  # how the kinds begin that no node writes
+# who they name
+HOST_FIELDS = frozenset(
+    ("from", "to", "host", "neighbor", "other", "leader", "parent", "giver", "broker", "device", "holder")
+)
+RANGES: dict[str, tuple[float, float]] = {
+    **dict.fromkeys((*HOST_FIELDS, "counter", "turn", "crc"), ID),
+    "epoch": EPOCH,
+    "epochs": EPOCH,
+    "hops": (0, 255),
+    "depth": (0, 2**16),
+    "wall": (0, 1e10),  # s of unix time: the year 2286
+    **dict.fromkeys(("seconds", "away", "airtime"), (0, MAX_UPTIME)),  # s
+    # what others state: an attribute's number, an event's time, the estimates for a cycle
+    **dict.fromkeys(("n", "published", "cost", "expected"), (-sys.float_info.max, sys.float_info.max)),
+}
+
+# The text forms of node/types.py, as far as a pattern tells; whole texts match. Of a node's own link the ids are in order
+# besides; the links of TOLD are as a message named them.
+_ID = r"(0|[1-9][0-9]{0,9})"
+EVENT = rf"{_ID}\.([1-9][0-9]{{0,9}})\.(0|[1-9][0-9]{{0,15}})"
+LINK = rf"{_ID}-{_ID}\.[0-9a-f]{{8}}"
+HEX = r"([0-9a-f]{2})*"
+REPORTED_LINK_FIELDS = ("rid", "lost", "new")
+TEXT_PATTERNS = {"event": EVENT, "x": HEX, **dict.fromkeys(("link", "from", "to", *REPORTED_LINK_FIELDS), LINK)}
+
+
+def number_range(name: str, whole: bool) -> tuple[float, float]:
+    """The least and the most that a number in a field of this name can be."""
+    return RANGES.get(name) or (COUNT if whole else NUMBER)
+
 
 LINK_LOST = {
     "silent": "the neighbor was silent for hello_losses intervals",
@@ -105,3 +147,64 @@ DROPPED = {
     "too_often": "a request about a device over the forwarding rate limit",
     "too_much": "more events for a device than its former broker can have held",
 }
+
+
+SHOWN = 16  # characters of an unknown word
+# What ends a channel or a neighbor also ends whatever uses it.
+_CHANNEL = "channel reset overflow malformed out_of_sync forged"
+_NEIGHBOR = "silent one_way restarted channel"
+_FALLBACK = "link_lost timeout overflow"
+_SESSION = "stopped left idle expired restarted unclaimed room"
+_STATE = "up down gone"
+REJECTIONS = ("unsigned", "signed_elsewhere", "unknown_signer", "unchecked", "bad_signature")  # among DROPPED
+FLOOD_RATE = "flood_rate"  # `name` of the `limit_reached` that the analysis tells apart
+
+
+@cache
+def enumerations() -> dict[str, dict[str, frozenset[str]]]:
+    """Kind -> field -> its words. `a.b` is the field b of each item in the list a."""
+    told: dict[str, dict[str, str | Collection[str]]] = {
+        "event_dropped": {"reason": "link_lost overflow hops"},
+        "event_rejected": {"reason": REJECTIONS},
+        "neighbor_down": {"reason": _NEIGHBOR},
+        "link_lost": {"reason": LINK_LOST},
+        "link_replaced": {"role": "old_near old_far new_near new_far on_path"},
+        "repair_started": {"cause": "repair merge"},
+        "repair_ended": {"cause": "repair merge", "outcome": "joined elected refused timeout"},
+        "link_fading": {"cause": "signal beacons retries parent"},
+        "unsubscriptions_processed": {"cause": "timer flush rec abandoned broken"},
+        "link_activated": {"cause": "informed shared no_path timeout refused broken"},
+        "path_refused": {"reason": "busy gone unknown no_path large timeout broken late"},
+        "path_broken": {"reason": "link told timeout"},
+        "exchange_ended": {"outcome": f"done busy no_path refused {_FALLBACK}"},
+        "order_given_up": {"reason": f"queue_full {_FALLBACK}"},
+        "moved_out": {"reason": f"unanswered silent restarted better asked stopped {_CHANNEL}"},
+        "publication_dropped": {"reason": "bytes age stopped"},
+        "session_away": {"reason": f"moved_out silent digest superseded {_CHANNEL}"},
+        "session_closed": {"reason": _SESSION},
+        "handoff": {"outcome": "fetched unknown abandoned"},
+        "buffer_dropped": {"reason": f"bytes age broker_stopped {_SESSION}"},
+        "corrupted": {"what": "tables clients flags clocks messages restart"},
+        "queue_overflow": {"message": messages()},
+        "traffic": {"sent.type": messages(), "received.type": messages(), "dropped.reason": DROPPED},
+        "interface": {"state": _STATE},
+        "host_down": {"how": "stop crash died"},
+        "host_interface": {"state": _STATE},
+    }
+    return {
+        kind: {name: frozenset(known.split() if isinstance(known, str) else known) for name, known in fields.items()}
+        for kind, fields in told.items()
+    }
+
+
+def describe_value(kind: str, field: str, word: str) -> str:
+    """An unknown word, for a note."""
+    return f"{kind}.{field} {word[:SHOWN]!a}"
+
+
+def unknown_values(record: Mapping[str, Any]) -> Iterator[str]:
+    """The unknown words, `named`, in a record that has the fields of its kind."""
+    for field, known in enumerations().get(record["kind"], {}).items():
+        outer, _, inner = field.partition(".")
+        found = [item[inner] for item in record[outer]] if inner else [record[outer]]
+        yield from (describe_value(record["kind"], field, word) for word in found if word not in known)
