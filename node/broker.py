@@ -42,7 +42,7 @@ from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.recovery import Recovery
 from roamcast.node.roaming.sessions import Sessions
 from roamcast.node.routes import Route
-from roamcast.node.routing.advertised import AdvertisedForwarding
+from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.strategy import Context, Strategy
 from roamcast.node.routing.table import SubscriptionTable
@@ -400,7 +400,7 @@ class Broker:
             role=role,
         )
         if role in reconcile.NEW_ENDS:
-            self.routing.replaces(new)
+            self.routing.note_repair(new)
         self.reconciler.replaced(reconfiguration_id, lost, new, path, role)
 
     def abandoned(self, reconfiguration_id: LinkId) -> None:

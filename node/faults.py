@@ -95,7 +95,7 @@ class Injector:
                 outcomes: list[list[wire.Message]] = [[], [message, message]]
                 if (garbled := _garbled(message, damage)) != message:
                     outcomes.append([garbled])
-                for copy in damage.chance.choice(outcomes):
+                for copy in damage.rng.choice(outcomes):
                     handle(link, copy)
                 self._struck(fault, "messages", 1)
                 return
@@ -155,9 +155,9 @@ def _garbled(value: Any, damage: Damage) -> Any:
     """A message or field with other filters, other hashes and flipped flags. It stays well-formed, since anything
     else would be dropped by the decoder."""
     if isinstance(value, Filter):
-        return damage.invented()
+        return damage.random_filter()
     if isinstance(value, bytes):
-        return damage.chance.randbytes(len(value))
+        return damage.rng.randbytes(len(value))
     if isinstance(value, bool):
         return not value
     if isinstance(value, tuple):

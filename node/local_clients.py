@@ -14,7 +14,15 @@ from typing import cast
 from roamcast.node import capacity, wire
 from roamcast.node.advertising import Advertising
 from roamcast.node.event import id_of, named
-from roamcast.node.filters import Attributes, Filter, Index, attributes_as_record, check_attributes, never, parse
+from roamcast.node.filters import (
+    Attributes,
+    Filter,
+    Index,
+    attributes_as_record,
+    check_attributes,
+    parse,
+    why_unsatisfiable,
+)
 from roamcast.node.interfaces import Advertiser, Host, Router, Signer
 from roamcast.node.types import PREFIX, EventId
 
@@ -129,7 +137,7 @@ class Clients:
         self._own(client)
         if offered in self.advertising.of(client):
             return offered
-        if why := never(offered):
+        if why := why_unsatisfiable(offered):
             raise ClientError(f"advertisement: found {why}; advertise a filter that your events match")
         if exceeded := self.advertising.exceeded_by(offered):
             unit, limit = exceeded

@@ -51,7 +51,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     from roamcast.node.client import Client, ClientError
-    from roamcast.node.filters import never, parse
+    from roamcast.node.filters import parse, why_unsatisfiable
 
     lost, expired = 0, False
 
@@ -67,7 +67,7 @@ def run(args: Arguments) -> int:
             for text in args.filters:
                 normalized = client.subscribe(text)
                 print(f"subscribed: {normalized}", file=sys.stderr, flush=True)
-                if reason := never(parse(text)):
+                if reason := why_unsatisfiable(parse(text)):
                     warn(f"no event can ever match {normalized}: {reason}")
             received, deadline = 0, None if args.seconds is None else time.monotonic() + args.seconds
             while has_reader() and (args.count is None or received < args.count):

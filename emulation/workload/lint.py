@@ -12,8 +12,8 @@ from roamcast.emulation.workload import plan, schedule
 from roamcast.node import wire
 from roamcast.node.auth.signatures import SIGNATURE_BYTES
 from roamcast.node.event import size_of
-from roamcast.node.filters import never, parse
-from roamcast.node.routing.flooding import MAX_EVENT, rebroadcast_rate
+from roamcast.node.filters import parse, why_unsatisfiable
+from roamcast.node.routing.flooding import MAX_EVENT_BYTES, rebroadcast_rate
 from roamcast.node.util.ratelimit import TokenBucket
 from roamcast.topologies.churn import Spans, is_down
 from roamcast.topologies.scenario import Scenario
@@ -85,7 +85,7 @@ def _check_subscriptions(scenario: Scenario, downtime: Spans, events: Sequence[_
         matches = {text: [event for event in events if filters[text].matches(event.attributes)] for text in filters}
         if not any(matches.values()):
             first = filters[table.all_filters[0]]
-            hint = never(first) or "check the names, types and values of the attributes"
+            hint = why_unsatisfiable(first) or "check the names, types and values of the attributes"
             yield Diagnostic("unmatched-filter", key, f"no event of the workload matches {first}", hint)
         elif not _expects_delivery(scenario, downtime, index, matches):
             yield Diagnostic(
@@ -142,7 +142,7 @@ def _check_sizes(scenario: Scenario, events: Sequence[_Publication]) -> Iterator
         event = event._replace(signature=bytes(SIGNATURE_BYTES))
     encoded = len(wire.encode_message(event))
     for key, applies, size, limit, outcome in (
-        ("strategy", node.strategy == "flood", encoded, MAX_EVENT, "flooded"),
+        ("strategy", node.strategy == "flood", encoded, MAX_EVENT_BYTES, "flooded"),
         ("channel_queue", node.tree != "none", encoded, node.channel_queue, "forwarded"),
         ("cache_bytes", node.recovery != "none", size_of(event), node.cache_bytes, "recovered"),
         ("client_buffer", bool(scenario.workload.roam), encoded, node.client_buffer, "buffered for a roaming client"),

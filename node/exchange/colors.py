@@ -60,9 +60,9 @@ class Colors:
         place = self._place
         self._event_is_gray = gray
         if gray:
-            self._routing.barred = place.inward if place.is_old_end else None
+            self._routing.blocked_link = place.inward if place.is_old_end else None
         else:
-            self._routing.barred = place.new if place.is_new_end else None
+            self._routing.blocked_link = place.new if place.is_new_end else None
 
     def received(self, link: LinkId, event: AnyEvent, marked: bool) -> None:
         """An event came over a link of the cycle; `marked`: in a GRAY."""

@@ -37,14 +37,14 @@ from roamcast.node import wire
 from roamcast.node.exchange import Context
 from roamcast.node.exchange.colors import Colors, Place
 from roamcast.node.overlay import Plan
-from roamcast.node.routing.replaying import LONGEST_AGO
+from roamcast.node.routing.propagation import MAX_SINCE
 from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
 from roamcast.node.types import LinkId
 from roamcast.node.util.fsm import Changes, State, changed
 
 FILTERS = frozenset({wire.Sub, wire.Unsub, wire.Snapshot, wire.Owned})  # what changes the table of a link
 REPLAY = wire.Sub((), 0)  # relayed to a new end: ask for a replay over the new link
-RESUME_REPLAY = wire.Sub((), LONGEST_AGO)  # relayed to a new end: send a replay over the new link
+RESUME_REPLAY = wire.Sub((), MAX_SINCE)  # relayed to a new end: send a replay over the new link
 FALLBACKS = ("link_lost", "timeout", "overflow")
 REFUSALS = ("busy", "no_path", "refused")
 LONGEST_RELAYED = 16384  # bytes; brokers send filters in far smaller parts
@@ -189,7 +189,7 @@ class Course:
     # ---- LOCK (algorithm 2) and BEGIN (algorithm 3) -----------------------------------------------------
     def pass_lock(self) -> None:
         plan, place = self.plan, self.place
-        self._routing.redirected(place.outward)
+        self._routing.reset_backfill(place.outward)
         if place.is_new_end:
             self._channels.open(plan.new)
             if not plan.left:
@@ -217,7 +217,7 @@ class Course:
         if self.plan.left:
             self._inward(wire.Begin(self._link_token))
         if self.place.is_old_end:
-            for message in self._routing.restated(self.place.inward):
+            for message in self._routing.entries_as_subs(self.place.inward):
                 self._relay(message)
             self._relay(wire.Separator(self._link_token, self.plan.left))
 
@@ -240,7 +240,7 @@ class Course:
         """One step towards the new end, which takes it as if it had come over the new link."""
         separates = type(message) is wire.Separator
         if separates:
-            if self._routing.is_replaying(self.place.inward):
+            if self._routing.is_backfilling(self.place.inward):
                 self._relay(RESUME_REPLAY)
             self._enter(Phase.RELAYED)
             self._progress()
@@ -283,7 +283,7 @@ class Course:
         self._inward(separator)
         self.colors.release()
         if self.place.is_old_end:
-            self._routing.clear(self.place.inward)
+            self._routing.clear_entries(self.place.inward)
             self.colors.returned = True
             self._pass_separator(separator)
 
@@ -349,14 +349,14 @@ class Course:
             self._inward(wire.Unlock(self._link_token))
             self._routing.remove_link(place.inward)
             self._listener.retired(place.inward)
-        self._routing.redirected(place.outward)
+        self._routing.reset_backfill(place.outward)
         if self._held is not None:
-            self._routing.retell(place.new, self._held, self._replay_withheld)
+            self._routing.reannounce(place.new, self._held, self._replay_withheld)
         self._outward(wire.Unlock(self._link_token))
         if place.is_new_end:
             self._listener.adopted(place.new)
             if self._replay_owed:
-                self._routing.subscribed(place.new, list(self._table.filters_of(place.new).values()), LONGEST_AGO)
+                self._routing.handle_sub(place.new, list(self._table.filters_of(place.new).values()), MAX_SINCE)
             for message in self._early:
                 self._listener.link_message(place.new, message)
 
@@ -386,14 +386,14 @@ class Course:
             routing.remove_link(place.new)
         self._leave()
         if begun and place.is_old_end and place.inward in routing.links:
-            routing.retell(place.inward, (), missed=True)
+            routing.reannounce(place.inward, (), missed=True)
             routing.send_snapshot(place.inward)
         self._finish(reason)
 
     def _leave(self) -> None:
         self._enter(Phase.OVER)
         self._timer.cancel()
-        self._gate.diverted = self._routing.barred = None
+        self._gate.diverted = self._routing.blocked_link = None
         self._routing.reconfiguring = False
 
     def _finish(self, outcome: str) -> None:

@@ -1,6 +1,14 @@
 """The filter language, matching, covering and merging of filters."""
 
-from roamcast.node.filters.covering import cost, covers, dominates, merge, never, overlaps, weight
+from roamcast.node.filters.covering import (
+    comparison_cost,
+    covers,
+    dominates,
+    merge,
+    overlaps,
+    update_cost,
+    why_unsatisfiable,
+)
 from roamcast.node.filters.index import Index
 from roamcast.node.filters.language import (
     Attributes,
@@ -23,13 +31,13 @@ __all__ = [
     "Value",
     "attributes_as_record",
     "check_attributes",
-    "cost",
+    "comparison_cost",
     "covers",
     "dominates",
     "merge",
     "mergers",
-    "never",
+    "why_unsatisfiable",
     "overlaps",
     "parse",
-    "weight",
+    "update_cost",
 ]

@@ -16,7 +16,7 @@ from itertools import count
 from typing import NamedTuple, cast
 
 from roamcast.node.filters.caching import cached
-from roamcast.node.filters.covering import cost, dominates, is_unusual
+from roamcast.node.filters.covering import comparison_cost, dominates, is_unusual
 from roamcast.node.filters.language import Filter, type_of
 
 Bounds = tuple[float, float]
@@ -31,8 +31,8 @@ class _Sketch(NamedTuple):
     shelves: dict[Hashable, Bounds]  # where the filter itself stands
 
 
-class Candidates:
-    """A set of filters. Answers keep the order of insertion, and come with their cost in steps (see `cost`)."""
+class CoverIndex:
+    """A set of filters. Answers keep the order of insertion, and come with their cost in steps (see `comparison_cost`)."""
 
     def __init__(self) -> None:
         self._serials = count()
@@ -72,7 +72,7 @@ class Candidates:
         yield steps
         found = []
         for other in candidates:
-            yield cost(other, one)
+            yield comparison_cost(other, one)
             if dominates(other, one):
                 found.append(other)
                 if first_only:
@@ -85,7 +85,7 @@ class Candidates:
         yield steps
         found = []
         for other in candidates:
-            yield cost(one, other)
+            yield comparison_cost(one, other)
             if dominates(one, other):
                 found.append(other)
         return found

@@ -42,12 +42,12 @@ def dominates(f: Filter, g: Filter) -> bool:
     return f.hash != g.hash and covers(f, g) and (f.hash < g.hash or not covers(g, f))
 
 
-def cost(f: Filter, g: Filter) -> int:
+def comparison_cost(f: Filter, g: Filter) -> int:
     """Return the work queue's steps for comparing two filters."""
     return 4 + 2 * len(f.constraints) * len(g.constraints) + (len(f.key) + len(g.key)) // 16
 
 
-def weight(f: Filter) -> int:
+def update_cost(f: Filter) -> int:
     """What it takes to enter a filter into a table or to remove it, in the same steps."""
     return 16 + len(f.key) // 2
 
@@ -126,7 +126,7 @@ def _compatible(together: Sequence[Constraint]) -> bool:
     return not _exclude(together)
 
 
-def never(f: Filter) -> str:
+def why_unsatisfiable(f: Filter) -> str:
     """Why f can never match, as part of a sentence; empty if it can."""
     found = contradiction(f)
     if not found:
@@ -241,7 +241,7 @@ class _Set(NamedTuple):
 _NOTHING = _Set("values", frozenset())
 
 
-@lru_cache(maxsize=256)  # a comparison asks for each constraint up to 16 times, and `cost` pays for one
+@lru_cache(maxsize=256)  # a comparison asks for each constraint up to 16 times, and `comparison_cost` pays for one
 def _sets(constraint: Constraint) -> Mapping[str, _Set]:
     """The non-empty sets of a constraint, by type; not for `exists`, which is everything of all types."""
     op, values = constraint.op, constraint.values
@@ -274,7 +274,7 @@ def _interval(op: str, value: float) -> _Set:
 
 def _lower(kind: str, bound: str | bytes) -> _Set:
     """What is less than `bound`; a finite set if that is least letters only: less than "\\0" is just "". One
-    that no `in` could cover is not spelled out, because that would take far longer than `cost` says."""
+    that no `in` could cover is not spelled out, because that would take far longer than `comparison_cost` says."""
     if len(bound) > MAX_CHOICES or bound.strip(_FIRST[kind]):
         return _Set("below", bound)
     return _Set("values", frozenset(bound[:size] for size in range(len(bound))))

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Generator, Hashable, Iterable, Iterator
 
-from roamcast.node.filters.covering import cost, merge
+from roamcast.node.filters.covering import comparison_cost, merge
 from roamcast.node.filters.language import HASH_BYTES, MAX_CHOICES, Filter
 
 Group = tuple[Filter, ...]
@@ -32,7 +32,7 @@ def mergers(filters: Iterable[Filter], known: Known | None = None) -> dict[Filte
 
 
 def merging(filters: Iterable[Filter], found: dict[Filter, Group], known: Known) -> Iterator[int]:
-    """`mergers` in steps: fills `found`, and yields the cost of each step (see `cost`)."""
+    """`mergers` in steps: fills `found`, and yields the cost of each step (see `comparison_cost`)."""
     before = dict(known)
     known.clear()
     for one in sorted(filters, key=lambda one: one.hash):
@@ -76,7 +76,7 @@ def _merge_group(group: Group) -> Generator[int, None, Merged]:
     found: list[tuple[Filter, Group]] = []
     for one in group:
         for place, (merger, members) in enumerate(found):
-            yield 4 * cost(merger, one)
+            yield 4 * comparison_cost(merger, one)
             if (wider := merge(merger, one)) is not None:
                 found[place] = wider, (*members, one)
                 break

@@ -19,7 +19,7 @@ from collections.abc import Generator, Iterable, Iterator, Sequence
 from itertools import pairwise
 
 from roamcast.node.filters.caching import Cached
-from roamcast.node.filters.covering import cost, overlaps
+from roamcast.node.filters.covering import comparison_cost, overlaps
 from roamcast.node.filters.language import Constraint, Filter, Value
 
 Zone = frozenset[Filter]
@@ -27,7 +27,7 @@ Zone = frozenset[Filter]
 # is its remainder by 2**61 - 1, so a member could give all sets one hash.
 Shares = dict[bytes, float]
 Size = Generator[int, None, float]
-NOWHERE: Zone = frozenset()
+EMPTY_ZONE: Zone = frozenset()
 
 POINT = 2.0**-20  # the length of a single value
 HORIZON = 2.0**40  # numbers beyond it count only as single values
@@ -42,7 +42,7 @@ class ZoneError(ValueError):
     """The zones are too intricate to measure in MAX_STEPS."""
 
 
-def measuring(x: Zone, y: Zone, without: Zone = NOWHERE) -> Size:
+def measure_overlap(x: Zone, y: Zone, without: Zone = EMPTY_ZONE) -> Size:
     """The share of the event space, 0 to 1, that lies in both x and y but not in `without`. Raises ZoneError."""
     steps = _spend(0, len(x) * (len(y) + len(without)))
     groups = [sorted(x, key=lambda one: one.key)]  # a fixed order gives the same rounding at every broker
@@ -73,7 +73,7 @@ def overlapping(filters: Iterable[Filter], others: Sequence[Filter]) -> Generato
     found = []
     for f in filters:
         for g in others:
-            yield cost(f, g)
+            yield comparison_cost(f, g)
             if _overlaps(f, g):
                 found.append(f)
                 break

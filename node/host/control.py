@@ -386,7 +386,9 @@ def _refuse_oversized(config: NodeConfig, local: Peer, attributes: dict[str, obj
     """An event that no neighbor could get once the node has published many. Raises ClientError and FilterError."""
     check_attributes(attributes)
     floods = config.strategy == "flood"
-    limit, why = (flooding.MAX_EVENT, "a flood's limit") if floods else (config.channel_queue, "node.channel_queue")
+    limit, why = (
+        (flooding.MAX_EVENT_BYTES, "a flood's limit") if floods else (config.channel_queue, "node.channel_queue")
+    )
     if limit > 2 * wire.MAX_EVENT:  # the broker's own limit is the lower one
         return
     signature = bytes(SIGNATURE_BYTES if config.signatures else 0)

@@ -25,7 +25,7 @@ from typing import Any, NamedTuple
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter
-from roamcast.node.filters.zones import NOWHERE, Size, Zone, ZoneError, measuring, overlapping
+from roamcast.node.filters.zones import EMPTY_ZONE, Size, Zone, ZoneError, measure_overlap, overlapping
 from roamcast.node.interfaces import LinkHandlers
 from roamcast.node.optimize import Context
 from roamcast.node.routes import Route
@@ -96,7 +96,7 @@ class Associativity:
         self._host, self._env, self._local = ctx.endpoint, ctx.endpoint.env, ctx.endpoint.local.node
         self._by_share = ctx.endpoint.config.associativity_metric == "share"
         self._drop_weakest = ctx.endpoint.config.associativity_drop == "weakest"
-        self._zone = NOWHERE
+        self._zone = EMPTY_ZONE
         self._stale = True  # the clients may have changed their subscriptions
         self._links: dict[LinkId, None] = {}  # those that know this broker's zone
         self._zones: dict[LinkId, Zone] = {}  # of the neighbors that have told theirs
@@ -203,7 +203,7 @@ class Associativity:
 
     def _ask(self, link: LinkId) -> Generator[int, None, bool]:
         """Send a DREQ unless the link is blocked. False if the table shows no better neighbor behind the link."""
-        known = NOWHERE
+        known = EMPTY_ZONE
         if self._by_share:  # each zone is counted only once (5.2)
             others = (one for other, zone in self._zones.items() if other != link for one in zone)
             known = bounded((yield from overlapping(others, listed(self._zone))))
@@ -346,7 +346,7 @@ class Associativity:
         if not whole:
             return 0.0
         if self._by_share:
-            return (yield from self._size(self._zone, NOWHERE.union(*neighbors))) / whole / len(neighbors)
+            return (yield from self._size(self._zone, EMPTY_ZONE.union(*neighbors))) / whole / len(neighbors)
         sizes = {}
         for at, zone in enumerate(neighbors):
             sizes[at] = yield from self._size(self._zone, zone)
@@ -360,14 +360,14 @@ class Associativity:
         """The zone that a link covers (3.3)."""
         return frozenset(one.plain for one in self._ctx.table.filters_of(link).values())
 
-    def _size(self, x: Zone, y: Zone, without: Zone = NOWHERE) -> Size:
+    def _size(self, x: Zone, y: Zone, without: Zone = EMPTY_ZONE) -> Size:
         """Zones that cannot be measured are counted, and taken to share nothing."""
         yield len(y) // 4
         key = tuple(frozenset([one.hash for one in zone]) for zone in (x, y, without))
         size = self._sizes.get(key)
         if size is None:
             try:
-                size = yield from measuring(x, y, without)
+                size = yield from measure_overlap(x, y, without)
             except ZoneError:
                 self._host.dropped("intricate_zone")
                 return 0.0

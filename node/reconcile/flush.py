@@ -45,14 +45,14 @@ class Flush:
     def begin(self, reconfiguration_id: LinkId) -> None:
         """Subscriptions follow that the FLUSH may ride on."""
         if self._how == "piggyback":
-            self._routing.begin_ride(reconfiguration_id)
+            self._routing.begin_piggyback(reconfiguration_id)
 
     def send(self, link: LinkId, replacement: Replacement) -> None:
         """[3] at an end of the new link, behind its subscriptions."""
         reconfiguration_id, path = replacement
         if path is None or self._how != "path" or crossing(path, link) is None:
             path = ()
-        if link not in self._routing.end_ride():
+        if link not in self._routing.end_piggyback():
             self._send_behind_subscriptions([link], wire.Flush(reconfiguration_id, path))
 
     def received(self, link: LinkId, message: wire.Flush) -> None:
@@ -64,11 +64,11 @@ class Flush:
     def sub_received(self, link: LinkId, message: wire.SubFlush) -> None:
         reconfiguration_id = LinkId(*message.reconfiguration_id)
         if not self.add_if_new(reconfiguration_id):
-            self._routing.subscribed(link, message.filters, message.since)
+            self._routing.handle_sub(link, message.filters, message.since)
             return
-        self._routing.begin_ride(reconfiguration_id)
-        self._routing.subscribed(link, message.filters, message.since)
-        self.spread(reconfiguration_id, (), link, self._routing.end_ride())  # [4]
+        self._routing.begin_piggyback(reconfiguration_id)
+        self._routing.handle_sub(link, message.filters, message.since)
+        self.spread(reconfiguration_id, (), link, self._routing.end_piggyback())  # [4]
         self._arrived(reconfiguration_id)  # [5]
 
     def spread(

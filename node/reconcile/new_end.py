@@ -106,7 +106,7 @@ class NewEnd:
             return
         waiting.timer.cancel()
         reconfiguration_id = waiting.replacement.reconfiguration_id
-        tagged = [key for key in only if self._routing.is_wanted(link, key) and not self._table.is_local(key)]
+        tagged = [key for key in only if self._routing.is_needed(link, key) and not self._table.is_local(key)]
         self._env.record("link_activated", rid=str(reconfiguration_id), link=str(link), held=len(tagged), cause=cause)
         if tagged:
             self._tagged[link] = self._env.call_later(  # [3]

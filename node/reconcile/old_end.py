@@ -27,8 +27,8 @@ class OldEnd:
     def only(self, reconfiguration_id: LinkId) -> list[FilterHash]:
         """P: what is wanted towards the lost neighbor only. A liar can leave more than any link is told, and more
         than the parts of an ACTIVATE can number. The rest is told over the new link, which loses nothing."""
-        kept = self._routing.kept(reconfiguration_id)[:MAX_FILTERS_PER_LINK]
-        return [wanted.hash for wanted in kept if not self._routing.is_wanted(reconfiguration_id, wanted.hash)]
+        kept = self._routing.deferred_filters(reconfiguration_id)[:MAX_FILTERS_PER_LINK]
+        return [wanted.hash for wanted in kept if not self._routing.is_needed(reconfiguration_id, wanted.hash)]
 
     def put(self, reconfiguration_id: LinkId) -> None:
         """What the link wanted is about to be processed; over radio that may be before the tree names the new link."""

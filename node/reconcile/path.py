@@ -137,7 +137,7 @@ class ReconfigurationPath:
 
     # ---- the path is to be had, or not: then by informed link activation ----------------------------
     def _initiate(self, reconfiguration_id: LinkId, new: LinkId, path: Path) -> None:
-        filters = self._routing.kept(reconfiguration_id)
+        filters = self._routing.deferred_filters(reconfiguration_id)
         turn = crossing(path, new)
         if turn is None or path[0] != self._local:
             self._refused(reconfiguration_id, new, path, "unknown")
@@ -188,7 +188,7 @@ class ReconfigurationPath:
     # ---- REC ----------------------------------------------------------------------------------------
     def _reserved(self, course: Course) -> None:
         """[1a] at the initiator, REC to self: Padd is what the lost link wanted."""
-        self._rec_on_head(course, self._routing.kept(course.reconfiguration_id), ())
+        self._rec_on_head(course, self._routing.deferred_filters(course.reconfiguration_id), ())
 
     def _rec_received(self, link: LinkId, message: wire.Rec) -> None:
         course = self.reservation.course
@@ -225,9 +225,9 @@ class ReconfigurationPath:
         assert onward is not None, "the head does not end the path"
         course.begun = True
         if prev is not None:
-            routing.was_assumed(prev, add)
+            routing.assume_announced(prev, add)
         # with "ignore": also of the new link, whose far end may have given up waiting and told already
-        routing.assume(onward, add, reconfiguration_id)
+        routing.assume_subscribed(onward, add, reconfiguration_id)
         if (onward, reconfiguration_id) not in self._unanswered:
             self._unanswered[onward, reconfiguration_id] = self._env.call_later(
                 UNANSWERED, lambda: self._assured(onward, reconfiguration_id)
@@ -235,30 +235,30 @@ class ReconfigurationPath:
         if len(self._unanswered) > OUTSTANDING:
             self._assured(*next(iter(self._unanswered)))
         if prev is not None:
-            routing.erase(prev, remove)  # subTab[n] - Pdel
+            routing.remove_entries(prev, remove)  # subTab[n] - Pdel
             routing.prune(prev)
         else:
-            routing.let_go(reconfiguration_id, flush=False)
+            routing.withdraw_deferred(reconfiguration_id, flush=False)
             self.pending.take(reconfiguration_id, "rec")
         withdrawn: tuple[FilterHash, ...] = ()
         if course.at < course.turn:
             # P'del: what only the lost link had wanted there
-            withdrawn = routing.take_withdrawn(onward, MAX_REMOVE)
+            withdrawn = routing.take_withdrawals(onward, MAX_REMOVE)
         routing.flush()
         if course.at == course.turn:
             self.new_end.tell_all(course.new)  # [2]
         self._channels.send([onward], wire.Rec(reconfiguration_id, tuple(add), withdrawn))  # [1b], [3]
-        routing.mark(onward)
+        routing.note_sent(onward)
         if prev is not None:
-            routing.mark(prev)
+            routing.note_sent(prev)
 
     def _rec_over_new_link(self, course: Course, add: Sequence[Filter]) -> None:
         """On the far new end: of Padd, what nobody here wants is unsubscribed [4]; the rest is storedPadd."""
         self._channels.send([course.new], wire.RecAck(course.reconfiguration_id))
-        self._routing.was_assumed(course.new, add)
+        self._routing.assume_announced(course.new, add)
         self._routing.prune(course.new)
         self._routing.flush()
-        self._routing.mark(course.new)
+        self._routing.note_sent(course.new)
 
     def _rec_at_last(self, course: Course) -> None:
         """On the far old end: the lost link's unsubscriptions at last, and FLUSH behind them."""
@@ -277,12 +277,12 @@ class ReconfigurationPath:
     def _rec_astray(self, link: LinkId, message: wire.Rec) -> None:
         """REC of a path that was given up here: what its sender assumes is put right at once."""
         self._channels.send([link], wire.RecAck(message.reconfiguration_id))
-        self._routing.was_assumed(link, message.add)
-        self._routing.erase(link, message.remove)
+        self._routing.assume_announced(link, message.add)
+        self._routing.remove_entries(link, message.remove)
         self._routing.prune(link)
         self._routing.flush()
         self._routing.send_snapshot(link, asked=True)
-        self._routing.mark(link)
+        self._routing.note_sent(link)
 
     def _rec_ack_received(self, link: LinkId, message: wire.RecAck) -> None:
         reconfiguration_id = LinkId(*message.reconfiguration_id)
@@ -299,7 +299,7 @@ class ReconfigurationPath:
     def _assured(self, link: LinkId, reconfiguration_id: LinkId) -> None:
         if (timer := self._unanswered.pop((link, reconfiguration_id), None)) is not None:
             timer.cancel()
-        self._routing.assured(link, reconfiguration_id)  # [1d]
+        self._routing.confirm_assumed(link, reconfiguration_id)  # [1d]
 
     # ---- FLUSH --------------------------------------------------------------------------------------
     def _flush_received(self, link: LinkId, message: wire.Flush) -> None:

@@ -43,7 +43,7 @@ class Pending:
         """
         leaf = all(other == link for other in self._routing.links)
         self._routing.remove_link(link, keep=leaf_too or not leaf)
-        kept = len(self._routing.kept(link))
+        kept = len(self._routing.deferred_filters(link))
         if not kept or link in self._lost:
             return
         if len(self._lost) >= MAX_PENDING:
@@ -62,7 +62,7 @@ class Pending:
     def process(self, reconfiguration_id: LinkId, cause: str) -> None:
         """unsubTimerExpires(n, rId): processUnsubFrom(n, p) for every <n, p> of pending[rId]."""
         if self.take(reconfiguration_id, cause):
-            self._routing.let_go(reconfiguration_id)  # [3]
+            self._routing.withdraw_deferred(reconfiguration_id)  # [3]
 
     def take(self, reconfiguration_id: LinkId, cause: str) -> bool:
         """Return whether the entries were pending; the caller must now process them."""

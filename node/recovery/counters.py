@@ -15,7 +15,7 @@ from collections import OrderedDict
 from collections.abc import Callable, Mapping
 
 from roamcast.node.filters import Attributes, Filter
-from roamcast.node.routing.duplicates import STALE
+from roamcast.node.routing.duplicates import STALE_AFTER
 from roamcast.node.types import Epoch, NodeId
 from roamcast.node.util.containers import BoundedDict
 
@@ -116,7 +116,7 @@ class Numbers:
 
     def refute(self, counter: Counter, number: int, published_at: float) -> None:
         """An event with this number was published at `published_at` (s). Whoever named as high a one long before made it up."""
-        if 0 < number <= self._highest.get(counter, 0) and published_at - self._since[counter] >= STALE:
+        if 0 < number <= self._highest.get(counter, 0) and published_at - self._since[counter] >= STALE_AFTER:
             self._highest[counter] = number - 1
 
     def forget(self, key: bytes) -> None:

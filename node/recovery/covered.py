@@ -19,10 +19,10 @@ from typing import NamedTuple, cast
 from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Attributes, Filter, Index, covers
-from roamcast.node.filters.cover_index import Candidates
+from roamcast.node.filters.cover_index import CoverIndex
 from roamcast.node.interfaces import LinkHandlers
 from roamcast.node.recovery import Context
-from roamcast.node.routing.table import FilterHash, digest_of, parts
+from roamcast.node.routing.table import FilterHash, batches, digest_of
 from roamcast.node.types import LinkId
 
 LEASE = 300  # s
@@ -49,7 +49,7 @@ class CoveredPatterns:
         self._on_added, self._on_expired = on_added, on_expired
         self._leases: dict[FilterHash, Lease] = {}
         self._bytes = 0
-        self._match_index, self._cover_index = Index(), Candidates()
+        self._match_index, self._cover_index = Index(), CoverIndex()
         self._local: dict[FilterHash, Filter] = {}  # the covered filters of local clients
         self._compared_links: set[LinkId] = set()
         self._unsent: dict[LinkId, dict[FilterHash, None]] = {}
@@ -167,7 +167,7 @@ class CoveredPatterns:
         self._send_timer, now = None, self._env.now()
         self._unsent = {link: keys for link, keys in self._unsent.items() if link in self._tree_links()}
         for link, keys in self._unsent.items():
-            for filters in list(islice(parts(self._leases[key].pattern for key in keys), BATCH)):
+            for filters in list(islice(batches(self._leases[key].pattern for key in keys), BATCH)):
                 lifetimes = tuple(max(int(self._leases[one.hash].expires_at - now), 0) for one in filters)
                 self._channels.send([link], wire.Patterns(filters, lifetimes))
                 for one in filters:
@@ -175,5 +175,5 @@ class CoveredPatterns:
         self._schedule_send()
 
 
-def _narrower(index: Candidates, wide: Filter) -> list[Filter]:
+def _narrower(index: CoverIndex, wide: Filter) -> list[Filter]:
     return [one for one in index.narrower(wide)[0] if one.hash != wide.hash and covers(wide, one)]

@@ -19,7 +19,7 @@ from roamcast.node.interfaces import DeviceChannels, Host
 from roamcast.node.roaming import audit
 from roamcast.node.roaming.buffer import Buffer, Entry
 from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.table import SubscriptionTable, parts
+from roamcast.node.routing.table import SubscriptionTable, batches
 from roamcast.node.types import LinkId
 
 FRAMING = 8  # bytes at most that a WANT adds to each of its filters
@@ -68,7 +68,7 @@ class Uplink:
         self._asked.clear()
         self._unasked.clear()
         filters = self._fitting(wanted for _, wanted in self._table)
-        for part in parts(filters):
+        for part in batches(filters):
             self._channels.send([link], wire.Want(part))
         self._channels.send([link], wire.MoveIn(min(len(filters), 0xFFFF)))
         self._told = self._channels.sent_position(link)
@@ -111,7 +111,7 @@ class Uplink:
         if self._link is None or not self._denied or self._env.now() < self._retry_at:
             return
         self._retry_at = self._env.now() + self._retry_pause
-        turn = next(parts(self._table.filter(key) for key in self._denied if key not in self._asked), ())
+        turn = next(batches(self._table.filter(key) for key in self._denied if key not in self._asked), ())
         for wanted in turn:
             self._denied[wanted.hash] = self._denied.pop(wanted.hash)
         if filters := self._fitting(turn):

@@ -6,17 +6,99 @@ this is subscription forwarding (forwarding.py) with a table of its own and unde
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import Digest
-from roamcast.node.routing.rewriting import Rewriting
+from roamcast.node.interfaces import PUBLISHERS, Digest
+from roamcast.node.reconcile import Everything
+from roamcast.node.routing.channel_adapter import ChannelAdapter
+from roamcast.node.routing.damage import Damage, Entries
+from roamcast.node.routing.resync import MAX_DIGESTS
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.types import LinkId, NodeId
+
+
+class AdvertisedForwarding(SubscriptionForwarding):
+    """The subscription layer. It owns the advertisement layer and passes every change of the tree on to it."""
+
+    def __init__(self, ctx: Context) -> None:
+        super().__init__(ctx)
+        self.advertisements = AdvertisementForwarding(ctx, self._pull, self._withdrawn)
+        self.link_handlers |= dict.fromkeys(self.advertisements.link_handlers, self._advertisements_received)
+        self._beacons = 0
+        self._gone = False  # whether the current message has withdrawn an advertisement
+
+    # ---- advertisements ---------------------------------------------------------------------------
+    def advertise(self, offered: Filter) -> None:
+        self.advertisements.subscribe(PUBLISHERS, offered)
+
+    def unadvertise(self, key: FilterHash) -> None:
+        self.advertisements.unsubscribe(PUBLISHERS, key)
+
+    def _advertisements_received(self, link: LinkId, message: wire.Message) -> None:
+        self.advertisements.link_handlers[type(message)](link, message)
+        if self._gone:
+            self._gone = False
+            self._announcers[link].remove_unneeded()  # compares all with all, so only once per message
+            self._note_changes(link)
+            self._retry_full_links_later()
+        self.flush()
+
+    def _pull(self, link: LinkId, offered: Filter) -> None:
+        """Send the subscriptions that overlap a new advertisement, and ask for the events they may have missed."""
+        # No broker knows how long the advertisement took to get here, so ask for the whole window.
+        since = self._env.now() - self._window if self._window else None
+        self._announcers[link].pull(offered.hash, since)
+        self._note_changes(link)
+
+    def _withdrawn(self, link: LinkId, offered: Filter) -> None:
+        if link in self.links:
+            self._gone = True
+
+    # ---- subscriptions ----------------------------------------------------------------------------
+    def advertised_on(self, link: LinkId) -> Mapping[FilterHash, Filter]:
+        return self.advertisements.table.filters_of(link)
+
+    # ---- both layers ------------------------------------------------------------------------------
+    def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
+        super().add_link(link, held)
+        self.advertisements.add_link(link)
+
+    def remove_link(self, link: LinkId, keep: bool = False) -> None:
+        super().remove_link(link, keep)
+        self.advertisements.remove_link(link, keep)
+
+    def deferred_filters(self, lost: LinkId) -> tuple[Filter, ...]:
+        return super().deferred_filters(lost) + self.advertisements.deferred_filters(lost)
+
+    def withdraw_deferred(self, lost: LinkId, flush: bool = True) -> None:
+        super().withdraw_deferred(lost, flush)
+        self.advertisements.withdraw_deferred(lost)
+
+    def discard(self) -> None:
+        self.advertisements.discard()
+        super().discard()
+
+    def digests(self) -> list[Digest]:
+        if 2 * len(self.links) <= MAX_DIGESTS:
+            return super().digests() + self.advertisements.digests()
+        self._beacons += 1  # a beacon has no room for both layers, so they take turns
+        return super().digests() if self._beacons % 2 else self.advertisements.digests()
+
+    def digests_received(self, node: NodeId, digests: Sequence[Digest]) -> None:
+        self.advertisements.digests_received(node, digests)
+        super().digests_received(node, digests)
+
+    def advertisement_snapshot(self) -> Entries:
+        return self.advertisements.snapshot()
+
+    def corrupt(self, damage: Damage) -> int:
+        return super().corrupt(damage) + self.advertisements.corrupt(damage)
+
 
 Notice = Callable[[LinkId, Filter], None]
 
@@ -33,21 +115,21 @@ class AdvertisementForwarding(SubscriptionForwarding):
         self._added, self._removed = added, removed
         handlers = self.link_handlers
         self.link_handlers = {
-            wire.Adv: lambda link, message: self.subscribed(link, message.filters, None),
+            wire.Adv: lambda link, message: self.handle_sub(link, message.filters, None),
             wire.Unadv: handlers[wire.Unsub],
             wire.AdvResync: handlers[wire.Resync],
             wire.AdvSnapshot: handlers[wire.Snapshot],
         }
 
-    def enter(self, hop: Hop, wanted: Filter, since: float | None = None) -> bool:
-        entered = super().enter(hop, wanted)
+    def add_entry(self, hop: Hop, wanted: Filter, since: float | None = None) -> bool:
+        entered = super().add_entry(hop, wanted)
         if entered and type(hop) is LinkId:
             self._added(hop, wanted)
         return entered
 
-    def leave(self, hop: Hop, key: FilterHash) -> bool:
+    def remove_entry(self, hop: Hop, key: FilterHash) -> bool:
         known = self.table.filters_of(hop).get(key)
-        left = super().leave(hop, key)
+        left = super().remove_entry(hop, key)
         if known is not None and type(hop) is LinkId:
             self._removed(hop, known)
         return left
@@ -64,7 +146,7 @@ def _inverted(digests: Sequence[Digest]) -> list[Digest]:
     return [(neighbor, link_token ^ 0xFFFFFFFF, position, digest) for neighbor, link_token, position, digest in digests]
 
 
-class _Renaming(Rewriting):
+class _Renaming(ChannelAdapter):
     """Channels that send each message about subscriptions as its counterpart for advertisements."""
 
     def send(self, links: Sequence[LinkId], message: wire.Message) -> None:

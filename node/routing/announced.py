@@ -1,23 +1,26 @@
 """What the far end of a link was told, and what is still to be sent: the *told* of wanted against told
 (forwarding.py).
 
-While a needed filter exceeds the link's capacity, or has waited too long in the work queue, the wildcard `*` (UMBRELLA)
+While a needed filter exceeds the link's capacity, or has waited too long in the work queue, the wildcard `*` (WILDCARD)
 is announced as well. The wildcard attracts needless events, but loses none.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 
-from roamcast.node import capacity
+from roamcast.node import capacity, wire
 from roamcast.node.filters import Filter
-from roamcast.node.filters.cover_index import Candidates
+from roamcast.node.filters.cover_index import CoverIndex
+from roamcast.node.interfaces import Channels
 from roamcast.node.routing.table import (
     FilterHash,
+    batches,
     digest_of,
 )
+from roamcast.node.types import LinkId
 
-UMBRELLA = Filter()
+WILDCARD = Filter()
 
 
 def earliest(first: float | None, second: float | None) -> float | None:
@@ -41,10 +44,10 @@ class AnnouncedFilters:
         self.since: float | None = None  # s; events since then are asked for with these two; None: none
         self.asked: dict[FilterHash, float] = {}  # from when on (s) the far end was asked for events
         self.to_unsub: dict[FilterHash, None] = {}
-        self.cover = Candidates() if covering else None  # of `filters`
+        self.cover = CoverIndex() if covering else None  # of `filters`
         self._quota = capacity.FilterQuota(capacity.LINK_FILTERS, shared)  # of `filters`
         self.overflowed = False  # a needed filter did not fit, so the wildcard must stay
-        self.sheltered = False  # the umbrella is up; it is in `filters` only if somebody wants `*`
+        self.wildcard_active = False  # the umbrella is up; it is in `filters` only if somebody wants `*`
 
     def close(self) -> None:
         """Free the link's share of the capacity."""
@@ -67,7 +70,7 @@ class AnnouncedFilters:
 
     def whole(self) -> Mapping[FilterHash, Filter]:
         """`filters` and the umbrella."""
-        return {UMBRELLA.hash: UMBRELLA} | self.filters if self.sheltered else self.filters
+        return {WILDCARD.hash: WILDCARD} | self.filters if self.wildcard_active else self.filters
 
     def as_sent(self) -> Mapping[FilterHash, Filter]:
         """The filters in the form in which the far end holds them."""
@@ -82,7 +85,7 @@ class AnnouncedFilters:
 
     def exceeded_by(self, subscription: Filter, replaced: Iterable[Filter] = ()) -> tuple[str, int] | None:
         """Return the unit and value of a limit that the filter would exceed, or None. The wildcard always fits."""
-        return None if subscription.hash == UMBRELLA.hash else self._quota.exceeded_by(subscription, replaced)
+        return None if subscription.hash == WILDCARD.hash else self._quota.exceeded_by(subscription, replaced)
 
     def overflow(self, now: float, since: float | None) -> None:
         """Announce the wildcard in place of a filter that does not fit."""
@@ -91,16 +94,16 @@ class AnnouncedFilters:
 
     def shelter(self, now: float, since: float | None) -> None:
         """Put up the umbrella, and ask for the events from `since` (s) on with it."""
-        if not self.sheltered and UMBRELLA.hash not in self.filters:
-            self._announce(UMBRELLA.hash, UMBRELLA, now, since)
+        if not self.wildcard_active and WILDCARD.hash not in self.filters:
+            self._announce(WILDCARD.hash, WILDCARD, now, since)
         elif since is not None:
-            self.ask(UMBRELLA.hash, since)
-        self.sheltered = True
+            self.ask(WILDCARD.hash, since)
+        self.wildcard_active = True
 
-    def unshelter(self) -> None:
-        if self.sheltered and UMBRELLA.hash not in self.filters:
-            self._recall(UMBRELLA.hash)
-        self.sheltered = False
+    def disable_wildcard(self) -> None:
+        if self.wildcard_active and WILDCARD.hash not in self.filters:
+            self._recall(WILDCARD.hash)
+        self.wildcard_active = False
 
     def tell(self, key: FilterHash, wanted: Filter, now: float, since: float | None) -> None:
         """`since`: from when on events may have been missed (s), None for none."""
@@ -124,7 +127,7 @@ class AnnouncedFilters:
         self._quota.add(wanted)
         if self.cover is not None:
             self.cover.add(wanted)
-        return not (self.sheltered and key == UMBRELLA.hash)
+        return not (self.wildcard_active and key == WILDCARD.hash)
 
     def _announce(self, key: FilterHash, wanted: Filter, now: float, since: float | None) -> None:
         self._digest = None
@@ -144,7 +147,7 @@ class AnnouncedFilters:
         self.asked[key] = since
         self.since = earliest(self.since, since)
         if key not in self.to_sub:
-            self.again[key] = self.filters.get(key, UMBRELLA)
+            self.again[key] = self.filters.get(key, WILDCARD)
         return True
 
     def withdraw(self, key: FilterHash) -> None:
@@ -155,7 +158,7 @@ class AnnouncedFilters:
         if self.cover is not None:
             self.cover.discard(gone)
         self._quota.remove(gone)
-        if not (self.sheltered and key == UMBRELLA.hash):
+        if not (self.wildcard_active and key == WILDCARD.hash):
             self._recall(key)
 
     def _recall(self, key: FilterHash) -> None:
@@ -188,3 +191,54 @@ class AnnouncedFilters:
         taken = self.to_sub | self.again, self.since
         self.to_sub, self.again, self.since = {}, {}, None
         return taken
+
+
+MAX_UNSUB = 56  # hashes in one UNSUB, which then fits a datagram
+
+Keys = tuple[FilterHash, ...]
+
+
+def send_differences(
+    channels: Channels,
+    unsent: Mapping[LinkId, AnnouncedFilters],
+    since_of: Callable[[float | None], int | None],
+    rider: LinkId | None,
+) -> list[LinkId]:
+    """Send the `differences`. Returns the links that the `rider` went over."""
+    ridden = []
+    for links, message in differences(unsent, since_of, rider):
+        channels.send(links, message)
+        if type(message) is wire.SubFlush:
+            ridden += links
+    for link, state in unsent.items():
+        state.position = channels.sent_position(link)
+    return ridden
+
+
+def differences(
+    unsent: Mapping[LinkId, AnnouncedFilters], since_of: Callable[[float | None], int | None], rider: LinkId | None
+) -> Iterator[tuple[list[LinkId], wire.Message]]:
+    """Take what is due, as messages with their links: SUB before UNSUB. `since_of` turns a time into a SUB's `since`.
+    The last SUB of each link carries the FLUSH of the `rider`."""
+    subs: dict[tuple[int | None, Keys], tuple[list[LinkId], dict[FilterHash, Filter]]] = {}
+    unsubs: dict[Keys, list[LinkId]] = {}
+    for link, state in unsent.items():
+        told, since = state.take_subscriptions()
+        if told:
+            subs.setdefault((since_of(since), tuple(told)), ([], told))[0].append(link)
+        if state.to_unsub:
+            unsubs.setdefault(tuple(state.to_unsub), []).append(link)
+            state.to_unsub = {}
+    for (ago, _), (links, filters) in subs.items():
+        *pieces, last = batches(filters.values())
+        for part in pieces:
+            yield links, wire.Sub(part, ago)
+        yield links, wire.Sub(last, ago) if rider is None else wire.SubFlush(last, ago, rider)
+    for keys, links in unsubs.items():
+        for message in withdrawals(keys):
+            yield links, message
+
+
+def withdrawals(keys: Keys) -> list[wire.Unsub]:
+    """The UNSUB messages for these filters, each small enough for a datagram."""
+    return [wire.Unsub(keys[i : i + MAX_UNSUB]) for i in range(0, len(keys), MAX_UNSUB)]

@@ -12,7 +12,7 @@ from collections.abc import Callable, Generator, Mapping
 from typing import Protocol
 
 from roamcast.node import capacity
-from roamcast.node.filters import Filter, cost, overlaps, weight
+from roamcast.node.filters import Filter, comparison_cost, overlaps, update_cost
 from roamcast.node.interfaces import Host
 from roamcast.node.routing.announced import AnnouncedFilters, earliest
 from roamcast.node.routing.table import FilterHash, SubscriptionTable
@@ -25,9 +25,9 @@ class Demand(Protocol):
 
     table: SubscriptionTable
 
-    def is_wanted(self, link: LinkId, key: FilterHash) -> bool: ...
+    def is_needed(self, link: LinkId, key: FilterHash) -> bool: ...
     def is_held(self, link: LinkId, key: FilterHash) -> bool: ...
-    def is_kept(self, key: FilterHash) -> bool: ...
+    def is_deferred(self, key: FilterHash) -> bool: ...
     def holds_back(self, link: LinkId) -> bool: ...
     def advertised_on(self, link: LinkId) -> Mapping[FilterHash, Filter] | None: ...
 
@@ -59,7 +59,7 @@ class Announcer:
     @property
     def is_late(self) -> bool:
         """Whether a needed filter may be missing at the peer, with no wildcard in its place."""
-        return self._additions_pending and not self._announced.sheltered
+        return self._additions_pending and not self._announced.wildcard_active
 
     def add(self, subscription: Filter, since: float | None) -> None:
         """Announce a filter that the link now needs."""
@@ -78,7 +78,7 @@ class Announcer:
             return
         if self._needs_job():
             self._submit(self._review(key))
-        elif not self._demand.is_kept(key) and not self._demand.is_wanted(self._link, key):
+        elif not self._demand.is_deferred(key) and not self._demand.is_needed(self._link, key):
             self._announced.withdraw(key)
 
     def synchronize(self, since: float | None = None) -> None:
@@ -90,7 +90,7 @@ class Announcer:
         announced = self._announced
         if key in announced.filters:
             announced.ask(key, since)
-        elif announced.sheltered:
+        elif announced.wildcard_active:
             announced.shelter(self._env.now(), since)
         elif announced.cover is not None or self._lane:
             self._submit_addition(self._request_backfill(key, since), since)
@@ -125,7 +125,7 @@ class Announcer:
 
     def _submit_addition(self, job: Job, since: float | None) -> None:
         self._additions_pending, self._pending_since = True, earliest(self._pending_since, since)
-        if self._announced.sheltered:
+        if self._announced.wildcard_active:
             self.enable_wildcard()  # for the backfill
         self._submit(job)
 
@@ -144,7 +144,7 @@ class Announcer:
         if not self._lane:
             self._additions_pending, self._pending_since = False, None
             if not self._announced.overflowed:
-                self._announced.unshelter()
+                self._announced.disable_wildcard()
 
     # ---- the algorithm ----------------------------------------------------------------------------
     def _offer(self, key: FilterHash, since: float | None) -> Job:
@@ -153,14 +153,14 @@ class Announcer:
         if not self._is_missing(key):
             return
         announced, subscription = self._announced, self._demand.table.filter(key)
-        yield weight(subscription)
+        yield update_cost(subscription)
         if not (yield from self._is_advertised(subscription)) or (yield from self._is_covered(subscription)):
             return
         covered = [] if announced.cover is None else (yield from announced.cover.dominated_by(subscription))
         if self._is_missing(key) and self._announce(subscription, since, covered):
             for narrower in covered:
                 announced.withdraw(narrower.hash)
-                yield weight(narrower)
+                yield update_cost(narrower)
 
     def _announce(self, subscription: Filter, since: float | None, replaced: list[Filter]) -> bool:
         """Announce a filter and return True, or fall back to the wildcard if the link is full."""
@@ -178,16 +178,16 @@ class Announcer:
         announced, demand = self._announced, self._demand
         yield 2
         subscription = announced.filters.get(key)
-        if subscription is None or demand.is_kept(key):
+        if subscription is None or demand.is_deferred(key):
             return
-        if demand.is_wanted(self._link, key) and (yield from self._is_advertised(subscription)):
+        if demand.is_needed(self._link, key) and (yield from self._is_advertised(subscription)):
             return
         if announced.cover is not None and demand.table.cover is not None:
             announced.cover.discard(subscription)
             for narrower in (yield from demand.table.cover.dominated_by(subscription)):
                 yield from self._offer(narrower.hash, None)
         announced.withdraw(key)
-        yield weight(subscription)
+        yield update_cost(subscription)
 
     def _synchronize(self) -> Job:
         announced, since = self._announced, self._pending_since
@@ -204,7 +204,7 @@ class Announcer:
         announced, table = self._announced, self._demand.table
         if key in announced.filters:
             announced.ask(key, since)
-        elif announced.sheltered:
+        elif announced.wildcard_active:
             announced.shelter(self._env.now(), since)
         elif announced.cover is not None and table.hops_of(key):
             for wider in (yield from announced.cover.dominating(table.filter(key))):
@@ -215,12 +215,12 @@ class Announcer:
         if advertisement is None:
             return
         for subscription in self._demand.table.distinct():
-            yield cost(subscription, advertisement)
+            yield comparison_cost(subscription, advertisement)
             if overlaps(subscription, advertisement):
                 yield from self._offer(subscription.hash, since)
         if since is not None:
             for subscription in list(self._announced.filters.values()):
-                yield cost(subscription, advertisement)
+                yield comparison_cost(subscription, advertisement)
                 if overlaps(subscription, advertisement):
                     self._announced.ask(subscription.hash, since)
 
@@ -235,7 +235,7 @@ class Announcer:
 
     def _is_missing(self, key: FilterHash) -> bool:
         demand, link = self._demand, self._link
-        return key not in self._announced.filters and demand.is_wanted(link, key) and not demand.is_held(link, key)
+        return key not in self._announced.filters and demand.is_needed(link, key) and not demand.is_held(link, key)
 
     def _is_covered(self, subscription: Filter) -> Generator[int, None, bool]:
         cover = self._announced.cover
@@ -246,7 +246,7 @@ class Announcer:
         if advertisements is None:
             return True
         for advertisement in list(advertisements.values())[::-1]:  # a pull is about the newest
-            yield cost(subscription, advertisement)
+            yield comparison_cost(subscription, advertisement)
             if overlaps(subscription, advertisement):
                 return True
         return False

@@ -19,16 +19,16 @@ class Damage(NamedTuple):
     """
 
     what: str
-    chance: random.Random  # the only source of randomness, so that the node's own stream is left alone
+    rng: random.Random  # the only source of randomness, so that the node's own stream is left alone
     share: float = 0.5  # the probability that any one entry or flag is hit
 
     def hits(self) -> bool:
         """Draw whether the next entry or flag is hit."""
-        return self.chance.random() < self.share
+        return self.rng.random() < self.share
 
-    def invented(self) -> Filter:
+    def random_filter(self) -> Filter:
         """A filter that no client has subscribed to."""
-        return Filter([Constraint("corrupt", "=", [self.chance.randrange(1000)])])
+        return Filter([Constraint("corrupt", "=", [self.rng.randrange(1000)])])
 
     def scrambled(self, entries: Entries, hops: Sequence[Hop]) -> Entries:
         """New entries for `hops`. An entry that is hit is deleted, moved or copied to another hop, or gets another
@@ -37,7 +37,7 @@ class Damage(NamedTuple):
         after = {hop: dict(entries.get(hop, {})) for hop in hops}
 
         def add_any(hop: Hop) -> None:
-            wanted = self.chance.choice(known) if known and self.chance.random() < 0.5 else self.invented()
+            wanted = self.rng.choice(known) if known and self.rng.random() < 0.5 else self.random_filter()
             after[hop][wanted.hash] = wanted
 
         for hop in hops:
@@ -45,13 +45,13 @@ class Damage(NamedTuple):
             for key, wanted in entries.get(hop, {}).items():
                 if not self.hits():
                     continue
-                how = self.chance.choice(("delete", "garble", "move", "copy") if others else ("delete", "garble"))
+                how = self.rng.choice(("delete", "garble", "move", "copy") if others else ("delete", "garble"))
                 if how != "copy":
                     del after[hop][key]
                 if how == "garble":
                     add_any(hop)
                 elif how != "delete":
-                    after[self.chance.choice(others)][key] = wanted
+                    after[self.rng.choice(others)][key] = wanted
             if self.hits():
                 add_any(hop)
         return after

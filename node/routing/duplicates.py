@@ -9,7 +9,7 @@ Whoever passes events on can forge them. Three rules keep a forger from silencin
 - A number far ahead leaves the old window in place, so the source's next event is new in one or the other.
 - A window keeps a mark of each event's publication time, which a forger cannot know in advance. An event with a known
   id and another mark is a *rival*, and is new once.
-- An event that is too old to tell by its number starts a window if it was published STALE seconds after the latest in
+- An event that is too old to tell by its number starts a window if it was published STALE_AFTER seconds after the latest in
   its source's highest window. No honest copy travels that long without stating its age.
 
 A window takes memory for the events that have come, not for the numbers between them.
@@ -32,7 +32,7 @@ from roamcast.node.util.window import slid
 WINDOW = 4096  # sequence numbers remembered per (source, epoch)
 MASK = (1 << WINDOW) - 1
 MAX_RIVALS = 4096
-STALE = 20.0  # s
+STALE_AFTER = 20.0  # s
 PRIME = 65521  # the largest of 16 bits
 
 
@@ -100,7 +100,7 @@ class SeenEvents:
     ) -> None:
         """`now`: the clock (s). A world without forgers needs none. `signed`: events cannot be forged, so the last rule
         is off; it would only let old ones be played again."""
-        self._stale = math.inf if signed else STALE
+        self._stale = math.inf if signed else STALE_AFTER
         self._now = now
         self._sources: OrderedDict[int, _Source] = OrderedDict()  # least recently used first
         self._limiter = limiter
@@ -158,7 +158,7 @@ class SeenEvents:
         window = known.window_of(sequence)
         return self._too_old(known, sequence, published_at) if window is None else window.holds(sequence)
 
-    def is_guess(self, source: NodeId, epoch: Epoch, sequence: int) -> bool:
+    def is_outside_window(self, source: NodeId, epoch: Epoch, sequence: int) -> bool:
         """Of an event that `add_if_new` has just turned away: whether it was only too old to tell."""
         return self._sources[_life(source, epoch)].window_of(sequence) is None
 

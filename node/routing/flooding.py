@@ -17,7 +17,7 @@ from roamcast.node.types import LinkId, Peer
 from roamcast.node.util.containers import SeenSet
 from roamcast.node.util.ratelimit import Limit, Rate
 
-MAX_EVENT = 1150  # bytes; broadcasts are not fragmented
+MAX_EVENT_BYTES = 1150  # bytes; broadcasts are not fragmented
 JITTER = 0.01  # s before a rebroadcast, at most
 RECENT_EVENTS = 4096  # remembered one by one
 TOO_LARGE = "flood_event_bytes"  # name of the limit in `limit_reached`
@@ -44,8 +44,8 @@ class Flooding(Strategy):
 
     def publish(self, event: AnyEvent) -> None:
         message = wire.Flood(event._replace(hop_count=event.hop_count + 1))
-        if (size := wire.encoded_size(message)) > MAX_EVENT:
-            self._limiter.limit_reached(TOO_LARGE, MAX_EVENT, f"{size} bytes", event=str(id_of(event)))
+        if (size := wire.encoded_size(message)) > MAX_EVENT_BYTES:
+            self._limiter.limit_reached(TOO_LARGE, MAX_EVENT_BYTES, f"{size} bytes", event=str(id_of(event)))
         else:
             self._endpoint.broadcast(message)
         super().publish(event)
@@ -58,7 +58,7 @@ class Flooding(Strategy):
         if not self._recent_events.add_if_new(version_of(event)):
             return  # every neighbor rebroadcasts it, so this needs no record
         if not self._seen.add_if_new(*event[:4]):
-            if self._seen.is_guess(*event[:3]):
+            if self._seen.is_outside_window(*event[:3]):
                 self._env.record("duplicate", **named(event), link=None)
             return
         self._route(event, None)

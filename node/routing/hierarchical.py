@@ -52,20 +52,20 @@ class HierarchicalForwarding(SubscriptionForwarding):
         it."""
         above = self._up()
         if above is not None:
-            self.replay(above, [EVERYTHING], self.links[above].missed_since)
+            self.backfill(above, [EVERYTHING], self.links[above].missed_since)
 
     def _up(self) -> LinkId | None:
         """The link to the parent."""
         return next((link for link in self.links if link.other_end(self._local) == self._parent), None)
 
-    def is_wanted(self, link: LinkId, key: FilterHash) -> bool:
-        return link.other_end(self._local) == self._parent and super().is_wanted(link, key)
+    def is_needed(self, link: LinkId, key: FilterHash) -> bool:
+        return link.other_end(self._local) == self._parent and super().is_needed(link, key)
 
-    def more_wanted(
+    def on_needed(
         self, link: LinkId, state: AnnouncedFilters, key: FilterHash, wanted: Filter, since: float | None = None
     ) -> None:
         if link.other_end(self._local) == self._parent:
-            super().more_wanted(link, state, key, wanted, since)
+            super().on_needed(link, state, key, wanted, since)
 
     def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
         links, clients = self.table.match(event.attributes)

@@ -19,7 +19,7 @@ from roamcast.node.util.workqueue import Job, Lane, WorkQueue
 MAX_WITHDRAWN = 512  # filter values withdrawn during one merge, which keeps them in memory; further changes wait
 
 
-class MergedTold(AnnouncedFilters):
+class MergedFilters(AnnouncedFilters):
     """`filters` are the constituents. Messages and the digest are about their mergers.
 
     `on_progress` is called after deferred merging, and must send the changes.

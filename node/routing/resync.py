@@ -20,8 +20,8 @@ from typing import Protocol
 from roamcast.node import wire
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import AcknowledgedChannels, Digest, Host
-from roamcast.node.routing.announced import UMBRELLA, AnnouncedFilters
-from roamcast.node.routing.table import FilterHash, SubscriptionTable, parts
+from roamcast.node.routing.announced import WILDCARD, AnnouncedFilters
+from roamcast.node.routing.table import FilterHash, SubscriptionTable, batches
 from roamcast.node.types import LinkId, NodeId
 
 MAX_DIGESTS = 16  # in a HELLO
@@ -62,8 +62,8 @@ class Telling(Protocol):
 
     @property
     def links(self) -> Mapping[LinkId, AnnouncedFilters]: ...
-    def is_fenced(self, link: LinkId) -> bool: ...
-    def mark(self, link: LinkId) -> None: ...
+    def has_unconfirmed(self, link: LinkId) -> bool: ...
+    def note_sent(self, link: LinkId) -> None: ...
     def admit(self, link: LinkId, filters: Iterable[Filter]) -> int: ...
     def replace(self, link: LinkId, filters: Sequence[Filter], admitted: Iterable[FilterHash]) -> tuple[int, int]: ...
 
@@ -127,7 +127,7 @@ class Resync:
 
     def _compare(self, link: LinkId, position: int, digest: bytes) -> None:
         state = self._state(link)
-        if self._routing.is_fenced(link):
+        if self._routing.has_unconfirmed(link):
             return  # this end is ahead of what the other knows
         if self._is_awaited(link, state, position) or self._is_overtaken(state, position):
             return  # not all was received that the beacon speaks of, or more
@@ -183,11 +183,11 @@ class Resync:
         """Send a snapshot of the link's announced filters, in parts."""
         sent = self._routing.links[link].as_sent()
         filters = [sent[key] for key in sorted(sent)]
-        pieces = list(parts(filters)) or [()]
+        pieces = list(batches(filters)) or [()]
         for number, piece in enumerate(pieces, 1):
             self._channels.send([link], wire.Snapshot(number - 1, number == len(pieces), piece))
         self._state(link).sent = self._channels.sent_position(link)
-        self._routing.mark(link)
+        self._routing.note_sent(link)
 
     def snapshot_received(self, link: LinkId, message: wire.Snapshot) -> None:
         if link not in self._routing.links:
@@ -207,4 +207,4 @@ class Resync:
             state.snapshot = snapshot
             snapshot.added += self._routing.admit(link, message.filters)
             held = self._table.filters_of(link)
-            snapshot.admitted.update(one.hash if one.hash in held else UMBRELLA.hash for one in message.filters)
+            snapshot.admitted.update(one.hash if one.hash in held else WILDCARD.hash for one in message.filters)

@@ -13,7 +13,7 @@ from roamcast.node import wire
 from roamcast.node.filters import Filter
 from roamcast.node.filters.language import HASH_BYTES
 from roamcast.node.interfaces import AcknowledgedChannels, Host, LinkHandlers
-from roamcast.node.routing.rewriting import Rewriting
+from roamcast.node.routing.channel_adapter import ChannelAdapter
 from roamcast.node.routing.table import FilterHash
 from roamcast.node.types import LinkId
 
@@ -35,7 +35,7 @@ class Subscription(Filter):
         object.__setattr__(self, "hash", _key(self.hash, owner))
 
 
-class Owners(Rewriting):
+class OwnerAdapter(ChannelAdapter):
     """Sits between forwarding and the channels, and carries each subscription's owner across."""
 
     def __init__(self, endpoint: Host, channels: AcknowledgedChannels, handlers: LinkHandlers) -> None:
@@ -56,7 +56,7 @@ class Owners(Rewriting):
         return blake2s(ascii((self._endpoint.local.node, client)).encode(), digest_size=OWNER_BYTES).digest()
 
     def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
-        self._channels.send(links, owned(message) if isinstance(message, (wire.Sub, wire.Snapshot)) else message)
+        self._channels.send(links, with_owners(message) if isinstance(message, (wire.Sub, wire.Snapshot)) else message)
 
     def received(self, link: LinkId, owned: wire.Owned) -> None:
         message = owned.message
@@ -71,7 +71,7 @@ class Owners(Rewriting):
         self._handlers[type(message)](link, message._replace(filters=filters))
 
 
-def owned(message: wire.Sub | wire.Snapshot) -> wire.Owned:
+def with_owners(message: wire.Sub | wire.Snapshot) -> wire.Owned:
     """The message with plain filters, and their owners beside them."""
     owners = tuple(one.owner if isinstance(one, Subscription) else b"" for one in message.filters)
     return wire.Owned(owners, message._replace(filters=tuple(one.plain for one in message.filters)))

@@ -26,9 +26,9 @@ from roamcast.node.interfaces import (
 from roamcast.node.reconcile import Everything
 from roamcast.node.recovery import Recovery
 from roamcast.node.routing.announced import AnnouncedFilters
+from roamcast.node.routing.backfill import RecentEvents
 from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.recent import Recent
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.types import LinkId, NodeId
 
@@ -68,8 +68,10 @@ class Strategy:
         self._quiet = ctx.quiet
         # No signature covers the count, so a member could end a true event's way with a copy that arrives first.
         self._hop_limit = MAX_HOPS + 1 if ctx.endpoint.config.signatures else MAX_HOPS
-        self._recent: Recent | None = None  # where links may ask for what they missed
-        self.barred: LinkId | None = None  # the link that events may not cross right now (node/exchange/colors.py)
+        self._recent: RecentEvents | None = None  # where links may ask for what they missed
+        self.blocked_link: LinkId | None = (
+            None  # the link that events may not cross right now (node/exchange/colors.py)
+        )
         self.table = ctx.table
         self.links: dict[LinkId, AnnouncedFilters] = {}  # what was told over each: nothing, by most strategies
         self.link_handlers: LinkHandlers = {
@@ -88,7 +90,7 @@ class Strategy:
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
         self.links.pop(link, None)
 
-    def replaces(self, link: LinkId) -> None:
+    def note_repair(self, link: LinkId) -> None:
         """This link, which is about to open, takes the place of one that was lost just now."""
 
     def holds_back(self, link: LinkId) -> bool:
@@ -142,7 +144,7 @@ class Strategy:
     def _is_unpublished(self, event: AnyEvent) -> bool:
         """Forged numbers can make a new event look old. It is then lost, which must leave a record."""
         new = self._seen.add_if_new(*event[:4])
-        if not new and (event.source == self._local or self._seen.is_guess(*event[:3])):
+        if not new and (event.source == self._local or self._seen.is_outside_window(*event[:3])):
             self._env.record("duplicate", **named(event), link=None)
         return new
 
@@ -214,8 +216,8 @@ class Strategy:
         links, clients = self.next_hops(event, arrival)
         if arrival in links:
             links.remove(arrival)
-        if self.barred is not None and published_at is None and self.barred in links:
-            links.remove(self.barred)
+        if self.blocked_link is not None and published_at is None and self.blocked_link in links:
+            links.remove(self.blocked_link)
         if self._recovery is not None:
             event, clients = self._recovery.passing(event, arrival, clients, published_at)
         if self._recent is not None:

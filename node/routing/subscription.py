@@ -22,26 +22,25 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Timer
 from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter
-from roamcast.node.filters.cover_index import Candidates
+from roamcast.node.filters.cover_index import CoverIndex
 from roamcast.node.interfaces import Digest
 from roamcast.node.reconcile import EVERYTHING, Everything
 from roamcast.node.routing import barrier
-from roamcast.node.routing.announced import UMBRELLA, AnnouncedFilters
+from roamcast.node.routing.announced import WILDCARD, AnnouncedFilters, send_differences
 from roamcast.node.routing.announcer import Announcer
-from roamcast.node.routing.differences import send_differences
-from roamcast.node.routing.holding import Holding
-from roamcast.node.routing.merged import MergedTold
-from roamcast.node.routing.replaying import Replaying
+from roamcast.node.routing.merged import MergedFilters
+from roamcast.node.routing.overrides import Overrides
+from roamcast.node.routing.propagation import PropagatingStrategy
 from roamcast.node.routing.resync import Resync
-from roamcast.node.routing.simple import Owners, owned
+from roamcast.node.routing.simple import OwnerAdapter, with_owners
 from roamcast.node.routing.strategy import Context
-from roamcast.node.routing.table import FilterHash, Hop, parts
+from roamcast.node.routing.table import FilterHash, Hop, batches
 from roamcast.node.types import LinkId, NodeId
 
 RETRY_DELAY = 2.0  # s from a withdrawal until full links try again to announce all their filters
 
 
-class SubscriptionForwarding(Replaying):
+class SubscriptionForwarding(PropagatingStrategy):
     """Besides what all strategies have: what tree neighbors were told. What reconcilers except from that is in
     `holding`, what heals a difference that is left in `resync`."""
 
@@ -53,17 +52,17 @@ class SubscriptionForwarding(Replaying):
         self._covering = forwarding in ("covering", "merging")
         self._merging = forwarding == "merging"
         if self._covering:
-            self.table.cover = Candidates()
+            self.table.cover = CoverIndex()
         self._announcers: dict[LinkId, Announcer] = {}
         self._late: dict[LinkId, Announcer] = {}
         self._barrier = barrier.Barrier(self._env, self._end_waiting)
         self._may_wait = ctx.announcements_may_wait
         self._retry_timer: Timer | None = None
-        self._owners: Owners | None = None
+        self._owners: OwnerAdapter | None = None
         if forwarding == "simple":
-            self._channels = self._owners = Owners(ctx.endpoint, ctx.channels, self.link_handlers)
+            self._channels = self._owners = OwnerAdapter(ctx.endpoint, ctx.channels, self.link_handlers)
             self.link_handlers[wire.Owned] = self._owners.received
-        self.holding = Holding(self.table.quota)
+        self.overrides = Overrides(self.table.quota)
         self.reconfiguring = False  # a lock, held by one planned exchange or one reconfiguration path
         self.unsent: dict[LinkId, AnnouncedFilters] = {}  # what `flush` sends
         self._rider: LinkId | None = None
@@ -79,7 +78,9 @@ class SubscriptionForwarding(Replaying):
     def _open(self, link: LinkId, missed_since: float | None) -> AnnouncedFilters:
         if self._merging:
             progressed = partial(self._progressed, link)
-            state: AnnouncedFilters = MergedTold(missed_since, self._announced_quota, self._endpoint.work, progressed)
+            state: AnnouncedFilters = MergedFilters(
+                missed_since, self._announced_quota, self._endpoint.work, progressed
+            )
         else:
             state = AnnouncedFilters(missed_since, self._covering, self._announced_quota)
         self.links[link] = state
@@ -92,7 +93,7 @@ class SubscriptionForwarding(Replaying):
         if link in self.links:
             return
         state = self._open(link, self._missed_since(link))
-        self.holding.hold(link, held)
+        self.overrides.hold(link, held)
         if held is not EVERYTHING:
             self._tell_all(link, state)
 
@@ -107,7 +108,7 @@ class SubscriptionForwarding(Replaying):
             return
         del self.links[link]
         self._announcers.pop(link).close()
-        self.holding.forget(link)
+        self.overrides.forget(link)
         self._fallback_links.discard(link)
         self.unsent.pop(link, None)
         self._late.pop(link, None)
@@ -116,37 +117,37 @@ class SubscriptionForwarding(Replaying):
             self._replay.forget(link)
         filters = dict(self.table.filters_of(link))
         if keep:
-            self.holding.keep(link, filters)
+            self.overrides.keep(link, filters)
         self._take_out(link, filters)
         self._retry_full_links_later()
         self.flush()
 
     def release(self, link: LinkId, still: Iterable[FilterHash] = ()) -> None:
         """Tell the link what was held back on it and is still wanted, except what is `still` held."""
-        held = self.holding.release(link)
+        held = self.overrides.release(link)
         state = self.links.get(link)
         if state is None:
             return
-        self.holding.hold(link, still)
+        self.overrides.hold(link, still)
         self._tell_wanted(link, state, [key for key, _ in self.table] if isinstance(held, Everything) else sorted(held))
         self.flush()
 
     def _tell_wanted(self, link: LinkId, state: AnnouncedFilters, keys: Sequence[FilterHash]) -> None:
         """Tell the link those of these filters that it needs."""
         for key in keys:
-            if self.is_wanted(link, key):
-                self.more_wanted(link, state, key, self.table.filter(key), state.missed_since)
+            if self.is_needed(link, key):
+                self.on_needed(link, state, key, self.table.filter(key), state.missed_since)
 
     def holds_back(self, link: LinkId) -> bool:
-        return bool(self.holding.back.get(link))
+        return bool(self.overrides.held.get(link))
 
-    def kept(self, lost: LinkId) -> tuple[Filter, ...]:
+    def deferred_filters(self, lost: LinkId) -> tuple[Filter, ...]:
         """What a lost link wanted and is not withdrawn yet."""
-        return tuple(self.holding.kept.get(lost, {}).values())
+        return tuple(self.overrides.deferred.get(lost, {}).values())
 
-    def let_go(self, lost: LinkId, flush: bool = True) -> None:
+    def withdraw_deferred(self, lost: LinkId, flush: bool = True) -> None:
         """Withdraw what was kept of a lost link, where nobody wants it any more."""
-        keys = self.holding.let_go(lost)
+        keys = self.overrides.take_deferred(lost)
         for link in self.links:
             self._withdraw_unwanted(link, keys)
         if flush:
@@ -155,27 +156,27 @@ class SubscriptionForwarding(Replaying):
     def _withdraw_unwanted(self, link: LinkId, keys: Iterable[FilterHash]) -> None:
         """Withdraw those of these filters that the link no longer needs."""
         for key in [key for key in keys if key in self.links[link].filters]:
-            if not self.is_wanted(link, key):
-                self.holding.no_more_wanted(link, key)
+            if not self.is_needed(link, key):
+                self.overrides.discard_held(link, key)
             self._announcers[link].remove(key)  # even a wanted filter may have lost its advertisements
         self._note_changes(link)
 
     # ---- the steps of a reconfiguration path (node/reconcile/path.py); `flush` ends them ---------------
-    def assume(self, link: LinkId, filters: Sequence[Filter], reconfiguration_id: LinkId) -> None:
+    def assume_subscribed(self, link: LinkId, filters: Sequence[Filter], reconfiguration_id: LinkId) -> None:
         """Enter these as if the link's far end had told them, before it knows, and as if it had asked for what it may
         have missed. Its UNSUBs of them are older than that knowledge and do not count before `assured`."""
         if link in self.links:
-            self.holding.assume(link, (wanted.hash for wanted in filters), reconfiguration_id)
+            self.overrides.assume(link, (wanted.hash for wanted in filters), reconfiguration_id)
             since = self._missed_since(link)
-            self.replay(link, [wanted for wanted in filters if self.enter(link, wanted, since)], since)
+            self.backfill(link, [wanted for wanted in filters if self.add_entry(link, wanted, since)], since)
 
-    def assured(self, link: LinkId, reconfiguration_id: LinkId) -> None:
+    def confirm_assumed(self, link: LinkId, reconfiguration_id: LinkId) -> None:
         """The far end of the link knows what was assumed of it."""
-        self.holding.assured(link, reconfiguration_id)
+        self.overrides.assured(link, reconfiguration_id)
         if link in self.links:
             self._resync.changed(link)
 
-    def was_assumed(self, link: LinkId, filters: Iterable[Filter]) -> None:
+    def assume_announced(self, link: LinkId, filters: Iterable[Filter]) -> None:
         """The other side of `assume`: the link's far end counts these as told. What is not wanted of them
         must be withdrawn by `prune`, once whatever makes them wanted is done."""
         state = self.links.get(link)
@@ -189,25 +190,25 @@ class SubscriptionForwarding(Replaying):
         state = self.links.get(link)
         if state is None:
             return
-        unwanted = [key for key in state.filters if not self.is_wanted(link, key)]
+        unwanted = [key for key in state.filters if not self.is_needed(link, key)]
         self._withdraw_unwanted(link, unwanted)
         if self._covering:
             self._announcers[link].remove_covered()
         self.unsent[link] = state
 
-    def erase(self, link: LinkId, keys: Iterable[FilterHash]) -> None:
+    def remove_entries(self, link: LinkId, keys: Iterable[FilterHash]) -> None:
         """As an UNSUB of these would, without telling anyone yet."""
-        assumed = self.holding.assumed_of(link)
-        keys = [key for key in keys if key != UMBRELLA.hash] if link in self._fallback_links else keys
+        assumed = self.overrides.assumed_of(link)
+        keys = [key for key in keys if key != WILDCARD.hash] if link in self._fallback_links else keys
         self._take_out(link, [key for key in keys if key not in assumed])
         if link in self.links:
             self._resync.changed(link)
 
-    def take_withdrawn(self, link: LinkId, most: int) -> tuple[FilterHash, ...]:
+    def take_withdrawals(self, link: LinkId, most: int) -> tuple[FilterHash, ...]:
         """What would now be withdrawn over the link by an UNSUB, to travel by another message instead."""
         return self.links[link].take_withdrawals(most) if link in self.links else ()
 
-    def mark(self, link: LinkId) -> None:
+    def note_sent(self, link: LinkId) -> None:
         """A message that changes what the link's far end holds was sent."""
         if link in self.links:
             self.links[link].position = self._channels.sent_position(link)
@@ -217,9 +218,9 @@ class SubscriptionForwarding(Replaying):
         if link in self.links:
             (self._resync.asked if asked else self._resync.send)(link)
 
-    def is_fenced(self, link: LinkId) -> bool:
+    def has_unconfirmed(self, link: LinkId) -> bool:
         """Whether the far end does not know yet what was assumed of it."""
-        return link in self.holding.assumed
+        return link in self.overrides.assumed
 
     # ---- the steps of a planned exchange (node/exchange/participant.py) --------------------------------------
     def add_planned_link(self, link: LinkId) -> None:
@@ -227,29 +228,29 @@ class SubscriptionForwarding(Replaying):
         state = self._open(link, None)
         self._tell_all(link, state)
 
-    def redirected(self, link: LinkId) -> None:
+    def reset_backfill(self, link: LinkId) -> None:
         """Other publishers come to lie behind this link. Having told it a filter long ago no longer means that their
         events came here, so a request for replay must be passed on."""
         if (state := self.links.get(link)) is not None:
             state.asked = dict.fromkeys(state.whole(), self._env.now())
 
-    def restated(self, link: LinkId) -> list[wire.Message]:
+    def entries_as_subs(self, link: LinkId) -> list[wire.Message]:
         """The SUBs that would give a link the entries of this one."""
-        subs = [wire.Sub(part, None) for part in parts(self.table.filters_of(link).values())]
-        return [owned(sub) if self._owners else sub for sub in subs]
+        subs = [wire.Sub(part, None) for part in batches(self.table.filters_of(link).values())]
+        return [with_owners(sub) if self._owners else sub for sub in subs]
 
     def is_reconciling(self, link: LinkId) -> bool:
         """Return whether a reconciler still withholds or assumes filters on this link."""
-        return self.holds_back(link) or self.is_fenced(link)
+        return self.holds_back(link) or self.has_unconfirmed(link)
 
-    def clear(self, link: LinkId) -> None:
+    def clear_entries(self, link: LinkId) -> None:
         """Withdraw all entries of the link."""
         self._fallback_links.discard(link)
         self._take_out(link, list(self.table.filters_of(link)))
         self._resync.changed(link)
         self.flush()
 
-    def retell(self, link: LinkId, held: Collection[FilterHash], missed: bool) -> None:
+    def reannounce(self, link: LinkId, held: Collection[FilterHash], missed: bool) -> None:
         """The far end holds these filters, whatever it was told: send the difference. If it may have `missed` events,
         tell it all filters and ask for a replay."""
         state = self.links[link]
@@ -258,11 +259,11 @@ class SubscriptionForwarding(Replaying):
         self.flush()
 
     # ---- a FLUSH that rides on subscriptions (node/reconcile/flush.py) ----------------------------------
-    def begin_ride(self, reconfiguration_id: LinkId) -> None:
+    def begin_piggyback(self, reconfiguration_id: LinkId) -> None:
         """From here on the last SUB on each link carries the FLUSH of this reconfiguration."""
         self._rider, self._ridden = reconfiguration_id, set()
 
-    def end_ride(self) -> set[LinkId]:
+    def end_piggyback(self) -> set[LinkId]:
         """On which links it went along."""
         ridden, self._rider, self._ridden = self._ridden, None, set()
         return ridden
@@ -276,7 +277,7 @@ class SubscriptionForwarding(Replaying):
 
     def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
         for client, plain in subscriptions:
-            self.enter(client, self._owners.subscription(client, plain) if self._owners else plain)
+            self.add_entry(client, self._owners.subscription(client, plain) if self._owners else plain)
         self.flush()
 
     def unsubscribe(self, client: str, key: FilterHash) -> None:
@@ -288,26 +289,28 @@ class SubscriptionForwarding(Replaying):
 
     # ---- messages from tree neighbors -----------------------------------------------------------
     def _sub_received(self, link: LinkId, message: wire.Sub) -> None:
-        self.subscribed(link, message.filters, message.since)
+        self.handle_sub(link, message.filters, message.since)
 
-    def subscribed(self, link: LinkId, filters: Iterable[Filter], ago: int | None) -> None:
+    def handle_sub(self, link: LinkId, filters: Iterable[Filter], ago: int | None) -> None:
         """The far end of the link wants these, and what it may have missed since then, `ago` in AGO."""
         if link not in self.links:
             self._endpoint.dropped("dead_link")
             return
         since = self._since(ago)
         filters = [
-            wanted for wanted in filters if self.enter(link, wanted, since) or link in self.table.hops_of(wanted.hash)
+            wanted
+            for wanted in filters
+            if self.add_entry(link, wanted, since) or link in self.table.hops_of(wanted.hash)
         ]
         self._resync.changed(link)
         self.flush()
-        self.replay(link, filters, since)
+        self.backfill(link, filters, since)
 
     def _unsub_received(self, link: LinkId, message: wire.Unsub) -> None:
         if link not in self.links:
             self._endpoint.dropped("dead_link")
             return
-        self.erase(link, message.filters)
+        self.remove_entries(link, message.filters)
         self.flush()
 
     def digests_received(self, node: NodeId, digests: Sequence[Digest]) -> None:
@@ -321,21 +324,21 @@ class SubscriptionForwarding(Replaying):
         return self.table.match(event.attributes)
 
     # ---- the table, and what its changes make wanted -----------------------------------------------
-    def enter(self, hop: Hop, wanted: Filter, since: float | None = None) -> bool:
+    def add_entry(self, hop: Hop, wanted: Filter, since: float | None = None) -> bool:
         """Add an entry without flushing. Return False if it existed, or if the wildcard had to replace it.
 
         `since` is the time (s) from which the hop may have missed events; the request is passed on to other links.
         """
         is_new = wanted.hash not in self.table.filters_of(hop)
         if is_new and type(hop) is LinkId and not self._admits(hop, wanted):
-            self.enter(hop, UMBRELLA, since)
-            self.replay(hop, [UMBRELLA], since)
+            self.add_entry(hop, WILDCARD, since)
+            self.backfill(hop, [WILDCARD], since)
             return False
         if is_new:
             self._add_entry(hop, wanted, since)
         if since is not None:
             for link, announcer in self._announcers.items():
-                if link != hop and self.is_wanted(link, wanted.hash):
+                if link != hop and self.is_needed(link, wanted.hash):
                     announcer.request_backfill(wanted.hash, since)
                     self._note_changes(link)
         return is_new
@@ -353,18 +356,18 @@ class SubscriptionForwarding(Replaying):
         if before == 0:  # figure 2: the first subscriber
             for link, state in self.links.items():
                 if link != hop:
-                    self.more_wanted(link, state, key, wanted, since)
+                    self.on_needed(link, state, key, wanted, since)
         elif before == 1 and only in self.links:  # figure 2: the second
-            self.more_wanted(only, self.links[only], key, wanted, since)
+            self.on_needed(only, self.links[only], key, wanted, since)
         if before and type(hop) is str:
             self.wanted_here(key, wanted, since)
 
     def wanted_here(self, key: FilterHash, wanted: Filter, since: float | None) -> None:
         """A local client wants what others want, too: it is held back no more."""
-        for link in [link for link in self.holding.back if link in self.links]:
-            self.more_wanted(link, self.links[link], key, wanted, since)
+        for link in [link for link in self.overrides.held if link in self.links]:
+            self.on_needed(link, self.links[link], key, wanted, since)
 
-    def leave(self, hop: Hop, key: FilterHash) -> bool:
+    def remove_entry(self, hop: Hop, key: FilterHash) -> bool:
         """Take an entry out (no flush); False if it was not there."""
         known = self.table.remove(hop, key)
         if known is None:
@@ -377,45 +380,45 @@ class SubscriptionForwarding(Replaying):
         if not hops:
             for link, state in self.links.items():
                 if link != hop:
-                    self.less_wanted(link, state, key)
+                    self.on_unneeded(link, state, key)
         elif len(hops) == 1:
             only = next(iter(hops))
             if only in self.links:
-                self.less_wanted(only, self.links[only], key)
+                self.on_unneeded(only, self.links[only], key)
         return True
 
     def _take_out(self, hop: Hop, keys: Iterable[FilterHash]) -> None:
         for key in keys:
-            self.leave(hop, key)
+            self.remove_entry(hop, key)
 
     def admit(self, link: LinkId, filters: Iterable[Filter]) -> int:
         """Enter filters of a snapshot; how many were new."""
         since = self._missed_since(link)
-        added = [wanted for wanted in filters if self.enter(link, wanted, since)]
+        added = [wanted for wanted in filters if self.add_entry(link, wanted, since)]
         self.flush()
-        self.replay(link, added, since)
+        self.backfill(link, added, since)
         return len(added)
 
     def replace(self, link: LinkId, filters: Sequence[Filter], admitted: Iterable[FilterHash] = ()) -> tuple[int, int]:
         """Make these and the `admitted` ones the entries of a link; how many were added and removed."""
-        assumed = self.holding.assumed_of(link)  # older than what was assumed, like an UNSUB
+        assumed = self.overrides.assumed_of(link)  # older than what was assumed, like an UNSUB
         stay = assumed.union(admitted, (wanted.hash for wanted in filters))
         gone = [key for key in self.table.filters_of(link) if key not in stay]
-        if UMBRELLA.hash not in stay:
+        if WILDCARD.hash not in stay:
             self._fallback_links.discard(link)
         self._take_out(link, gone)
         return self.admit(link, filters), sum(key not in self.table.filters_of(link) for key in gone)
 
-    def is_wanted(self, link: LinkId, key: FilterHash) -> bool:
+    def is_needed(self, link: LinkId, key: FilterHash) -> bool:
         """Does any hop but this link want it?"""
         hops = self.table.hops_of(key)
         return len(hops) > (link in hops)
 
-    def more_wanted(
+    def on_needed(
         self, link: LinkId, state: AnnouncedFilters, key: FilterHash, wanted: Filter, since: float | None = None
     ) -> None:
         """The filter became wanted on the link."""
-        if self.holding.back and self.is_held(link, key):
+        if self.overrides.held and self.is_held(link, key):
             return
         self._announcers[link].add(wanted, since)
         self._note_changes(link)
@@ -426,18 +429,18 @@ class SubscriptionForwarding(Replaying):
         """Return the advertisements from a link, or None if routing ignores advertisements."""
         return None
 
-    def is_kept(self, key: FilterHash) -> bool:
+    def is_deferred(self, key: FilterHash) -> bool:
         """Whether a reconciler defers the withdrawal of this filter."""
-        return self.holding.keeps(key)
+        return self.overrides.keeps(key)
 
     def is_held(self, link: LinkId, key: FilterHash) -> bool:
         """Whether a reconciler holds the filter back: no filter of a local client, unless it holds everything."""
-        held = self.holding.back.get(link, ())
+        held = self.overrides.held.get(link, ())
         return key in held and (held is EVERYTHING or not self.table.is_local(key))
 
-    def less_wanted(self, link: LinkId, state: AnnouncedFilters, key: FilterHash) -> None:
+    def on_unneeded(self, link: LinkId, state: AnnouncedFilters, key: FilterHash) -> None:
         """The filter is no longer wanted on the link."""
-        self.holding.no_more_wanted(link, key)
+        self.overrides.discard_held(link, key)
         self._announcers[link].remove(key)
         self._note_changes(link)
         if state.overflowed:

@@ -14,7 +14,7 @@ from typing import cast
 
 from roamcast.node import capacity
 from roamcast.node.filters import Attributes, Filter, Index
-from roamcast.node.filters.cover_index import Candidates
+from roamcast.node.filters.cover_index import CoverIndex
 from roamcast.node.filters.language import HASH_BYTES
 from roamcast.node.types import LinkId
 
@@ -34,7 +34,7 @@ def digest_of(keys: Iterable[FilterHash]) -> bytes:
     return blake2s(b"".join(sorted(keys)), digest_size=HASH_BYTES, person=b"digest").digest()
 
 
-def parts(filters: Iterable[Filter]) -> Iterator[tuple[Filter, ...]]:
+def batches(filters: Iterable[Filter]) -> Iterator[tuple[Filter, ...]]:
     """Cut many filters into what one message carries."""
     part: list[Filter] = []
     size = 0
@@ -60,7 +60,7 @@ class SubscriptionTable:
         # entries beyond the first with the same hop and filter; simple forwarding gives each its own hash
         self._repeats: dict[tuple[Hop, bytes], int] = {}
         self._by_filter: Index | None = None  # answers with hashes; made when first asked
-        self.cover: Candidates | None = None  # the distinct filters; covering sets it while the table is empty
+        self.cover: CoverIndex | None = None  # the distinct filters; covering sets it while the table is empty
         self.quota = capacity.FilterQuota(capacity.TABLE_FILTERS)  # of the distinct filters
         self._entries, self._max_entries = 0, capacity.TABLE_ENTRIES
 

@@ -7,7 +7,7 @@ changes trees. As section 4.5.5 suggests, a new subscription also enters the cur
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import cast
@@ -16,19 +16,46 @@ from roamcast.node import capacity, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.event import AnyEvent, named, size_of
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import COLORS, Colored
+from roamcast.node.interfaces import COLORS, Colored, Host
+from roamcast.node.routing.channel_adapter import ChannelAdapter
 from roamcast.node.routing.damage import Damage, Entries
-from roamcast.node.routing.rewriting import Rewriting
 from roamcast.node.routing.strategy import Context, Strategy
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
-from roamcast.node.stabilizing.waiting import Waiting
 from roamcast.node.types import LinkId
+
+
+class Waiting:
+    """Holds events for `seconds`. Beyond `channel_queue` bytes it opens early: order is lost, but no event."""
+
+    def __init__(self, host: Host, seconds: float) -> None:
+        self._limiter, self._max_bytes = host.limiter, host.config.channel_queue
+        self._actions: list[Callable[[], None]] = []
+        self._bytes = 0
+        self.over = False
+        host.env.call_later(seconds, self.release)
+
+    def add(self, size: int, send: Callable[[], None]) -> None:
+        """Call `send` for an event of `size` bytes when the wait is over."""
+        self._actions.append(send)
+        self._bytes += size
+        if self.over:
+            self.release()
+        elif self._bytes > self._max_bytes:
+            self._limiter.limit_reached("ordering_queue_bytes", self._max_bytes)
+            self.release()
+
+    def release(self) -> None:
+        """End the wait, and send the events in order."""
+        actions, self._actions, self.over = self._actions, [], True
+        for send in actions:
+            send()
+
 
 CONTROL = (wire.Sub, wire.Unsub, wire.Owned)
 
 
-class Table(Rewriting):
+class Table(ChannelAdapter):
     """The forwarding of one color. It also serves as that forwarding's channels, and colors what it sends."""
 
     def __init__(self, ctx: Context, config: NodeConfig) -> None:
@@ -55,7 +82,7 @@ class Table(Rewriting):
             self._channels.send(links, wire.ForTable(self.color, message))
 
 
-class Brush(Rewriting):
+class Brush(ChannelAdapter):
     """Colors the events that are sent through it."""
 
     color = 0
@@ -217,8 +244,8 @@ class ColoredRouting(Strategy):
 
     def corrupt(self, damage: Damage) -> int:
         if damage.what == "clocks":
-            self._tree.corrupt_clock(damage.chance)
+            self._tree.corrupt_clock(damage.rng)
             return 1
         if damage.what == "flags":
-            return self._tree.corrupt_pointers(damage.chance, damage.share)
+            return self._tree.corrupt_pointers(damage.rng, damage.share)
         return sum(table.inner.corrupt(damage) for table in self.tables)

@@ -9,8 +9,8 @@ constituents are merged anew.
 from __future__ import annotations
 
 from roamcast.node.capacity import FilterQuota
-from roamcast.node.filters import Filter, cost, dominates, weight
-from roamcast.node.filters.cover_index import Candidates
+from roamcast.node.filters import Filter, comparison_cost, dominates, update_cost
+from roamcast.node.filters.cover_index import CoverIndex
 from roamcast.node.filters.merging import Group, Known, merging
 from roamcast.node.routing.table import FilterHash
 from roamcast.node.util.workqueue import Job, Lane
@@ -26,7 +26,7 @@ class Summary:
         self.widest: dict[FilterHash, Filter] = {}  # for every wanted filter, the head that covers it; often itself
         self._groups: dict[FilterHash, dict[FilterHash, Filter]] = {}  # the inverse
         self._heads: dict[FilterHash, Filter] = {}
-        self._placed = Candidates()  # the heads that have been compared
+        self._placed = CoverIndex()  # the heads that have been compared
         self._known: Known = {}
         self._unmerged = False  # the heads have changed since the last merge began
         self.filters: dict[FilterHash, Filter] = {}  # what the far end has to hold: the heads, or their mergers
@@ -83,7 +83,7 @@ class Summary:
         candidates, steps = self._placed.wider(wanted)
         yield steps + len(wanted.key) // 4
         for other in candidates:
-            yield cost(other, wanted)
+            yield comparison_cost(other, wanted)
             if wanted.hash not in self._heads:
                 return
             if dominates(other, wanted) and other.hash in self._heads:
@@ -92,7 +92,7 @@ class Summary:
         candidates, steps = self._placed.narrower(wanted)
         yield steps
         for other in candidates:
-            yield cost(wanted, other)
+            yield comparison_cost(wanted, other)
             if dominates(wanted, other) and wanted.hash in self._heads and other.hash in self._heads:
                 yield self._join(other, wanted)
         if wanted.hash in self._heads:
@@ -104,7 +104,7 @@ class Summary:
         self._drop(head)
         self._groups[widest.hash] |= joining
         self.widest |= dict.fromkeys(joining, widest)
-        return weight(head) + len(joining) // 8
+        return update_cost(head) + len(joining) // 8
 
     def _drop(self, head: Filter) -> None:
         del self._heads[head.hash], self._groups[head.hash]
@@ -125,7 +125,7 @@ class Summary:
                 if moves:
                     self._unassign(head.hash)
                     self._assign(head.hash, merger)
-                yield weight(head) if moves else 2
+                yield update_cost(head) if moves else 2
 
     def _assign(self, key: FilterHash, merger: Filter) -> None:
         self.merger[key] = self.filters[merger.hash] = merger

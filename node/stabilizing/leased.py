@@ -17,12 +17,11 @@ from roamcast.node.capacity import FilterQuota
 from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter
 from roamcast.node.reconcile import Everything
-from roamcast.node.routing.announced import UMBRELLA, AnnouncedFilters
+from roamcast.node.routing.announced import WILDCARD, AnnouncedFilters, send_differences
 from roamcast.node.routing.damage import Damage
-from roamcast.node.routing.differences import send_differences
 from roamcast.node.routing.hierarchical import EVERYTHING
-from roamcast.node.routing.replaying import Replaying
-from roamcast.node.routing.simple import Owners
+from roamcast.node.routing.propagation import PropagatingStrategy
+from roamcast.node.routing.simple import OwnerAdapter
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.table import FilterHash, Hop
 from roamcast.node.stabilizing.cover_summary import Summary
@@ -33,7 +32,7 @@ from roamcast.node.util.timers import PeriodicTimer
 from roamcast.node.util.workqueue import SLICE_INTERVAL, Lane
 
 
-class Leased(Replaying):
+class Leased(PropagatingStrategy):
     """The core must call `start`, and renew its clients' subscriptions once per refresh period with `refresh`."""
 
     def __init__(self, ctx: Context) -> None:
@@ -49,9 +48,9 @@ class Leased(Replaying):
         self.rounds = PeriodicTimer(self._env, config.refresh, self._next_round)
         if not self._flooding:
             self.link_handlers |= {wire.Sub: self._sub_received, wire.Unsub: self._unsub_received}
-        self._owners: Owners | None = None
+        self._owners: OwnerAdapter | None = None
         if config.forwarding == "simple":
-            self._channels = self._owners = Owners(ctx.endpoint, ctx.channels, self.link_handlers)
+            self._channels = self._owners = OwnerAdapter(ctx.endpoint, ctx.channels, self.link_handlers)
             self.link_handlers[wire.Owned] = self._owners.received
 
     def start(self) -> None:
@@ -101,7 +100,7 @@ class Leased(Replaying):
             self.renewals[link] = Renewals(self._endpoint, link, told, self.leases)
         self.renewals[link].open()
         if self._config.hierarchical:  # a parent gets all events without asking
-            self.replay(link, [EVERYTHING], told.missed_since)
+            self.backfill(link, [EVERYTHING], told.missed_since)
 
     # ---- local clients --------------------------------------------------------------------------
     def subscribe(self, client: str, wanted: Filter) -> None:
@@ -130,16 +129,16 @@ class Leased(Replaying):
         new, renewed, since = [], [], self._since(message.since)
         for wanted in message.filters:
             # A filter without room renews the wildcard instead, which expires once all filters fit.
-            entry = wanted if wanted.hash in self.table.filters_of(link) or self._admits(link, wanted) else UMBRELLA
+            entry = wanted if wanted.hash in self.table.filters_of(link) or self._admits(link, wanted) else WILDCARD
             renewed.append(entry)
             if self.leases.renew(link, entry):
                 new.append(entry.hash)
         self._pass_on(new, renewed, since, link)
-        self.replay(link, renewed, since)
+        self.backfill(link, renewed, since)
 
     def _unsub_received(self, link: LinkId, message: wire.Unsub) -> None:
         if link in self.links:
-            stays = UMBRELLA.hash if link in self._fallback_links else None
+            stays = WILDCARD.hash if link in self._fallback_links else None
             self._remove(link, [key for key in message.filters if key != stays])
         else:
             self._endpoint.dropped("dead_link")
@@ -167,9 +166,9 @@ class Leased(Replaying):
         for renewals in self.renewals.values():
             renewals.next_round()
         # Until it expires, a fallback wildcard covers other filters, and variant 2 drops their renewals.
-        self._fallback_links &= self.table.hops_of(UMBRELLA.hash).keys()
+        self._fallback_links &= self.table.hops_of(WILDCARD.hash).keys()
         for link in sorted(self._fallback_links):
-            self._pass_on((), [UMBRELLA], None, link)
+            self._pass_on((), [WILDCARD], None, link)
         self._flush()
 
     def _progressed(self, link: LinkId) -> None:
@@ -213,8 +212,8 @@ class Leased(Replaying):
 
     def corrupt(self, damage: Damage) -> int:
         if damage.what == "clocks":
-            self.clock.set(damage.chance.random())
-            self.rounds.set(damage.chance.random())
+            self.clock.set(damage.rng.random())
+            self.rounds.set(damage.rng.random())
             return 2
         if damage.what == "flags":
             hit = [entry for entry in self.leases.entries() if damage.hits()]

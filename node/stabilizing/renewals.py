@@ -16,7 +16,7 @@ from collections.abc import Collection, Iterable
 from roamcast.node.filters import Filter
 from roamcast.node.filters.language import MAX_CHOICES
 from roamcast.node.interfaces import Host
-from roamcast.node.routing.announced import UMBRELLA, AnnouncedFilters
+from roamcast.node.routing.announced import WILDCARD, AnnouncedFilters
 from roamcast.node.routing.table import FilterHash
 from roamcast.node.stabilizing.cover_summary import Summary
 from roamcast.node.stabilizing.leases import Leases
@@ -45,7 +45,7 @@ class Renewals:
         """Withdraw everything."""
         told = self._told
         told.overflowed = False
-        told.unshelter()
+        told.disable_wildcard()
         for key in list(told.filters):
             told.withdraw(key)
         told.close()
@@ -82,11 +82,11 @@ class Renewals:
         told.recount()
         for key in [key for key in told.filters if not self._is_needed(key)]:
             self._withdraw(key)
-        if told.sheltered:
+        if told.wildcard_active:
             told.overflowed = False
             self._offer_missing()
             if not told.overflowed:
-                told.unshelter()
+                told.disable_wildcard()
         for key in postponed:
             if key in told.filters:
                 self._offer(told.filters[key])
@@ -102,7 +102,7 @@ class Renewals:
         unit, limit = exceeded
         self._limiter.limit_reached("wildcard_link_full", limit, f"{unit}, link {self._link}")
         if not self._told.overflowed:
-            self._told.again[UMBRELLA.hash] = UMBRELLA
+            self._told.again[WILDCARD.hash] = WILDCARD
         self._told.overflow(self._env.now(), since)
 
     def _offer(self, wanted: Filter, since: float | None = None) -> None:

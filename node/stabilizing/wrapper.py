@@ -14,11 +14,11 @@ from roamcast.node import wire
 from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter
 from roamcast.node.reconcile import Everything
-from roamcast.node.routing.advertised import AdvertisedForwarding
+from roamcast.node.routing.advertisements import AdvertisedForwarding
+from roamcast.node.routing.channel_adapter import ChannelAdapter
 from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.hierarchical import HierarchicalForwarding
-from roamcast.node.routing.replaying import Replaying
-from roamcast.node.routing.rewriting import Rewriting
+from roamcast.node.routing.propagation import PropagatingStrategy
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
@@ -29,7 +29,7 @@ OLDER, NEWER = 0, 1  # on a new link, the tags of the two tables that already ex
 TAGS = range(2, 2**32)  # for SWITCH
 
 
-class Table(Rewriting):
+class Table(ChannelAdapter):
     """One instance of the inner strategy. It also serves as that instance's channels, and tags what it sends."""
 
     def __init__(self, ctx: Context, wrapper: Wrapped) -> None:
@@ -39,7 +39,7 @@ class Table(Rewriting):
         self.subscriptions: dict[tuple[str, FilterHash], Filter] = {}  # of local clients
         self.advertisements: dict[FilterHash, Filter] = {}  # likewise
         self.inner = _inner(ctx._replace(channels=self, table=SubscriptionTable()))
-        self.inner.share_replay(wrapper)
+        self.inner.share_backfill(wrapper)
         self.inner.tree_changed()
 
     def add_link(self, link: LinkId, tag: int) -> None:
@@ -70,7 +70,7 @@ def _united(older: Entries, newer: Entries) -> Entries:
     return {hop: {**older.get(hop, {}), **newer.get(hop, {})} for hop in {**older, **newer}}
 
 
-class Wrapped(Replaying):
+class Wrapped(PropagatingStrategy):
     """The core must call `start`, and renew subscriptions and advertisements once per refresh period."""
 
     def __init__(self, ctx: Context) -> None:
@@ -201,13 +201,13 @@ class Wrapped(Replaying):
 
     def corrupt(self, damage: Damage) -> int:
         if damage.what == "clocks":
-            self.clock.set(damage.chance.random())
-            self.newer.begun = self._env.now() + damage.chance.uniform(-1, 1) * self._config.lease
+            self.clock.set(damage.rng.random())
+            self.newer.begun = self._env.now() + damage.rng.uniform(-1, 1) * self._config.lease
             return 2
         if damage.what == "flags":
             hit = [(table, link) for table in self.tables for link in self.links if damage.hits()]
             for table, link in hit:
-                table.tags[link] = damage.chance.randrange(TAGS.stop)
+                table.tags[link] = damage.rng.randrange(TAGS.stop)
             if swapped := damage.hits():  # the thesis's flag a
                 self.older, self.newer = self.newer, self.older
             return len(hit) + swapped

@@ -182,7 +182,7 @@ def test_parts_from_outside_run_and_run_again_from_the_very_same_text(folder):
         (
             ("SubscriptionForwarding)", "Strategy)"),
             "near.py",
-            "near.py: near: Near has no is_wanted; it needs is_wanted(link, key) (Routing in "
+            "near.py: near: Near has no is_needed; it needs is_needed(link, key) (Routing in "
             "node/reconcile/__init__.py)",
         ),
         (

@@ -43,7 +43,7 @@ FOLDERS = {
         "node/broker.py",
     ),
     "advertisements": (
-        "node/routing/advertised.py",
+        "node/routing/advertisements.py",
         "node/routing/announcer.py",
         "node/routing/advertisements.py",
         "node/advertising.py",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tests.mutants import Mutant
 
-SUBSCRIPTIONS, ADVERTISEMENTS = "node/routing/advertised.py", "node/routing/advertisements.py"
+SUBSCRIPTIONS, ADVERTISEMENTS = "node/routing/advertisements.py", "node/routing/advertisements.py"
 LOCAL, CLIENTS, FILTERS = "node/advertising.py", "node/local_clients.py", "node/filters/covering.py"
 ANNOUNCER = "node/routing/announcer.py"
 
@@ -20,7 +20,7 @@ MUTANTS = [
     Mutant(
         "pull back",
         ANNOUNCER,
-        "demand.is_wanted(link, key) and not",
+        "demand.is_needed(link, key) and not",
         "bool(demand.table.hops_of(key)) and not",
         "a subscription is sent back to where it came from",
     ),
@@ -48,19 +48,23 @@ MUTANTS = [
     Mutant(
         "early retraction",
         ANNOUNCER,
-        "demand.is_wanted(self._link, key) and (yield from self._is_advertised(subscription))",
+        "demand.is_needed(self._link, key) and (yield from self._is_advertised(subscription))",
         "False",
         "a subscription goes although another advertisement overlaps it",
     ),
     Mutant(
         "kept for ever",
         SUBSCRIPTIONS,
-        " + self.advertisements.kept(lost)",
+        " + self.advertisements.deferred_filters(lost)",
         "",
         "a lost link without subscriptions keeps its advertisements",
     ),
     Mutant(
-        "never let go", SUBSCRIPTIONS, "self.advertisements.let_go(lost)", "pass", "a lost link's advertisements stay"
+        "never let go",
+        SUBSCRIPTIONS,
+        "self.advertisements.withdraw_deferred(lost)",
+        "pass",
+        "a lost link's advertisements stay",
     ),
     Mutant(
         "no digest",

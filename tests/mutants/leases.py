@@ -63,7 +63,7 @@ _BY_FILE = {  # (what is wrong, the text, its replacement)
         ("a renewal goes back", "() if link == in_link else renewed", "renewed"),
         ("a lost link's entries stay", "self._remove(link, list(self.table.filters_of(link)))", "pass"),
         ("a new link waits for renewals", "self.renewals[link].open()", "pass"),
-        ("a new parent gets no replay", "self.replay(link, [EVERYTHING], told.missed_since)", "pass"),
+        ("a new parent gets no replay", "self.backfill(link, [EVERYTHING], told.missed_since)", "pass"),
         ("events do not go up", "elif self._config.hierarchical:", "elif False:"),
         ("a link holds any number of leases", "self._admits(link, wanted)", "True"),
     ],

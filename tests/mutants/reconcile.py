@@ -63,15 +63,15 @@ MUTANTS = [
     _in(
         "flush",
         "repeated rider dropped",
-        "if not self.add_if_new(reconfiguration_id):\n            self._routing.subscribed(link, message.filters, message.since)",
+        "if not self.add_if_new(reconfiguration_id):\n            self._routing.handle_sub(link, message.filters, message.since)",
         "if not self.add_if_new(reconfiguration_id):",
         "the subscriptions on which a second FLUSH rides are lost",
     ),
     _in(
         "flush",
         "no arrival of a rider",
-        "self._routing.end_ride())  # [4]\n        self._arrived(reconfiguration_id)  # [5]",
-        "self._routing.end_ride())",
+        "self._routing.end_piggyback())  # [4]\n        self._arrived(reconfiguration_id)  # [5]",
+        "self._routing.end_piggyback())",
         "an old end does not notice a FLUSH that rides",
     ),
     _in(
@@ -116,7 +116,7 @@ MUTANTS = [
     _in(
         "pending",
         "never processed",
-        "self._routing.let_go(reconfiguration_id)  # [3]",
+        "self._routing.withdraw_deferred(reconfiguration_id)  # [3]",
         "pass",
         "the entries of a lost link are never withdrawn",
     ),
@@ -170,7 +170,7 @@ MUTANTS = [
     _in(
         "old_end",
         "P is all that was kept",
-        " if not self._routing.is_wanted(reconfiguration_id, wanted.hash)]",
+        " if not self._routing.is_needed(reconfiguration_id, wanted.hash)]",
         "]",
         "what others want too is held back until T_s",
     ),
@@ -228,7 +228,7 @@ MUTANTS = [
     _in(
         "new_end",
         "unwanted tagged",
-        "if self._routing.is_wanted(link, key) and not",
+        "if self._routing.is_needed(link, key) and not",
         "if not",
         "what nobody wants is held back, and told late to whoever wants it anew",
     ),
@@ -338,21 +338,21 @@ MUTANTS = [
     _in(
         "path",
         "REC astray forgets",
-        "self._routing.erase(link, message.remove)",
+        "self._routing.remove_entries(link, message.remove)",
         "pass",
         "Pdel of a path given up here does not count",
     ),
     _in(
         "path",
         "P'del by UNSUB",
-        "withdrawn = routing.take_withdrawn(onward, MAX_REMOVE)",
+        "withdrawn = routing.take_withdrawals(onward, MAX_REMOVE)",
         "pass",
         "what REC carries goes by UNSUB instead",
     ),
     _in(
         "path",
         "Pdel ignored",
-        "routing.erase(prev, remove)  # subTab[n] - Pdel",
+        "routing.remove_entries(prev, remove)  # subTab[n] - Pdel",
         "pass",
         "what the previous broker withdraws by REC stays",
     ),

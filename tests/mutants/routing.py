@@ -28,14 +28,14 @@ MUTANTS = [
     _in(
         "announcer",
         "kept is withdrawn",
-        "not self._demand.is_kept(key) and ",
+        "not self._demand.is_deferred(key) and ",
         "",
         "what a reconciler keeps is withdrawn at once",
     ),
     _in(
         "forwarding",
         "held is told",
-        "if self.holding.back and self.is_held(link, key):",
+        "if self.overrides.held and self.is_held(link, key):",
         "if False:",
         "what is held back is told when it is wanted again",
     ),
@@ -56,7 +56,7 @@ MUTANTS = [
     _in(
         "announcer",
         "wanted ones let go",
-        " and not self._demand.is_wanted(self._link, key):",
+        " and not self._demand.is_needed(self._link, key):",
         ":",
         "what others want is withdrawn with a lost link",
     ),
@@ -209,10 +209,10 @@ MUTANTS = [
     _in(
         "hierarchical",
         "told below",
-        "return link.other_end(self._local) == self._parent and super().is_wanted(link, key)",
-        "return super().is_wanted(link, key)",
+        "return link.other_end(self._local) == self._parent and super().is_needed(link, key)",
+        "return super().is_needed(link, key)",
         "children are told what is wanted above",
-        "more_wanted alone decides what is told, and less_wanted finds nothing told",
+        "on_needed alone decides what is told, and on_unneeded finds nothing told",
     ),
     _in(
         "hierarchical",
@@ -253,22 +253,22 @@ MUTANTS = [
     _in(
         "forwarding",
         "since lost on the way",
-        "if link != hop:\n                    self.more_wanted(link, state, key, wanted, since)",
-        "if link != hop:\n                    self.more_wanted(link, state, key, wanted)",
+        "if link != hop:\n                    self.on_needed(link, state, key, wanted, since)",
+        "if link != hop:\n                    self.on_needed(link, state, key, wanted)",
         "whoever is told further on is asked for nothing",
     ),
     _in(
         "forwarding",
         "since lost at the second",
-        "self.more_wanted(only, self.links[only], key, wanted, since)",
-        "self.more_wanted(only, self.links[only], key, wanted)",
+        "self.on_needed(only, self.links[only], key, wanted, since)",
+        "self.on_needed(only, self.links[only], key, wanted)",
         "the first subscriber's link is asked for nothing",
     ),
     _in(
         "replaying",
         "since not grown",
-        "min(max(math.ceil((self._env.now() - since) / AGO), 0), LONGEST_AGO)",
-        "min(max(int((self._env.now() - since) / AGO) // 2, 0), LONGEST_AGO)",
+        "min(max(math.ceil((self._env.now() - since) / AGO), 0), MAX_SINCE)",
+        "min(max(int((self._env.now() - since) / AGO) // 2, 0), MAX_SINCE)",
         "what is passed on asks for less than what came",
     ),
     _in(
@@ -302,15 +302,15 @@ MUTANTS = [
     _in(
         "forwarding",
         "healed without replay",
-        "self.flush()\n        self.replay(link, added, since)",
+        "self.flush()\n        self.backfill(link, added, since)",
         "self.flush()",
         "a table that is healed asks for nothing",
     ),
     _in(
         "forwarding",
         "assumed without replay",
-        "self.replay(link, [wanted for wanted in filters if self.enter(link, wanted, since)], since)",
-        "[self.enter(link, wanted, since) for wanted in filters]",
+        "self.backfill(link, [wanted for wanted in filters if self.add_entry(link, wanted, since)], since)",
+        "[self.add_entry(link, wanted, since) for wanted in filters]",
         "REC brings nothing that was missed",
     ),
     _in(
@@ -416,7 +416,7 @@ MUTANTS = [
     _in(
         "resync",
         "fenced links compared",
-        "if self._routing.is_fenced(link):\n            return",
+        "if self._routing.has_unconfirmed(link):\n            return",
         "if False:\n            return",
         "a digest that crosses REC asks for a snapshot",
     ),

@@ -47,7 +47,7 @@ _WRAPPER = {  # file -> (what is wrong, old text, new text)
         ("a lost link keeps its tags", "table.tags.pop(link, None)", "pass"),
         ("a new table does not know the parent", "self.inner.tree_changed()", "pass"),
         ("tables miss a change of parent", "table.inner.tree_changed()", "pass"),
-        ("nothing is replayed", "self.inner.share_replay(wrapper)", "pass"),
+        ("nothing is replayed", "self.inner.share_backfill(wrapper)", "pass"),
         ("events ignore the older table", "self.older.inner.next_hops", "self.newer.inner.next_hops"),
         ("events ignore the newer table", "self.newer.inner.next_hops", "self.older.inner.next_hops"),
         ("events are forwarded once per table", "{*links, *more_links}", "links + more_links"),

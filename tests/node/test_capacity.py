@@ -16,7 +16,7 @@ from roamcast.node import capacity, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import Constraint, Filter, parse
 from roamcast.node.link.channel import PIECE, SPAN
-from roamcast.node.routing.table import parts
+from roamcast.node.routing.table import batches
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.radio_world import RadioWorld
 
@@ -66,7 +66,7 @@ class FullBroker:
 
     def fill_tables(self):
         broker, limit = self.broker, capacity.TABLE_FILTERS
-        messages = [wire.Sub(part, None) for part in parts(islice(self.filters(limit), limit.entries + 1))]
+        messages = [wire.Sub(part, None) for part in batches(islice(self.filters(limit), limit.entries + 1))]
         wrapped = broker.config.strategy == "wrapped"
         if wrapped:
             messages = [wire.ForTable(number % 2, message) for number, message in enumerate(messages)]
@@ -82,7 +82,7 @@ class FullBroker:
             for one in self.filters(capacity.CLIENT_ADVERTISEMENTS):
                 broker.advertise("0", one)
         wanted = islice(self.filters(capacity.DEVICE_FILTERS), capacity.DEVICE_FILTERS.entries + 1)
-        for link, part in zip(cycle(self.device_links), parts(wanted)):
+        for link, part in zip(cycle(self.device_links), batches(wanted)):
             broker.link_message(link, wire.Want(part))
         if wrapped:
             broker.routing.older.subscribe(broker.clients.subscriptions() + broker.sessions.subscriptions())

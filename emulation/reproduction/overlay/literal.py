@@ -43,11 +43,11 @@ class Literal(SubscriptionForwarding):
         super().remove_link(link, keep)
         self._moving = False
 
-    def let_go(self, lost: LinkId, flush: bool = True) -> None:
+    def withdraw_deferred(self, lost: LinkId, flush: bool = True) -> None:
         """processUnsubFrom(n, p) for every <n, p> of pending[rId]."""
-        for key in self.holding.let_go(lost):
+        for key in self.overrides.take_deferred(lost):
             if self.stays:
-                self.leave(lost, key)
+                self.remove_entry(lost, key)
             else:
                 self._withdraw(key)
         if flush:
@@ -58,35 +58,35 @@ class Literal(SubscriptionForwarding):
         hops = self.table.hops_of(key)
         if not hops:
             for link, state in self.links.items():
-                self.less_wanted(link, state, key)
+                self.on_unneeded(link, state, key)
         elif len(hops) == 1 and (only := next(iter(hops))) in self.links:
-            self.less_wanted(only, self.links[only], key)
+            self.on_unneeded(only, self.links[only], key)
 
-    def leave(self, hop: Hop, key: FilterHash) -> bool:
-        return False if self._moving and self.stays else super().leave(hop, key)
+    def remove_entry(self, hop: Hop, key: FilterHash) -> bool:
+        return False if self._moving and self.stays else super().remove_entry(hop, key)
 
     # ---- a link comes -------------------------------------------------------------------------------
     def release(self, link: LinkId, still: Iterable[FilterHash] = ()) -> None:
         """Figure 9's steps 4 and 7: `still` are its taggedSubs, and nothing else is held back."""
-        held = self.holding.release(link)
+        held = self.overrides.release(link)
         state = self.links.get(link)
         if state is None:
             return
         still = set(still)
         for key in [key for key, _ in self.table] if isinstance(held, Everything) else sorted(held):
-            if key not in still and self.is_wanted(link, key):
-                self.more_wanted(link, state, key, self.table.filter(key))
-        self.holding.hold(link, still)
+            if key not in still and self.is_needed(link, key):
+                self.on_needed(link, state, key, self.table.filter(key))
+        self.overrides.hold(link, still)
         self.flush()
 
-    def more_wanted(
+    def on_needed(
         self, link: LinkId, state: AnnouncedFilters, key: FilterHash, wanted: Filter, since: float | None = None
     ) -> None:
         if not self._silent(link):
             state.to_sub[key] = wanted
             self.unsent[link] = state
 
-    def less_wanted(self, link: LinkId, state: AnnouncedFilters, key: FilterHash) -> None:
+    def on_unneeded(self, link: LinkId, state: AnnouncedFilters, key: FilterHash) -> None:
         if not self._moving and not self._silent(link):
             state.to_unsub[key] = None
             self.unsent[link] = state
@@ -96,7 +96,7 @@ class Literal(SubscriptionForwarding):
 
     def _silent(self, link: LinkId) -> bool:
         """Before ACTIVATE the paper's new link is not there."""
-        return self.holding.holds_everything(link)
+        return self.overrides.holds_everything(link)
 
     # ---- events ---------------------------------------------------------------------------------------
     def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcast.node.filters import FilterError, never, parse
+from roamcast.node.filters import FilterError, parse, why_unsatisfiable
 from tests.node.host.test_programs import Node
 from tests.support.command import here
 
@@ -26,7 +26,7 @@ from tests.support.command import here
     ],
 )
 def test_a_contradiction_is_detected(text):
-    assert never(parse(text))
+    assert why_unsatisfiable(parse(text))
 
 
 @pytest.mark.parametrize("text", ["a in [1,000, 2,000]", "zip = 01234", "a > -010"])
@@ -42,7 +42,7 @@ PARTS = st.builds("{} {} {}".format, st.sampled_from("ab"), st.sampled_from(["="
 @given(st.lists(PARTS, min_size=1, max_size=4).map(" and ".join), st.fixed_dictionaries({"a": NUMBERS, "b": NUMBERS}))
 def test_a_satisfiable_filter_is_not_reported(text, event):
     if parse(text).matches(event):
-        assert not never(parse(text))
+        assert not why_unsatisfiable(parse(text))
 
 
 def test_sub_prints_the_warning(tmp_path):

@@ -231,7 +231,7 @@ def test_an_event_from_before_the_window_is_not_delivered_again(on):
     first = group.next_event()
     for sequence in (1, 3000, 6000):
         group.send(group.next_event(sequence=sequence))
-    group.run(duplicates.STALE + 1)
+    group.run(duplicates.STALE_AFTER + 1)
     group.send(first)
     group.run(1)
     assert len(group.got[VICTIM]) == (3 if on else 4)

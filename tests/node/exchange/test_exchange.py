@@ -11,7 +11,7 @@ from roamcast.node import wire
 from roamcast.node.exchange.attempts import ATTEMPTS
 from roamcast.node.exchange.participant import MAX_EARLY
 from roamcast.node.filters import parse
-from roamcast.node.routing.simple import owned
+from roamcast.node.routing.simple import with_owners
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.exchange_world import ExchangeWorld
 
@@ -321,7 +321,7 @@ def test_a_replay_requested_during_an_exchange_includes_the_black_events_under_w
 
 
 def test_the_deepest_relayed_message_fits_the_wire():
-    sub = owned(wire.Sub((parse("x in [1, 2]"),), None))
+    sub = with_owners(wire.Sub((parse("x in [1, 2]"),), None))
     data = wire.Data(((1, 1, 1),), wire.Relayed(1, sub))
     assert wire.decode(wire.encode(Peer(1, 1), 1, [data])).messages == (data,)
 

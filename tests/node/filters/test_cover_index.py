@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcast.node.filters import Constraint, Filter, FilterError, covers, parse
-from roamcast.node.filters.cover_index import Candidates
+from roamcast.node.filters.cover_index import CoverIndex
 from roamcast.node.filters.language import OPERATORS
 from tests.node.support.filter_strategies import filters
 
@@ -24,7 +24,7 @@ EDGE_FILTERS = [Filter([Constraint("a", op, [value])]) for op, value in EDGES]
 
 @given(st.lists(filters(), max_size=12), st.integers(0, 3))
 def test_the_index_misses_no_cover(drawn, gone):
-    index, all_of = Candidates(), list(dict.fromkeys(drawn + EDGE_FILTERS))
+    index, all_of = CoverIndex(), list(dict.fromkeys(drawn + EDGE_FILTERS))
     for one in all_of:
         index.add(one)
     for one in all_of[:gone]:
@@ -39,7 +39,7 @@ def test_covering_is_transitive_at_boundary_values():
     """A withdrawn filter is replaced by those that it covers, so it must find all that it has stood for."""
     numbers = 5, ABOVE, BELOW, 0, 5e-324, 2**53, 2.0**53 + 2, LARGEST, -LARGEST, math.nextafter(LARGEST, 0)
     texts = "", "\0", "\0" * 32, "\0" * 33, "a", "a\0", "ab", "\U0010ffff", "\U0010fffe\U0010ffff"
-    pool, index = [parse("x exists"), parse(f"x in [5, {ABOVE}]"), parse('x in [5, "a"]')], Candidates()
+    pool, index = [parse("x exists"), parse(f"x in [5, {ABOVE}]"), parse('x in [5, "a"]')], CoverIndex()
     for value in (*numbers, *texts, True, False):
         for op in OPERATORS:
             with suppress(FilterError):

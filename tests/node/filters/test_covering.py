@@ -11,8 +11,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from roamcast.node.filters import Constraint, Filter, covers, merge, never, overlaps, parse
-from roamcast.node.filters.cover_index import Candidates
+from roamcast.node.filters import Constraint, Filter, covers, merge, overlaps, parse, why_unsatisfiable
+from roamcast.node.filters.cover_index import CoverIndex
 from roamcast.node.filters.covering import contradiction
 from roamcast.node.filters.language import ORDERINGS, PATTERNS
 from tests.node.support.filter_strategies import NAMES, VALUES, attributes, filters
@@ -141,12 +141,12 @@ def key_of(value) -> tuple:
     ("a = 1 and b = 2", ""), ("a > 1 and a < 1.5", ""), ("a exists and a = 1", ""), ("*", ""),
 ])  # fmt: skip
 def test_a_filter_that_can_never_match_is_told_by_what_excludes_what(text, why):
-    assert never(parse(text)) == why
+    assert why_unsatisfiable(parse(text)) == why
 
 
 @given(filters(6), attributes())
 def test_what_can_never_match_never_matches(f, event):
-    assert not (never(f) and f.matches(event))
+    assert not (why_unsatisfiable(f) and f.matches(event))
 
 
 def test_the_ends_of_the_domains():
@@ -236,7 +236,7 @@ EDGE_FILTERS = [Filter([Constraint("a", op, [value])]) for op, value in EDGES]
 
 @given(st.lists(filters(), max_size=12), st.integers(0, 3))
 def test_the_index_misses_no_cover(drawn, gone):
-    index, all_of = Candidates(), list(dict.fromkeys(drawn + EDGE_FILTERS))
+    index, all_of = CoverIndex(), list(dict.fromkeys(drawn + EDGE_FILTERS))
     for one in all_of:
         index.add(one)
     for one in all_of[:gone]:

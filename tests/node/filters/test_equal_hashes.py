@@ -8,7 +8,7 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter, language, parse
-from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, parts
+from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, batches
 from tests.node import test_combinations
 from tests.node.support.exchange_world import ExchangeWorld
 from tests.node.support.radio_world import send_on_link, tree_of
@@ -72,7 +72,9 @@ def test_forged_filters_cannot_hide_a_forged_withdrawal_from_the_digest():
     world.brokers[1].attach("c", got.append)
     honest = world.brokers[1].subscribe("c", "x = 5")
     world.run(1)
-    send_on_link(world, 1, 0, wire.Unsub((honest.hash,)), *(wire.Sub(part, None) for part in parts(cancelling(honest))))
+    send_on_link(
+        world, 1, 0, wire.Unsub((honest.hash,)), *(wire.Sub(part, None) for part in batches(cancelling(honest)))
+    )
     world.run(12)
     world.brokers[0].publish("c", {"x": 5})
     world.run(0.5)
@@ -86,8 +88,10 @@ def test_the_hashes_of_a_full_link_cross_the_new_link_of_an_exchange(count, monk
     world.cores[0].routing.refresh(("program", parse(f"n = {n}")) for n in range(count))
     world.settle()
     routing, held = world.cores[0].routing, []
-    retell = routing.retell
-    monkeypatch.setattr(routing, "retell", lambda link, keys, missed: (held.extend(keys), retell(link, keys, missed)))
+    retell = routing.reannounce
+    monkeypatch.setattr(
+        routing, "reannounce", lambda link, keys, missed: (held.extend(keys), retell(link, keys, missed))
+    )
     outcome = world.exchange((0, 1, 2), 0)
     world.settle()
     assert outcome == ["done"] and not world.drops and len(held) == count

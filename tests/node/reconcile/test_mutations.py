@@ -66,11 +66,11 @@ def StrawmanThatForgetsLostLinks(routing, remove_link, link):
 @on_routing(Timed, "let_go")
 def TimedThatPurgesALiveLink(routing, let_go, lost):
     """Figure 7 to the letter: the timer processes <n, p>, though n has come back and subscribed again."""
-    wanted = routing.kept(lost)
+    wanted = routing.deferred_filters(lost)
     let_go(lost)
     for link in routing.links:
         if link[:2] == lost[:2]:
-            routing.erase(link, [one.hash for one in wanted])
+            routing.remove_entries(link, [one.hash for one in wanted])
     routing.flush()
 
 
@@ -90,7 +90,7 @@ def NotifiedThatTakesFlushForUnsubscription(notified, routing):
 
     def received(link, message, received=notified.link_handlers[wire.Flush]):
         received(link, message)
-        routing.erase(link, list(routing.table.filters_of(link)))
+        routing.remove_entries(link, list(routing.table.filters_of(link)))
         routing.flush()
 
     notified.link_handlers[wire.Flush] = received
@@ -99,7 +99,7 @@ def NotifiedThatTakesFlushForUnsubscription(notified, routing):
 @on_routing(Informed, "release")
 def InformedThatSkipsTheTaggedSubscriptions(routing, release, link, still=None):
     if still is None:
-        routing.holding.release(link)
+        routing.overrides.release(link)
     else:
         release(link, still)
 
@@ -130,12 +130,12 @@ def InformedThatOpensTheLinkAtActivate(informed, routing):
 @on_routing(ReconfigurationPath, "assume")
 def PathThatLosesTheIgnoreTable(routing, assume, link, filters, reconfiguration_id):
     assume(link, filters, reconfiguration_id)
-    routing.holding.assumed.pop(link, None)
+    routing.overrides.assumed.pop(link, None)
 
 
 for name, method in {
     "PathThatAssumesNothing": "assume",
-    "PathWhoseReceiverWasNotAssumed": "was_assumed",
+    "PathWhoseReceiverWasNotAssumed": "assume_announced",
     "PathThatNeverCorrects": "prune",
     "PathThatNeverHearsItsAcknowledgement": "assured",
 }.items():

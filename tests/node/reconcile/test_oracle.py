@@ -27,7 +27,7 @@ class Deferring(Strawman):
 
     def lost(self, link):
         self.ctx.routing.remove_link(link, keep=True)
-        self.ctx.endpoint.env.call_later(1.0, lambda: self.ctx.routing.let_go(link))
+        self.ctx.endpoint.env.call_later(1.0, lambda: self.ctx.routing.withdraw_deferred(link))
 
     def gained(self, link):
         keys = [key for key, _ in self.ctx.table]

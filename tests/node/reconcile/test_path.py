@@ -272,7 +272,7 @@ def test_a_snapshot_that_crosses_rec_takes_nothing_away_that_was_assumed():
     world.exchange((A, B), C, D)
     world.run(world.time + T_REP + 12.5 * LINK)  # REC is on its way from A to E
     link = world.links[frozenset((A, E))]
-    assert world.cores[A].routing.is_fenced(link)
+    assert world.cores[A].routing.has_unconfirmed(link)
     world.cores[E].routing.send_snapshot(link)
     world.settle()
     world.check()

@@ -64,7 +64,7 @@ class Walk:
             routing, reconciler = broker.routing, broker.reconciler
             for link in routing.links:
                 assert routing.table.filters_of(link) == self.told(link.other_end(node), node)
-            assert not (routing.holding.back or routing.holding.kept or routing.holding.assumed)
+            assert not (routing.overrides.held or routing.overrides.deferred or routing.overrides.assumed)
             for name in UNFINISHED:
                 assert not getattr(reconciler, name, None)
         twice = Counter((record["node"], record["event"]) for record in self.world.of_kind("delivered"))

@@ -126,7 +126,7 @@ def activated(*only):
 
 def test_what_nobody_wants_when_activate_comes_is_told_as_soon_as_somebody_does():
     _, core, link = activated(RED.hash)
-    core.routing.subscribed(next(iter(core.routing.links)), [RED], None)
+    core.routing.handle_sub(next(iter(core.routing.links)), [RED], None)
     assert RED.hash in core.routing.links[link].filters
 
 

@@ -17,10 +17,10 @@ from roamcast.node.filters import FilterError, parse
 from roamcast.node.host.journal import JournaledBroker, open_journal, replay
 from roamcast.node.local_clients import ClientError
 from roamcast.node.roaming.client import RoamingClient
-from roamcast.node.routing.advertised import AdvertisedForwarding
+from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.routing.damage import Damage
 from roamcast.node.routing.resync import MAX_DIGESTS
-from roamcast.node.routing.table import parts
+from roamcast.node.routing.table import batches
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.tree_world import TreeWorld
 
@@ -237,7 +237,7 @@ def test_a_neighbor_that_advertises_without_end_is_limited(monkeypatch):
     monkeypatch.setattr(capacity, "TABLE_ENTRIES", 2 * 50)  # for two tables
     world, _ = tree((0, 1))
     core, (link,) = world.cores[0], world.links.values()
-    for part in parts(parse(f"x = {x}") for x in range(50 + 100)):
+    for part in batches(parse(f"x = {x}") for x in range(50 + 100)):
         core.receive(link, wire.Adv(part))
     assert len(core.routing.advertisements.table) == 50 + 1  # and the umbrella
     assert len(core.env.of_kind("limit_reached")) == 1

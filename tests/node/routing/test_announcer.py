@@ -10,8 +10,8 @@ import pytest
 from roamcast.node import capacity, wire
 from roamcast.node.broker import RECONCILERS, Broker
 from roamcast.node.filters import dominates, mergers, overlaps, parse
-from roamcast.node.routing.advertised import AdvertisedForwarding
-from roamcast.node.routing.announced import UMBRELLA
+from roamcast.node.routing.advertisements import AdvertisedForwarding
+from roamcast.node.routing.announced import WILDCARD
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import digest_of
 from roamcast.node.util.workqueue import SLICE_INTERVAL, WorkQueue
@@ -33,7 +33,7 @@ def history(seed, forwarding, ads, limit, snapshots=False):
     routing, held = core.routing, {link: {} for link in links}
 
     def offers(link):
-        return list(routing.advertisements.table.filters_of(link).values()) if ads else [UMBRELLA]
+        return list(routing.advertisements.table.filters_of(link).values()) if ads else [WILDCARD]
 
     def wanted(link):
         others = {one for hop in links if hop != link for one in routing.table.filters_of(hop).values()}
@@ -101,7 +101,7 @@ def history(seed, forwarding, ads, limit, snapshots=False):
         right = wanted(link)
         if forwarding != "identity":
             right = {one for one in right if not any(dominates(other, one) for other in right)}
-        if len(right - {UMBRELLA}) < limit:
+        if len(right - {WILDCARD}) < limit:
             assert set(held[link].values()) == (set(mergers(right)) if forwarding == "merging" else right), seed
 
 
@@ -184,7 +184,7 @@ def test_flush_follows_deferred_subscriptions_and_only_a_long_wait_needs_the_wil
     filters = {near.subscribe("c", f"x = {x}") for x in range(count)}
     near.reconciler.flush.spread(next(iter(near.routing.links)), (), None)
     world.run(20)
-    assert UMBRELLA in held if wildcard else held == filters
+    assert WILDCARD in held if wildcard else held == filters
     assert ("wildcard_announcement_delay" in limits_reached(world)) == wildcard
     assert set(far.routing.table.distinct()) == filters
 

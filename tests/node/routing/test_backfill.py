@@ -1,4 +1,4 @@
-"""Replay on subscription (node/routing/recent.py): what was published while the tree was broken comes with the link
+"""Replay on subscription (node/routing/backfill.py): what was published while the tree was broken comes with the link
 that mends it. That nothing owed stays missing, whatever happens, is for the oracle (test_oracle.py); here is the
 rest."""
 
@@ -10,8 +10,8 @@ from roamcast.node import capacity, wire
 from roamcast.node.broker import RECONCILERS
 from roamcast.node.filters import parse
 from roamcast.node.routing import backfill
-from roamcast.node.routing.recent import Recent
-from roamcast.node.routing.replaying import REPAIR
+from roamcast.node.routing.backfill import RecentEvents
+from roamcast.node.routing.propagation import REPAIR_WINDOW
 from roamcast.node.types import LinkId
 from roamcast.node.util.ratelimit import RateLimiter
 from tests.node.support.radio_world import RadioWorld
@@ -124,11 +124,11 @@ def test_in_a_tree_at_rest_a_repair_asks_nobody_beyond_who_has_the_events():
 def test_a_repair_asks_for_less_than_a_merge():
     world = TreeWorld(3, edges=[(0, 1)], replay_window=60)
     routing = world.cores[0].routing
-    routing.replaces(LINK)
+    routing.note_repair(LINK)
     world.cores[0].env.time = 1000.0
     routing.add_link(LINK)
     routing.add_link(OTHER)
-    assert (routing.links[LINK].missed_since, routing.links[OTHER].missed_since) == (1000.0 - REPAIR, 940.0)
+    assert (routing.links[LINK].missed_since, routing.links[OTHER].missed_since) == (1000.0 - REPAIR_WINDOW, 940.0)
 
 
 def late(count, size=0, **config):
@@ -235,7 +235,7 @@ def test_hundreds_of_events_of_a_long_break_all_come_over_radio():
 
 
 def test_the_memory_is_bounded_in_bytes():
-    memory = Recent(100.0, RateLimiter(Env([])))
+    memory = RecentEvents(100.0, RateLimiter(Env([])))
     for number in range(20):
         memory.passed(event(number, size=30000), 0.0, 0.0, None, ())
     missed = memory.missed(LINK, [ALL], 0.0)
@@ -246,7 +246,7 @@ def test_the_memory_is_bounded_in_bytes():
 
 @pytest.mark.parametrize("filters", [['kind = "b"'], []])
 def test_only_what_matches_and_has_not_been_there(filters):
-    memory = Recent(100.0, RateLimiter(Env([])))
+    memory = RecentEvents(100.0, RateLimiter(Env([])))
     memory.passed(event(1), 0.0, 0.0, LINK, ())
     memory.passed(event(2), 0.0, 0.0, OTHER, [LINK])
     memory.passed(event(3), 0.0, 0.0, None, [OTHER])
@@ -255,7 +255,7 @@ def test_only_what_matches_and_has_not_been_there(filters):
 
 
 def test_what_is_older_than_the_window_is_forgotten():
-    memory = Recent(10.0, RateLimiter(Env([])))
+    memory = RecentEvents(10.0, RateLimiter(Env([])))
     memory.passed(event(1), 0.0, 0.0, None, ())
     memory.passed(event(2), 11.0, 11.0, None, ())
     assert [one.event.sequence for one in memory.missed(LINK, [ALL], 0.0)] == [2]

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcast.node import capacity
-from roamcast.node.routing.duplicates import STALE, WINDOW, SeenEvents
+from roamcast.node.routing.duplicates import STALE_AFTER, WINDOW, SeenEvents
 from tests.node.support import memory
 
 
@@ -46,7 +46,7 @@ def test_whatever_was_forged_the_source_is_heard_again_and_once(forged, step):
     seen.add_if_new(7, 1, 1, 0.25)
     for sequence, published, late in forged:
         seen.add_if_new(7, 1, sequence, published, -1.0 if late else None)
-    time = STALE
+    time = STALE_AFTER
     first = forged[step % len(forged)][0] if forged and step % 2 else step  # often an id that was forged
     for sequence in range(first, first + 40):
         time += 0.37
@@ -58,9 +58,9 @@ def test_a_late_event_that_is_too_old_stays_too_old():
     time = 0.0
     seen = SeenEvents(lambda: time)
     assert all(seen.add_if_new(7, 1, sequence, sequence / 8) for sequence in range(1, 2 * WINDOW))
-    time = 10 * STALE
+    time = 10 * STALE_AFTER
     assert not any(
-        seen.add_if_new(7, 1, sequence, sequence / 8, published_at=STALE - 1) for sequence in range(1, 2 * WINDOW)
+        seen.add_if_new(7, 1, sequence, sequence / 8, published_at=STALE_AFTER - 1) for sequence in range(1, 2 * WINDOW)
     )
 
 

@@ -15,7 +15,7 @@ import pytest
 from roamcast.node import capacity, wire
 from roamcast.node.filters import Filter, covers, overlaps, parse
 from roamcast.node.reconcile import EVERYTHING
-from roamcast.node.routing.advertised import AdvertisedForwarding
+from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.types import LinkId
 from tests.node.support.tree_world import TICK, TreeWorld
 
@@ -69,15 +69,15 @@ class History:
         self.relink(link, one, self.chance.choice((EVERYTHING, [one.hash], [WIDE.hash])))
 
     def release(self, link: LinkId, one: Filter) -> None:
-        self.routing.release(link, [one.hash] * self.routing.holding.holds_everything(link))
+        self.routing.release(link, [one.hash] * self.routing.overrides.holds_everything(link))
 
     def let_go(self, *_: object) -> None:
-        for lost in list(self.routing.holding.kept):
-            self.routing.let_go(lost)
+        for lost in list(self.routing.overrides.deferred):
+            self.routing.withdraw_deferred(lost)
 
     def rec(self, link: LinkId, one: Filter) -> None:
         self.held[link][one.hash] = one
-        self.routing.was_assumed(link, [one])
+        self.routing.assume_announced(link, [one])
         self.routing.prune(link)
         self.routing.flush()
 

@@ -6,9 +6,9 @@ import pytest
 
 from roamcast.node import capacity, wire
 from roamcast.node.filters import parse
-from roamcast.node.routing import differences, resync
+from roamcast.node.routing import announced, resync
 from roamcast.node.routing.duplicates import WINDOW, SeenEvents
-from roamcast.node.routing.table import SubscriptionTable, parts
+from roamcast.node.routing.table import SubscriptionTable, batches
 from roamcast.node.types import LinkId
 from tests.node.support.tree_world import TreeWorld
 
@@ -135,7 +135,7 @@ def test_kept_filters_of_a_lost_link_are_withdrawn_when_let_go():
     assert not core.routing.table.filters_of(links[1])
     core.receive(links[2], wire.Sub((GRAY,), None))
     core.receive(links[3], wire.Sub((GRAY,), None))
-    core.routing.let_go(links[1])
+    core.routing.withdraw_deferred(links[1])
     gone = parse("x = 1").hash
     assert texts(core) == [(2, "UNSUB", gone), (3, "UNSUB", gone)]
 
@@ -146,11 +146,11 @@ def test_a_link_that_is_lost_twice_leaves_no_filters_behind(between):
     core, links = star()
     for lot in (range(600), range(600, 1200), range(1200, 1800)):
         core.routing.add_link(links[1])
-        core.routing.subscribed(links[1], [parse(f"x = {i}") for i in lot], None)
+        core.routing.handle_sub(links[1], [parse(f"x = {i}") for i in lot], None)
         core.routing.remove_link(links[1], keep=True)
         if between:
-            core.routing.let_go(links[1])
-    core.routing.let_go(links[1])
+            core.routing.withdraw_deferred(links[1])
+    core.routing.withdraw_deferred(links[1])
     assert not core.routing.links[links[2]].filters and not core.routing.table.quota.entries
 
 
@@ -170,11 +170,11 @@ def test_messages_of_an_unknown_link_change_nothing():
 
 def test_parts_fit_a_datagram_and_a_long_filter_goes_alone():
     filters = [parse(f"x = {i}") for i in range(200)] + [parse('long = "' + "y" * 1000 + '"')]
-    cut = list(parts(filters))
+    cut = list(batches(filters))
     assert [f for part in cut for f in part] == filters
     assert cut[-1] == (filters[-1],)
     assert all(len(part) <= 64 and sum(len(f.key) for f in part) <= 900 for part in cut[:-1])
-    assert list(parts([])) == []
+    assert list(batches([])) == []
 
 
 def test_long_unsubscriptions_are_cut():
@@ -188,7 +188,7 @@ def test_long_unsubscriptions_are_cut():
         core.timers[0].run()
     hashes = [key for to, message in core.sent for key in message.filters]
     assert hashes == [f.hash for f in filters]
-    assert all(len(to) == 2 and len(message.filters) <= differences.MAX_UNSUB for to, message in core.sent)
+    assert all(len(to) == 2 and len(message.filters) <= announced.MAX_UNSUB for to, message in core.sent)
 
 
 # ---- events --------------------------------------------------------------------------------------
@@ -294,8 +294,8 @@ def damaged_pair():
     world.settle()
     link = world.links[frozenset((0, 1))]
     routing = world.cores[1].routing
-    routing.leave(link, parse("x = 7").hash)
-    routing.enter(link, parse("y = 1"))
+    routing.remove_entry(link, parse("x = 7").hash)
+    routing.add_entry(link, parse("y = 1"))
     return world, link
 
 
@@ -365,10 +365,10 @@ def test_requests_and_answers_are_bounded_in_rate():
 def test_nothing_is_kept_of_a_link_that_is_gone():
     world, link = damaged_pair()
     routing = world.cores[1].routing
-    routing.assume(link, [GRAY], link)
+    routing.assume_subscribed(link, [GRAY], link)
     routing.remove_link(link)
-    routing.assured(link, link)
-    assert link not in routing._resync._links and not routing.is_fenced(link)
+    routing.confirm_assumed(link, link)
+    assert link not in routing._resync._links and not routing.has_unconfirmed(link)
 
 
 def test_a_request_that_compared_before_something_more_was_told_is_void():
@@ -406,7 +406,7 @@ def test_subscriptions_behind_a_snapshot_under_way_void_it():
 def test_an_empty_table_has_a_snapshot_too():
     world = TreeWorld(2, edges=[(0, 1)])
     link = world.links[frozenset((0, 1))]
-    world.cores[1].routing.enter(link, GRAY)
+    world.cores[1].routing.add_entry(link, GRAY)
     hello(world, 0, 1)
     world.settle()
     assert not world.cores[1].routing.table.filters_of(link)

@@ -6,8 +6,8 @@ from roamcast.node import wire
 from roamcast.node.filters import parse
 from roamcast.node.routing.announced import AnnouncedFilters
 from roamcast.node.routing.duplicates import WINDOW, SeenEvents
-from roamcast.node.routing.holding import Holding
-from roamcast.node.routing.replaying import AGO
+from roamcast.node.routing.overrides import Overrides
+from roamcast.node.routing.propagation import SINCE_UNIT
 from roamcast.node.routing.table import SubscriptionTable, digest_of
 from roamcast.node.types import LinkId
 from tests.node.support.tree_world import TreeWorld
@@ -39,24 +39,24 @@ def test_an_event_that_slid_out_of_the_window_of_a_jump_is_not_new_again():
 
 def test_what_is_taken_back_and_wanted_anew_while_held_is_told_at_once():
     core, link = core_of_two()
-    core.routing.subscribed(link, [A], None)
+    core.routing.handle_sub(link, [A], None)
     core.routing.add_link(NEW, [A.hash])
     assert A.hash not in core.routing.links[NEW].filters
-    core.routing.erase(link, [A.hash])
-    core.routing.subscribed(link, [A], None)
+    core.routing.remove_entries(link, [A.hash])
+    core.routing.handle_sub(link, [A], None)
     assert A.hash in core.routing.links[NEW].filters
 
 
 def test_what_is_held_back_is_told_as_soon_as_a_local_client_wants_it():
     core, link = core_of_two()
-    core.routing.subscribed(link, [A], None)
+    core.routing.handle_sub(link, [A], None)
     core.routing.add_link(NEW, [A.hash])
     core.clients.subscribe("c", A)
     assert A.hash in core.routing.links[NEW].filters
 
 
 def test_a_walk_that_is_acknowledged_leaves_what_another_assumed():
-    holding = Holding(SubscriptionTable().quota)
+    holding = Overrides(SubscriptionTable().quota)
     holding.assume(NEW, [A.hash], RID)
     holding.assume(NEW, [B.hash], OTHER)
     holding.assured(NEW, RID)
@@ -65,11 +65,11 @@ def test_a_walk_that_is_acknowledged_leaves_what_another_assumed():
 
 def test_a_digest_that_crosses_rec_asks_for_nothing():
     core, link = core_of_two()
-    core.routing.assume(link, [B], RID)
+    core.routing.assume_subscribed(link, [B], RID)
     beacon = [(0, link.link_token, core.received_position(link), digest_of(()))]
     core.routing.digests_received(1, beacon)
     assert not sent(core, wire.Resync)
-    core.routing.assured(link, RID)
+    core.routing.confirm_assumed(link, RID)
     core.routing.digests_received(1, beacon)
     assert sent(core, wire.Resync)
 
@@ -85,7 +85,7 @@ def test_who_has_just_begun_asks_for_nothing_of_before():
 def test_what_is_passed_on_asks_for_as_much():
     core, link = core_of_two()
     core.routing.add_link(NEW)
-    core.routing.subscribed(link, [A], 500)
+    core.routing.handle_sub(link, [A], 500)
     (sub,) = sent(core, wire.Sub)
     assert 500 <= sub.since <= 501
 
@@ -93,16 +93,16 @@ def test_what_is_passed_on_asks_for_as_much():
 def test_the_first_subscribers_link_is_asked_too():
     core, link = core_of_two()
     core.routing.add_link(NEW)
-    core.routing.subscribed(NEW, [A], None)
+    core.routing.handle_sub(NEW, [A], None)
     core.sent.clear()
-    core.routing.subscribed(link, [A], 500)
+    core.routing.handle_sub(link, [A], 500)
     (sub,) = sent(core, wire.Sub)
     assert 500 <= sub.since <= 501
 
 
 def test_a_sub_that_asks_again_and_a_table_that_is_healed_bring_what_was_missed():
     for ask in (
-        lambda routing, link: (routing.subscribed(link, [A], None), routing.subscribed(link, [A], 500)),
+        lambda routing, link: (routing.handle_sub(link, [A], None), routing.handle_sub(link, [A], 500)),
         lambda routing, link: routing.replace(link, [A]),
     ):
         core, link = core_of_two()
@@ -117,7 +117,7 @@ def test_an_event_passed_on_late_is_as_old_as_it_came_and_older():
     core.routing._late_received(link, wire.Late(4000, event))
     core.env.time += 1.0
     core.routing.add_link(NEW)
-    core.routing.subscribed(NEW, [A], round(5 / AGO))
+    core.routing.handle_sub(NEW, [A], round(5 / SINCE_UNIT))
     (late,) = sent(core, wire.Late)
     assert late.age >= 5000
 
@@ -125,7 +125,7 @@ def test_an_event_passed_on_late_is_as_old_as_it_came_and_older():
 def test_an_event_has_an_end_of_hops():
     core, link = core_of_two()
     core.routing.add_link(NEW)
-    core.routing.subscribed(NEW, [A], None)
+    core.routing.handle_sub(NEW, [A], None)
     core.routing._event_received(link, wire.Event(7, 1, 1, 0.0, 255, {"kind": "a"}, b""))
     assert [fields["reason"] for fields in core.env.of_kind("event_dropped")] == ["hops"] and not sent(core, wire.Event)
 
@@ -152,9 +152,9 @@ def test_a_request_for_a_snapshot_that_a_later_sub_overtook_is_not_answered():
 
 def test_a_filter_told_while_others_are_held_back_asks_for_what_the_link_missed():
     core, link = core_of_two()
-    core.routing.subscribed(link, [A], None)
+    core.routing.handle_sub(link, [A], None)
     core.routing.add_link(NEW, [A.hash])
     core.sent.clear()
-    core.routing.subscribed(link, [parse("kind exists")], None)
+    core.routing.handle_sub(link, [parse("kind exists")], None)
     (sub,) = sent(core, wire.Sub)
     assert sub.since

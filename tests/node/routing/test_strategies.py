@@ -189,10 +189,10 @@ def test_messages_off_the_tree_travel_where_there_is_no_tree():
 
 def test_an_event_too_large_to_flood_is_recorded_and_stays_here():
     world, got = radio(3, strategy="flood", tree="none")
-    world.brokers[1].publish("c", {"x": 6}, b"." * flooding.MAX_EVENT)
+    world.brokers[1].publish("c", {"x": 6}, b"." * flooding.MAX_EVENT_BYTES)
     world.run(1.0)
     assert [len(events) for events in got.values()] == [0, 1, 0]
-    assert [record["limit"] for record in world.of_kind("limit_reached")] == [flooding.MAX_EVENT]
+    assert [record["limit"] for record in world.of_kind("limit_reached")] == [flooding.MAX_EVENT_BYTES]
 
 
 @pytest.mark.parametrize(("left", "reached"), [(1, 1), (0, 0)])

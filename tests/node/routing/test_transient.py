@@ -21,7 +21,7 @@ from roamcast.node.broker import RECONCILERS
 from roamcast.node.event import id_of
 from roamcast.node.filters import parse
 from roamcast.node.routing import strategy
-from roamcast.node.routing.recent import Recent
+from roamcast.node.routing.backfill import RecentEvents
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from tests.node.reconcile.test_mutations import MUTANTS
 from tests.node.support.tree_world import TreeWorld
@@ -197,10 +197,10 @@ def test_in_thousands_of_exchanges(protocol):
 # ---- faults that it has to notice
 def withdraws_what_others_want(ctx):
     """Timed, but what a lost link wanted is withdrawn whoever else wants it."""
-    let_go = ctx.routing.let_go
+    let_go = ctx.routing.withdraw_deferred
 
     def instead(lost):
-        wanted = ctx.routing.kept(lost)
+        wanted = ctx.routing.deferred_filters(lost)
         let_go(lost)
         for link, told in ctx.routing.links.items():
             for one in wanted:
@@ -209,14 +209,16 @@ def withdraws_what_others_want(ctx):
                     ctx.routing.unsent[link] = told
         ctx.routing.flush()
 
-    ctx.routing.let_go = instead
+    ctx.routing.withdraw_deferred = instead
     return RECONCILERS["timed"](ctx)
 
 
 def holds_back_what_others_want(ctx):
     """Informed, but P is all that the lost link wanted."""
     one = RECONCILERS["informed"](ctx)
-    one.old_end.only = lambda reconfiguration_id: [wanted.hash for wanted in ctx.routing.kept(reconfiguration_id)]
+    one.old_end.only = lambda reconfiguration_id: [
+        wanted.hash for wanted in ctx.routing.deferred_filters(reconfiguration_id)
+    ]
     return one
 
 
@@ -252,7 +254,7 @@ def finds_nothing(*_):
     [
         (SubscriptionForwarding, "_missed_since", lambda self, link: self._env.now(), "is owed by"),  # a wrong `since`
         (strategy, "age_of", lambda published_at, now: 0, "of before it subscribed"),  # no age
-        (Recent, "missed", finds_nothing, "is owed by"),
+        (RecentEvents, "missed", finds_nothing, "is owed by"),
     ],
 )
 def test_it_notices_a_fault_of_replay(of, name, instead, told, monkeypatch):

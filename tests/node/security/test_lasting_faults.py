@@ -6,7 +6,7 @@ import pytest
 
 from roamcast.node import capacity, wire
 from roamcast.node.filters import parse
-from roamcast.node.routing.duplicates import STALE, WINDOW, SeenEvents
+from roamcast.node.routing.duplicates import STALE_AFTER, WINDOW, SeenEvents
 from roamcast.node.types import LinkId
 from tests.node.support.intruder import Intruder
 from tests.node.support.radio_world import RadioWorld, send_on_link, tree_of
@@ -154,7 +154,7 @@ def test_forged_window_does_not_hide_a_publisher_later():
     for sequence in (1, 100 + WINDOW, 99 + 2 * WINDOW):
         assert seen.add_if_new(9, 1, sequence, 0.0)
     for sequence in range(2, 200):
-        now += STALE / 20
+        now += STALE_AFTER / 20
         assert seen.add_if_new(9, 1, sequence, now) and not seen.add_if_new(9, 1, sequence, now)
 
 
@@ -176,7 +176,7 @@ def test_events_that_evict_each_other_do_not_circulate(rivals, monkeypatch):
     world, got = flooding(), []
     if rivals == "windows":
         flood(world, 9, 1, 9 * WINDOW)
-        world.run(STALE + 1)
+        world.run(STALE_AFTER + 1)
         pair = (1, 3 * WINDOW), (1, 6 * WINDOW)
     else:
         monkeypatch.setattr(capacity, "SEEN_SOURCES", 8)

@@ -9,7 +9,7 @@ import pytest
 
 from roamcast.node.filters import overlaps, parse
 from roamcast.node.local_clients import ClientError
-from roamcast.node.routing.advertised import AdvertisedForwarding
+from roamcast.node.routing.advertisements import AdvertisedForwarding
 from tests.node.support import histories
 from tests.node.support.histories import CLIENTS, EVENTS, History, forwarded, in_words
 
@@ -86,7 +86,7 @@ class AdvertisedHistory(History):
         for core in self.world.cores:
             node, layer = core.local.node, core.routing.advertisements
             assert set(layer.links) == set(core.routing.links), f"links of {node}"
-            assert not (layer.holding.back or layer.holding.kept or layer.holding.assumed), (
+            assert not (layer.overrides.held or layer.overrides.deferred or layer.overrides.assumed), (
                 f"advertisements left over at {node}"
             )
             for other, link in self.world.script.neighbors[node].items():

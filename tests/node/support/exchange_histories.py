@@ -207,7 +207,7 @@ class History:
         world = self.world
         for node in world.living():
             core, links = world.cores[node], world.script.neighbors[node]
-            assert not core.exchange.busy and core.routing.barred is None, f"{node} is still locked"
+            assert not core.exchange.busy and core.routing.blocked_link is None, f"{node} is still locked"
             assert set(core.routing.links) == set(core.channels) == set(links.values()), f"{node} has other links"
             assert {hop for hop in core.table.by_hop() if type(hop) is not str} <= set(links.values())
             for far, link in links.items():

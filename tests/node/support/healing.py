@@ -26,7 +26,7 @@ from roamcast.node.filters import Filter, covers, mergers, parse
 from roamcast.node.interfaces import TreeStatus
 from roamcast.node.routing.damage import Damage
 from roamcast.node.routing.duplicates import SeenEvents
-from roamcast.node.routing.simple import Owners, Subscription
+from roamcast.node.routing.simple import OwnerAdapter, Subscription
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.schema import config as schema
@@ -122,7 +122,9 @@ class Core:
 
     def entry(self, client, wanted):
         """A subscription as tables hold it."""
-        return Owners(self, self, {}).subscription(client, wanted) if self.config.forwarding == "simple" else wanted
+        return (
+            OwnerAdapter(self, self, {}).subscription(client, wanted) if self.config.forwarding == "simple" else wanted
+        )
 
     def inject(self, hop, wanted):
         """Add an entry behind the strategy's back."""

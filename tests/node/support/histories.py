@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from roamcast.node import wire
 from roamcast.node.filters import covers, mergers, parse
 from roamcast.node.reconcile import Everything
-from roamcast.node.routing.simple import Owners
+from roamcast.node.routing.simple import OwnerAdapter
 from roamcast.node.types import EventId, LinkId
 from tests.node.support.tree_world import TreeWorld
 
@@ -117,7 +117,7 @@ class History:
         waiting = set()
         for core in self.world.cores:
             routing = core.routing
-            for keys in (*routing.holding.kept.values(), *routing.holding.back.values()):
+            for keys in (*routing.overrides.deferred.values(), *routing.overrides.held.values()):
                 if not isinstance(keys, Everything):
                     waiting.update(keys)
         return [number for number, one in enumerate(FILTERS) if one.hash in (moving or waiting)]
@@ -221,7 +221,7 @@ class History:
     def local(self, node):
         core = self.world.cores[node]
         if core.config.forwarding == "simple":
-            named = Owners(core, core, {}).subscription
+            named = OwnerAdapter(core, core, {}).subscription
             own = [named(client, wanted) for client in CLIENTS for wanted in self.own(node, client).values()]
             return {one.hash: one for one in own}
         return {key: wanted for client in CLIENTS for key, wanted in self.own(node, client).items()}
@@ -268,7 +268,9 @@ class History:
                 assert far.as_sent() == held, f"{other} to {node}"
                 assert far.digest == core.routing.table.digest(link), f"{other} to {node}"
             routing = core.routing
-            assert not (routing.holding.back or routing.holding.kept or routing.holding.assumed), f"left over at {node}"
+            assert not (routing.overrides.held or routing.overrides.deferred or routing.overrides.assumed), (
+                f"left over at {node}"
+            )
             for name in UNFINISHED:
                 assert not getattr(core.reconciler, name, None), f"{name} left over at {node}"
 

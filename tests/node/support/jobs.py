@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from roamcast.node.filters.zones import measuring
+from roamcast.node.filters.zones import measure_overlap
 
 
 def finished(job):
@@ -15,4 +15,4 @@ def finished(job):
 
 
 def common(*zones):
-    return finished(measuring(*zones))
+    return finished(measure_overlap(*zones))

@@ -11,7 +11,7 @@ import pytest
 from roamcast.node import capacity
 from roamcast.node.broker import Broker
 from roamcast.node.host.journal import JournaledBroker, open_journal, replay
-from roamcast.node.routing.announced import UMBRELLA
+from roamcast.node.routing.announced import WILDCARD
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import HOST_BUDGET, SLICE_INTERVAL, Lane, WorkQueue
 from tests.node.support.radio_world import RadioWorld
@@ -148,7 +148,7 @@ def test_the_largest_documented_workload_causes_no_link_timeout(config):
     world.run(40)
     table = publisher.routing.snapshot()
     assert [len(filters) for filters in table.values()] == [count]
-    assert not any(UMBRELLA.hash in filters for filters in table.values())
+    assert not any(WILDCARD.hash in filters for filters in table.values())
     publisher.attach("p", print)
     publisher.publish("p", {"x": 2 * count - 2})
     world.run(2)

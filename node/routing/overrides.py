@@ -16,39 +16,39 @@ from roamcast.node.routing.table import FilterHash
 from roamcast.node.types import LinkId
 
 
-class Holding:
+class Overrides:
     """All exceptions of a node. `back` is read where each filter passes."""
 
     def __init__(self, quota: FilterQuota) -> None:
         """Kept filters count against `quota`."""
         self._quota = quota
-        self.back: dict[LinkId, set[FilterHash] | Everything] = {}  # not told to this link for now
-        self.kept: dict[LinkId, Mapping[FilterHash, Filter]] = {}  # of this lost link: not withdrawn yet
+        self.held: dict[LinkId, set[FilterHash] | Everything] = {}  # not told to this link for now
+        self.deferred: dict[LinkId, Mapping[FilterHash, Filter]] = {}  # of this lost link: not withdrawn yet
         # link -> reconfiguration -> filters assumed of it
         self.assumed: dict[LinkId, dict[LinkId, frozenset[FilterHash]]] = {}
 
     def forget(self, link: LinkId) -> None:
         """The link is closed."""
-        self.back.pop(link, None)
+        self.held.pop(link, None)
         self.assumed.pop(link, None)
 
     # ---- held back on a link --------------------------------------------------------------------
     def hold(self, link: LinkId, keys: Iterable[FilterHash] | Everything) -> None:
         held = keys if isinstance(keys, Everything) else set(keys)
         if held:
-            self.back[link] = held
+            self.held[link] = held
 
     def holds_everything(self, link: LinkId) -> bool:
         """Or everything of others."""
-        return isinstance(self.back.get(link), Everything)
+        return isinstance(self.held.get(link), Everything)
 
     def release(self, link: LinkId) -> set[FilterHash] | Everything:
         """What was held back; from now on nothing is."""
-        return self.back.pop(link, set())
+        return self.held.pop(link, set())
 
-    def no_more_wanted(self, link: LinkId, key: FilterHash) -> None:
+    def discard_held(self, link: LinkId, key: FilterHash) -> None:
         """Whoever wants the filter anew wants it told."""
-        held = self.back.get(link)
+        held = self.held.get(link)
         if held and not isinstance(held, Everything):
             held.discard(key)
 
@@ -56,18 +56,18 @@ class Holding:
     def keep(self, lost: LinkId, filters: Mapping[FilterHash, Filter]) -> None:
         """Add to what is kept already: a liar can give a link the id of one that was lost just now."""
         if filters:
-            filters = {**self.kept.get(lost, {}), **filters}
-            self.let_go(lost)
-            self.kept[lost] = filters
+            filters = {**self.deferred.get(lost, {}), **filters}
+            self.take_deferred(lost)
+            self.deferred[lost] = filters
             for subscription in filters.values():
                 self._quota.add(subscription)
 
     def keeps(self, key: FilterHash) -> bool:
-        return any(key in filters for filters in self.kept.values())
+        return any(key in filters for filters in self.deferred.values())
 
-    def let_go(self, lost: LinkId) -> Iterable[FilterHash]:
+    def take_deferred(self, lost: LinkId) -> Iterable[FilterHash]:
         """What was kept of the link; from now on nothing is."""
-        filters = self.kept.pop(lost, {})
+        filters = self.deferred.pop(lost, {})
         for subscription in filters.values():
             self._quota.remove(subscription)
         return filters

@@ -5,7 +5,7 @@ from __future__ import annotations
 from roamcast.node.interfaces import AcknowledgedChannels
 
 
-class Rewriting:
+class ChannelAdapter:
     """A subclass adds `send`. It must send one message for each that it is given, so that positions stay valid."""
 
     def __init__(self, channels: AcknowledgedChannels) -> None:
