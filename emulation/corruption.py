@@ -15,7 +15,7 @@ from roamcast.diagnostics import Diagnostic
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.scheduler import Clock
 from roamcast.node.broker import Broker
-from roamcast.node.faults import Injection, Saved, save
+from roamcast.node.faults import Injection, SavedTable, save_table
 from roamcast.topologies import Scenario
 from roamcast.topologies.churn import is_down
 from roamcast.topologies.schema.faults import Corruption, HostFault, damaging
@@ -54,7 +54,7 @@ class Corrupter:
         self._node_of, self._folder = node_of, folder
         self._hosts, self._seed = hosts, scenario.run.seed
         self._faults = damaging(scenario.faults)
-        self._saved: dict[int, Saved] = {}  # by fault
+        self._saved: dict[int, SavedTable] = {}  # by fault
         self._watching = False
         if self._faults:
             clock.call_at(max(min(fault.at for fault in self._faults.values()) - WATCH_LEAD_TIME, 0.0), self._watch)
@@ -91,14 +91,14 @@ class Corrupter:
     def _save(self, number: int, host: int) -> None:
         if not isinstance(node := self._node_of(host), Broker):
             return
-        self._saved[number] = save(node.routing, host)
+        self._saved[number] = save_table(node.routing, host)
         if self._folder is not None:
             self._folder.mkdir(exist_ok=True)
             temporary = self._folder / f"{number}.new"  # the host may crash while it writes
             temporary.write_text(json.dumps(self._saved[number]))
             temporary.replace(temporary.with_suffix(".json"))
 
-    def _pop_saved(self, number: int) -> Saved | None:
+    def _pop_saved(self, number: int) -> SavedTable | None:
         """Remove and return the routing table saved for this fault, so that only one restart uses it."""
         if self._folder is not None and (path := self._folder / f"{number}.json").exists():
             self._saved[number] = json.loads(path.read_text())

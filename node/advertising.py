@@ -12,11 +12,11 @@ from collections.abc import Collection
 
 from roamcast.node import capacity
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import PUBLISHERS, Advertiser, Host, Watcher
+from roamcast.node.interfaces import PUBLISHERS, Advertiser, FilterObserver, LocalNode
 
 
 class Advertising:
-    def __init__(self, endpoint: Host, routing: Advertiser | None) -> None:
+    def __init__(self, endpoint: LocalNode, routing: Advertiser | None) -> None:
         """Without `routing`, advertisements stay on this node."""
         self._env = endpoint.env
         self._linger = endpoint.config.replay_window
@@ -25,9 +25,9 @@ class Advertising:
         self._holders: Counter[Filter] = Counter()  # 0 while the filter lingers
         self._quota = capacity.FilterQuota(capacity.CLIENT_ADVERTISEMENTS)  # of `_holders`
         self._timed: dict[Filter, bool] = {}  # filters with a running timer: whether withdrawn again since it was set
-        self._watcher: Watcher = lambda *_: None
+        self._watcher: FilterObserver = lambda *_: None
 
-    def watch(self, watcher: Watcher) -> None:
+    def watch(self, watcher: FilterObserver) -> None:
         self._watcher = watcher
         if self._routing is not None:
             for offered in self._holders:

@@ -17,22 +17,21 @@ from roamcast.node import exchange, optimize, overlay, reconcile, recovery, wire
 from roamcast.node.auth.keys import Keyring
 from roamcast.node.auth.signatures import Signatures
 from roamcast.node.auth.signing import Signing
-from roamcast.node.config import NodeConfig, parts
+from roamcast.node.config import NodeConfig, implementations
 from roamcast.node.environment import Environment
-from roamcast.node.event import AnyEvent, id_of, plain
 from roamcast.node.exchange import make_before_break
 from roamcast.node.exchange.coordinator import Exchange
 from roamcast.node.exchange.gate import Gate
 from roamcast.node.faults import Injection, Injector
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import Digest, FencedRouter, HopHandlers, TreeStatus
+from roamcast.node.interfaces import Digest, HopHandlers, SessionRouter, TreeStatus
 from roamcast.node.link.channels import ChannelManager
 from roamcast.node.link.endpoint import Decode, Endpoint
 from roamcast.node.link.neighbors import Neighbors
 from roamcast.node.link.quality import Qualities
 from roamcast.node.link.relay import Relay
 from roamcast.node.link.source_route import SourceRouter
-from roamcast.node.local_clients import Clients, Deliver
+from roamcast.node.local_clients import Deliver, LocalClients
 from roamcast.node.optimize import Optimizer
 from roamcast.node.optimize.radio import RadioCosts
 from roamcast.node.optimize.tap import Tap
@@ -41,23 +40,23 @@ from roamcast.node.reconcile import Reconciler, Routing
 from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.recovery import Recovery
 from roamcast.node.roaming.sessions import Sessions
-from roamcast.node.routes import Route
 from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.strategy import Context, Strategy
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.schema.config import enabled_features
 from roamcast.node.schema.config import keys as config_keys
-from roamcast.node.settings_check import Agreement
-from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer
+from roamcast.node.settings_check import SettingsCheck
+from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer, Route
 from roamcast.node.util.timers import PeriodicTimer
+from roamcast.node.wire.events import AnyEvent, id_of, untagged
 
 # By the names that a configuration has for them (schema/config.toml).
-TREES: dict[str, Callable[[overlay.Context], Tree]] = parts("tree")
-STRATEGIES: dict[str, Callable[[Context], Strategy]] = parts("strategy")
-RECONCILERS: dict[str, Callable[[reconcile.Context[Routing]], Reconciler]] = parts("reconcile")
-RECOVERIES: dict[str, Callable[[recovery.Context], Recovery]] = parts("recovery")  # besides "none"
-OPTIMIZERS: dict[str, Callable[[optimize.Context], Optimizer]] = parts("optimize")  # besides "none"
+TREES: dict[str, Callable[[overlay.Context], Tree]] = implementations("tree")
+STRATEGIES: dict[str, Callable[[Context], Strategy]] = implementations("strategy")
+RECONCILERS: dict[str, Callable[[reconcile.Context[Routing]], Reconciler]] = implementations("reconcile")
+RECOVERIES: dict[str, Callable[[recovery.Context], Recovery]] = implementations("recovery")  # besides "none"
+OPTIMIZERS: dict[str, Callable[[optimize.Context], Optimizer]] = implementations("optimize")  # besides "none"
 
 
 class Broker:
@@ -121,10 +120,10 @@ class Broker:
         self.reconciler = self._reconciler()
         self.qualities = Qualities(self.endpoint, self.neighbors, self.links)
         self.optimizer = self._optimizer()
-        router: FencedRouter = self.routing if self.optimizer is None else Tap(self.routing, self.optimizer)
-        self.clients = Clients(self.endpoint, router, self.routing if advertised else None, self.signatures)
+        router: SessionRouter = self.routing if self.optimizer is None else Tap(self.routing, self.optimizer)
+        self.clients = LocalClients(self.endpoint, router, self.routing if advertised else None, self.signatures)
         self.sessions = Sessions(self.endpoint, self.neighbors, self.links, router, self.tree, self.signatures)
-        self._agreement = Agreement(self.endpoint, self.links)
+        self._agreement = SettingsCheck(self.endpoint, self.links)
         self.fading = self._fading()
         self._injector: Injector | None = None
         self._hop = {
@@ -279,7 +278,7 @@ class Broker:
         return [link.other_end(self.local.node) for link in self.routing.links]
 
     def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:
-        """Bring a local client in; see `Clients` for these seven and what they raise."""
+        """Bring a local client in; see `LocalClients` for these seven and what they raise."""
         self.clients.attach(client, deliver, recovered)
 
     def detach(self, client: str) -> None:
@@ -328,31 +327,25 @@ class Broker:
         """A message came out of a channel, in order and once."""
         if self.signatures is not None and not self.signatures.admits(message, link.other_end(self.local.node)):
             return
-        handlers = self.sessions.device_handlers if link in self.sessions.links else self._link
-        if self.exchange is not None and handlers is self._link and self.exchange.received(link, message):
+        if self.exchange is not None and self.exchange.received(link, message):
             return
-        handler = handlers.get(type(message))
+        handler = self._link.get(type(message))
         if handler is None:
             self.endpoint.dropped("misplaced")
-            if handlers is self._link:  # such as a SUB at a node that forwards all events
-                self._agreement.tell(link)
+            self._agreement.tell(link)
         elif self._injector is not None:
             self._injector.arrived(link, message, handler)
         else:
             handler(link, message)
 
     def link_failed(self, link: LinkId, reason: str) -> None:
-        if link in self.sessions.links:
-            self.sessions.link_failed(link, reason)
-            return
         if reason == "channel":  # first, so that a repair does not turn to the neighbor that does not answer
             self.neighbors.channel_failed(link.other_end(self.local.node))
         if self.exchange is None or not self.exchange.link_failed(link):
             self.tree.link_failed(link, reason)
 
     def link_unanswered(self, link: LinkId, since: float) -> None:
-        if link not in self.sessions.links:
-            self.neighbors.unanswered(link.other_end(self.local.node), since)
+        self.neighbors.unanswered(link.other_end(self.local.node), since)
 
     def link_pending(self, link: LinkId) -> bool:
         return self.tree.link_pending(link)
@@ -438,12 +431,12 @@ class Broker:
             self.optimizer.consumed(id_of(event))
         session = self.sessions.hops.get(client)
         if session is not None:
-            return session.deliver(plain(event), published_at)
+            return session.deliver(untagged(event), published_at)
         if client not in self.clients:  # a corrupt entry can outlive its client
             return False
         if published_at is not None and not self.clients.wanted_at(client, event.attributes, published_at):
             return False
-        self.clients.deliver(client, plain(event), recovered=published_at is not None)
+        self.clients.deliver(client, untagged(event), recovered=published_at is not None)
         return True
 
     def deliver_recovered(self, event: AnyEvent, published_at: float) -> int:

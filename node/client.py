@@ -22,8 +22,8 @@ from typing import Any, NamedTuple, Self
 from roamcast.node.host import control_protocol
 
 RETRY = 0.02  # s
-LOOK = 1.0  # s that a wait lasts at most before it begins anew: what a signal calls is called in between
-WAITING = 4096  # events kept here while the program waits for an answer
+POLL_INTERVAL = 1.0  # s that a wait lasts at most before it begins anew: what a signal calls is called in between
+MAX_QUEUED_EVENTS = 4096  # events kept here while the program waits for an answer
 
 
 class ClientError(Exception):
@@ -49,7 +49,7 @@ def as_payload(given: object) -> bytes:
     return bytes(given)
 
 
-def note_denied(denied: list[str], filter: str) -> None:
+def report_denied(denied: list[str], filter: str) -> None:
     """Tell the program that a broker has no room for a subscription of its device."""
     if filter not in denied:
         denied.append(filter)
@@ -242,7 +242,7 @@ class Client:
         if "ok" in line:
             self._unanswered = max(self._unanswered - 1, 0)
         elif "event" in line:
-            if len(self._events) >= WAITING:
+            if len(self._events) >= MAX_QUEUED_EVENTS:
                 self._skipped(1)
                 return
             self._events.append(
@@ -256,7 +256,7 @@ class Client:
                 )
             )
         elif "denied" in line:
-            note_denied(self.denied, str(line["denied"]))
+            report_denied(self.denied, str(line["denied"]))
         else:
             self._skipped(int(line.get("lost", 0)))
 
@@ -270,12 +270,12 @@ class Client:
         while (end := self._buffer.find(b"\n")) < 0:
             if len(self._buffer) > control_protocol.MAX_LINE_BYTES:
                 raise ClientError(f"{self._path}: found a program that is not a node; give a node's control socket")
-            left = LOOK if deadline is None else deadline - time.monotonic()
-            self._socket.settimeout(min(max(left, 0.0), LOOK))
+            left = POLL_INTERVAL if deadline is None else deadline - time.monotonic()
+            self._socket.settimeout(min(max(left, 0.0), POLL_INTERVAL))
             try:
                 more = self._socket.recv(65536)
             except (BlockingIOError, TimeoutError):  # nothing has come
-                if left <= LOOK and deadline is not None:
+                if left <= POLL_INTERVAL and deadline is not None:
                     raise TimeoutError from None
                 continue
             except ConnectionError:

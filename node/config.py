@@ -21,7 +21,7 @@ from roamcast.node.schema.config_types import Keys
 class NodeConfig(Keys):
     """Everything about a node that a scenario or a field node's file may choose."""
 
-    def faults(self) -> Iterator[Finding]:
+    def errors(self) -> Iterator[Finding]:
         """(key, found, expected) for each invalid value."""
         for name, key in config.keys().items():  # a program may give anything
             if (kind := type(getattr(self, name))) is not key.python and (kind, key.python) != (int, float):
@@ -34,7 +34,7 @@ class NodeConfig(Keys):
         yield from config.conflicts(values)
         yield from stabilization.lease_errors(values)
 
-    def doubts(self, given: Collection[str] = ()) -> Iterator[tuple[str, str]]:
+    def warnings(self, given: Collection[str] = ()) -> Iterator[tuple[str, str]]:
         """(key, consequence) for each value that is valid but probably unintended. `given`: the keys of a file, whose
         author expects an effect even of a default."""
         given = () if config.includes_defaults(given) else given
@@ -56,7 +56,7 @@ class NodeConfig(Keys):
             yield "diameter", "not set, so the lease was checked for one hop only; give the number of brokers minus one"
 
 
-def parts(key: str) -> dict[str, Any]:
+def implementations(key: str) -> dict[str, Any]:
     """The implementing class for each choice of a key, by name; choices without a class are omitted."""
     found = {}
     for name, choice in config.keys()[key].choices.items():

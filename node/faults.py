@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter, parse
-from roamcast.node.interfaces import Host, Source
+from roamcast.node.interfaces import LocalNode, Source
 from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.strategy import Strategy
 from roamcast.node.routing.table import FilterHash, Hop
@@ -23,10 +23,10 @@ from roamcast.node.types import LinkId
 
 REJOIN = 10.0  # s after a restart during which a link to a former neighbor inherits that neighbor's old entries
 CARRYING_EVENTS = (*wire.EVENTS, wire.Late, wire.InColor)
-ORDERS = ("tables", "clients", "flags", "clocks", "messages", "restart", "watch")
+INJECTION_KINDS = ("tables", "clients", "flags", "clocks", "messages", "restart", "watch")
 
 # Filters as text, by "neighbor ID" or "client NAME". Links do not survive a restart, so they cannot be the keys.
-Saved = Mapping[str, Sequence[str]]
+SavedTable = Mapping[str, Sequence[str]]
 
 
 class Injection(NamedTuple):
@@ -37,10 +37,10 @@ class Injection(NamedTuple):
     share: float = 0.0  # the probability that an entry, flag or message is hit
     seed: int = 0
     duration: float = 0.0  # s, for "messages"
-    saved: Saved = {}  # for "restart"
+    saved: SavedTable = {}  # for "restart"
 
 
-def save(routing: Strategy, local: int) -> Saved:
+def save_table(routing: Strategy, local: int) -> SavedTable:
     """The table of broker `local`, as it would be written to disk."""
     return {_name(hop, local): [str(one) for one in filters.values()] for hop, filters in routing.snapshot().items()}
 
@@ -52,7 +52,7 @@ def _name(hop: Hop, local: int) -> str:
 class Injector:
     """Exists from a broker's first injection on, and records every change of the table from then on."""
 
-    def __init__(self, endpoint: Host, routing: Strategy, sessions: Source, advertising: Source) -> None:
+    def __init__(self, endpoint: LocalNode, routing: Strategy, sessions: Source, advertising: Source) -> None:
         self._env = endpoint.env
         self._local = endpoint.local.node
         self._routing = routing

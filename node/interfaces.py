@@ -22,12 +22,11 @@ from typing import Any, NamedTuple, Protocol
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Runtime
-from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter
-from roamcast.node.routes import Route
-from roamcast.node.types import LinkId, NodeId, Peer
+from roamcast.node.types import LinkId, NodeId, Peer, Route
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
+from roamcast.node.wire.events import AnyEvent
 
 Digest = tuple[
     NodeId, int, int, bytes
@@ -49,7 +48,7 @@ class TreeStatus(NamedTuple):
 
 
 # ---- what lies beneath all parts (node/link/endpoint.py) -----------------------------------------------------
-class Host(Protocol):
+class LocalNode(Protocol):
     """The node that a part belongs to."""
 
     @property
@@ -66,12 +65,12 @@ class Host(Protocol):
         """Count a received datagram or message that was rejected."""
 
 
-class Sender(Host, Protocol):
+class Broadcaster(LocalNode, Protocol):
     def broadcast(self, *messages: wire.Message) -> None:
         """Send these messages in one datagram to all hosts in range."""
 
 
-class Radio(Sender, Protocol):
+class Radio(Broadcaster, Protocol):
     @property
     def counter(self) -> int:
         """Datagrams sent in this life."""
@@ -94,16 +93,6 @@ class Neighborhood(Protocol):
         """The two-way radio neighbors: a live view."""
 
 
-class LossyNeighborhood(Neighborhood, Protocol):
-    def loss(self, node: NodeId) -> float:
-        """The share of a two-way neighbor's beacons that get lost, on a long average."""
-
-
-class BeaconHistory(Protocol):
-    def beacons(self, node: NodeId) -> list[bool]:
-        """Which of a neighbor's latest beacons arrived, oldest first, up to the last one that is overdue."""
-
-
 class HopRelay(Protocol):
     def send(
         self,
@@ -114,11 +103,6 @@ class HopRelay(Protocol):
         tries: int = ...,
     ) -> None:
         """Send a message to a radio neighbor outside the channels, retrying until acknowledged (node/link/relay.py)."""
-
-
-class PacedHop(HopRelay, Protocol):
-    def waits_for(self, to: NodeId) -> bool:
-        """Whether a message to this neighbor is in flight."""
 
 
 class SourceRouting(Protocol):
@@ -134,27 +118,19 @@ class Channels(Protocol):
     def send(self, links: Sequence[LinkId], message: wire.Message) -> None: ...
     def sent_position(self, link: LinkId) -> int: ...
     def received_position(self, link: LinkId) -> int: ...
-
-
-class AcknowledgedChannels(Channels, Protocol):
     def acknowledged_position(self, link: LinkId) -> int: ...
 
 
-class TreeChannels(AcknowledgedChannels, Protocol):
+class TreeChannels(Channels, Protocol):
     def serves_tree(self, link: LinkId) -> bool:
         """Whether the link's channel is open, and not a device's."""
 
 
-class OpeningChannels(Channels, Protocol):
+class ManagedChannels(Channels, Protocol):
     """Adds channels that are not tree links yet, or not any more."""
 
     def open(self, link: LinkId) -> None: ...
     def close(self, link: LinkId) -> None: ...
-
-
-class Transmissions(Protocol):
-    def transmissions(self, link: LinkId) -> tuple[int, int]:
-        """How many transmissions the link's channel has made, and how many of them were repetitions."""
 
 
 class Feeder(Protocol):
@@ -164,17 +140,8 @@ class Feeder(Protocol):
         """An acknowledgement has told something new."""
 
 
-class DeviceChannels(AcknowledgedChannels, Protocol):
-    """Adds the channels to devices, which are not tree links."""
-
-    def open(self, link: LinkId, feeder: Feeder | None = None) -> None: ...
-    def close(self, link: LinkId) -> None: ...
-    def is_open(self, link: LinkId) -> bool: ...
-    def has_room(self, link: LinkId) -> bool: ...
-
-
 # ---- the tree and the routing --------------------------------------------------------------------------
-class Rooted(Protocol):
+class TreeView(Protocol):
     def status(self) -> TreeStatus: ...
 
 
@@ -190,7 +157,7 @@ class Coloring(NamedTuple):
     exchanged: bool  # somewhere, the current tree differs from the old one
 
 
-class Colored(Protocol):
+class ColoredOverlay(Protocol):
     """The colored tree, as its routing sees it. It issues the notice `tree_changed` after each change."""
 
     def coloring(self) -> Coloring: ...
@@ -199,12 +166,6 @@ class Colored(Protocol):
 
     def corrupt_pointers(self, chance: random.Random, share: float) -> int:
         """For an injected fault: damage each color, pointer and flag with probability `share`; returns how many."""
-
-
-class Placed(Protocol):
-    @property
-    def root_path(self) -> Route:
-        """This node, its parent in the tree and so on, as far as is known."""
 
 
 class Router(Protocol):
@@ -216,16 +177,6 @@ class Router(Protocol):
         """Like `unsubscribe` for each, but in one pass."""
 
     def publish(self, event: wire.Event) -> None: ...
-
-
-class Signer(Protocol):
-    def sign(self, event: wire.Event) -> wire.Event:
-        """This node's own event, with its signature."""
-
-
-class Verifier(Protocol):
-    def admits(self, message: wire.Message, giver: NodeId) -> bool:
-        """False, and a record, if the message is or carries an event without a valid signature."""
 
 
 class Exchanger(Protocol):
@@ -245,13 +196,13 @@ class Exchanger(Protocol):
 
 
 PUBLISHERS = "publishers"  # the hop of all local clients in the advertisement table
-Watcher = Callable[[str, Filter, bool], None]  # the hop, the filter, and whether it came or went
+FilterObserver = Callable[[str, Filter, bool], None]  # the hop, the filter, and whether it came or went
 
 
 class Source(Protocol):
     """A part whose own list of filters the routing tables are built from."""
 
-    def watch(self, watcher: Watcher) -> None:
+    def watch(self, watcher: FilterObserver) -> None:
         """Report the present filters, and every change from now on."""
 
 
@@ -262,7 +213,7 @@ class Advertiser(Protocol):
     def unadvertise(self, key: bytes) -> None: ...
 
 
-class FencedRouter(Router, Protocol):
+class SessionRouter(Router, Protocol):
     def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
         """Like `subscribe` for each, but they share messages."""
 
@@ -284,7 +235,7 @@ class Delivery(Protocol):
         """
 
 
-class LateDelivery(Protocol):
+class RecoveryDelivery(Protocol):
     """Local clients and sessions, as recovery sees them."""
 
     def deliver_recovered(self, event: AnyEvent, published_at: float) -> int:
@@ -315,7 +266,9 @@ class NeighborListener(Protocol):
     def digests(self) -> list[Digest]: ...
 
 
-class LinkListener(Protocol):
+class ChannelOwner(Protocol):
+    """The component that receives the messages and failures of a channel."""
+
     def link_message(self, link: LinkId, message: wire.Message) -> None:
         """A channel delivered a message, in order and exactly once."""
 
@@ -327,6 +280,8 @@ class LinkListener(Protocol):
     def link_unanswered(self, link: LinkId, since: float) -> None:
         """Data sent at `since` (s) is being retransmitted because no acknowledgement has arrived."""
 
+
+class LinkListener(ChannelOwner, Protocol):
     def link_pending(self, link: LinkId) -> bool:
         """Whether the far end may have opened this link although it is not open here."""
 

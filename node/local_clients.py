@@ -13,7 +13,7 @@ from typing import cast
 
 from roamcast.node import capacity, wire
 from roamcast.node.advertising import Advertising
-from roamcast.node.event import id_of, named
+from roamcast.node.auth.signatures import Signatures
 from roamcast.node.filters import (
     Attributes,
     Filter,
@@ -23,8 +23,9 @@ from roamcast.node.filters import (
     parse,
     why_unsatisfiable,
 )
-from roamcast.node.interfaces import Advertiser, Host, Router, Signer
-from roamcast.node.types import PREFIX, EventId
+from roamcast.node.interfaces import Advertiser, LocalNode, Router
+from roamcast.node.types import DEVICE_PREFIX, EventId
+from roamcast.node.wire.events import id_of, record_fields
 
 LAST_EVENT = 2**32 - 1  # the highest number that fits an event's id
 MAX_NAME = 64  # characters
@@ -38,9 +39,13 @@ class ClientError(ValueError):
     """A request of a client that cannot be done; the text says why and what to do."""
 
 
-class Clients:
+class LocalClients:
     def __init__(
-        self, endpoint: Host, routing: Router, advertiser: Advertiser | None = None, signer: Signer | None = None
+        self,
+        endpoint: LocalNode,
+        routing: Router,
+        advertiser: Advertiser | None = None,
+        signer: Signatures | None = None,
     ) -> None:
         """With an `advertiser`, advertisements are routed, and clients must advertise before they publish."""
         self._local = endpoint.local
@@ -67,8 +72,8 @@ class Clients:
         ClientError."""
         if not 0 < len(client) <= MAX_NAME:
             raise ClientError(f"client: found {client!r}; expected a name of 1 to {MAX_NAME} characters")
-        if client.startswith(PREFIX):
-            raise ClientError(f"client: found {client!r}; use a name without {PREFIX}, which is for devices")
+        if client.startswith(DEVICE_PREFIX):
+            raise ClientError(f"client: found {client!r}; use a name without {DEVICE_PREFIX}, which is for devices")
         if client in self._deliver:
             raise ClientError(f"client {client!r} is already attached; use another name, or detach it first")
         if len(self._deliver) >= capacity.CLIENTS:
@@ -193,7 +198,7 @@ class Clients:
         """Deliver an event that the client wants and has not had, from the routing or late from a recovery."""
         name = id_of(event)
         if self._deliver[client][recovered](event) is False:
-            self._env.record("undelivered", client=client, **named(event))
+            self._env.record("undelivered", client=client, **record_fields(event))
             return
         self._env.record(
             "delivered",

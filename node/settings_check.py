@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.interfaces import AcknowledgedChannels, Host, LinkHandlers
+from roamcast.node.interfaces import Channels, LinkHandlers, LocalNode
 from roamcast.node.schema.config import defaults
 from roamcast.node.types import LinkId, NodeId
 from roamcast.node.util.containers import SeenSet
@@ -44,10 +44,10 @@ def _printable(text: str) -> str:
     return ascii(text)[1:-1][:LONGEST]
 
 
-class Agreement:
+class SettingsCheck:
     """Records `settings_differ` once per neighbor and key."""
 
-    def __init__(self, endpoint: Host, channels: AcknowledgedChannels) -> None:
+    def __init__(self, endpoint: LocalNode, channels: Channels) -> None:
         self._endpoint = endpoint
         self._channels = channels
         self._ours = ours = shared(endpoint.config)

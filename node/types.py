@@ -10,7 +10,7 @@ from typing import NamedTuple, final
 NodeId = int  # 0 <= id < 2**32, unique in a network
 Epoch = int  # 1 <= epoch < 2**32, another at every start of a node: higher, or with a group key any
 
-PREFIX = "@"  # of what the routing calls a device (node/roaming/session.py)
+DEVICE_PREFIX = "@"  # of what the routing calls a device (node/roaming/session.py)
 
 
 class Peer(NamedTuple):
@@ -52,3 +52,28 @@ class EventId(NamedTuple):
 
     def __str__(self) -> str:
         return f"{self.source}.{self.epoch}.{self.sequence}"
+
+
+Route = tuple[NodeId, ...]
+
+
+def route_index(route: Route, local: NodeId, sender: NodeId) -> int:
+    """Index of this node in a route to follow, along which `sender` has passed the message on: it stands right before
+    this node, and nobody stands there twice. 0 for a route that cannot be, since whoever begins it receives nothing."""
+    at = route.index(local) if local in route else 0
+    return at if at and route[at - 1] == sender and len(set(route)) == len(route) else 0
+
+
+def tree_path(near: Route, far: Route) -> Route:
+    """The path in a tree from one node to another, both included, by their paths towards its root, themselves first;
+    empty where these do not meet."""
+    up = next((at for at, node in enumerate(near) if node in far), None)
+    if up is None:
+        return ()
+    return (*near[:up], *reversed(far[: far.index(near[up]) + 1]))
+
+
+def is_valid_route_record(route: Route, local: NodeId, sender: NodeId) -> bool:
+    """Whether a message can have come by this route, to which each node has added itself: `sender` at last, nobody
+    twice, and this node not yet."""
+    return route[-1:] == (sender,) and local not in route and len(set(route)) == len(route)

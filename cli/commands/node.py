@@ -106,7 +106,7 @@ def run(args: Arguments) -> int:
         raise UserError(str(error)) from None
     from roamcast.node.host import DaemonError, daemon, print_status
 
-    for key, message in settings.config.doubts(file.given if file else ()):
+    for key, message in settings.config.warnings(file.given if file else ()):
         print_status(f"node.{key}: {message}")
     try:
         daemon.run(settings)

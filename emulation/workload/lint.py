@@ -11,10 +11,10 @@ from roamcast.diagnostics import Diagnostic
 from roamcast.emulation.workload import plan, schedule
 from roamcast.node import wire
 from roamcast.node.auth.signatures import SIGNATURE_BYTES
-from roamcast.node.event import size_of
 from roamcast.node.filters import parse, why_unsatisfiable
 from roamcast.node.routing.flooding import MAX_EVENT_BYTES, rebroadcast_rate
 from roamcast.node.util.ratelimit import TokenBucket
+from roamcast.node.wire.events import size_of
 from roamcast.topologies.churn import Spans, is_down
 from roamcast.topologies.scenario import Scenario
 from roamcast.topologies.schema.distributions import Scalar

@@ -23,8 +23,7 @@ from roamcast.node import wire
 from roamcast.node.auth.keys import Key
 from roamcast.node.interfaces import Radio
 from roamcast.node.types import Epoch, NodeId, Peer
-from roamcast.node.util.containers import BoundedDict, SeenSet
-from roamcast.node.util.window import slid
+from roamcast.node.util.containers import BoundedDict, SeenSet, update_window
 
 MAX_PEERS = 1024  # entries of each table
 REPLAY_WINDOW = 64  # packet counters
@@ -73,7 +72,9 @@ class _PeerState:
             return False
         if counter <= self.counter and source != self.source:
             return False  # a late datagram from the peer's former address would redirect our unicasts there
-        window = slid(self.counter, self.seen if now - self.heard_at < MAX_REORDERING else _MASK, counter, _MASK)
+        window = update_window(
+            self.counter, self.seen if now - self.heard_at < MAX_REORDERING else _MASK, counter, _MASK
+        )
         if window is None:
             return False
         (self.counter, self.seen), self.source, self.heard_at = window, source, now

@@ -13,10 +13,10 @@ from roamcast.node import schema, wire
 from roamcast.node.auth import signing
 from roamcast.node.auth.keys import Key
 from roamcast.node.auth.signing import Signing
-from roamcast.node.event import AnyEvent, named, plain
 from roamcast.node.link.endpoint import Endpoint
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import SeenSet
+from roamcast.node.wire.events import AnyEvent, record_fields, untagged
 from roamcast.node.wire.messages import CLASSES
 
 HEAD, SIGNATURE_BYTES = 2, 66
@@ -65,7 +65,7 @@ class Signatures:
         if reason:
             self._endpoint.dropped(reason)
             if self._endpoint.limiter.allow("event_rejected_records"):
-                self._env.record("event_rejected", **named(message), giver=giver, reason=reason)
+                self._env.record("event_rejected", **record_fields(message), giver=giver, reason=reason)
         return not reason
 
     def credible(self, published_at: float) -> float:
@@ -98,4 +98,4 @@ class Signatures:
 def _text(event: AnyEvent, group: Key, head: bytes) -> bytes:
     """What is signed: the event as its publisher made it, in the one encoding that the wire has for it."""
     network = blake2s(key=group.secret, person=b"events").digest()
-    return network + wire.encode_message(plain(event)._replace(hop_count=0, signature=head))
+    return network + wire.encode_message(untagged(event)._replace(hop_count=0, signature=head))

@@ -15,13 +15,13 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple, Protocol
 
 from roamcast.node import wire
-from roamcast.node.event import AnyEvent
 from roamcast.node.exchange.gate import Gate
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import ExchangeListener, Host, LinkHandlers, OpeningChannels
+from roamcast.node.interfaces import ExchangeListener, LinkHandlers, LocalNode, ManagedChannels
 from roamcast.node.overlay import Exchanging
 from roamcast.node.routing.table import FilterHash, SubscriptionTable
 from roamcast.node.types import LinkId
+from roamcast.node.wire.events import AnyEvent
 
 
 class Routing(Protocol):
@@ -49,8 +49,8 @@ class Routing(Protocol):
 class Context(NamedTuple):
     """The collaborators that an exchange may call. The routing owns the table; an exchange only reads it."""
 
-    endpoint: Host
-    channels: OpeningChannels
+    endpoint: LocalNode
+    channels: ManagedChannels
     gate: Gate  # the routing's channels
     tree: Exchanging
     routing: Routing

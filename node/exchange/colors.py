@@ -16,9 +16,9 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from roamcast.node import wire
-from roamcast.node.event import AnyEvent, size_of
 from roamcast.node.exchange import Context
 from roamcast.node.types import LinkId
+from roamcast.node.wire.events import AnyEvent, size_of
 
 
 class Place(NamedTuple):

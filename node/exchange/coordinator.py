@@ -17,8 +17,7 @@ from roamcast.node.exchange.attempts import Attempts
 from roamcast.node.exchange.colors import Place
 from roamcast.node.exchange.participant import Course
 from roamcast.node.overlay import Plan
-from roamcast.node.routes import Route, place
-from roamcast.node.types import LinkId, NodeId
+from roamcast.node.types import LinkId, NodeId, Route, route_index
 from roamcast.node.util.containers import BoundedDict
 
 LONGEST = 128  # brokers in a cycle (schema/messages.toml)
@@ -142,7 +141,7 @@ class Exchange:
     # ---- the lock ----------------------------------------------------------------------------------
     def _lock_received(self, link: LinkId, message: wire.Lock) -> None:
         cycle, sender = message.cycle, link.other_end(self._local)
-        at = place(cycle, self._local, sender)
+        at = route_index(cycle, self._local, sender)
         if not at or not is_cycle(cycle, message.old) or self._link_to(sender) != link:
             self._endpoint.dropped("bad_cycle")
             refusal = "no_path"

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from roamcast.node import wire
-from roamcast.node.interfaces import AcknowledgedChannels
+from roamcast.node.interfaces import Channels
 from roamcast.node.types import LinkId
 
 Send = Callable[[Sequence[LinkId], wire.Message], None]
@@ -17,7 +17,7 @@ Send = Callable[[Sequence[LinkId], wire.Message], None]
 class Gate:
     """A core builds it first, and gives it to the routing as its channels."""
 
-    def __init__(self, channels: AcknowledgedChannels) -> None:
+    def __init__(self, channels: Channels) -> None:
         self.diverted: Send | None = None  # while this broker is locked
         self._send = channels.send
         self.sent_position = channels.sent_position

@@ -20,18 +20,16 @@ from typing import Protocol
 
 from roamcast.node import wire
 from roamcast.node.interfaces import (
+    Broadcaster,
     Exchanger,
     HopHandlers,
     Neighborhood,
-    Placed,
-    Rooted,
     RoutedHandlers,
-    Sender,
     SourceRouting,
+    TreeView,
 )
 from roamcast.node.link.quality import Qualities, Quality
-from roamcast.node.routes import Route, between, has_come
-from roamcast.node.types import LinkId, NodeId, Peer
+from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record, tree_path
 from roamcast.node.util.containers import ExpiringSet
 from roamcast.node.util.timers import PeriodicTimer
 
@@ -48,8 +46,11 @@ PASSED = 32  # scouts that were passed on and are remembered
 PERCENT = 100  # qualities travel in hundredths, counted down from 1
 
 
-class Tree(Placed, Rooted, Protocol):
+class Tree(TreeView, Protocol):
     """This node's place in the tree."""
+
+    @property
+    def root_path(self) -> Route: ...
 
     @property
     def links(self) -> Mapping[NodeId, LinkId]:
@@ -84,7 +85,7 @@ class Fading:
 
     def __init__(
         self,
-        endpoint: Sender,
+        endpoint: Broadcaster,
         neighbors: Neighborhood,
         source_router: SourceRouting,
         tree: Tree,
@@ -194,7 +195,7 @@ class Fading:
         path, status = message.path, self._tree.status()
         if self._local in path[:2] or sender.node not in self._neighbors.two_way or status.seeking:
             return
-        if not has_come(path[::-1], -1, sender.node) or not message.below <= message.reach <= REACH:
+        if not is_valid_route_record(path[::-1], -1, sender.node) or not message.below <= message.reach <= REACH:
             self._endpoint.dropped("bad_route")
         elif sender.node == status.parent:
             self._pass_on(message)
@@ -209,7 +210,7 @@ class Fading:
 
     def _offer(self, near: NodeId, message: wire.Scout, depth: int) -> None:
         """Answer if the link to `near` is good enough, and the cycle that it closes includes the weak link."""
-        way, cycle = message.path[: message.below + 2], between(message.path, self._tree.root_path)
+        way, cycle = message.path[: message.below + 2], tree_path(message.path, self._tree.root_path)
         if len(way) < message.below + 2 or cycle[: len(way)] != way or len(cycle) > CYCLE:
             return
         quality = self._qualities.of_neighbor(near).value

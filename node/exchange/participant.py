@@ -40,7 +40,7 @@ from roamcast.node.overlay import Plan
 from roamcast.node.routing.propagation import MAX_SINCE
 from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
 from roamcast.node.types import LinkId
-from roamcast.node.util.fsm import Changes, State, changed
+from roamcast.node.util.fsm import State, Transitions, transition
 
 FILTERS = frozenset({wire.Sub, wire.Unsub, wire.Snapshot, wire.Owned})  # what changes the table of a link
 REPLAY = wire.Sub((), 0)  # relayed to a new end: ask for a replay over the new link
@@ -60,7 +60,7 @@ class Phase(State):
     OVER = auto()
 
 
-CHANGES: Changes[Phase] = {
+TRANSITIONS: Transitions[Phase] = {
     Phase.LOCKED: {Phase.BEGUN, Phase.RELAYED, Phase.OVER},  # BEGIN passes only the left side and the old link
     Phase.BEGUN: {Phase.RELAYED, Phase.OVER},
     Phase.RELAYED: {Phase.COMMITTED, Phase.OVER},
@@ -108,7 +108,7 @@ class Course:
         self._routing.reconfiguring = True
 
     def _enter(self, phase: Phase) -> None:
-        self.phase = changed(CHANGES, self.phase, phase)
+        self.phase = transition(TRANSITIONS, self.phase, phase)
 
     def _progress(self) -> None:
         """Each step comes once, so nobody can keep this broker locked for long."""

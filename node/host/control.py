@@ -25,7 +25,6 @@ from roamcast.node import wire
 from roamcast.node.auth.signatures import SIGNATURE_BYTES
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
-from roamcast.node.event import id_of
 from roamcast.node.filters import Filter, FilterError, parse
 from roamcast.node.filters.language import Attributes, check_attributes
 from roamcast.node.host import control_protocol
@@ -37,6 +36,7 @@ from roamcast.node.roaming.device import Device
 from roamcast.node.routing import flooding
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
+from roamcast.node.wire.events import id_of
 
 PROGRAM = "local-"  # and a number: the name of a connected program as a client
 MAX_CONNECTIONS = 128

@@ -45,8 +45,7 @@ from roamcast.node.auth.signing import Signing, as_json, from_json
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment, Timer
-from roamcast.node.event import id_of
-from roamcast.node.faults import ORDERS, Injection
+from roamcast.node.faults import INJECTION_KINDS, Injection
 from roamcast.node.filters import Filter, FilterError, parse
 from roamcast.node.host.control_protocol import decode_bytes, encode_bytes
 from roamcast.node.host.journal_replay import Replayed
@@ -59,6 +58,7 @@ from roamcast.node.schema.config import selected_plugins
 from roamcast.node.schema.plugins import PARTS, Plugin, source_digest
 from roamcast.node.schema.strict_parsing import unique_keys
 from roamcast.node.types import Epoch, EventId, NodeId
+from roamcast.node.wire.events import id_of
 
 FORMAT = 1
 LONGEST_LINE = 1 << 24  # bytes
@@ -396,7 +396,7 @@ def _begin(header: dict[str, Any], keys: Keyring | None) -> tuple[Broker, Replay
         raise JournalError(f"node {node} in epoch {epoch}, which is not a valid identity: restore the file from a copy")
     _same_parts(header)
     config = NodeConfig(**header["config"])
-    for name, found, cure in config.faults():
+    for name, found, cure in config.errors():
         raise JournalError(f"{name} of the config is {found}, and a node takes {cure}: restore the file from a copy")
     env = Replayed(node, header["random"])
     env.time = _time(header.get("t", 0.0), -LATEST)  # older journals have none; in real time it may precede the run
@@ -491,7 +491,7 @@ def _count_junk(broker: Broker, junk: Mapping[str, int]) -> None:
 
 def _injection(line: dict[str, Any]) -> Injection:
     """Converts every field, so that a damaged line fails here and not inside the node."""
-    if line["what"] not in ORDERS:
+    if line["what"] not in INJECTION_KINDS:
         raise ValueError("unknown kind of injection")
     saved = {hop: [str(parse(text)) for text in filters] for hop, filters in line["saved"].items()}
     share, duration = float(line["share"]), float(line["duration"])

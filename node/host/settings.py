@@ -249,7 +249,7 @@ def _config(path: Path, table: Mapping[str, Any], place: str = "node") -> NodeCo
             raise SettingsError(f"{path}: {place}.{name}: found {shown}; it takes {_AN[key.python]}")
         found[name] = value
     config = NodeConfig(**found)
-    for name, what, cure in config.faults():
+    for name, what, cure in config.errors():
         raise SettingsError(f"{path}: {place}.{name}: found {what}; it takes {cure}")
     for name, what, cure in config.mismatches():
         raise SettingsError(f"{path}: {place}.{name}: found {what}; {cure}")

@@ -17,9 +17,9 @@ from typing import TypeAlias
 from roamcast.node import capacity, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Timer
-from roamcast.node.interfaces import Feeder
+from roamcast.node.interfaces import ChannelOwner, Feeder
 from roamcast.node.types import LinkId, NodeId
-from roamcast.node.util.fsm import Changes, State, changed
+from roamcast.node.util.fsm import State, Transitions, transition
 
 SPAN = 64  # sequence numbers in flight at most: what `beyond` of an ACK can name
 PIECE = 1024  # bytes of encoded message that one DATA or FRAGMENT carries at most
@@ -40,7 +40,11 @@ class Phase(State):
     ENDED = auto()
 
 
-CHANGES: Changes[Phase] = {Phase.OPEN: {Phase.FAILED, Phase.ENDED}, Phase.FAILED: {Phase.ENDED}, Phase.ENDED: set()}
+TRANSITIONS: Transitions[Phase] = {
+    Phase.OPEN: {Phase.FAILED, Phase.ENDED},
+    Phase.FAILED: {Phase.ENDED},
+    Phase.ENDED: set(),
+}
 
 
 class RoundTrip:
@@ -121,7 +125,8 @@ class SentSegment:
 class Channel:
     """The state of one link incarnation at one of its ends."""
 
-    def __init__(self, link: LinkId, far: NodeId, config: NodeConfig) -> None:
+    def __init__(self, link: LinkId, far: NodeId, config: NodeConfig, owner: ChannelOwner) -> None:
+        self.owner = owner
         self.link = link
         self.far = far
         self._phase = Phase.OPEN
@@ -346,11 +351,11 @@ class Channel:
 
     def fail(self) -> None:
         """Nothing is sent or delivered any more."""
-        self._phase, self.closed = changed(CHANGES, self._phase, Phase.FAILED), True
+        self._phase, self.closed = transition(TRANSITIONS, self._phase, Phase.FAILED), True
 
     def end(self) -> None:
         """Likewise, and the memory is given back."""
-        self._phase, self.closed = changed(CHANGES, self._phase, Phase.ENDED), True
+        self._phase, self.closed = transition(TRANSITIONS, self._phase, Phase.ENDED), True
         for timer in (self.timer, self.ack_timer, self.gap_timer, self.idle_timer):
             if timer is not None:
                 timer.cancel()

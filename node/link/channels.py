@@ -24,13 +24,13 @@ from functools import partial
 from typing import TypeVar
 
 from roamcast.node import capacity, wire
-from roamcast.node.event import event_in
-from roamcast.node.interfaces import Feeder, HopHandlers, LinkListener, Neighborhood, Radio
+from roamcast.node.interfaces import ChannelOwner, Feeder, HopHandlers, LinkListener, Neighborhood, Radio
 from roamcast.node.link.airtime import broadcast_is_cheaper
 from roamcast.node.link.channel import PIECE, SEQUENCES, SPAN, Carrier, Channel, Segment, SentSegment
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.workqueue import Job, Lane
+from roamcast.node.wire.events import carried_event_id
 
 # bytes of messages in one datagram; more than 23 of them take two bytes to count
 BODY = wire.MAX_DATAGRAM - wire.overhead(tagged=True) - 2
@@ -81,14 +81,14 @@ class ChannelManager:
         }
 
     # ---- what others ask --------------------------------------------------------------
-    def open(self, link: LinkId, feeder: Feeder | None = None) -> None:
+    def open(self, link: LinkId, feeder: Feeder | None = None, owner: ChannelOwner | None = None) -> None:
         """Begin a channel at sequence number 0; harmless when it is open. A feeder never shares one, and gives way."""
         if (held := self._links.get(link)) is not None and held.feeder not in (None, feeder):
             self._fail(held, "superseded")  # the far end chooses the link token, and may reuse that of a session
         if link in self._links:
             return
         far = link.other_end(self._local)
-        channel = Channel(link, far, self._config)
+        channel = Channel(link, far, self._config, owner or self._listener)
         channel.feeder = feeder
         self._links[link] = self._channels[far, link.link_token] = channel
         self._watch_idle(channel)
@@ -121,7 +121,7 @@ class ChannelManager:
         except wire.TooLong:
             for link in links:
                 if link in self._links:
-                    self._overflow(self._links[link], message, event_in(message))
+                    self._overflow(self._links[link], message, carried_event_id(message))
             return
         size, event, droppable = sum(p.size for p in parcels), parcels[0].event, parcels[0].droppable
         once = droppable and not self._config.retransmission and parcels[0].whole
@@ -192,7 +192,7 @@ class ChannelManager:
     # ---- queueing ---------------------------------------------------------------------------
     @staticmethod
     def _parcels(message: wire.Message) -> list[Segment]:
-        event, encoded = event_in(message), wire.encode_message(message)
+        event, encoded = carried_event_id(message), wire.encode_message(message)
         size, droppable = len(encoded), type(message) in DROPPABLE
         if size <= PIECE:
             return [Segment(message, encoded, True, droppable, event)]
@@ -343,7 +343,7 @@ class ChannelManager:
         if now < deadline - 1e-9:
             self._set_timer(channel)
         elif channel.timed_out(now, BODY - ENVELOPE - ADDRESSEE):
-            self._listener.link_unanswered(channel.link, next(iter(channel.flights.values())).sent_at)
+            channel.owner.link_unanswered(channel.link, next(iter(channel.flights.values())).sent_at)
             self._wake(channel)
         else:
             self._fail(channel, "channel")
@@ -359,7 +359,7 @@ class ChannelManager:
         if channel.closed:
             return
         channel.fail()
-        self._listener.link_failed(channel.link, reason)
+        channel.owner.link_failed(channel.link, reason)
 
     # ---- receiving --------------------------------------------------------------------------
     def _data(self, sender: Peer, message: wire.Data | wire.Fragment) -> None:
@@ -381,7 +381,7 @@ class ChannelManager:
                 elif channel is not None and channel.closed:
                     self._endpoint.dropped("dead_link")
                 elif channel is not None:
-                    self._listener.link_message(channel.link, message.message)
+                    channel.owner.link_message(channel.link, message.message)
                 return
 
     def _unknown(self, sender: Peer, link_token: int) -> Channel | None:
@@ -420,7 +420,7 @@ class ChannelManager:
             self._fail(channel, "malformed")
             return
         if message is not None:
-            self._listener.link_message(channel.link, message)
+            channel.owner.link_message(channel.link, message)
 
     def _acknowledge(self, channel: Channel) -> None:
         if channel.closed:

@@ -22,7 +22,7 @@ from roamcast.node.environment import Timer
 from roamcast.node.link.hello import TURN, Known
 from roamcast.node.link.relay import WAITS
 from roamcast.node.types import Epoch, Peer
-from roamcast.node.util.window import slid
+from roamcast.node.util.containers import update_window
 
 REPLAY_WINDOW = 64  # counters behind the newest that are still told apart
 BEACONS = 16  # beacons remembered a neighbor
@@ -194,7 +194,7 @@ class Neighbor:
         if ahead <= -REPLAY_WINDOW:
             self.strange += 1
             return False
-        window = slid(self.counter, self.seen, counter, REPLAY_MASK)
+        window = update_window(self.counter, self.seen, counter, REPLAY_MASK)
         if window is None:
             return False
         self.counter, self.seen = window

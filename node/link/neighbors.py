@@ -77,7 +77,7 @@ class Neighbors:
     def start(self) -> None:
         """Begin to beacon, at a random moment of the first interval."""
         delay = self._env.random.uniform(0.0, self._config.hello_interval)
-        self._timer = self._env.call_later(self._rhythm.begin(delay), self._beacon)
+        self._timer = self._env.call_later(self._rhythm.first_delay(delay), self._beacon)
 
     def stop(self) -> None:
         """Fall silent; no more upcalls."""
@@ -175,7 +175,7 @@ class Neighbors:
     def _beacon(self) -> None:
         config = self._config
         interval = config.hello_interval * self._env.random.uniform(0.9, 1.1)
-        self._timer = self._env.call_later(self._rhythm.next(interval), self._beacon)
+        self._timer = self._env.call_later(self._rhythm.next_delay(interval), self._beacon)
         self._sequence += 1
         missed, self._missed = tuple(self._missed), {}
         digests = tuple(self._listener.digests()[:DIGESTS])

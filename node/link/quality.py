@@ -11,7 +11,9 @@ from __future__ import annotations
 import math
 from typing import NamedTuple
 
-from roamcast.node.interfaces import BeaconHistory, Host, Transmissions
+from roamcast.node.interfaces import LocalNode
+from roamcast.node.link.channels import ChannelManager
+from roamcast.node.link.neighbors import Neighbors
 from roamcast.node.types import LinkId, NodeId
 from roamcast.node.util.containers import BoundedDict
 
@@ -74,7 +76,7 @@ class _Retries(NamedTuple):
 class Qualities:
     """The quality of the links to all neighbors."""
 
-    def __init__(self, host: Host, neighbors: BeaconHistory, channels: Transmissions) -> None:
+    def __init__(self, host: LocalNode, neighbors: Neighbors, channels: ChannelManager) -> None:
         self._host, self._neighbors, self._channels = host, neighbors, channels
         self._env = host.env
         self._signals: BoundedDict[NodeId, Trend] = BoundedDict(PEERS)

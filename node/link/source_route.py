@@ -14,17 +14,17 @@ from collections import deque
 from functools import partial
 
 from roamcast.node import wire
-from roamcast.node.interfaces import HopHandlers, Host, PacedHop, SourceRouteListener
+from roamcast.node.interfaces import HopHandlers, LocalNode, SourceRouteListener
 from roamcast.node.link.fragments import Parts
-from roamcast.node.routes import Route, place
-from roamcast.node.types import NodeId, Peer
+from roamcast.node.link.relay import Relay
+from roamcast.node.types import NodeId, Peer, Route, route_index
 
 PACE = 0.002  # s between two looks at whether a part may leave
 WAITING = 512  # parts for all neighbors together
 
 
 class SourceRouter:
-    def __init__(self, endpoint: Host, relay: PacedHop, listener: SourceRouteListener) -> None:
+    def __init__(self, endpoint: LocalNode, relay: Relay, listener: SourceRouteListener) -> None:
         self._endpoint = endpoint
         self._local = endpoint.local.node
         self._relay = relay
@@ -72,7 +72,7 @@ class SourceRouter:
 
     def _routed(self, sender: Peer, message: wire.Routed) -> None:
         route = message.route
-        at = place(route, self._local, sender.node)
+        at = route_index(route, self._local, sender.node)
         if not at:
             self._endpoint.dropped("bad_route")
         elif at + 1 < len(route):

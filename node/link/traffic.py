@@ -52,11 +52,11 @@ class Traffic:
         self._datagrams_received = 0
 
     def start(self) -> None:
-        self._env.call_later(self._rhythm.begin(self._interval), self._tick)
+        self._env.call_later(self._rhythm.first_delay(self._interval), self._tick)
 
     def _tick(self) -> None:
         self.report()
-        self._env.call_later(self._rhythm.next(self._interval), self._tick)
+        self._env.call_later(self._rhythm.next_delay(self._interval), self._tick)
 
     def report(self) -> None:
         """Write the record, if anything happened, and begin again from zero."""

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import NamedTuple, Protocol
 
-from roamcast.node.interfaces import Channels, Exchanger, Host, LinkHandlers
+from roamcast.node.interfaces import Channels, Exchanger, LinkHandlers, LocalNode
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import EventId, LinkId, NodeId
 
@@ -30,7 +30,7 @@ class Costs(Protocol):
 class Context(NamedTuple):
     """The collaborators that an optimizer may call. It only reads `links` and `table`."""
 
-    endpoint: Host
+    endpoint: LocalNode
     channels: Channels
     links: Collection[LinkId]  # the tree links of this node: a live view
     exchanger: Exchanger

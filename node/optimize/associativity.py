@@ -28,9 +28,8 @@ from roamcast.node.filters import Filter
 from roamcast.node.filters.zones import EMPTY_ZONE, Size, Zone, ZoneError, measure_overlap, overlapping
 from roamcast.node.interfaces import LinkHandlers
 from roamcast.node.optimize import Context
-from roamcast.node.routes import Route
 from roamcast.node.routing.table import digest_of
-from roamcast.node.types import EventId, LinkId, NodeId
+from roamcast.node.types import EventId, LinkId, NodeId, Route
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.timers import PeriodicTimer
 from roamcast.node.util.workqueue import Job, Lane

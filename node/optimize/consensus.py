@@ -20,8 +20,7 @@ from roamcast.node.optimize import Context
 from roamcast.node.optimize.bloom import Cache, Sample
 from roamcast.node.optimize.cycle import Cycle, Heuristic
 from roamcast.node.optimize.environment import BROKERS, Environment
-from roamcast.node.routes import Route, has_come, place
-from roamcast.node.types import EventId, LinkId, NodeId
+from roamcast.node.types import EventId, LinkId, NodeId, Route, is_valid_route_record, route_index
 from roamcast.node.util.ratelimit import Limit, Rate
 from roamcast.node.util.timers import PeriodicTimer
 
@@ -86,7 +85,7 @@ class Consensus:
     def _broadcast_received(self, link: LinkId, message: wire.CostBroadcast) -> None:
         path, processing, links, bloom = message.path, message.processing, message.links, message.bloom
         sender = link.other_end(self._local)
-        if len(path) > self._config.optimize_hops or not has_come(path, self._local, sender):
+        if len(path) > self._config.optimize_hops or not is_valid_route_record(path, self._local, sender):
             self._endpoint.dropped("bad_path")
         elif not (_within(processing, len(path)) and _within(links, len(path) - 1)):
             self._endpoint.dropped("bad_cost")
@@ -113,7 +112,7 @@ class Consensus:
     # ---- algorithm 18 ---------------------------------------------------------------------------
     def _request_received(self, link: LinkId, message: wire.CostRequest) -> None:
         size = len(message.cycle)
-        at = place(message.cycle, self._local, link.other_end(self._local))
+        at = route_index(message.cycle, self._local, link.other_end(self._local))
         if not at or not 3 <= size <= self._config.optimize_hops + 1:
             self._endpoint.dropped("bad_path")
         elif not (

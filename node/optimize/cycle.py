@@ -8,8 +8,7 @@ from __future__ import annotations
 
 from typing import NamedTuple, Protocol
 
-from roamcast.node.routes import Route
-from roamcast.node.types import NodeId
+from roamcast.node.types import NodeId, Route
 
 
 class Cycle(NamedTuple):

@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from roamcast.node import wire
-from roamcast.node.event import id_of
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import FencedRouter
+from roamcast.node.interfaces import SessionRouter
 from roamcast.node.optimize import Optimizer
 from roamcast.node.types import LinkId
+from roamcast.node.wire.events import id_of
 
 
 class Tap:
     """Stands between the routing and the local clients and sessions."""
 
-    def __init__(self, routing: FencedRouter, optimizer: Optimizer) -> None:
+    def __init__(self, routing: SessionRouter, optimizer: Optimizer) -> None:
         self._routing, self._optimizer = routing, optimizer
 
     def subscribe(self, client: str, wanted: Filter) -> None:

@@ -22,8 +22,7 @@ from roamcast.node.interfaces import (
     TreeListener,
 )
 from roamcast.node.interfaces import TreeStatus as TreeStatus
-from roamcast.node.routes import Route
-from roamcast.node.types import LinkId, NodeId, Peer
+from roamcast.node.types import LinkId, NodeId, Peer, Route
 
 
 class Context(NamedTuple):

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from roamcast.node.interfaces import Host
+from roamcast.node.interfaces import LocalNode
 
 
-def can_add_link(host: Host, links: int) -> bool:
+def can_add_link(host: LocalNode, links: int) -> bool:
     """Return whether a broker with this many links may open another, and record a refusal."""
     if links < host.config.max_links:
         return True

@@ -71,8 +71,7 @@ from roamcast.node.interfaces import HopHandlers
 from roamcast.node.overlay import Context
 from roamcast.node.overlay.degree import can_add_link
 from roamcast.node.overlay.maodv.position import Position, Standing
-from roamcast.node.routes import Route, place
-from roamcast.node.types import LinkId, NodeId, Peer
+from roamcast.node.types import LinkId, NodeId, Peer, Route, route_index
 from roamcast.node.util.containers import BoundedDict, SeenSet
 
 ROUTE = 64  # nodes of a route, from the root that asks to the far new end
@@ -238,7 +237,7 @@ class Join:
 
     def _join_on_route(self, sender: NodeId, message: wire.Join) -> None:
         route = message.route
-        at = place(route, self._local, sender)
+        at = route_index(route, self._local, sender)
         if not at:
             self._endpoint.dropped("bad_route")
             return
@@ -341,7 +340,7 @@ class Join:
     # ---- activation ---------------------------------------------------------------------------------
     def _activate(self, sender: Peer, message: wire.Activate) -> None:
         route = message.route
-        at = place(route, self._local, sender.node)
+        at = route_index(route, self._local, sender.node)
         if not at:
             self._endpoint.dropped("bad_route")
             return
@@ -439,7 +438,7 @@ class Join:
     def _replaced(self, sender: Peer, message: wire.Replaced) -> None:
         path = message.path
         reconfiguration_id, new = LinkId(*message.reconfiguration_id), LinkId(*message.new)
-        at = place(path, self._local, sender.node)
+        at = route_index(path, self._local, sender.node)
         if not at or {path[0], path[-1]} != {reconfiguration_id.low, reconfiguration_id.high}:
             self._endpoint.dropped("bad_route")
         elif at + 1 < len(path):

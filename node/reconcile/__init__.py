@@ -27,7 +27,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Generic, NamedTuple, Protocol, TypeVar
 
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import Channels, Host, LinkHandlers, RoutedHandlers, SourceRouting
+from roamcast.node.interfaces import Channels, LinkHandlers, LocalNode, RoutedHandlers, SourceRouting
 from roamcast.node.routing.table import FilterHash, SubscriptionTable
 from roamcast.node.types import LinkId, NodeId
 
@@ -108,7 +108,7 @@ R_co = TypeVar("R_co", bound=ChannelManager, covariant=True)
 class Context(NamedTuple, Generic[R_co]):
     """The collaborators that a protocol may call. The routing owns the table; a protocol only reads it."""
 
-    endpoint: Host
+    endpoint: LocalNode
     channels: Channels
     source_router: SourceRouting  # the papers' "out of band"; it may get lost
     routing: R_co

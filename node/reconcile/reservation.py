@@ -17,8 +17,7 @@ from roamcast.node.environment import Timer
 from roamcast.node.interfaces import LinkHandlers
 from roamcast.node.reconcile import Context, Path, Routing, crossing
 from roamcast.node.reconcile.new_end import NewEnd
-from roamcast.node.routes import place
-from roamcast.node.types import LinkId
+from roamcast.node.types import LinkId, route_index
 
 
 class Course:
@@ -150,7 +149,7 @@ class Reservation:
 
     def _reserve_received(self, link: LinkId, message: wire.Reserve) -> None:
         reconfiguration_id, new, path = LinkId(*message.reconfiguration_id), LinkId(*message.new), message.path
-        at = place(path, self._local, link.other_end(self._local))
+        at = route_index(path, self._local, link.other_end(self._local))
         turn = crossing(path, new)
         if (
             turn is None

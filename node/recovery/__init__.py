@@ -19,23 +19,23 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from typing import NamedTuple, Protocol
 
-from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import Channels, Host, LateDelivery, LinkHandlers, RoutedHandlers, SourceRouting
+from roamcast.node.interfaces import Channels, LinkHandlers, LocalNode, RecoveryDelivery, RoutedHandlers, SourceRouting
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import LinkId
+from roamcast.node.wire.events import AnyEvent
 
 
 class Context(NamedTuple):
     """The collaborators that recovery may call. It only reads the routing's table and memory of events."""
 
-    endpoint: Host
+    endpoint: LocalNode
     channels: Channels  # gossip and counters, over tree links. May get lost
     source_router: SourceRouting  # may get lost. A neighbor is a route of two
     table: SubscriptionTable
     seen: SeenEvents  # what came here over the tree, or began here
-    delivery: LateDelivery
+    delivery: RecoveryDelivery
     tree_links: Callable[[], Collection[LinkId]] = tuple  # returns the open links; needed only with covering
 
 

@@ -13,7 +13,7 @@ from collections.abc import Callable
 
 from roamcast.node import wire
 from roamcast.node.environment import Timer
-from roamcast.node.interfaces import Channels, Host
+from roamcast.node.interfaces import Channels, LocalNode
 from roamcast.node.recovery.counters import Counter, Numbers
 from roamcast.node.types import Epoch, LinkId, NodeId
 
@@ -26,7 +26,7 @@ MAX_DUE = 1 << 18  # counters, for all links together; an event that follows sti
 
 class Adverts:
     def __init__(
-        self, endpoint: Host, channels: Channels, links_for: Callable[[bytes], list[LinkId]], numbers: Numbers
+        self, endpoint: LocalNode, channels: Channels, links_for: Callable[[bytes], list[LinkId]], numbers: Numbers
     ) -> None:
         """`links_for(key)` returns the links that subscribe to the events of a pattern."""
         self._env, self._limiter = endpoint.env, endpoint.limiter

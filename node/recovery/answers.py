@@ -10,10 +10,10 @@ from __future__ import annotations
 from collections import deque
 
 from roamcast.node import wire
-from roamcast.node.event import AnyEvent, Key, age_of, key_of, size_of
-from roamcast.node.interfaces import Host, SourceRouting
+from roamcast.node.interfaces import LocalNode, SourceRouting
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import BoundedDict
+from roamcast.node.wire.events import AnyEvent, EventKey, age_of, key_of, size_of
 
 WAITING = 512  # answers that wait
 AT_ONCE, BYTES = 8, 16384  # that leave together, and their bytes ...
@@ -22,13 +22,13 @@ REMEMBERED = 4096  # answers given lately
 
 
 class Answers:
-    def __init__(self, endpoint: Host, source_router: SourceRouting) -> None:
+    def __init__(self, endpoint: LocalNode, source_router: SourceRouting) -> None:
         self._endpoint = endpoint
         self._env = endpoint.env
         self._interval = endpoint.config.gossip_interval  # s
         self._source_router = source_router
         self._waiting: deque[tuple[tuple[NodeId, ...], AnyEvent, float]] = deque()
-        self._given: BoundedDict[tuple[NodeId, Key], float] = BoundedDict(REMEMBERED)
+        self._given: BoundedDict[tuple[NodeId, EventKey], float] = BoundedDict(REMEMBERED)
         self._running = False
 
     def put(self, route: tuple[NodeId, ...], event: AnyEvent, published_at: float) -> None:

@@ -17,10 +17,10 @@ from random import Random
 from typing import NamedTuple
 
 from roamcast.node import wire
-from roamcast.node.event import AnyEvent, Key, id_of, key_of, size_of
 from roamcast.node.filters import Filter
 from roamcast.node.types import Epoch, EventId, NodeId
 from roamcast.node.util.containers import BoundedDict
+from roamcast.node.wire.events import AnyEvent, EventKey, id_of, key_of, size_of
 
 SCANS = 1024  # filters whose events are remembered
 FOUND = 1 << 16  # events of all of them together; a member can have each filter match the whole cache
@@ -28,7 +28,7 @@ FOUND = 1 << 16  # events of all of them together; a member can have each filter
 Number = tuple[bytes, NodeId, Epoch, int]  # filter's hash, source, its epoch, number among its events for the filter
 
 
-def key_of_number(number: Number) -> Key:
+def key_of_number(number: Number) -> EventKey:
     """The salt of the filter's hash would not keep a tuple's hash from colliding."""
     return number[0] + key_of(*number[1:])
 
@@ -48,11 +48,11 @@ class Cache:
         """`most`: bytes; `lifetime`: s; `eviction`: "fifo" or "random"."""
         self._most, self._lifetime = most, lifetime
         self._now = now
-        self._entries: OrderedDict[Key, Entry] = OrderedDict()
-        self._numbered: dict[Key, Key] = {}
+        self._entries: OrderedDict[EventKey, Entry] = OrderedDict()
+        self._numbered: dict[EventKey, EventKey] = {}
         self._others = _Pool(eviction, chance)  # neither published nor subscribed here: they go first
         self._ours = _Pool(eviction, chance)
-        self._scans: BoundedDict[bytes, tuple[int, dict[Key, EventId]]] = BoundedDict(SCANS)
+        self._scans: BoundedDict[bytes, tuple[int, dict[EventKey, EventId]]] = BoundedDict(SCANS)
         self._serial = 0
         self.bytes = 0
 
@@ -83,7 +83,7 @@ class Cache:
         self._expire()
         return self._given(key_of(*name))
 
-    def _given(self, name: Key) -> AnyEvent | None:
+    def _given(self, name: EventKey) -> AnyEvent | None:
         entry = self._entries.get(name)
         return None if entry is None or entry.published_at < self._now() - self._lifetime else entry.event
 
@@ -126,7 +126,7 @@ class Cache:
                 break
             self._drop(name)
 
-    def _drop(self, name: Key) -> None:
+    def _drop(self, name: EventKey) -> None:
         event = self._entries[name].event
         self.bytes -= self._entries.pop(name).size
         (self._ours if name in self._ours else self._others).remove(name)
@@ -135,7 +135,7 @@ class Cache:
                 del self._numbered[number]
 
 
-def _numbers(event: AnyEvent) -> Iterable[Key]:
+def _numbers(event: AnyEvent) -> Iterable[EventKey]:
     if type(event) is not wire.TaggedEvent:
         return ()
     return [key_of_number((key, event.source, event.epoch, number)) for key, number in event.counters]
@@ -146,25 +146,25 @@ class _Pool:
 
     def __init__(self, eviction: str, chance: Random) -> None:
         self._chance = chance if eviction == "random" else None
-        self._places: OrderedDict[Key, int] = OrderedDict()
-        self._list: list[Key] = []
+        self._places: OrderedDict[EventKey, int] = OrderedDict()
+        self._list: list[EventKey] = []
 
     def __len__(self) -> int:
         return len(self._list)
 
-    def __contains__(self, name: Key) -> bool:
+    def __contains__(self, name: EventKey) -> bool:
         return name in self._places
 
-    def add(self, name: Key) -> None:
+    def add(self, name: EventKey) -> None:
         self._places[name] = len(self._list)
         self._list.append(name)
 
-    def victim(self) -> Key:
+    def victim(self) -> EventKey:
         if self._chance is None:
             return next(iter(self._places))
         return self._list[self._chance.randrange(len(self._list))]
 
-    def remove(self, name: Key) -> None:
+    def remove(self, name: EventKey) -> None:
         place, last = self._places.pop(name), self._list.pop()
         if last != name:
             self._list[place] = last

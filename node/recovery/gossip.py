@@ -10,7 +10,6 @@ from __future__ import annotations
 
 from roamcast.node import wire
 from roamcast.node.environment import Timer
-from roamcast.node.event import AnyEvent, id_of, named
 from roamcast.node.filters import Filter, covers
 from roamcast.node.interfaces import LinkHandlers, RoutedHandlers
 from roamcast.node.recovery import Context
@@ -18,10 +17,10 @@ from roamcast.node.recovery.answers import Answers
 from roamcast.node.recovery.cache import Cache
 from roamcast.node.recovery.digest import Digest, too_large
 from roamcast.node.recovery.interval import Interval
-from roamcast.node.routes import Route, has_come
 from roamcast.node.routing.duplicates import RecoveredEvents, SeenEvents
-from roamcast.node.types import EventId, LinkId, NodeId
+from roamcast.node.types import EventId, LinkId, NodeId, Route, is_valid_route_record
 from roamcast.node.util.ratelimit import Limit, Rate
+from roamcast.node.wire.events import AnyEvent, id_of, record_fields
 
 FARTHEST = 64  # ids in a route (schema/messages.toml)
 HANDLED = 256  # messages of one neighbor in a gossip interval; more are turned away
@@ -89,7 +88,7 @@ class Gossip:
     ) -> list[str]:
         """The clients, unless they have had this event from a cache."""
         if clients and self._recovered.has(*event[:4], published_at):
-            self._env.record("duplicate", **named(event), link=str(arrival))
+            self._env.record("duplicate", **record_fields(event), link=str(arrival))
             return []
         return clients
 
@@ -125,7 +124,7 @@ class Gossip:
 
     def came_well(self, link: LinkId, route: Route, digest: Digest) -> bool:
         """Whether gossip from this link may be listened to; what may not is counted."""
-        if not has_come(route, self._local, link.other_end(self._local)):
+        if not is_valid_route_record(route, self._local, link.other_end(self._local)):
             self._endpoint.dropped("bad_route")
             return False
         return self.in_bounds(route[-1], digest)
@@ -182,7 +181,7 @@ class Gossip:
             since, rounds = asked
             self._env.record(
                 "event_recovered",
-                **named(event),
+                **record_fields(event),
                 giver=route[0],
                 rounds=rounds,
                 seconds=round(self._env.now() - since, 6),

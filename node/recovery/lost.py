@@ -10,9 +10,9 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Callable, Iterable
 
-from roamcast.node.event import Key
 from roamcast.node.recovery.cache import Number, key_of_number
 from roamcast.node.types import Epoch, NodeId
+from roamcast.node.wire.events import EventKey
 
 MOST = 4096  # entries
 
@@ -33,8 +33,8 @@ class Lost:
         """`patience`: s that an entry is kept."""
         self._patience, self._now = patience, now
         # oldest first. A plain dict that loses its first entries is slow to find the next one
-        self._entries: OrderedDict[Key, Loss] = OrderedDict()
-        self._of: dict[bytes, dict[Key, Loss]] = {}  # the same by filter
+        self._entries: OrderedDict[EventKey, Loss] = OrderedDict()
+        self._of: dict[bytes, dict[EventKey, Loss]] = {}  # the same by filter
         self.given_up = 0
 
     def __len__(self) -> int:
@@ -93,11 +93,11 @@ class Lost:
                 break
             self._give_up(key)
 
-    def _give_up(self, key: Key) -> None:
+    def _give_up(self, key: EventKey) -> None:
         self._take(key)
         self.given_up += 1
 
-    def _take(self, key: Key) -> Loss:
+    def _take(self, key: EventKey) -> Loss:
         loss = self._entries.pop(key)
         own = self._of[loss.number[0]]
         del own[key]

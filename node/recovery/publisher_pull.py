@@ -11,8 +11,7 @@ from roamcast.node import wire
 from roamcast.node.recovery import Context
 from roamcast.node.recovery.digest import grouped, items
 from roamcast.node.recovery.pull import Pull
-from roamcast.node.routes import place
-from roamcast.node.types import NodeId
+from roamcast.node.types import NodeId, route_index
 from roamcast.node.util.containers import BoundedDict
 
 SOURCES = 1024  # to which a route is known
@@ -44,7 +43,7 @@ class PublisherPull(Pull):
     def _pull_received(self, hop: tuple[NodeId, ...], message: wire.PublisherPull) -> None:
         # handleGossipMsg
         route = message.route
-        at = place(route, self._local, hop[0])
+        at = route_index(route, self._local, hop[0])
         if not at:
             self._endpoint.dropped("bad_route")
             return

@@ -8,7 +8,6 @@ lost meanwhile (the paper's footnote 6).
 from __future__ import annotations
 
 from roamcast.node import wire
-from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter
 from roamcast.node.recovery import Context
 from roamcast.node.recovery.adverts import Adverts
@@ -17,8 +16,8 @@ from roamcast.node.recovery.counters import Counter, Numbers, Published
 from roamcast.node.recovery.covered import CoveredPatterns
 from roamcast.node.recovery.gossip import FARTHEST, Gossip
 from roamcast.node.recovery.lost import Lost
-from roamcast.node.routes import has_come
-from roamcast.node.types import LinkId
+from roamcast.node.types import LinkId, is_valid_route_record
+from roamcast.node.wire.events import AnyEvent
 
 NOTICED = 1024  # losses in one input, and those of one counter more
 
@@ -89,7 +88,7 @@ class Pull(Gossip):
         route = event.route
         if not route:
             return event
-        if route[0] != event.source or not has_come(route, self._local, arrival.other_end(self._local)):
+        if route[0] != event.source or not is_valid_route_record(route, self._local, arrival.other_end(self._local)):
             self._endpoint.dropped("bad_route")
             return event._replace(route=())
         if len(route) < FARTHEST:

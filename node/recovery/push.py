@@ -10,12 +10,11 @@ import math
 from collections import OrderedDict
 
 from roamcast.node import wire
-from roamcast.node.event import AnyEvent, id_of
 from roamcast.node.recovery import Context
 from roamcast.node.recovery.digest import chosen, grouped, items
 from roamcast.node.recovery.gossip import Gossip
-from roamcast.node.routes import Route
-from roamcast.node.types import EventId, LinkId
+from roamcast.node.types import EventId, LinkId, Route
+from roamcast.node.wire.events import AnyEvent, id_of
 
 DRAWS = 8  # patterns tried in a round until one has cached events and a subscriber elsewhere
 REMEMBERED = 4096  # events asked for

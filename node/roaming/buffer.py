@@ -13,8 +13,8 @@ from operator import attrgetter
 
 from roamcast.node import wire
 from roamcast.node.environment import Runtime
-from roamcast.node.event import Held, named, version_of
 from roamcast.node.types import NodeId
+from roamcast.node.wire.events import BufferedEvent, record_fields, version_of
 
 ON_THE_AIR = 16384  # bytes handed to a channel and not acknowledged, before more are
 ROOM = 1024  # bytes that whatever carries an event may add to it
@@ -29,7 +29,7 @@ class Entry:
 
     __slots__ = ("_encoded", "published_at", "end", "late", "serial", "since", "version")
 
-    def __init__(self, held: Held, since: float = 0.0, late: bool = False) -> None:
+    def __init__(self, held: BufferedEvent, since: float = 0.0, late: bool = False) -> None:
         self._encoded = wire.encode_message(held.event)
         self.version = version_of(held.event)
         self.published_at = held.published_at
@@ -50,8 +50,8 @@ class Entry:
         return event
 
     @property
-    def held(self) -> Held:
-        return Held(self.event, self.published_at)
+    def held(self) -> BufferedEvent:
+        return BufferedEvent(self.event, self.published_at)
 
 
 class Buffer:
@@ -70,10 +70,10 @@ class Buffer:
     def __len__(self) -> int:
         return len(self._entries)
 
-    def events(self) -> list[Held]:
+    def events(self) -> list[BufferedEvent]:
         return [entry.held for entry in self._entries]
 
-    def add(self, held: Held, now: float, late: bool = False) -> None:
+    def add(self, held: BufferedEvent, now: float, late: bool = False) -> None:
         """Append the event, and drop the oldest unsent ones until the buffer fits its limit."""
         self._append(Entry(held, now, late))
 
@@ -176,4 +176,4 @@ def _in_publisher_order(entries: list[Entry]) -> list[Entry]:
 def record_dropped(env: Runtime, device: NodeId, entries: Sequence[Entry], reason: str) -> None:
     """Record that a broker has dropped these events of a device."""
     for entry in entries:
-        env.record("buffer_dropped", device=device, **named(entry.event), reason=reason)
+        env.record("buffer_dropped", device=device, **record_fields(entry.event), reason=reason)

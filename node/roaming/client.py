@@ -30,9 +30,8 @@ import trio
 
 from roamcast.node import wire
 from roamcast.node.auth.signing import Signing
-from roamcast.node.client import LOOK, WAITING, ClientError, Received, as_payload, note_denied
+from roamcast.node.client import MAX_QUEUED_EVENTS, POLL_INTERVAL, ClientError, Received, as_payload, report_denied
 from roamcast.node.config import NodeConfig
-from roamcast.node.event import id_of
 from roamcast.node.filters import FilterError
 from roamcast.node.host import DaemonError, daemon, keyfile
 from roamcast.node.host import roster as rosters
@@ -46,6 +45,7 @@ from roamcast.node.roaming.device import TOKEN_BYTES, Device
 from roamcast.node.schema.config_warnings import check
 from roamcast.node.schema.plugins import PluginError
 from roamcast.node.types import NodeId
+from roamcast.node.wire.events import id_of
 
 T = TypeVar("T")
 NAME = "app"  # of the one client of this device, in its records
@@ -99,7 +99,7 @@ class RoamingClient:
         self.id: NodeId = SystemRandom().randrange(2**31, 2**32) if id is None else id
         self.lost = 0
         self.denied: list[str] = []
-        self._events: queue.Queue[Received | None] = queue.Queue(WAITING)
+        self._events: queue.Queue[Received | None] = queue.Queue(MAX_QUEUED_EVENTS)
         self._settings = Settings(
             self.id,
             interface,
@@ -159,10 +159,10 @@ class RoamingClient:
         while True:
             left = deadline - time.monotonic()
             try:
-                event = self._events.get(timeout=min(max(left, 0.0), LOOK))
+                event = self._events.get(timeout=min(max(left, 0.0), POLL_INTERVAL))
                 break
             except queue.Empty:
-                if left <= LOOK:
+                if left <= POLL_INTERVAL:
                     self._alive()
                     return None
         if event is None:
@@ -243,7 +243,7 @@ class RoamingClient:
             keys=self._settings.keys,
             signing=self._settings.signing,
         )
-        self._device.on_denied = lambda _, wanted: note_denied(self.denied, str(wanted))
+        self._device.on_denied = lambda _, wanted: report_denied(self.denied, str(wanted))
         self._token = trio.lowlevel.current_trio_token()
         port.tick()
         self._device.start()
@@ -306,7 +306,7 @@ class RoamingClient:
 
 def _check(config: NodeConfig) -> None:
     """Judge a configuration as a node's file is judged. Raises ClientError, and logs doubts."""
-    for key, found, cure in config.faults():
+    for key, found, cure in config.errors():
         raise ClientError(f"config.{key}: found {found}; it takes {cure}")
     for key, needed in (("advertisements", "off"), ("tree", "maodv")):
         if (value := getattr(config, key)) != needed:

@@ -19,18 +19,17 @@ from roamcast.node.auth.signatures import Signatures
 from roamcast.node.auth.signing import Signing
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment
-from roamcast.node.event import held, named
 from roamcast.node.filters import Attributes, Filter
 from roamcast.node.interfaces import HopHandlers
 from roamcast.node.link.channels import ChannelManager
 from roamcast.node.link.endpoint import Decode, Endpoint
-from roamcast.node.local_clients import Clients, Deliver
+from roamcast.node.local_clients import Deliver, LocalClients
 from roamcast.node.roaming.broker_selection import Beacons
 from roamcast.node.roaming.keepalive import Question
 from roamcast.node.roaming.uplink import Uplink
-from roamcast.node.routes import Route
-from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer
-from roamcast.node.util.fsm import Changes, State, changed
+from roamcast.node.types import Epoch, EventId, LinkId, NodeId, Peer, Route
+from roamcast.node.util.fsm import State, Transitions, transition
+from roamcast.node.wire.events import record_fields, unwrap_event
 
 TOKEN_BYTES = 16
 HOLDERS = 8  # brokers that may hold events for this device
@@ -48,7 +47,7 @@ class Phase(State):
     OVER = auto()
 
 
-CHANGES: Changes[Phase] = {
+TRANSITIONS: Transitions[Phase] = {
     Phase.ASKING: {Phase.ATTACHED, Phase.OVER},  # refused, unanswered, or moved out meanwhile
     Phase.ATTACHED: {Phase.SERVED, Phase.LEAVING, Phase.OVER},
     Phase.SERVED: {Phase.LEAVING, Phase.OVER},
@@ -84,7 +83,7 @@ class Attachment:
         self.since = now
 
     def enter(self, phase: Phase) -> None:
-        self.phase = changed(CHANGES, self.phase, phase)
+        self.phase = transition(TRANSITIONS, self.phase, phase)
 
     @property
     def is_open(self) -> bool:
@@ -125,7 +124,7 @@ class Device:
         self.links = ChannelManager(self.endpoint, Nobody(), self)
         self.uplink = Uplink(self.endpoint, self.links, self)
         self.signatures = Signatures(self.endpoint, signing) if config.signatures else None
-        self.clients = Clients(self.endpoint, self.uplink, signer=self.signatures)
+        self.clients = LocalClients(self.endpoint, self.uplink, signer=self.signatures)
         self.on_denied: Callable[[str, Filter], object] = lambda client, wanted: None  # the shell tells the program
         self._beacons = Beacons(self.endpoint)
         self._question = Question(
@@ -191,7 +190,7 @@ class Device:
         return self._at is not None and self._at.broker.node == node
 
     def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:
-        """Bring a program of this host in; see `Clients` for these five and what they raise."""
+        """Bring a program of this host in; see `LocalClients` for these five and what they raise."""
         self.clients.attach(client, deliver, recovered)
 
     def detach(self, client: str) -> None:
@@ -367,7 +366,7 @@ class Device:
         self._holders = [one for one in self._holders if (one.broker, one.session) != gone or one is at.holding]
 
     def _handed_out(self, at: Attachment, message: wire.HandOut) -> None:
-        one = held(message.event, self.env.now())
+        one = unwrap_event(message.event, self.env.now())
         if one is None:
             self.endpoint.dropped("misplaced")
             return
@@ -375,7 +374,7 @@ class Device:
         if self.signatures is not None and not self.signatures.admits(one.event, at.broker.node):
             return
         if not self.uplink.receive(one, message.late):
-            self.env.record("duplicate", **named(one.event), link=str(at.link))
+            self.env.record("duplicate", **record_fields(one.event), link=str(at.link))
 
     # ---- leaving -------------------------------------------------------------------------------------
     def _leave(self, at: Attachment, phase: Phase, reason: str, announced: bool = False) -> None:

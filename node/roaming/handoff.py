@@ -18,14 +18,16 @@ from collections.abc import Mapping, Sequence
 from typing import Protocol
 
 from roamcast.node import wire
-from roamcast.node.event import held
-from roamcast.node.interfaces import DeviceChannels, FencedRouter, LinkHandlers, Placed, Radio, Verifier
+from roamcast.node.auth.signatures import Signatures
+from roamcast.node.interfaces import LinkHandlers, Radio, SessionRouter
+from roamcast.node.link.channels import ChannelManager
+from roamcast.node.overlay import Tree
 from roamcast.node.roaming.buffer import Entry, record_dropped
 from roamcast.node.roaming.fetching import Handoff, Holder
 from roamcast.node.roaming.session import Session
-from roamcast.node.routes import Route, between, has_come, place
-from roamcast.node.types import LinkId, NodeId, Peer
+from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record, route_index, tree_path
 from roamcast.node.util.containers import BoundedDict, SeenSet
+from roamcast.node.wire.events import unwrap_event
 
 PART_BYTES, PART_EVENTS = 16384, 64  # of events in one HANDED; a larger event goes alone
 LONGEST_ROUTE = 64  # brokers, schema/messages.toml
@@ -60,11 +62,11 @@ class Handoffs:
     def __init__(
         self,
         endpoint: Radio,
-        channels: DeviceChannels,
-        routing: FencedRouter,
-        tree: Placed,
+        channels: ChannelManager,
+        routing: SessionRouter,
+        tree: Tree,
         sessions: Owner,
-        verifier: Verifier | None = None,
+        verifier: Signatures | None = None,
     ) -> None:
         self._endpoint = endpoint
         self._env, self._config = endpoint.env, endpoint.config
@@ -127,7 +129,7 @@ class Handoffs:
     def _ways(self, session: Session) -> list[Route]:
         """To each former broker along the tree; none where one of them is not known."""
         ways = [
-            between(self._tree.root_path, session.paths.get(node, ()))
+            tree_path(self._tree.root_path, session.paths.get(node, ()))
             for node in dict.fromkeys(one[0] for one in session.holders)
         ]
         return ways if all(1 < len(way) <= LONGEST_ROUTE and self._next(way[1]) is not None for way in ways) else []
@@ -162,7 +164,7 @@ class Handoffs:
         return self._open.get(handoff.session.device) is handoff and not handoff.session.is_served
 
     def _handed(self, link: LinkId, message: wire.Handed) -> None:
-        if any(held(one, 0.0) is None for one in message.events):  # it may be nested too deep for the next link
+        if any(unwrap_event(one, 0.0) is None for one in message.events):  # it may be nested too deep for the next link
             self._endpoint.dropped("misplaced")
             return
         if not self._along(link, message):
@@ -192,7 +194,7 @@ class Handoffs:
                 for event in message.events
                 if self._verifier is None or self._verifier.admits(event, holder.broker)
             ]
-            entries = [Entry(one) for event in valid if (one := held(event, now)) is not None]
+            entries = [Entry(one) for event in valid if (one := unwrap_event(event, now)) is not None]
             size = sum(entry.size for entry in entries)
             if not self._has_capacity(holder, size):
                 self._endpoint.dropped("too_much")
@@ -265,7 +267,7 @@ class Handoffs:
     def _stop(self, link: LinkId, message: wire.Stop) -> None:
         route = message.route
         if (
-            not has_come(route, self._local, link.other_end(self._local)) or len(route) == LONGEST_ROUTE
+            not is_valid_route_record(route, self._local, link.other_end(self._local)) or len(route) == LONGEST_ROUTE
         ):  # no room to answer
             self._endpoint.dropped("bad_route")
             return
@@ -351,7 +353,7 @@ class Handoffs:
         events: list[wire.Event | wire.Late] = []
         size, now = 0, self._env.now()
         for one in stopped.events[serial : serial + PART_EVENTS]:
-            event = one.held.carried(now)
+            event = one.held.to_message(now)
             size += len(wire.encode_message(event))
             if events and size > PART_BYTES:
                 break
@@ -402,7 +404,7 @@ class Handoffs:
     def _along(self, link: LinkId, message: wire.Handed | wire.Fetch) -> bool:
         """Whether a message is for this broker, the last of its route; pass it on if it is not."""
         route = message.route
-        at = place(route, self._local, link.other_end(self._local))
+        at = route_index(route, self._local, link.other_end(self._local))
         if not at:
             self._endpoint.dropped("bad_route")
             return False

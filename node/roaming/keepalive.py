@@ -19,7 +19,7 @@ from roamcast.node.link.neighbor import PROBES, RUN_ODDS
 from roamcast.node.link.relay import WAITS
 from roamcast.node.roaming.broker_selection import Beacons
 from roamcast.node.types import NodeId, Peer
-from roamcast.node.util.fsm import Changes, State, changed
+from roamcast.node.util.fsm import State, Transitions, transition
 
 ALIVE_BEACONS = 4  # beacon intervals between two questions
 MAX_TRIES = 32  # of one question: 5 s
@@ -31,7 +31,7 @@ class Phase(State):
     ASKING = auto()
 
 
-CHANGES: Changes[Phase] = {
+TRANSITIONS: Transitions[Phase] = {
     Phase.IDLE: {Phase.RESTING},
     Phase.RESTING: {Phase.ASKING, Phase.IDLE},
     Phase.ASKING: {Phase.RESTING, Phase.IDLE},
@@ -87,7 +87,7 @@ class Question:
             self._rest()
 
     def _enter(self, phase: Phase) -> None:
-        self._phase = changed(CHANGES, self._phase, phase)
+        self._phase = transition(TRANSITIONS, self._phase, phase)
 
     def _rest(self) -> None:
         self._enter(Phase.RESTING)

@@ -10,15 +10,15 @@ from enum import auto
 from functools import partial
 
 from roamcast.node import wire
-from roamcast.node.event import Held, Version, version_of
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import DeviceChannels, Host
+from roamcast.node.interfaces import LocalNode
+from roamcast.node.link.channels import ChannelManager
 from roamcast.node.roaming.audit import Audit
 from roamcast.node.roaming.buffer import Buffer, Entry, record_dropped
-from roamcast.node.routes import Route
-from roamcast.node.types import PREFIX, Epoch, LinkId, NodeId
+from roamcast.node.types import DEVICE_PREFIX, Epoch, LinkId, NodeId, Route
 from roamcast.node.util.containers import SeenSet
-from roamcast.node.util.fsm import Changes, State, changed
+from roamcast.node.util.fsm import State, Transitions, transition
+from roamcast.node.wire.events import BufferedEvent, EventVersion, version_of
 
 # events that went into a session and are remembered, so that a holder's copies are known for what they are
 RECENT = 1024
@@ -33,7 +33,7 @@ class Phase(State):
     SERVED = auto()
 
 
-CHANGES: Changes[Phase] = {
+TRANSITIONS: Transitions[Phase] = {
     Phase.TELLING: {Phase.FETCHING, Phase.EARLY},
     Phase.FETCHING: {Phase.SERVED, Phase.TELLING},
     Phase.EARLY: {Phase.SERVED, Phase.TELLING},
@@ -44,14 +44,16 @@ CHANGES: Changes[Phase] = {
 class Session:
     """One device at one broker. It is attached while `link` is set."""
 
-    def __init__(self, endpoint: Host, channels: DeviceChannels, device: NodeId, epoch: Epoch, token: bytes) -> None:
+    def __init__(
+        self, endpoint: LocalNode, channels: ChannelManager, device: NodeId, epoch: Epoch, token: bytes
+    ) -> None:
         self._env, config = endpoint.env, endpoint.config
         self._channels = channels
         self.device = device
         self.epoch = epoch
         self.token = token  # tells devices with the same id apart
         self.id: int = self._env.random.getrandbits(32) or 1
-        self.hop = f"{PREFIX}{device}"
+        self.hop = f"{DEVICE_PREFIX}{device}"
         self.turn = 0
         self.link_token = 0
         self.holders: tuple[tuple[NodeId, int, int], ...] = ()  # of the latest ATTACH, but for this broker itself
@@ -68,10 +70,10 @@ class Session:
         dropped = partial(record_dropped, self._env, device)
         self.buffer = Buffer(config.client_buffer, config.client_age, dropped)
         self._serial = 0  # of the event sent last
-        self._recent: SeenSet[Version] = SeenSet(RECENT)
+        self._recent: SeenSet[EventVersion] = SeenSet(RECENT)
 
     def enter(self, phase: Phase) -> None:
-        self.phase = changed(CHANGES, self.phase, phase)
+        self.phase = transition(TRANSITIONS, self.phase, phase)
 
     @property
     def is_telling(self) -> bool:
@@ -91,7 +93,7 @@ class Session:
             return False
         self._recent.put(name, None)
         self.buffer.expire(self._env.now())
-        self.buffer.add(Held(event, published_at), self._env.now(), late or published_at is not None)
+        self.buffer.add(BufferedEvent(event, published_at), self._env.now(), late or published_at is not None)
         self.pump()
         return True
 
@@ -108,7 +110,7 @@ class Session:
         while (entry := self.buffer.next()) is not None and self.link is not None:
             self._serial += 1
             self._channels.send(
-                [self.link], wire.HandOut(self._serial, entry.late, entry.held.carried(self._env.now()))
+                [self.link], wire.HandOut(self._serial, entry.late, entry.held.to_message(self._env.now()))
             )
             self.buffer.sent(self._serial, self._channels.sent_position(self.link))
 

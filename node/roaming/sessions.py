@@ -8,26 +8,18 @@ other about a device that moved is in handoff.py.
 from __future__ import annotations
 
 from roamcast.node import capacity, wire
+from roamcast.node.auth.signatures import Signatures
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import (
-    DeviceChannels,
-    FencedRouter,
-    HopHandlers,
-    LinkHandlers,
-    Neighborhood,
-    Placed,
-    Radio,
-    Verifier,
-    Watcher,
-)
+from roamcast.node.interfaces import FilterObserver, HopHandlers, LinkHandlers, Neighborhood, Radio, SessionRouter
+from roamcast.node.link.channels import ChannelManager
 from roamcast.node.link.neighbor import ROLE_LAPSES
+from roamcast.node.overlay import Tree
 from roamcast.node.roaming import audit
 from roamcast.node.roaming.buffer import Entry, record_dropped
 from roamcast.node.roaming.handoff import Handoffs
 from roamcast.node.roaming.keepalive import ALIVE_BEACONS
 from roamcast.node.roaming.session import Phase, Session
-from roamcast.node.routes import Route
-from roamcast.node.types import LinkId, NodeId, Peer
+from roamcast.node.types import LinkId, NodeId, Peer, Route
 
 PATH = 16  # brokers of a path that a device is told (schema/messages.toml)
 SILENT_ALIVES = 3.25  # ALIVEs missed, and jitter, until a device is away
@@ -40,10 +32,10 @@ class Sessions:
         self,
         endpoint: Radio,
         neighbors: Neighborhood,
-        channels: DeviceChannels,
-        routing: FencedRouter,
-        tree: Placed,
-        verifier: Verifier | None = None,
+        channels: ChannelManager,
+        routing: SessionRouter,
+        tree: Tree,
+        verifier: Signatures | None = None,
     ) -> None:
         self._endpoint = endpoint
         self._env, self._config = endpoint.env, endpoint.config
@@ -52,12 +44,13 @@ class Sessions:
         self._channels = channels
         self._routing = routing
         self._tree = tree
+        self._verifier = verifier
         self._quota = capacity.FilterQuota(capacity.DEVICE_FILTERS)
         self.by_device: dict[NodeId, Session] = {}
         self.links: dict[LinkId, Session] = {}
         self.hops: dict[str, Session] = {}
         self._sweeping = False
-        self._watcher: Watcher = lambda *_: None
+        self._watcher: FilterObserver = lambda *_: None
         self.handoffs = Handoffs(endpoint, channels, routing, tree, self, verifier)
         self.hop_handlers: HopHandlers = {
             wire.Attach: self._attach,
@@ -176,7 +169,7 @@ class Sessions:
         session.audit = audit.Audit()
         session.link = LinkId.between(local, session.device, message.link_token)
         self.links[session.link] = session
-        self._channels.open(session.link, session)
+        self._channels.open(session.link, session, owner=self)
         self._env.record(
             "session_opened",
             device=session.device,
@@ -221,7 +214,7 @@ class Sessions:
         """Every (hop, filter), including those of devices that are away, whose sessions still collect events."""
         return [(hop, wanted) for hop, session in self.hops.items() for wanted in session.filters.values()]
 
-    def watch(self, watcher: Watcher) -> None:
+    def watch(self, watcher: FilterObserver) -> None:
         self._watcher = watcher
         for hop, wanted in self.subscriptions():
             watcher(hop, wanted, True)
@@ -321,6 +314,18 @@ class Sessions:
             else:
                 self._away(session, "moved_out")
         self._endpoint.answer(sender.node, wire.MovedOut(message.link_token))
+
+    def link_message(self, link: LinkId, message: wire.Message) -> None:
+        """Handle a message from the channel of a device."""
+        if self._verifier is not None and not self._verifier.admits(message, link.other_end(self._local)):
+            return
+        if handler := self.device_handlers.get(type(message)):
+            handler(link, message)
+        else:
+            self._endpoint.dropped("misplaced")
+
+    def link_unanswered(self, link: LinkId, since: float) -> None:
+        """Ignore retransmissions: keepalives decide whether a device is away."""
 
     def link_failed(self, link: LinkId, reason: str) -> None:
         """The channel to a device gave up, or the device reset it."""

@@ -13,14 +13,15 @@ from collections.abc import Iterable, Sequence
 from typing import Protocol
 
 from roamcast.node import capacity, wire
-from roamcast.node.event import Held, id_of
 from roamcast.node.filters import Attributes, Filter
-from roamcast.node.interfaces import DeviceChannels, Host
+from roamcast.node.interfaces import LocalNode
+from roamcast.node.link.channels import ChannelManager
 from roamcast.node.roaming import audit
 from roamcast.node.roaming.buffer import Buffer, Entry
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import SubscriptionTable, batches
 from roamcast.node.types import LinkId
+from roamcast.node.wire.events import BufferedEvent, id_of
 
 FRAMING = 8  # bytes at most that a WANT adds to each of its filters
 RETRY = 10  # beacon intervals between two messages that ask for denied filters again
@@ -35,7 +36,7 @@ class Delivery(Protocol):
 class Uplink:
     """The routing of a device, as its clients see it (`seams.Router`)."""
 
-    def __init__(self, endpoint: Host, channels: DeviceChannels, delivery: Delivery) -> None:
+    def __init__(self, endpoint: LocalNode, channels: ChannelManager, delivery: Delivery) -> None:
         self._env, config = endpoint.env, endpoint.config
         self._channels = channels
         self._delivery = delivery
@@ -149,12 +150,12 @@ class Uplink:
             self.unsubscribe(client, key)
 
     def publish(self, event: wire.Event) -> None:
-        self.receive(Held(event))
+        self.receive(BufferedEvent(event))
         self._outbox.expire(self._env.now())
-        self._outbox.add(Held(event), self._env.now())
+        self._outbox.add(BufferedEvent(event), self._env.now())
         self._send()
 
-    def receive(self, held: Held, late: bool = False) -> bool:
+    def receive(self, held: BufferedEvent, late: bool = False) -> bool:
         """Deliver an event to the clients that want it, and wanted it when it was published if it comes late; False if
         it was here before."""
         event, published_at = held

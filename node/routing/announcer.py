@@ -13,7 +13,7 @@ from typing import Protocol
 
 from roamcast.node import capacity
 from roamcast.node.filters import Filter, comparison_cost, overlaps, update_cost
-from roamcast.node.interfaces import Host
+from roamcast.node.interfaces import LocalNode
 from roamcast.node.routing.announced import AnnouncedFilters, earliest
 from roamcast.node.routing.table import FilterHash, SubscriptionTable
 from roamcast.node.types import LinkId
@@ -41,7 +41,7 @@ class Announcer:
 
     def __init__(
         self,
-        host: Host,
+        host: LocalNode,
         link: LinkId,
         announced: AnnouncedFilters,
         demand: Demand,

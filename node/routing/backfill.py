@@ -14,11 +14,11 @@ from collections.abc import Callable, Collection
 
 from roamcast.node import capacity
 from roamcast.node.environment import Runtime, Timer
-from roamcast.node.event import AnyEvent, id_of, size_of
 from roamcast.node.filters import Filter, Index
-from roamcast.node.interfaces import AcknowledgedChannels
+from roamcast.node.interfaces import Channels
 from roamcast.node.types import LinkId
 from roamcast.node.util.ratelimit import RateLimiter
+from roamcast.node.wire.events import AnyEvent, id_of, size_of
 
 
 class Passed:
@@ -108,7 +108,7 @@ class Replay:
     def __init__(
         self,
         env: Runtime,
-        channels: AcknowledgedChannels,
+        channels: Channels,
         recent: RecentEvents,
         forward: Callable[[LinkId, Passed], object],
     ) -> None:

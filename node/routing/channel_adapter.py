@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from roamcast.node.interfaces import AcknowledgedChannels
+from roamcast.node.interfaces import Channels
 
 
 class ChannelAdapter:
     """A subclass adds `send`. It must send one message for each that it is given, so that positions stay valid."""
 
-    def __init__(self, channels: AcknowledgedChannels) -> None:
+    def __init__(self, channels: Channels) -> None:
         self._channels = channels
         self.sent_position = channels.sent_position
         self.received_position = channels.received_position

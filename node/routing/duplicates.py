@@ -25,9 +25,8 @@ from collections.abc import Callable
 
 from roamcast.node import capacity
 from roamcast.node.types import Epoch, NodeId
-from roamcast.node.util.containers import SeenSet
+from roamcast.node.util.containers import SeenSet, update_window
 from roamcast.node.util.ratelimit import RateLimiter
-from roamcast.node.util.window import slid
 
 WINDOW = 4096  # sequence numbers remembered per (source, epoch)
 MASK = (1 << WINDOW) - 1
@@ -46,7 +45,7 @@ def _version(life: int, sequence: int, published: float) -> bytes:
 
 
 class _Window:
-    """The latest sequence numbers that have come, as in node/util/window.py, and their marks."""
+    """The latest sequence numbers that have come, as in node/util/containers.py, and their marks."""
 
     __slots__ = ("bits", "highest", "marks")
 
@@ -63,7 +62,7 @@ class _Window:
 
     def add(self, sequence: int, mark: int) -> int | None:
         """By how many the marks have grown; None if the number has come before."""
-        moved = slid(self.highest, self.bits, sequence, MASK)
+        moved = update_window(self.highest, self.bits, sequence, MASK)
         if moved is None:
             return None
         left = (self.bits >> max(WINDOW - (moved[0] - self.highest), 0)).bit_count()

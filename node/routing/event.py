@@ -7,9 +7,9 @@ filters only, so a tree that changes leaves nothing to reconcile.
 
 from __future__ import annotations
 
-from roamcast.node.event import AnyEvent
 from roamcast.node.routing.strategy import Strategy
 from roamcast.node.types import LinkId
+from roamcast.node.wire.events import AnyEvent
 
 
 class EventForwarding(Strategy):

@@ -10,12 +10,12 @@ that memory, and their copies would then go round. So the latest events are also
 from __future__ import annotations
 
 from roamcast.node import wire
-from roamcast.node.event import AnyEvent, Version, id_of, named, version_of
 from roamcast.node.routing.strategy import MAX_HOPS, Context, Strategy
 from roamcast.node.schema.record_values import FLOOD_RATE
 from roamcast.node.types import LinkId, Peer
 from roamcast.node.util.containers import SeenSet
 from roamcast.node.util.ratelimit import Limit, Rate
+from roamcast.node.wire.events import AnyEvent, EventVersion, id_of, record_fields, version_of
 
 MAX_EVENT_BYTES = 1150  # bytes; broadcasts are not fragmented
 JITTER = 0.01  # s before a rebroadcast, at most
@@ -35,7 +35,7 @@ class Flooding(Strategy):
         super().__init__(ctx)
         self._limiter, rate = ctx.endpoint.limiter, ctx.endpoint.config.flood_rate
         self._limiter.configure(FLOOD_RATE, Limit(total=rebroadcast_rate(rate) if rate else None))
-        self._recent_events: SeenSet[Version] = SeenSet(RECENT_EVENTS)
+        self._recent_events: SeenSet[EventVersion] = SeenSet(RECENT_EVENTS)
         self.link_handlers = {}
         self.hop_handlers = {wire.Flood: self._flood_received}
 
@@ -59,7 +59,7 @@ class Flooding(Strategy):
             return  # every neighbor rebroadcasts it, so this needs no record
         if not self._seen.add_if_new(*event[:4]):
             if self._seen.is_outside_window(*event[:3]):
-                self._env.record("duplicate", **named(event), link=None)
+                self._env.record("duplicate", **record_fields(event), link=None)
             return
         self._route(event, None)
         if event.hop_count < self._hop_limit and self._limiter.allow(FLOOD_RATE):

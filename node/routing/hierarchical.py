@@ -10,7 +10,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter, parse
 from roamcast.node.reconcile import Everything
 from roamcast.node.routing.announced import AnnouncedFilters
@@ -18,6 +17,7 @@ from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import FilterHash
 from roamcast.node.types import LinkId
+from roamcast.node.wire.events import AnyEvent
 
 EVERYTHING = parse("*")
 

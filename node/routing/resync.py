@@ -19,7 +19,7 @@ from typing import Protocol
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import AcknowledgedChannels, Digest, Host
+from roamcast.node.interfaces import Channels, Digest, LocalNode
 from roamcast.node.routing.announced import WILDCARD, AnnouncedFilters
 from roamcast.node.routing.table import FilterHash, SubscriptionTable, batches
 from roamcast.node.types import LinkId, NodeId
@@ -71,9 +71,7 @@ class Telling(Protocol):
 class Resync:
     """Per link: what is compared, asked and answered."""
 
-    def __init__(
-        self, endpoint: Host, channels: AcknowledgedChannels, table: SubscriptionTable, routing: Telling
-    ) -> None:
+    def __init__(self, endpoint: LocalNode, channels: Channels, table: SubscriptionTable, routing: Telling) -> None:
         self._endpoint = endpoint
         self._env = endpoint.env
         self._local = endpoint.local.node

@@ -12,7 +12,7 @@ from hashlib import blake2s
 from roamcast.node import wire
 from roamcast.node.filters import Filter
 from roamcast.node.filters.language import HASH_BYTES
-from roamcast.node.interfaces import AcknowledgedChannels, Host, LinkHandlers
+from roamcast.node.interfaces import Channels, LinkHandlers, LocalNode
 from roamcast.node.routing.channel_adapter import ChannelAdapter
 from roamcast.node.routing.table import FilterHash
 from roamcast.node.types import LinkId
@@ -38,7 +38,7 @@ class Subscription(Filter):
 class OwnerAdapter(ChannelAdapter):
     """Sits between forwarding and the channels, and carries each subscription's owner across."""
 
-    def __init__(self, endpoint: Host, channels: AcknowledgedChannels, handlers: LinkHandlers) -> None:
+    def __init__(self, endpoint: LocalNode, channels: Channels, handlers: LinkHandlers) -> None:
         """`handlers` is the live table of the forwarding's message handlers."""
         super().__init__(channels)
         self._endpoint = endpoint

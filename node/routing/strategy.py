@@ -11,17 +11,16 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from roamcast.node import wire
-from roamcast.node.event import AnyEvent, age_of, id_of, named
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import (
-    AcknowledgedChannels,
+    Broadcaster,
+    Channels,
     Delivery,
     Digest,
     HopHandlers,
     LinkHandlers,
     Neighborhood,
-    Rooted,
-    Sender,
+    TreeView,
 )
 from roamcast.node.reconcile import Everything
 from roamcast.node.recovery import Recovery
@@ -31,6 +30,7 @@ from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.types import LinkId, NodeId
+from roamcast.node.wire.events import AnyEvent, age_of, id_of, record_fields
 
 MAX_HOPS = 255  # an event's hop count is a u8
 
@@ -38,9 +38,9 @@ MAX_HOPS = 255  # an event's hop count is a u8
 class Context(NamedTuple):
     """The collaborators that a strategy may call. It shares the table and the memory of events with recovery."""
 
-    endpoint: Sender
-    channels: AcknowledgedChannels
-    tree: Rooted
+    endpoint: Broadcaster
+    channels: Channels
+    tree: TreeView
     delivery: Delivery
     table: SubscriptionTable
     seen: SeenEvents
@@ -145,7 +145,7 @@ class Strategy:
         """Forged numbers can make a new event look old. It is then lost, which must leave a record."""
         new = self._seen.add_if_new(*event[:4])
         if not new and (event.source == self._local or self._seen.is_outside_window(*event[:3])):
-            self._env.record("duplicate", **named(event), link=None)
+            self._env.record("duplicate", **record_fields(event), link=None)
         return new
 
     # ---- the HELLO's digests --------------------------------------------------------------------
@@ -208,7 +208,7 @@ class Strategy:
             return
         if not self._seen.add_if_new(event[0], event[1], event[2], event[3], published_at):
             if not self._quiet:
-                self._env.record("duplicate", **named(event), link=str(link))
+                self._env.record("duplicate", **record_fields(event), link=str(link))
             return
         self._route(event, link, published_at)
 
@@ -234,7 +234,7 @@ class Strategy:
         record = self._env.record
         if event.hop_count >= self._hop_limit:
             for link in links:
-                record("event_dropped", **named(event), link=str(link), reason="hops")
+                record("event_dropped", **record_fields(event), link=str(link), reason="hops")
             return
         if not self._quiet:
             record(

@@ -20,7 +20,6 @@ from functools import partial
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Timer
-from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter
 from roamcast.node.filters.cover_index import CoverIndex
 from roamcast.node.interfaces import Digest
@@ -36,6 +35,7 @@ from roamcast.node.routing.simple import OwnerAdapter, with_owners
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.table import FilterHash, Hop, batches
 from roamcast.node.types import LinkId, NodeId
+from roamcast.node.wire.events import AnyEvent
 
 RETRY_DELAY = 2.0  # s from a withdrawal until full links try again to announce all their filters
 

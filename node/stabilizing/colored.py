@@ -14,21 +14,21 @@ from typing import cast
 
 from roamcast.node import capacity, wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.event import AnyEvent, named, size_of
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import COLORS, Colored, Host
+from roamcast.node.interfaces import COLORS, ColoredOverlay, LocalNode
 from roamcast.node.routing.channel_adapter import ChannelAdapter
 from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.strategy import Context, Strategy
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.types import LinkId
+from roamcast.node.wire.events import AnyEvent, record_fields, size_of
 
 
 class Waiting:
     """Holds events for `seconds`. Beyond `channel_queue` bytes it opens early: order is lost, but no event."""
 
-    def __init__(self, host: Host, seconds: float) -> None:
+    def __init__(self, host: LocalNode, seconds: float) -> None:
         self._limiter, self._max_bytes = host.limiter, host.config.channel_queue
         self._actions: list[Callable[[], None]] = []
         self._bytes = 0
@@ -98,7 +98,7 @@ class ColoredRouting(Strategy):
         self._brush = Brush(ctx.channels)
         super().__init__(ctx._replace(channels=self._brush))
         self._config = config = ctx.endpoint.config
-        self._tree = cast(Colored, ctx.tree)  # config.toml refuses any other tree
+        self._tree = cast(ColoredOverlay, ctx.tree)  # config.toml refuses any other tree
         self._empty = partial(Table, ctx, replace(config, replay_window=0.0))
         self.old, self.current, self.new = self._empty(), self._empty(), self._empty()
         self._turn = 0
@@ -218,7 +218,7 @@ class ColoredRouting(Strategy):
         elif self._seen.add_if_new(*event[:4]):
             self._route_by(table, event, link)
         else:
-            self._env.record("duplicate", **named(event), link=str(link))
+            self._env.record("duplicate", **record_fields(event), link=str(link))
 
     def _route_by(self, table: Table, event: AnyEvent, arrival: LinkId | None) -> None:
         links, clients = table.inner.next_hops(event, arrival)

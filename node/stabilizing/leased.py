@@ -14,7 +14,6 @@ from functools import partial
 
 from roamcast.node import wire
 from roamcast.node.capacity import FilterQuota
-from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter
 from roamcast.node.reconcile import Everything
 from roamcast.node.routing.announced import WILDCARD, AnnouncedFilters, send_differences
@@ -30,6 +29,7 @@ from roamcast.node.stabilizing.renewals import CoveringRenewals, Renewals
 from roamcast.node.types import LinkId
 from roamcast.node.util.timers import PeriodicTimer
 from roamcast.node.util.workqueue import SLICE_INTERVAL, Lane
+from roamcast.node.wire.events import AnyEvent
 
 
 class Leased(PropagatingStrategy):

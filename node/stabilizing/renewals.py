@@ -15,7 +15,7 @@ from collections.abc import Collection, Iterable
 
 from roamcast.node.filters import Filter
 from roamcast.node.filters.language import MAX_CHOICES
-from roamcast.node.interfaces import Host
+from roamcast.node.interfaces import LocalNode
 from roamcast.node.routing.announced import WILDCARD, AnnouncedFilters
 from roamcast.node.routing.table import FilterHash
 from roamcast.node.stabilizing.cover_summary import Summary
@@ -26,7 +26,7 @@ from roamcast.node.types import LinkId
 class Renewals:
     """Simple and identity-based routing. Whatever is due is queued in `told`, and the strategy sends it."""
 
-    def __init__(self, host: Host, link: LinkId, told: AnnouncedFilters, leases: Leases) -> None:
+    def __init__(self, host: LocalNode, link: LinkId, told: AnnouncedFilters, leases: Leases) -> None:
         self._env, self._limiter = host.env, host.limiter
         self._link = link
         self._told = told
@@ -133,7 +133,7 @@ class CoveringRenewals(Renewals):
     therefore never silence a real subscription.
     """
 
-    def __init__(self, host: Host, link: LinkId, told: AnnouncedFilters, leases: Leases, summary: Summary) -> None:
+    def __init__(self, host: LocalNode, link: LinkId, told: AnnouncedFilters, leases: Leases, summary: Summary) -> None:
         super().__init__(host, link, told, leases)
         self._cautious = host.config.variant == 1
         self._summary = summary

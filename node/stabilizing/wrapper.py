@@ -11,7 +11,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 
 from roamcast.node import wire
-from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter
 from roamcast.node.reconcile import Everything
 from roamcast.node.routing.advertisements import AdvertisedForwarding
@@ -24,6 +23,7 @@ from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.types import LinkId
 from roamcast.node.util.timers import PeriodicTimer
+from roamcast.node.wire.events import AnyEvent
 
 OLDER, NEWER = 0, 1  # on a new link, the tags of the two tables that already exist
 TAGS = range(2, 2**32)  # for SWITCH

@@ -21,12 +21,12 @@ class DriftFreeSchedule:
         self._env = env
         self._due = 0.0  # when the next one is
 
-    def begin(self, delay: float) -> float:
+    def first_delay(self, delay: float) -> float:
         """The delay of the first one, as it is given, s."""
         self._due = self._env.now() + delay
         return delay
 
-    def next(self, interval: float) -> float:
+    def next_delay(self, interval: float) -> float:
         """The delay of the one after this, which was due before and runs now: `interval` after that was due, or from
         now on when that has passed. Those that were missed are left out, not made up for."""
         now = self._env.now()
@@ -50,8 +50,8 @@ class PeriodicTimer:
         """Set the clock to this share of its period. Whatever the value, it overruns within one period."""
         if self._timer is not None:
             self._timer.cancel()
-        self._timer = self._env.call_later(self._rhythm.begin((1 - elapsed % 1) * self._period), self._overrun)
+        self._timer = self._env.call_later(self._rhythm.first_delay((1 - elapsed % 1) * self._period), self._overrun)
 
     def _overrun(self) -> None:
-        self._timer = self._env.call_later(self._rhythm.next(self._period), self._overrun)
+        self._timer = self._env.call_later(self._rhythm.next_delay(self._period), self._overrun)
         self._action()

@@ -109,7 +109,7 @@ def verdicts(table: dict[str, object], folder: Path) -> tuple[list[str], str]:
     ],
 )
 def test_both_judge_a_table_alike(table, tmp_path):
-    faults = [key for key, _, _ in NodeConfig(**table).faults()]
+    faults = [key for key, _, _ in NodeConfig(**table).errors()]
     problems, problem = verdicts(table, tmp_path)
     assert [said.split(":")[0] for said in problems] == [f"node.{key}" for key in faults]
     assert problem.split(":")[0] == "".join(f"node.{key}" for key in faults[:1])

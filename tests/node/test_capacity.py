@@ -83,7 +83,7 @@ class FullBroker:
                 broker.advertise("0", one)
         wanted = islice(self.filters(capacity.DEVICE_FILTERS), capacity.DEVICE_FILTERS.entries + 1)
         for link, part in zip(cycle(self.device_links), batches(wanted)):
-            broker.link_message(link, wire.Want(part))
+            broker.sessions.link_message(link, wire.Want(part))
         if wrapped:
             broker.routing.older.subscribe(broker.clients.subscriptions() + broker.sessions.subscriptions())
 

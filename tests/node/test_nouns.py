@@ -11,13 +11,11 @@ from hypothesis import strategies as st
 
 from roamcast import node
 from roamcast.node import wire
-from roamcast.node.event import id_of, plain
 from roamcast.node.overlay.maodv import merge
-from roamcast.node.routes import has_come, place
-from roamcast.node.types import EventId
-from roamcast.node.util.containers import BoundedDict, SeenSet
-from roamcast.node.util.fsm import State, changed
-from roamcast.node.util.window import slid
+from roamcast.node.types import EventId, is_valid_route_record, route_index
+from roamcast.node.util.containers import BoundedDict, SeenSet, update_window
+from roamcast.node.util.fsm import State, transition
+from roamcast.node.wire.events import id_of, untagged
 from tests.node.overlay.test_crowd_searches import pause_before_merge
 from tests.node.support.maodv_world import Walkers, World
 
@@ -42,7 +40,7 @@ ME = 5
     ],
 )
 def test_the_place_in_a_route_to_follow(route, sender, at):
-    assert place(route, ME, sender) == at
+    assert route_index(route, ME, sender) == at
 
 
 @pytest.mark.parametrize(
@@ -59,7 +57,7 @@ def test_the_place_in_a_route_to_follow(route, sender, at):
     ],
 )
 def test_the_route_by_which_a_message_has_come(route, sender, can):
-    assert has_come(route, ME, sender) is can
+    assert is_valid_route_record(route, ME, sender) is can
 
 
 # ---- memories --------------------------------------------------------------------------------------
@@ -86,7 +84,7 @@ def test_a_window_tells_what_has_come(numbers, width):
     for number in numbers:
         if number <= window[0] - width:
             continue
-        moved = slid(*window, number, mask)
+        moved = update_window(*window, number, mask)
         assert (moved is None) is (number in come)
         window = moved or window
         come = {one for one in come | {number} if one > window[0] - width}
@@ -94,7 +92,7 @@ def test_a_window_tells_what_has_come(numbers, width):
 
 
 def test_a_number_far_ahead_costs_no_memory():
-    assert slid(1, 1, 2**32 - 1, 255) == (2**32 - 1, 1)
+    assert update_window(1, 1, 2**32 - 1, 255) == (2**32 - 1, 1)
 
 
 # ---- events -----------------------------------------------------------------------------------------
@@ -102,7 +100,7 @@ def test_both_kinds_of_event_have_one_id_and_one_plain_form():
     event = wire.Event(9, 1, 7, 0.0, 2, {"kind": "a"}, b"x")
     tagged = wire.TaggedEvent(*event[:7], ((b"12345678", 3),), (9,))
     assert id_of(event) == id_of(tagged) == EventId(9, 1, 7)
-    assert plain(event) is event and plain(tagged) == event
+    assert untagged(event) is event and untagged(tagged) == event
 
 
 # ---- states -----------------------------------------------------------------------------------------
@@ -110,7 +108,7 @@ def tables() -> dict[str, dict[State, set[State]]]:
     """All tables of changes in the node, by the name of their module."""
     found = {}
     for module in pkgutil.walk_packages(node.__path__, "roamcast.node."):
-        table = getattr(importlib.import_module(module.name), "CHANGES", None)
+        table = getattr(importlib.import_module(module.name), "TRANSITIONS", None)
         if isinstance(table, dict) and all(isinstance(state, State) for state in table):
             found[module.name] = table
     return found
@@ -140,10 +138,10 @@ def test_a_change_that_the_table_lacks_is_a_fault():
         for before, may in table.items():
             for after in table:
                 if after in may or after is before:
-                    assert changed(table, before, after) is after
+                    assert transition(table, before, after) is after
                 else:
                     with pytest.raises(AssertionError, match=f"{before} may not become {after}"):
-                        changed(table, before, after)
+                        transition(table, before, after)
 
 
 def test_trees_that_break_and_meet_make_every_change_in_their_tables(monkeypatch):
@@ -156,7 +154,7 @@ def test_trees_that_break_and_meet_make_every_change_in_their_tables(monkeypatch
         def noting(table, before, after, part=part):
             if before is not after:
                 made[part].add((before, after))
-            return changed(table, before, after)
+            return transition(table, before, after)
 
         monkeypatch.setattr(f"roamcast.node.overlay.{module}.changed", noting)
     for seed in range(6):

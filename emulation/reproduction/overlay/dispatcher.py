@@ -20,18 +20,17 @@ from roamcast.emulation.reproduction.overlay.parameters import Parameters
 from roamcast.node import reconcile, recovery, wire
 from roamcast.node.broker import RECONCILERS, RECOVERIES, STRATEGIES
 from roamcast.node.config import NodeConfig
-from roamcast.node.event import AnyEvent
 from roamcast.node.interfaces import LinkHandlers, RoutedHandlers, TreeStatus
 from roamcast.node.reconcile import Reconciler, Routing
 from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.recovery import Recovery
-from roamcast.node.routes import Route
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
-from roamcast.node.types import LinkId, NodeId, Peer
+from roamcast.node.types import LinkId, NodeId, Peer, Route
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
+from roamcast.node.wire.events import AnyEvent
 
 
 class Env:

@@ -16,7 +16,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from roamcast.node import reconcile, wire
-from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import Channels
 from roamcast.node.reconcile import Everything, Routing
@@ -26,6 +25,7 @@ from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import FilterHash, Hop
 from roamcast.node.types import LinkId
+from roamcast.node.wire.events import AnyEvent
 
 
 class Literal(SubscriptionForwarding):

@@ -15,20 +15,19 @@ from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.scheduler import Clock, Timer
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import COLORS
 from roamcast.node.overlay import Context as TreeSurroundings
 from roamcast.node.overlay.colored.tree import ColoredTree
-from roamcast.node.routes import Route, between
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.stabilizing.colored import ColoredRouting
-from roamcast.node.types import LinkId, NodeId, Peer
+from roamcast.node.types import LinkId, NodeId, Peer, Route, tree_path
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.timers import PeriodicTimer
 from roamcast.node.util.workqueue import WorkQueue
+from roamcast.node.wire.events import AnyEvent
 
 CLIENT = "c"  # each broker has one
 OLD, CURRENT, NEW = range(COLORS)
@@ -226,7 +225,7 @@ class Overlay:
 
     def path(self, start: NodeId, end: NodeId) -> Route:
         """In the new tree, by the pointers that the brokers have right now."""
-        return between(self._root_path(start), self._root_path(end))
+        return tree_path(self._root_path(start), self._root_path(end))
 
     def _root_path(self, node: NodeId) -> Route:
         path = [node]

@@ -20,9 +20,8 @@ from roamcast.emulation.reproduction.thesis import underlay
 from roamcast.emulation.reproduction.thesis.world import World
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.event import AnyEvent
-from roamcast.node.routes import Route
-from roamcast.node.types import NodeId
+from roamcast.node.types import NodeId, Route
+from roamcast.node.wire.events import AnyEvent
 
 LONGEST = 0.1  # s, the delay of the longest overlay link
 PROCESSING = 0.00001  # s per message; the thesis's upper limit, added to each link's delay

@@ -19,7 +19,6 @@ from roamcast.emulation.reproduction.overlay.events import PatternTable, Text, p
 from roamcast.emulation.scheduler import Clock, Timer
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.event import AnyEvent
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import TreeStatus
 from roamcast.node.routing.duplicates import SeenEvents
@@ -29,6 +28,7 @@ from roamcast.node.types import LinkId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.timers import PeriodicTimer
 from roamcast.node.util.workqueue import WorkQueue
+from roamcast.node.wire.events import AnyEvent
 
 TREE = CompleteTree(0)
 DELAY = 0.025  # s per hop

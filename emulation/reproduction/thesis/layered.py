@@ -11,12 +11,12 @@ from roamcast.analysis import order
 from roamcast.emulation.reproduction.thesis.colored_overlay import CLIENT, CURRENT, Broker, Overlay
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.event import AnyEvent, id_of
 from roamcast.node.filters import parse
 from roamcast.node.interfaces import COLORS
 from roamcast.node.routing.damage import Damage
 from roamcast.node.schema import stabilization
 from roamcast.node.types import LinkId, NodeId
+from roamcast.node.wire.events import AnyEvent, id_of
 
 FILTERS = [parse(f"x = {x}") for x in range(6)]
 SHORTEST, LONGEST = 0.01, 0.1  # s per hop; the longest is that of section 4.4.3

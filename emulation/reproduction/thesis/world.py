@@ -18,18 +18,17 @@ from roamcast.emulation.reproduction.thesis.underlay import Floats
 from roamcast.emulation.scheduler import Clock, Timer
 from roamcast.node import exchange, wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.event import AnyEvent
 from roamcast.node.exchange.coordinator import Exchange
 from roamcast.node.exchange.gate import Gate
 from roamcast.node.interfaces import LinkHandlers
-from roamcast.node.routes import Route
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import SubscriptionTable
-from roamcast.node.types import Epoch, LinkId, NodeId, Peer
+from roamcast.node.types import Epoch, LinkId, NodeId, Peer, Route
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
+from roamcast.node.wire.events import AnyEvent
 
 EVENTS = frozenset({wire.Event, wire.Gray})
 

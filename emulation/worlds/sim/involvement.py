@@ -114,7 +114,7 @@ class _TrackedLinks(ChannelManager):
         for link, position in zip(links, before):
             after = self.sent_position(link)
             if after != position:  # else the queue was full
-                self.tracker.queued(link, self._me, after)
+                self.tracker.queued(link, self._local, after)
 
 
 class _TrackedBroker(Broker):

@@ -17,8 +17,7 @@ from typing import Protocol
 from roamcast.node import wire
 from roamcast.node.overlay import Context
 from roamcast.node.overlay.colored.layer import Layer, Share
-from roamcast.node.routes import Route, place
-from roamcast.node.types import LinkId, NodeId
+from roamcast.node.types import LinkId, NodeId, Route, route_index
 
 LONGEST = 255  # brokers in a cycle, as in schema/messages.toml
 MOST = 64  # exchanges in one RECOLOR, likewise
@@ -62,7 +61,7 @@ class Proposals:
             self._endpoint.env.call_later(0.0, lambda: done("exchanged" if announced else "refused"))
 
     def propose_received(self, link: LinkId, message: wire.Propose) -> None:
-        at = place(message.cycle, self._local, link.other_end(self._local))
+        at = route_index(message.cycle, self._local, link.other_end(self._local))
         if not at or link not in self._tree.new.links() or self._take_part(message, at, link):
             self._endpoint.dropped("no_exchange")
 

@@ -22,8 +22,7 @@ from roamcast.node.overlay.colored.layer import Layer, Share
 from roamcast.node.overlay.colored.proposals import Proposals
 from roamcast.node.overlay.colored.waitlist import Waitlist
 from roamcast.node.overlay.degree import can_add_link
-from roamcast.node.routes import Route
-from roamcast.node.types import LinkId, NodeId, Peer
+from roamcast.node.types import LinkId, NodeId, Peer, Route
 from roamcast.node.util.timers import PeriodicTimer
 
 DEEPEST = 255  # that a HELLO can state

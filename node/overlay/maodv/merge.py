@@ -20,10 +20,9 @@ from roamcast.node.overlay import Context
 from roamcast.node.overlay.join import Join
 from roamcast.node.overlay.maodv.position import Position, Standing
 from roamcast.node.overlay.maodv.repair import CROWDED, stagger
-from roamcast.node.routes import has_come
-from roamcast.node.types import NodeId, Peer
+from roamcast.node.types import NodeId, Peer, is_valid_route_record
 from roamcast.node.util.containers import BoundedDict
-from roamcast.node.util.fsm import Changes, State, changed
+from roamcast.node.util.fsm import State, Transitions, transition
 
 DEEP = 62  # depth from which a route to the leader would be too long (join.py)
 OFFERS = 16  # offers that a leader keeps
@@ -44,7 +43,7 @@ class Phase(State):
     PAUSING = auto()  # until the next try, or the first in a crowd
 
 
-CHANGES: Changes[Phase] = {
+TRANSITIONS: Transitions[Phase] = {
     Phase.IDLE: {Phase.GATHERING},
     Phase.GATHERING: {Phase.JOINING, Phase.PAUSING, Phase.IDLE},  # idle: it leads no more
     Phase.JOINING: {Phase.PAUSING, Phase.IDLE},
@@ -159,7 +158,7 @@ class Merge:
     def _offer(self, sender: Peer, message: wire.Offer) -> None:
         hops, far = message.route, message.neighbor
         if (
-            not has_come(hops, self._local, sender.node)
+            not is_valid_route_record(hops, self._local, sender.node)
             or far in hops
             or far == self._local
             or not self._tree.is_child(sender.node)
@@ -183,7 +182,7 @@ class Merge:
             self._later(Phase.GATHERING, self._config.merge_wait * self._env.random.uniform(0.7, 1.0))
 
     def _enter(self, phase: Phase) -> None:
-        self._phase = changed(CHANGES, self._phase, phase)
+        self._phase = transition(TRANSITIONS, self._phase, phase)
 
     def _later(self, phase: Phase, delay: float) -> None:
         self._enter(phase)

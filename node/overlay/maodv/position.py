@@ -7,9 +7,8 @@ from enum import auto
 from typing import Protocol
 
 from roamcast.node import wire
-from roamcast.node.routes import Route
-from roamcast.node.types import LinkId, NodeId
-from roamcast.node.util.fsm import Changes, State
+from roamcast.node.types import LinkId, NodeId, Route
+from roamcast.node.util.fsm import State, Transitions
 
 
 class Standing(State):
@@ -22,7 +21,7 @@ class Standing(State):
     ADRIFT = auto()  # a member below an orphan
 
 
-CHANGES: Changes[Standing] = {
+TRANSITIONS: Transitions[Standing] = {
     Standing.LEADER: {Standing.TURNED},  # it gives in to another tree; no leader has a parent to lose
     Standing.ORPHAN: {Standing.TURNED, Standing.LEADER},  # it joins, or elects itself
     Standing.TURNED: {Standing.MEMBER, Standing.ADRIFT, Standing.ORPHAN},

@@ -32,10 +32,9 @@ from roamcast.node.interfaces import HopHandlers
 from roamcast.node.overlay import Context
 from roamcast.node.overlay.join import Join
 from roamcast.node.overlay.maodv.position import SEEKING, Position, Standing
-from roamcast.node.routes import Route, has_come, place
-from roamcast.node.types import LinkId, NodeId, Peer
+from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record, route_index
 from roamcast.node.util.containers import ExpiringSet
-from roamcast.node.util.fsm import Changes, State, changed
+from roamcast.node.util.fsm import State, Transitions, transition
 
 PATH = 64  # ids of a root path or a reconfiguration path; longer ones are not named
 HOPS = 18  # ids of a request's way, both trees together
@@ -57,7 +56,7 @@ class Phase(State):
     JOINING = auto()  # a join through one of them is out
 
 
-CHANGES: Changes[Phase] = {
+TRANSITIONS: Transitions[Phase] = {
     Phase.IDLE: {Phase.COLLECTING},
     Phase.COLLECTING: {Phase.JOINING, Phase.IDLE},  # idle: it elects itself
     Phase.JOINING: {Phase.COLLECTING, Phase.IDLE},  # idle: it has joined
@@ -136,7 +135,7 @@ class Search:
         self.relayed: HopHandlers = {wire.Rreq: self._request_relayed, wire.Rrep: self._reply}
 
     def _enter(self, phase: Phase) -> None:
-        self._phase = changed(CHANGES, self._phase, phase)
+        self._phase = transition(TRANSITIONS, self._phase, phase)
 
     # ---- the orphan ---------------------------------------------------------------------------
     def begin(self, reconfiguration_id: LinkId | None, former: tuple[NodeId, ...], depth: int) -> None:
@@ -259,7 +258,7 @@ class Search:
 
     def _reply(self, sender: Peer, message: wire.Rrep) -> None:
         hops, crossing = message.route, message.crossing
-        back = place(hops[::-1], self._local, sender.node)
+        back = route_index(hops[::-1], self._local, sender.node)
         at = len(hops) - 1 - back
         if not back or not 0 < crossing < len(hops) or message.path[:1] != hops[-1:]:
             self._endpoint.dropped("bad_route")
@@ -357,7 +356,11 @@ class Search:
 
     def _sound(self, sender: Peer, message: wire.Rreq) -> bool:
         hops = message.route
-        return has_come(hops, self._local, sender.node) and len(hops) < HOPS and sender.node in self._neighbors.two_way
+        return (
+            is_valid_route_record(hops, self._local, sender.node)
+            and len(hops) < HOPS
+            and sender.node in self._neighbors.two_way
+        )
 
     def _first(self, message: wire.Rreq) -> bool:
         """Whether a request is new and within the rates: one request makes a whole tree send."""

@@ -25,13 +25,12 @@ from roamcast.node.interfaces import HopHandlers, LinkHandlers
 from roamcast.node.overlay import Context, TreeStatus
 from roamcast.node.overlay.join import Join
 from roamcast.node.overlay.maodv.merge import Merge
-from roamcast.node.overlay.maodv.position import CHANGES, SEEKING, SETTLED, Standing
+from roamcast.node.overlay.maodv.position import SEEKING, SETTLED, TRANSITIONS, Standing
 from roamcast.node.overlay.maodv.repair import Search, response_cost
 from roamcast.node.overlay.maodv.reroot import BROKEN, Turn
-from roamcast.node.routes import has_come
-from roamcast.node.types import Epoch, LinkId, NodeId, Peer
+from roamcast.node.types import Epoch, LinkId, NodeId, Peer, is_valid_route_record
 from roamcast.node.util.containers import BoundedDict, SeenSet
-from roamcast.node.util.fsm import changed
+from roamcast.node.util.fsm import transition
 from roamcast.node.util.timers import DriftFreeSchedule
 
 PATH = 64  # ids of a root path that are known; a deeper node knows the nearest
@@ -92,7 +91,7 @@ class Maodv:
         """A node begins as the leader of itself alone; networks grow by merges only."""
         self._record()
         delay = self._config.leader_interval * self._env.random.random()
-        self._env.call_later(self._rhythm.begin(delay), self._tick)
+        self._env.call_later(self._rhythm.first_delay(delay), self._tick)
 
     def status(self) -> TreeStatus:
         return TreeStatus(self.leader, self.depth, self.parent, not self.settled)
@@ -130,7 +129,7 @@ class Maodv:
 
     # ---- where this node stands --------------------------------------------------------------
     def _enter(self, standing: Standing) -> None:
-        self.standing = changed(CHANGES, self.standing, standing)
+        self.standing = transition(TRANSITIONS, self.standing, standing)
         self.settled = standing in SETTLED
 
     def children(self) -> list[LinkId]:
@@ -247,7 +246,7 @@ class Maodv:
     # ---- the leader's beacons --------------------------------------------------------------------
     def _tick(self) -> None:
         interval = self._config.leader_interval
-        self._env.call_later(self._rhythm.next(interval * self._env.random.uniform(0.9, 1.1)), self._tick)
+        self._env.call_later(self._rhythm.next_delay(interval * self._env.random.uniform(0.9, 1.1)), self._tick)
         # A liar can give a link the id of an exchange's channel, which is then closed, and free for a session.
         for link in [link for link in self.links.values() if not self._channels.serves_tree(link)]:
             self.lose(link, "no_channel", tell=True)
@@ -296,7 +295,7 @@ class Maodv:
             return
         path = message.path
         if (
-            not has_come(path[::-1], self.local, far)
+            not is_valid_route_record(path[::-1], self.local, far)
             or message.depth >= DEEPEST - 1
             or len(path) != min(message.depth + 1, PATH)
         ):

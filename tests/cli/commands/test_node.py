@@ -67,7 +67,7 @@ def test_folders_of_xdg_do_not_follow_the_current_folder(monkeypatch, tmp_path, 
 
 def test_client_age_is_unused_with_advertisements():
     for advertisements in ("on", "off"):
-        doubts = dict(NodeConfig(advertisements=advertisements, client_age=9.0).doubts())
+        doubts = dict(NodeConfig(advertisements=advertisements, client_age=9.0).warnings())
         assert ("client_age" in doubts) == (advertisements == "on")
 
 

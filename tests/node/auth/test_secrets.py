@@ -111,7 +111,7 @@ def test_a_scenario_with_a_misspelt_table_does_not_start_a_node_without_its_secr
 def test_a_passphrase_is_stretched_and_a_short_one_is_doubted():
     right = hashlib.scrypt(b"abc", salt=b"roamcast group key", n=32768, r=8, p=1, maxmem=2**26, dklen=32)
     assert Keyring.of_text("abc").sender.secret == right
-    doubted = [bool(list(NodeConfig(secret=text).doubts())) for text in ("x" * 15, "x" * 16, "emulated", "")]
+    doubted = [bool(list(NodeConfig(secret=text).warnings())) for text in ("x" * 15, "x" * 16, "emulated", "")]
     assert doubted == [True, False, False, False]
 
 

@@ -8,7 +8,7 @@ from itertools import combinations
 import pytest
 
 from roamcast.node.config import NodeConfig
-from roamcast.node.routes import between
+from roamcast.node.types import tree_path
 from tests.node.support.radio_world import RadioWorld
 
 NODES, EVENTS = 5, 150
@@ -33,7 +33,7 @@ def test_retransmissions_and_digests_disturb_neither_the_order_nor_the_tables(fo
     world.loss = 0.05
     for x in range(EVENTS):
         near, far = (world.brokers[node] for node in chance.sample(range(NODES), 2))
-        cycle = between(near.tree.root_path, far.tree.root_path)
+        cycle = tree_path(near.tree.root_path, far.tree.root_path)
         if len(cycle) > 2 and not any(broker.exchange.busy for broker in world.brokers.values()):
             near.exchange.exchange(cycle, chance.randrange(len(cycle) - 1), outcomes.append)
         far.subscribe("c", f"y = {x % 20}")

@@ -33,7 +33,7 @@ def test_events_that_still_wait_when_the_time_is_over_are_counted(node, monkeypa
             return super().write(text)
 
     node.ready()
-    monkeypatch.setattr("roamcast.node.client.WAITING", 10)
+    monkeypatch.setattr("roamcast.node.client.MAX_QUEUED_EVENTS", 10)
     args = argparse.Namespace(control=node.socket, live=None, host=None, filters=["*"], count=None, seconds=0.0)
     with contextlib.redirect_stderr(Busy()) as said, contextlib.redirect_stdout(io.StringIO()) as printed:
         sub_command.run(args)

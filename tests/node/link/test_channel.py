@@ -16,7 +16,7 @@ CONFIG = NodeConfig()
 
 
 def channel(queued: int = 0, **config) -> Channel:
-    made = Channel(LinkId(1, 2, 7), 2, NodeConfig(**config))
+    made = Channel(LinkId(1, 2, 7), 2, NodeConfig(**config), owner=None)
     for n in range(queued):
         made.queue.append(Segment(event(n), bytes(50), True, True, f"1.1.{n}"))
         made.queued_bytes += 50

@@ -15,8 +15,7 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.filters import parse
 from roamcast.node.overlay import Plan
-from roamcast.node.routes import between
-from roamcast.node.types import LinkId, Peer
+from roamcast.node.types import LinkId, Peer, tree_path
 from tests.node.support.radio_world import RadioWorld
 
 FILTERS = [parse(text) for text in ("x > 1", "x > 3", "x > 5", "x = 4", "x < 3", "*")]
@@ -77,7 +76,7 @@ class World(RadioWorld):
         """By what two neighbors believe of their root paths, which may be stale."""
         near = self.chance.choice(sorted(self.brokers))
         far = self.chance.choice(sorted(self.hears[near] & set(self.brokers)) or [near])
-        cycle = between(self.tree(near).root_path, self.tree(far).root_path)
+        cycle = tree_path(self.tree(near).root_path, self.tree(far).root_path)
         if len(cycle) > 2:
             self.exchange(cycle, self.chance.randrange(len(cycle) - 1))
 

@@ -10,11 +10,11 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.event import Held
 from roamcast.node.link.endpoint import MAX_DATAGRAMS
 from roamcast.node.roaming.buffer import Entry
 from roamcast.node.roaming.keepalive import ALIVE_BEACONS, MAX_TRIES
 from roamcast.node.roaming.session import RECENT, Phase, Session
+from roamcast.node.wire.events import BufferedEvent
 from tests.node.support.roaming_world import APP, DEVICE, World, begun, broker_of, one, published
 
 
@@ -471,7 +471,7 @@ def test_an_event_that_is_merged_again_stands_among_the_latest():
     events = [wire.Event(1, 1, sequence, 0.0, 0, {}, b"") for sequence in range(RECENT + 1)]
     for event in events[:RECENT]:
         assert session.deliver(event)
-    session.merge([Entry(Held(events[0]))])
+    session.merge([Entry(BufferedEvent(events[0]))])
     assert session.deliver(events[RECENT]) and not session.deliver(events[0]) and session.deliver(events[1])
 
 

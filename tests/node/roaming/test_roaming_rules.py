@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from roamcast.node import wire
-from roamcast.node.event import Held, id_of
 from roamcast.node.roaming.broker_selection import BARRED_FIRST, BARRED_LAST
 from roamcast.node.roaming.buffer import MIN_ENTRY_BYTES, ON_THE_AIR, Buffer, Entry
 from roamcast.node.roaming.device import HOLDERS, Attachment, Holding
@@ -11,6 +10,7 @@ from roamcast.node.roaming.fetching import Handoff
 from roamcast.node.roaming.handoff import PART_EVENTS, Stopped
 from roamcast.node.roaming.session import Phase
 from roamcast.node.types import LinkId, Peer
+from roamcast.node.wire.events import BufferedEvent, id_of
 from tests.node.support.roaming_world import DEVICE, begun, published
 
 EVENT = wire.Event(3, 1, 977, 0.0, 0, {"kind": "a"}, b"")
@@ -38,7 +38,7 @@ def test_the_present_broker_stays_a_holder_whatever_is_settled():
 
 def test_what_was_merged_is_known_when_the_tree_brings_it():
     session = begun().sim.brokers[0].sessions.by_device[DEVICE]
-    session.merge([Entry(Held(EVENT))])
+    session.merge([Entry(BufferedEvent(EVENT))])
     assert not session.deliver(EVENT)
 
 
@@ -109,7 +109,7 @@ def test_who_asks_again_because_the_answer_was_lost_is_answered_again():
 
 # ---- what waits
 def held(sequence, size=0):
-    return Held(EVENT._replace(sequence=sequence, payload=bytes(size)))
+    return BufferedEvent(EVENT._replace(sequence=sequence, payload=bytes(size)))
 
 
 def waiting(*events):
@@ -192,8 +192,8 @@ def test_who_is_back_before_its_new_broker_fetched_finds_what_was_held():
 def test_an_event_is_delivered_once_and_a_late_one_if_it_was_wanted_then():
     world = begun()
     uplink = world.sim.brokers[DEVICE].uplink
-    assert [uplink.receive(Held(EVENT)) for _ in range(2)] == [True, False]
-    assert uplink.receive(Held(EVENT._replace(sequence=978), -5.0), late=True)
+    assert [uplink.receive(BufferedEvent(EVENT)) for _ in range(2)] == [True, False]
+    assert uplink.receive(BufferedEvent(EVENT._replace(sequence=978), -5.0), late=True)
     assert world.got(DEVICE) == [id_of(EVENT)]
 
 

@@ -6,7 +6,7 @@ from __future__ import annotations
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.routes import between
+from roamcast.node.types import tree_path
 from tests.node.support.roaming_world import World, one, published
 
 
@@ -88,6 +88,6 @@ def test_the_device_hears_where_its_broker_is_while_it_is_attached():
 
 
 def test_the_path_in_a_tree():
-    assert between((3, 2, 1, 0), (5, 4, 2, 1, 0)) == (3, 2, 4, 5)
-    assert between((2, 1, 0), (5, 4, 2)) == (2, 4, 5) and between((5, 4, 2), (2, 1, 0)) == (5, 4, 2)
-    assert between((1, 0), (9, 8)) == between((1, 0), ()) == ()
+    assert tree_path((3, 2, 1, 0), (5, 4, 2, 1, 0)) == (3, 2, 4, 5)
+    assert tree_path((2, 1, 0), (5, 4, 2)) == (2, 4, 5) and tree_path((5, 4, 2), (2, 1, 0)) == (5, 4, 2)
+    assert tree_path((1, 0), (9, 8)) == tree_path((1, 0), ()) == ()

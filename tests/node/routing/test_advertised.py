@@ -246,7 +246,7 @@ def test_a_neighbor_that_advertises_without_end_is_limited(monkeypatch):
 
 
 def test_advertisements_need_replay():
-    ((key, _, cure),) = NodeConfig(advertisements="on", replay_window=0.0).faults()
+    ((key, _, cure),) = NodeConfig(advertisements="on", replay_window=0.0).errors()
     assert key == "replay_window" and cure.startswith("at least 1, because")
 
 

@@ -18,11 +18,11 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.broker import RECONCILERS
-from roamcast.node.event import id_of
 from roamcast.node.filters import parse
 from roamcast.node.routing import strategy
 from roamcast.node.routing.backfill import RecentEvents
 from roamcast.node.routing.subscription import SubscriptionForwarding
+from roamcast.node.wire.events import id_of
 from tests.node.reconcile.test_mutations import MUTANTS
 from tests.node.support.tree_world import TreeWorld
 

@@ -72,7 +72,7 @@ def records(values):
 def test_keys_that_are_said_to_have_no_effect_have_none(chosen):
     values = asdict(NodeConfig(**LEASES | chosen))
     idle = {key: another(config.keys()[key], values[key]) for keys, _ in config.unused_keys(values) for key in keys}
-    if "order" in dict(NodeConfig(**values | {"order": "fifo"}).doubts()):
+    if "order" in dict(NodeConfig(**values | {"order": "fifo"}).warnings()):
         idle["order"] = "fifo"
     assert records(values | idle) == records(values)
 
@@ -96,17 +96,17 @@ def test_keys_that_are_said_to_have_no_effect_have_none(chosen):
 )
 def test_a_scenario_and_a_field_node_have_the_same_warnings(park, values, message):
     [of_scenario] = map(str, runner.warnings(topologies.load(park, under("node", values))))
-    [of_node] = map(": ".join, NodeConfig(**values).doubts())
+    [of_node] = map(": ".join, NodeConfig(**values).warnings())
     assert of_node.startswith(message) and of_scenario.startswith(f"node.{of_node}")
 
 
 def test_a_field_node_says_when_it_uses_no_rate():
-    assert "data_rate" in dict(NodeConfig(data_rate=1e7, multicast=False).doubts())
-    assert not list(NodeConfig(data_rate=1e7).doubts())
+    assert "data_rate" in dict(NodeConfig(data_rate=1e7, multicast=False).warnings())
+    assert not list(NodeConfig(data_rate=1e7).warnings())
 
 
 def test_a_field_node_says_that_clients_decide_when_they_move():
-    assert dict(NodeConfig(roam_margin=0.5, roam_dwell=9.0).doubts()).keys() == {"roam_margin", "roam_dwell"}
+    assert dict(NodeConfig(roam_margin=0.5, roam_dwell=9.0).warnings()).keys() == {"roam_margin", "roam_dwell"}
 
 
 def test_the_longest_request_that_is_allowed_is_accepted_by_its_receivers():
@@ -139,7 +139,7 @@ def test_a_roaming_client_does_not_pass_over_its_address():
     ],
 )
 def test_a_secret_is_no_reference_to_one(text, warned):
-    message = dict(NodeConfig(secret=text).doubts()).get("secret", "")
+    message = dict(NodeConfig(secret=text).warnings()).get("secret", "")
     assert bool(message) == warned and text not in message
 
 
@@ -155,8 +155,8 @@ def test_each_choice_that_is_not_built_is_idle():
 
 
 def test_a_real_node_says_that_it_keeps_no_order_by_itself():
-    assert "order" in dict(NodeConfig(order="causal").doubts())
-    assert "order" not in dict(NodeConfig(order="causal", make_before_break="on").doubts())
+    assert "order" in dict(NodeConfig(order="causal").warnings())
+    assert "order" not in dict(NodeConfig(order="causal", make_before_break="on").warnings())
 
 
 @pytest.mark.parametrize("text", ["roamcast-walk.keys", "/home/pi/Documents/walk.keys", "keys/park-walk.keys"])

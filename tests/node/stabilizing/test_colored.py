@@ -15,8 +15,7 @@ from roamcast.node import capacity, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.faults import Injection
 from roamcast.node.overlay.colored.proposals import MOST
-from roamcast.node.routes import between
-from roamcast.node.types import LinkId, Peer
+from roamcast.node.types import LinkId, Peer, tree_path
 from tests.node.support.radio_world import RadioWorld
 
 
@@ -370,7 +369,7 @@ class Ring(RadioWorld):
 
     def gap(self):
         """The two neighbors that the tree does not link, as the path between them."""
-        paths = (between(self.root_path(a), self.root_path(b)) for a, b in pairwise((*range(6), 0)))
+        paths = (tree_path(self.root_path(a), self.root_path(b)) for a, b in pairwise((*range(6), 0)))
         return max(paths, key=len)
 
 

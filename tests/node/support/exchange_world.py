@@ -19,7 +19,7 @@ from roamcast.node.broker import RECONCILERS, RECOVERIES
 from roamcast.node.config import NodeConfig
 from roamcast.node.exchange.coordinator import Exchange
 from roamcast.node.exchange.gate import Gate
-from roamcast.node.local_clients import Clients
+from roamcast.node.local_clients import LocalClients
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
@@ -55,7 +55,7 @@ class Core:
             reconcile.Context(self, self, source_router, self.routing, self.table)
         )
         self.exchange = Exchange(exchange.Context(self, self, gate, self.tree, self.routing, self.table, self))
-        self.clients = Clients(self, self.routing, None)
+        self.clients = LocalClients(self, self.routing, None)
         self.handlers = self.routing.link_handlers | self.reconciler.link_handlers
         self.routed_handlers = dict(self.reconciler.routed_handlers)
         if self.recovery is not None:

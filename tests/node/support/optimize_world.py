@@ -13,7 +13,7 @@ from functools import cached_property
 from itertools import combinations, count, pairwise
 from typing import NamedTuple
 
-from roamcast.node.config import NodeConfig, parts
+from roamcast.node.config import NodeConfig, implementations
 from roamcast.node.optimize import Context
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import EventId, LinkId, Peer
@@ -110,7 +110,7 @@ class Member:
         self.links = {}
         self.table = SubscriptionTable()
         ctx = Context(self, self, self.links, self, self, self.table)
-        self.optimizer = parts("optimize")[world.config.optimize](ctx)
+        self.optimizer = implementations("optimize")[world.config.optimize](ctx)
 
     @cached_property
     def limiter(self):

@@ -14,7 +14,7 @@ from functools import cached_property
 from roamcast.emulation.reproduction.overlay.scripted_tree import Script, Scripted
 from roamcast.node import reconcile
 from roamcast.node.config import NodeConfig
-from roamcast.node.local_clients import Clients
+from roamcast.node.local_clients import LocalClients
 from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.hierarchical import HierarchicalForwarding
@@ -84,7 +84,7 @@ class Core:
         table = SubscriptionTable()
         self.routing = strategy(Context(self, self, self.tree, self, table, SeenEvents(), None))
         self.reconciler = reconciler(reconcile.Context(self, self, SourceRouter(self.relay), self.routing, table))
-        self.clients = Clients(self, self.routing, self.routing if config.advertisements == "on" else None)
+        self.clients = LocalClients(self, self.routing, self.routing if config.advertisements == "on" else None)
 
     # services
     def send(self, links, message):

@@ -29,9 +29,9 @@ class Late:
 
 def beats(env: Late, first: float, interval: float, until: float) -> list[float]:
     rhythm = DriftFreeSchedule(env)
-    found = [env.runs(rhythm.begin(first))]
+    found = [env.runs(rhythm.first_delay(first))]
     while found[-1] < until:
-        found.append(env.runs(rhythm.next(interval)))
+        found.append(env.runs(rhythm.next_delay(interval)))
     return found
 
 
@@ -47,10 +47,10 @@ def test_where_nothing_is_late_the_delays_are_the_intervals(first, intervals, be
     env = Late(lambda: 0.0)
     env.time = begins
     rhythm = DriftFreeSchedule(env)
-    assert rhythm.begin(first) == first
+    assert rhythm.first_delay(first) == first
     env.runs(first)
     for interval in intervals:
-        assert rhythm.next(interval) == interval  # to the last bit: a simulated run stays what it was
+        assert rhythm.next_delay(interval) == interval  # to the last bit: a simulated run stays what it was
         env.runs(interval)
 
 
