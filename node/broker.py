@@ -21,7 +21,7 @@ from roamcast.node.config import NodeConfig, implementations
 from roamcast.node.environment import Environment
 from roamcast.node.exchange import make_before_break
 from roamcast.node.exchange.coordinator import Exchange
-from roamcast.node.exchange.gate import Gate
+from roamcast.node.exchange.interceptor import Interceptor
 from roamcast.node.faults import Injection, Injector
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import Digest, HopHandlers, SessionRouter, TreeStatus
@@ -109,14 +109,14 @@ class Broker:
         strategy = (
             AdvertisedForwarding if advertised and config.strategy == "subscription" else STRATEGIES[config.strategy]
         )
-        gate = Gate(self.links) if "exchanges" in enabled_features(asdict(config)) else None
-        ctx = Context(self.endpoint, gate or self.links, self.tree, self, table, seen, self.recovery)
+        interceptor = Interceptor(self.links) if "exchanges" in enabled_features(asdict(config)) else None
+        ctx = Context(self.endpoint, interceptor or self.links, self.tree, self, table, seen, self.recovery)
         # Exchanges, reconfiguration paths and the bounds of self-stabilization need subscriptions to leave at once.
-        may_wait = config.strategy == "subscription" and config.reconcile != "path" and gate is None
+        may_wait = config.strategy == "subscription" and config.reconcile != "path" and interceptor is None
         self.routing = strategy(
             ctx._replace(neighbors=self.neighbors, has_room=self.links.accepts_control, announcements_may_wait=may_wait)
         )
-        self.exchange = None if gate is None else self._exchange(gate)
+        self.exchange = None if interceptor is None else self._exchange(interceptor)
         self.reconciler = self._reconciler()
         self.qualities = Qualities(self.endpoint, self.neighbors, self.links)
         self.optimizer = self._optimizer()
@@ -164,10 +164,12 @@ class Broker:
 
         return {kind: partial(checked, handler) for kind, handler in handlers.items()}
 
-    def _exchange(self, gate: Gate) -> Exchange:
+    def _exchange(self, interceptor: Interceptor) -> Exchange:
         """config.toml lets a choice exchange links only with a tree and a strategy that can."""
         tree, routing = cast(overlay.Exchanging, self.tree), cast(exchange.Routing, self.routing)
-        return Exchange(exchange.Context(self.endpoint, self.links, gate, tree, routing, self.routing.table, self))
+        return Exchange(
+            exchange.Context(self.endpoint, self.links, interceptor, tree, routing, self.routing.table, self)
+        )
 
     def _optimizer(self) -> Optimizer | None:
         if self.exchange is None or self.config.optimize == "none":
@@ -176,11 +178,11 @@ class Broker:
         ctx = optimize.Context(self.endpoint, self.links, routing.links, self.exchange, costs, routing.table)
         return OPTIMIZERS[self.config.optimize](ctx)
 
-    def _fading(self) -> make_before_break.Fading | None:
+    def _fading(self) -> make_before_break.MakeBeforeBreak | None:
         if self.exchange is None or self.config.make_before_break == "off":
             return None
         tree = cast(make_before_break.Tree, self.tree)
-        return make_before_break.Fading(
+        return make_before_break.MakeBeforeBreak(
             self.endpoint, self.neighbors, self.source_router, tree, self.qualities, self.exchange
         )
 

@@ -18,7 +18,7 @@ from roamcast.node.auth import signing
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Timer
-from roamcast.node.reconcile import ChannelManager, Reconciler, Routing
+from roamcast.node.reconcile import LinkRouting, Reconciler, Routing
 from roamcast.node.routing.strategy import Strategy
 from roamcast.node.schema.config import keys, selected_plugins
 from roamcast.node.schema.plugins import Plugin, PluginError
@@ -61,7 +61,7 @@ def check(config: NodeConfig) -> None:
 
 def _lacks(key: str, part: Plugin) -> Iterator[str]:
     """What the class has not that it needs in its place."""
-    for place in (_PLACES[key], *((Routing, ChannelManager) if _has_tables(key, part) else ())):
+    for place in (_PLACES[key], *((Routing, LinkRouting) if _has_tables(key, part) else ())):
         for name, operation in _operations(place):
             own = getattr(part.value, name, None)
             call = f"{name}{_call(operation)}"

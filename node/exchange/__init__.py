@@ -3,9 +3,9 @@
 jaeger-self-managing-thesis, section 4.4.2 (advanced coordinated reconfiguration).
 
     coordinated  the part that a core builds: locks, takes its messages, and lets channels run out
-    course       one broker's part in one exchange, from LOCK to UNLOCK or the fallback
+    participant       one broker's part in one exchange, from LOCK to UNLOCK or the fallback
     colors       which of the two links an event may cross, and the events that wait for their order
-    gate         between the routing and the channels
+    interceptor         between the routing and the channels
     attempts     the initiator's request, and its random pauses
 """
 
@@ -15,7 +15,7 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple, Protocol
 
 from roamcast.node import wire
-from roamcast.node.exchange.gate import Gate
+from roamcast.node.exchange.interceptor import Interceptor
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import ExchangeListener, LinkHandlers, LocalNode, ManagedChannels
 from roamcast.node.overlay import Exchanging
@@ -51,7 +51,7 @@ class Context(NamedTuple):
 
     endpoint: LocalNode
     channels: ManagedChannels
-    gate: Gate  # the routing's channels
+    interceptor: Interceptor  # the routing's channels
     tree: Exchanging
     routing: Routing
     table: SubscriptionTable

@@ -1,7 +1,7 @@
 """Advanced coordinated reconfiguration: a link is exchanged while it works, and no event is lost or doubled.
 
 jaeger-self-managing-thesis, section 4.4.2. This is the part that a core builds. It grants or refuses locks and hands
-each message to the `Course` of the exchange that holds the lock. A core offers it every message from a channel
+each message to the `Participant` of the exchange that holds the lock. A core offers it every message from a channel
 (`received`), and tells it of lost and failed links.
 """
 
@@ -15,7 +15,7 @@ from roamcast.node.environment import Timer
 from roamcast.node.exchange import Context
 from roamcast.node.exchange.attempts import Attempts
 from roamcast.node.exchange.colors import Place
-from roamcast.node.exchange.participant import Course
+from roamcast.node.exchange.participant import Participant
 from roamcast.node.overlay import Plan
 from roamcast.node.types import LinkId, NodeId, Route, route_index
 from roamcast.node.util.containers import BoundedDict
@@ -23,14 +23,14 @@ from roamcast.node.util.containers import BoundedDict
 LONGEST = 128  # brokers in a cycle (schema/messages.toml)
 REMEMBERED = 64  # channels that run out, and exchanges that fell back
 
-STEPS: dict[type[wire.Message], Callable[[Course, LinkId, Any], bool]] = {
-    wire.Lock: Course.lock_returned,
-    wire.Begin: Course.begin,
-    wire.Relayed: Course.relayed,
-    wire.Separator: Course.separator,
-    wire.End: Course.end,
-    wire.Unlock: Course.unlock,
-    wire.Abort: Course.aborted,
+STEPS: dict[type[wire.Message], Callable[[Participant, LinkId, Any], bool]] = {
+    wire.Lock: Participant.lock_returned,
+    wire.Begin: Participant.begin,
+    wire.Relayed: Participant.relayed,
+    wire.Separator: Participant.separator,
+    wire.End: Participant.end,
+    wire.Unlock: Participant.unlock,
+    wire.Abort: Participant.aborted,
 }
 OWN = frozenset({*STEPS, wire.Gray})
 
@@ -44,7 +44,7 @@ class Exchange:
         self._channels, self._tree, self._routing = ctx.channels, ctx.tree, ctx.routing
         self._local = ctx.endpoint.local.node
         self._wait = ctx.endpoint.config.exchange_wait
-        self.course: Course | None = None  # of the exchange that holds the lock
+        self.participant: Participant | None = None  # of the exchange that holds the lock
         self._request: Attempts | None = None  # this node's own
         self._running_out: BoundedDict[LinkId, Timer] = BoundedDict(REMEMBERED)  # channels that are no tree links
         self._fallen: BoundedDict[tuple[LinkId, int], Plan] = BoundedDict(REMEMBERED)  # by inward link and link_token
@@ -52,7 +52,7 @@ class Exchange:
     # ---- what others ask ---------------------------------------------------------------------------
     @property
     def busy(self) -> bool:
-        return self.course is not None or self._request is not None
+        return self.participant is not None or self._request is not None
 
     def exchange(self, cycle: Route, old: int, done: Callable[[str], None] | None = None) -> None:
         def ended(outcome: str) -> None:
@@ -82,7 +82,7 @@ class Exchange:
         if self._running_out and link in self._running_out:
             self._straggler(link, message)
         elif type(message) not in OWN:
-            return self.course is not None and self.course.intercepts(link, message)
+            return self.participant is not None and self.participant.intercepts(link, message)
         elif isinstance(message, wire.Gray):
             self._gray(link, message)
         else:
@@ -91,15 +91,15 @@ class Exchange:
 
     def lost(self, link: LinkId) -> None:
         """The tree has lost a link, and the routing knows it."""
-        course = self.course
-        if course is not None and link in (course.place.inward, course.place.outward):
-            course.abort("link_lost", begun=True, told_by=link)
+        participant = self.participant
+        if participant is not None and link in (participant.place.inward, participant.place.outward):
+            participant.abort("link_lost", begun=True, told_by=link)
 
     def link_failed(self, link: LinkId) -> bool:
         """A channel has failed. Returns whether it was no tree link, so that the tree need not hear of it."""
-        course = self.course
-        if course is not None and link == course.place.new and not course.committed:
-            course.abort("link_lost", begun=True, told_by=link)
+        participant = self.participant
+        if participant is not None and link == participant.place.new and not participant.committed:
+            participant.abort("link_lost", begun=True, told_by=link)
         if link not in self._running_out:
             return False
         self._close(link)
@@ -107,9 +107,9 @@ class Exchange:
 
     # ---- messages ----------------------------------------------------------------------------------
     def _step(self, link: LinkId, message: Any) -> None:
-        course = self.course
-        if course is not None and message.link_token == course.plan.new.link_token:
-            if not STEPS[type(message)](course, link, message):
+        participant = self.participant
+        if participant is not None and message.link_token == participant.plan.new.link_token:
+            if not STEPS[type(message)](participant, link, message):
                 self._endpoint.dropped("out_of_turn")
         elif type(message) is wire.Lock:
             self._lock_received(link, message)
@@ -119,15 +119,15 @@ class Exchange:
             self._endpoint.dropped("unknown_exchange")
 
     def _gray(self, link: LinkId, message: wire.Gray) -> None:
-        event, course = message.message, self.course
+        event, participant = message.message, self.participant
         if not isinstance(event, wire.AnyEvent):
             self._endpoint.dropped("misplaced")
         elif (
-            course
-            and message.link_token == course.plan.new.link_token
-            and link in (course.place.inward, course.place.outward)
+            participant
+            and message.link_token == participant.plan.new.link_token
+            and link in (participant.place.inward, participant.place.outward)
         ):
-            course.colors.received(link, event, marked=True)
+            participant.colors.received(link, event, marked=True)
         elif not self.received(link, event):  # its exchange has fallen back
             self._routing.link_handlers[type(event)](link, event)
 
@@ -165,26 +165,26 @@ class Exchange:
         if not self._tree.hold(plan):
             return "refused"
         links = Place(plan.new, inward, outward, plan.is_old_end, plan.is_new_end)
-        self.course = Course(self._ctx, plan, links, self._ended)
-        self.course.pass_lock()
+        self.participant = Participant(self._ctx, plan, links, self._ended)
+        self.participant.pass_lock()
         return ""
 
     def _link_to(self, node: NodeId) -> LinkId | None:
         link = self._tree.link_to(node)
         return link if link in self._routing.links else None
 
-    def _ended(self, course: Course, outcome: str) -> None:
-        plan, links = course.plan, course.place
-        self.course = None
-        if links.is_old_end and course.committed:
+    def _ended(self, participant: Participant, outcome: str) -> None:
+        plan, links = participant.plan, participant.place
+        self.participant = None
+        if links.is_old_end and participant.committed:
             self._run_out(links.inward)
-        if links.is_new_end and not course.committed:
+        if links.is_new_end and not participant.committed:
             self._run_out(links.new)
         self._tree.release(plan)
-        if course.committed:
+        if participant.committed:
             if outcome != "done" and links.new in self._routing.links:
                 self._tree.link_failed(links.new, "exchange")
-        elif links.inward in course.unlocked:
+        elif links.inward in participant.unlocked:
             self._tree.missed(plan)
         else:
             self._fallen.put((links.inward, plan.new.link_token), plan)

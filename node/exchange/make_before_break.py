@@ -80,7 +80,7 @@ class _Search:
         return max(self.quality.value + BETTER, USABLE)
 
 
-class Fading:
+class MakeBeforeBreak:
     """Watches this node's tree links, and serves the searches of others."""
 
     def __init__(

@@ -83,12 +83,12 @@ def _requests_replay(message: wire.Message) -> bool:
     return isinstance(inner, (wire.Sub, wire.SubFlush)) and inner.since is not None
 
 
-class Course:
-    """`ended(course, outcome)` is called once. The handlers return False for a message that is out of turn."""
+class Participant:
+    """`ended(participant, outcome)` is called once. The handlers return False for a message that is out of turn."""
 
-    def __init__(self, ctx: Context, plan: Plan, place: Place, ended: Callable[[Course, str], None]) -> None:
+    def __init__(self, ctx: Context, plan: Plan, place: Place, ended: Callable[[Participant, str], None]) -> None:
         self._endpoint, self._env = ctx.endpoint, ctx.endpoint.env
-        self._channels, self._gate, self._tree = ctx.channels, ctx.gate, ctx.tree
+        self._channels, self._interceptor, self._tree = ctx.channels, ctx.interceptor, ctx.tree
         self._routing, self._table, self._listener = ctx.routing, ctx.table, ctx.listener
         self.plan, self.place, self._ended = plan, place, ended
         self._link_token = plan.new.link_token
@@ -104,7 +104,7 @@ class Course:
         self._early: list[wire.Message] = []
         self._locked_at = self._env.now()
         self._timer = self._env.call_later(self._endpoint.config.exchange_wait, self._timed_out)
-        self._gate.diverted = self._send
+        self._interceptor.diverted = self._send
         self._routing.reconfiguring = True
 
     def _enter(self, phase: Phase) -> None:
@@ -393,7 +393,7 @@ class Course:
     def _leave(self) -> None:
         self._enter(Phase.OVER)
         self._timer.cancel()
-        self._gate.diverted = self._routing.blocked_link = None
+        self._interceptor.diverted = self._routing.blocked_link = None
         self._routing.reconfiguring = False
 
     def _finish(self, outcome: str) -> None:

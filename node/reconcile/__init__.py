@@ -46,7 +46,7 @@ class Replacement(NamedTuple):
     path: Path | None
 
 
-class Everything:
+class AllFilters:
     """Contains every filter, including future ones."""
 
     def __init__(self, local: bool) -> None:
@@ -57,14 +57,14 @@ class Everything:
         return True
 
 
-EVERYTHING = Everything(local=True)
-OTHERS = Everything(local=False)
+ALL_FILTERS = AllFilters(local=True)
+REMOTE_FILTERS = AllFilters(local=False)
 
 
-class ChannelManager(Protocol):
+class LinkRouting(Protocol):
     """The link operations of every routing strategy (node/routing/strategy.py): the two in figure 2."""
 
-    def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
+    def add_link(self, link: LinkId, held: Iterable[FilterHash] | AllFilters = ()) -> None:
         """A link opened: send it all needed filters, except those `held` back until `release`."""
 
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
@@ -72,7 +72,7 @@ class ChannelManager(Protocol):
         because of them are not withdrawn until `let_go`."""
 
 
-class Routing(ChannelManager, Protocol):
+class Routing(LinkRouting, Protocol):
     """Further operations that subscription forwarding offers reconcilers; see node/routing/subscription.py."""
 
     reconfiguring: bool
@@ -102,7 +102,7 @@ class Routing(ChannelManager, Protocol):
     def send_snapshot(self, link: LinkId, asked: bool = False) -> None: ...
 
 
-R_co = TypeVar("R_co", bound=ChannelManager, covariant=True)
+R_co = TypeVar("R_co", bound=LinkRouting, covariant=True)
 
 
 class Context(NamedTuple, Generic[R_co]):

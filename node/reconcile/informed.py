@@ -15,7 +15,7 @@ recorded.
 
 from __future__ import annotations
 
-from roamcast.node.reconcile import ANNOUNCED, NEW_ENDS, OLD_ENDS, OTHERS, Context, Path, Replacement, Routing
+from roamcast.node.reconcile import ANNOUNCED, NEW_ENDS, OLD_ENDS, REMOTE_FILTERS, Context, Path, Replacement, Routing
 from roamcast.node.reconcile.flush import Flush
 from roamcast.node.reconcile.new_end import NewEnd
 from roamcast.node.reconcile.old_end import OldEnd
@@ -56,7 +56,7 @@ class Informed:
             self._routing.add_link(link)
             return
         reconfiguration_id, path = replacement
-        self.new_end.wait(link, replacement, self._config.activate_wait, OTHERS)
+        self.new_end.wait(link, replacement, self._config.activate_wait, REMOTE_FILTERS)
         if path is None:
             self.new_end.activate(link, (), "no_path")
         elif self._local in reconfiguration_id[:2]:

@@ -18,7 +18,7 @@ from typing import NamedTuple
 from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import RoutedHandlers
-from roamcast.node.reconcile import EVERYTHING, Context, Everything, Path, Replacement, Routing
+from roamcast.node.reconcile import ALL_FILTERS, AllFilters, Context, Path, Replacement, Routing
 from roamcast.node.reconcile.flush import Flush
 from roamcast.node.reconcile.words import Words
 from roamcast.node.routing.table import FilterHash
@@ -51,7 +51,7 @@ class NewEnd:
         return link in self._waiting
 
     # ---- until ACTIVATE ---------------------------------------------------------------------------
-    def wait(self, link: LinkId, replacement: Replacement, wait: float, held: Everything = EVERYTHING) -> None:
+    def wait(self, link: LinkId, replacement: Replacement, wait: float, held: AllFilters = ALL_FILTERS) -> None:
         """Tell the new link nothing of what is `held` until ACTIVATE comes, or the wait is over."""
         self.pause(link)
         timer = self._env.call_later(wait, lambda: self.activate(link, (), "timeout"))

@@ -8,12 +8,12 @@ lost and a new link belong together.
 from __future__ import annotations
 
 from roamcast.node.interfaces import LinkHandlers, RoutedHandlers
-from roamcast.node.reconcile import ChannelManager, Context, Path
+from roamcast.node.reconcile import Context, LinkRouting, Path
 from roamcast.node.types import LinkId
 
 
 class Strawman:
-    def __init__(self, ctx: Context[ChannelManager]) -> None:
+    def __init__(self, ctx: Context[LinkRouting]) -> None:
         self._routing = ctx.routing
         self.link_handlers: LinkHandlers = {}
         self.routed_handlers: RoutedHandlers = {}

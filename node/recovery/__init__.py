@@ -46,7 +46,7 @@ class Recovery(Protocol):
     def start(self) -> None:
         """Called when the node starts; begins the gossip rounds."""
 
-    def passing(
+    def process_event(
         self, event: AnyEvent, arrival: LinkId | None, clients: list[str], published_at: float | None = None
     ) -> tuple[AnyEvent, list[str]]:
         """Called once per event, when it is published here (`arrival` is None) or first arrives over a tree link.
@@ -56,14 +56,14 @@ class Recovery(Protocol):
         it to: none if it was already recovered.
         """
 
-    def told(self, link: LinkId, key: bytes) -> None:
+    def link_subscribed(self, link: LinkId, key: bytes) -> None:
         """The filter with this hash was added to the table for a tree link."""
 
-    def withdrawn(self, wanted: Filter) -> None:
+    def link_unsubscribed(self, wanted: Filter) -> None:
         """This filter was removed from the table for a tree link; other entries for it may remain."""
 
     def client_subscribed(self, key: bytes) -> None:
         """The filter with this hash was added to the table for a local client."""
 
-    def unsubscribed(self, key: bytes) -> None:
+    def client_unsubscribed(self, key: bytes) -> None:
         """No local client subscribes to the filter with this hash any more."""

@@ -33,7 +33,7 @@ class Pull(Gossip):
         self._latest = Numbers(now)  # of whatever passes here
         self._expected = Numbers(now)  # of what local clients want
         self._noticed, self._noticed_at = 0, 0.0
-        self._covered = CoveredPatterns(ctx, self._covered_pattern_added, self.withdrawn)
+        self._covered = CoveredPatterns(ctx, self._covered_pattern_added, self.link_unsubscribed)
         self._adverts = Adverts(self._endpoint, self._channels, self._covered.links_for, self._latest)
         self.link_handlers |= {wire.Counters: self._counters_received}
         self.link_handlers |= self._covered.link_handlers
@@ -47,7 +47,7 @@ class Pull(Gossip):
         return super()._filter_of(key) if pattern is None else pattern
 
     # ---- events on their way -----------------------------------------------------------------------
-    def passing(
+    def process_event(
         self, event: AnyEvent, arrival: LinkId | None, clients: list[str], published_at: float | None = None
     ) -> tuple[AnyEvent, list[str]]:
         if (
@@ -141,7 +141,7 @@ class Pull(Gossip):
         self._noticed += len(missed)
 
     # ---- what the routing tells -----------------------------------------------------------------------
-    def told(self, link: LinkId, key: bytes) -> None:
+    def link_subscribed(self, link: LinkId, key: bytes) -> None:
         self._covered.entry_added(key)
         for pattern in (key, *self._covered.covered_by(key)):
             self._send_counters(link, pattern)
@@ -162,10 +162,10 @@ class Pull(Gossip):
         self._latest.heard((key, *self._endpoint.local), self._published.current(key))
         self._adverts.told(link, key)
 
-    def withdrawn(self, wanted: Filter) -> None:
+    def link_unsubscribed(self, wanted: Filter) -> None:
         self._published.withdrawn(wanted)
 
-    def unsubscribed(self, key: bytes) -> None:
+    def client_unsubscribed(self, key: bytes) -> None:
         self._expected.forget(key)
         self.lost.forget(key)
 

@@ -12,7 +12,7 @@ from dataclasses import replace
 from roamcast.node import wire
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import PUBLISHERS, Digest
-from roamcast.node.reconcile import Everything
+from roamcast.node.reconcile import AllFilters
 from roamcast.node.routing.channel_adapter import ChannelAdapter
 from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.resync import MAX_DIGESTS
@@ -64,7 +64,7 @@ class AdvertisedForwarding(SubscriptionForwarding):
         return self.advertisements.table.filters_of(link)
 
     # ---- both layers ------------------------------------------------------------------------------
-    def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
+    def add_link(self, link: LinkId, held: Iterable[FilterHash] | AllFilters = ()) -> None:
         super().add_link(link, held)
         self.advertisements.add_link(link)
 

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from roamcast.node.filters import Filter, parse
-from roamcast.node.reconcile import Everything
+from roamcast.node.reconcile import AllFilters
 from roamcast.node.routing.announced import AnnouncedFilters
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
@@ -43,7 +43,7 @@ class HierarchicalForwarding(SubscriptionForwarding):
         self.flush()
         self._replay_up()
 
-    def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
+    def add_link(self, link: LinkId, held: Iterable[FilterHash] | AllFilters = ()) -> None:
         super().add_link(link, held)
         self._replay_up()
 

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 
 from roamcast.node.capacity import FilterQuota
 from roamcast.node.filters import Filter
-from roamcast.node.reconcile import Everything
+from roamcast.node.reconcile import AllFilters
 from roamcast.node.routing.table import FilterHash
 from roamcast.node.types import LinkId
 
@@ -22,7 +22,7 @@ class Overrides:
     def __init__(self, quota: FilterQuota) -> None:
         """Kept filters count against `quota`."""
         self._quota = quota
-        self.held: dict[LinkId, set[FilterHash] | Everything] = {}  # not told to this link for now
+        self.held: dict[LinkId, set[FilterHash] | AllFilters] = {}  # not told to this link for now
         self.deferred: dict[LinkId, Mapping[FilterHash, Filter]] = {}  # of this lost link: not withdrawn yet
         # link -> reconfiguration -> filters assumed of it
         self.assumed: dict[LinkId, dict[LinkId, frozenset[FilterHash]]] = {}
@@ -33,23 +33,23 @@ class Overrides:
         self.assumed.pop(link, None)
 
     # ---- held back on a link --------------------------------------------------------------------
-    def hold(self, link: LinkId, keys: Iterable[FilterHash] | Everything) -> None:
-        held = keys if isinstance(keys, Everything) else set(keys)
+    def hold(self, link: LinkId, keys: Iterable[FilterHash] | AllFilters) -> None:
+        held = keys if isinstance(keys, AllFilters) else set(keys)
         if held:
             self.held[link] = held
 
     def holds_everything(self, link: LinkId) -> bool:
         """Or everything of others."""
-        return isinstance(self.held.get(link), Everything)
+        return isinstance(self.held.get(link), AllFilters)
 
-    def release(self, link: LinkId) -> set[FilterHash] | Everything:
+    def release(self, link: LinkId) -> set[FilterHash] | AllFilters:
         """What was held back; from now on nothing is."""
         return self.held.pop(link, set())
 
     def discard_held(self, link: LinkId, key: FilterHash) -> None:
         """Whoever wants the filter anew wants it told."""
         held = self.held.get(link)
-        if held and not isinstance(held, Everything):
+        if held and not isinstance(held, AllFilters):
             held.discard(key)
 
     # ---- kept of a lost link ----------------------------------------------------------------------

@@ -22,7 +22,7 @@ from roamcast.node.interfaces import (
     Neighborhood,
     TreeView,
 )
-from roamcast.node.reconcile import Everything
+from roamcast.node.reconcile import AllFilters
 from roamcast.node.recovery import Recovery
 from roamcast.node.routing.announced import AnnouncedFilters
 from roamcast.node.routing.backfill import RecentEvents
@@ -84,7 +84,7 @@ class Strategy:
         """Called when the node starts."""
 
     # ---- links come and go: what reconcilers ask ------------------------------------------------
-    def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
+    def add_link(self, link: LinkId, held: Iterable[FilterHash] | AllFilters = ()) -> None:
         self.links.setdefault(link, AnnouncedFilters())
 
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
@@ -219,7 +219,7 @@ class Strategy:
         if self.blocked_link is not None and published_at is None and self.blocked_link in links:
             links.remove(self.blocked_link)
         if self._recovery is not None:
-            event, clients = self._recovery.passing(event, arrival, clients, published_at)
+            event, clients = self._recovery.process_event(event, arrival, clients, published_at)
         if self._recent is not None:
             now = self._env.now()
             self._recent.passed(event, now, now if published_at is None else published_at, arrival, links)

@@ -23,7 +23,7 @@ from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter
 from roamcast.node.filters.cover_index import CoverIndex
 from roamcast.node.interfaces import Digest
-from roamcast.node.reconcile import EVERYTHING, Everything
+from roamcast.node.reconcile import ALL_FILTERS, AllFilters
 from roamcast.node.routing import barrier
 from roamcast.node.routing.announced import WILDCARD, AnnouncedFilters, send_differences
 from roamcast.node.routing.announcer import Announcer
@@ -88,13 +88,13 @@ class SubscriptionForwarding(PropagatingStrategy):
         return state
 
     # ---- links come and go: what reconcilers ask ------------------------------------------------
-    def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
+    def add_link(self, link: LinkId, held: Iterable[FilterHash] | AllFilters = ()) -> None:
         """A link opened: tell it all that is wanted, except the filters `held` back until `release`."""
         if link in self.links:
             return
         state = self._open(link, self._missed_since(link))
         self.overrides.hold(link, held)
-        if held is not EVERYTHING:
+        if held is not ALL_FILTERS:
             self._tell_all(link, state)
 
     def _tell_all(self, link: LinkId, state: AnnouncedFilters) -> None:
@@ -129,7 +129,7 @@ class SubscriptionForwarding(PropagatingStrategy):
         if state is None:
             return
         self.overrides.hold(link, still)
-        self._tell_wanted(link, state, [key for key, _ in self.table] if isinstance(held, Everything) else sorted(held))
+        self._tell_wanted(link, state, [key for key, _ in self.table] if isinstance(held, AllFilters) else sorted(held))
         self.flush()
 
     def _tell_wanted(self, link: LinkId, state: AnnouncedFilters, keys: Sequence[FilterHash]) -> None:
@@ -350,7 +350,7 @@ class SubscriptionForwarding(PropagatingStrategy):
         only = next(iter(hops)) if before == 1 else None
         self.table.add(hop, wanted)
         if self._recovery is not None and type(hop) is LinkId:
-            self._recovery.told(hop, key)
+            self._recovery.link_subscribed(hop, key)
         elif self._recovery is not None:
             self._recovery.client_subscribed(key)
         if before == 0:  # figure 2: the first subscriber
@@ -373,9 +373,9 @@ class SubscriptionForwarding(PropagatingStrategy):
         if known is None:
             return False
         if self._recovery is not None and type(hop) is LinkId:
-            self._recovery.withdrawn(known)
+            self._recovery.link_unsubscribed(known)
         elif self._recovery is not None and not self.table.is_local(key):
-            self._recovery.unsubscribed(key)
+            self._recovery.client_unsubscribed(key)
         hops = self.table.hops_of(key)
         if not hops:
             for link, state in self.links.items():
@@ -436,7 +436,7 @@ class SubscriptionForwarding(PropagatingStrategy):
     def is_held(self, link: LinkId, key: FilterHash) -> bool:
         """Whether a reconciler holds the filter back: no filter of a local client, unless it holds everything."""
         held = self.overrides.held.get(link, ())
-        return key in held and (held is EVERYTHING or not self.table.is_local(key))
+        return key in held and (held is ALL_FILTERS or not self.table.is_local(key))
 
     def on_unneeded(self, link: LinkId, state: AnnouncedFilters, key: FilterHash) -> None:
         """The filter is no longer wanted on the link."""

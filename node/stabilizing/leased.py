@@ -15,7 +15,7 @@ from functools import partial
 from roamcast.node import wire
 from roamcast.node.capacity import FilterQuota
 from roamcast.node.filters import Filter
-from roamcast.node.reconcile import Everything
+from roamcast.node.reconcile import AllFilters
 from roamcast.node.routing.announced import WILDCARD, AnnouncedFilters, send_differences
 from roamcast.node.routing.damage import Damage
 from roamcast.node.routing.hierarchical import EVERYTHING
@@ -59,7 +59,7 @@ class Leased(PropagatingStrategy):
         self.rounds.set(self._env.random.random())
 
     # ---- links come and go ----------------------------------------------------------------------
-    def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
+    def add_link(self, link: LinkId, held: Iterable[FilterHash] | AllFilters = ()) -> None:
         self.links.setdefault(link, AnnouncedFilters(self._missed_since(link), shared=self._announced_quota))
         self.tree_changed()
 

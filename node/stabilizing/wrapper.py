@@ -12,7 +12,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter
-from roamcast.node.reconcile import Everything
+from roamcast.node.reconcile import AllFilters
 from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.routing.channel_adapter import ChannelAdapter
 from roamcast.node.routing.damage import Damage, Entries
@@ -134,7 +134,7 @@ class Wrapped(PropagatingStrategy):
             table.inner.link_handlers[kind](link, tagged.message)
 
     # ---- the tree -------------------------------------------------------------------------------
-    def add_link(self, link: LinkId, held: Iterable[FilterHash] | Everything = ()) -> None:
+    def add_link(self, link: LinkId, held: Iterable[FilterHash] | AllFilters = ()) -> None:
         super().add_link(link)
         self.older.add_link(link, OLDER)
         self.newer.add_link(link, NEWER)

@@ -20,7 +20,7 @@ _FILES = {  # file -> (what is wrong, old text, new text)
         ("the queue has no limit", 'self.give_up("queue_full")', "pass"),
         ("the fallback forgets the queue", "self._given_up = True\n        self.release()", "self._given_up = True"),
     ],
-    "course": [
+    "participant": [
         (
             "rule 2: the old link takes no events once this side is gray",
             "            self.colors.received(link, message, marked=False)",
@@ -71,14 +71,14 @@ _FILES = {  # file -> (what is wrong, old text, new text)
         ("any LOCK is believed", "not at or not is_cycle(cycle, message.old) or ", ""),
         (
             "steps of any exchange count",
-            "is not None and message.link_token == course.plan.new.link_token:",
+            "is not None and message.link_token == participant.plan.new.link_token:",
             "is not None:",
         ),
         ("the old channel closes at once", "self._run_out(links.inward)", "self._channels.close(links.inward)"),
         (
             "a lost link is not noticed",
-            "link in (course.place.inward, course.place.outward):\n            course.abort",
-            "False:\n            course.abort",
+            "link in (participant.place.inward, participant.place.outward):\n            participant.abort",
+            "False:\n            participant.abort",
         ),
     ],
     "attempts": [

@@ -206,7 +206,7 @@ MUTANTS = [
     _in(
         "informed",
         "local filters wait",
-        "self._config.activate_wait, OTHERS)",
+        "self._config.activate_wait, REMOTE_FILTERS)",
         "self._config.activate_wait)",
         "a new link is not told of the own clients' filters before ACTIVATE",
     ),

@@ -99,7 +99,7 @@ MUTANTS = [
     _in(
         "forwarding",
         "held though local",
-        " and (held is EVERYTHING or not self.table.is_local(key))",
+        " and (held is ALL_FILTERS or not self.table.is_local(key))",
         "",
         "filters of local clients are held back",
     ),

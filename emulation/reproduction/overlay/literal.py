@@ -18,7 +18,7 @@ from collections.abc import Iterable, Sequence
 from roamcast.node import reconcile, wire
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import Channels
-from roamcast.node.reconcile import Everything, Routing
+from roamcast.node.reconcile import AllFilters, Routing
 from roamcast.node.reconcile.informed import Informed
 from roamcast.node.routing.announced import AnnouncedFilters
 from roamcast.node.routing.strategy import Context
@@ -73,7 +73,7 @@ class Literal(SubscriptionForwarding):
         if state is None:
             return
         still = set(still)
-        for key in [key for key, _ in self.table] if isinstance(held, Everything) else sorted(held):
+        for key in [key for key, _ in self.table] if isinstance(held, AllFilters) else sorted(held):
             if key not in still and self.is_needed(link, key):
                 self.on_needed(link, state, key, self.table.filter(key))
         self.overrides.hold(link, still)

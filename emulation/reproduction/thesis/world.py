@@ -19,7 +19,7 @@ from roamcast.emulation.scheduler import Clock, Timer
 from roamcast.node import exchange, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.exchange.coordinator import Exchange
-from roamcast.node.exchange.gate import Gate
+from roamcast.node.exchange.interceptor import Interceptor
 from roamcast.node.interfaces import LinkHandlers
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.strategy import Context
@@ -90,9 +90,9 @@ class Broker:
         self.links: dict[LinkId, None] = {}  # of the tree
         self._world, self._clock = world, world.clock
         self._channels: dict[LinkId, tuple[Broker, float]] = {}  # the open ones -> far end, delay
-        tree, gate = Scripted(node, world.tree, self), Gate(self)
-        self.routing = SubscriptionForwarding(Context(self, gate, tree, self, table, _Forgetful(), None, True))
-        self.exchange = Exchange(exchange.Context(self, self, gate, tree, self.routing, table, self))
+        tree, interceptor = Scripted(node, world.tree, self), Interceptor(self)
+        self.routing = SubscriptionForwarding(Context(self, interceptor, tree, self, table, _Forgetful(), None, True))
+        self.exchange = Exchange(exchange.Context(self, self, interceptor, tree, self.routing, table, self))
         self.handlers: LinkHandlers = dict(self.routing.link_handlers)
 
     # ---- channels ---------------------------------------------------------------------------------

@@ -1,4 +1,4 @@
-"""The planned exchange, case by case: its course, locks that meet, the fallback, and bad input."""
+"""The planned exchange, case by case: its participant, locks that meet, the fallback, and bad input."""
 
 from __future__ import annotations
 
@@ -185,7 +185,7 @@ def queueing(**config):
     world = Line(order="fifo", **config)
     world.swallows = lambda sender, receiver, message: (sender, receiver, message.name) == (4, 5, "SEPARATOR")
     outcome = world.exchange(CYCLE, OLD)
-    world.until(lambda: world.cores[1].exchange.course and world.cores[1].exchange.course.colors.gray)
+    world.until(lambda: world.cores[1].exchange.participant and world.cores[1].exchange.participant.colors.gray)
     return world, outcome
 
 
@@ -227,7 +227,7 @@ def test_a_broker_that_fell_back_tells_its_tree_of_a_commit_beside_it():
     world.cores[1].tree.missed = missed.append
     world.exchange(CYCLE, OLD)
     world.until(lambda: world.of_kind("exchange_ended", 2))
-    world.cores[1].exchange.course.abort("timeout", begun=True)
+    world.cores[1].exchange.participant.abort("timeout", begun=True)
     world.settle()
     assert [plan.inward for plan in missed] == [2] and world.is_idle()
     assert world.edges() == sorted(set(BEFORE) - {(2, 3)})
@@ -250,7 +250,7 @@ def stalled(name="SEPARATOR", **config):
     world.swallows = lambda sender, receiver, message: message.name == name
     world.exchange(CYCLE, OLD)
     world.run(1)
-    return world, world.cores[0].exchange.course.plan.new
+    return world, world.cores[0].exchange.participant.plan.new
 
 
 def test_a_roaming_fence_does_not_overtake_the_filters_that_are_withheld():
@@ -268,7 +268,7 @@ def test_messages_of_the_tree_wait_for_the_commit_but_not_without_limit():
         world.exchange(CYCLE, OLD)
         world.until(lambda core=core: core.exchange.busy)
         for _ in range(count):
-            core.link_message(core.exchange.course.plan.new, wire.Leave(1))
+            core.link_message(core.exchange.participant.plan.new, wire.Leave(1))
         world.settle()
         assert world.of_kind("exchange_ended", 5)[0]["outcome"] == outcome
         assert heard == [True] * (count if outcome == "done" else 0)
@@ -277,7 +277,9 @@ def test_messages_of_the_tree_wait_for_the_commit_but_not_without_limit():
 def test_a_request_for_replay_that_was_withheld_is_made_over_the_new_link():
     world = Line(replay_window=10)
     world.exchange(CYCLE, OLD)
-    world.until(lambda: world.cores[2].exchange.course and world.cores[2].exchange.course.phase.name != "LOCKED")
+    world.until(
+        lambda: world.cores[2].exchange.participant and world.cores[2].exchange.participant.phase.name != "LOCKED"
+    )
     world.cores[1].link_message(world.link(1, 6), wire.Sub((parse("y = 1"),), 100))
     world.settle()
     (asked,) = [one for *ends, one in world.sent if ends == [0, 5] and one.name == "SUB"]
@@ -310,7 +312,9 @@ def test_a_replay_requested_during_an_exchange_includes_the_black_events_under_w
     world.cut(4, 7)
     world.run(1)
     outcome = world.exchange(CYCLE, OLD)
-    world.until(lambda: world.cores[1].exchange.course and world.cores[1].exchange.course.phase.name == "RELAYED")
+    world.until(
+        lambda: world.cores[1].exchange.participant and world.cores[1].exchange.participant.phase.name == "RELAYED"
+    )
     world.script.join(5, 7)
     world.ways[world.link(0, 1), 0][1] = world.time + 0.5  # this side stays black while the other gets ready
     world.run(0.4)
@@ -366,7 +370,7 @@ def forgeries(link_token):
 def test_forged_steps_from_beside_the_cycle_or_of_another_exchange_have_no_effect(at):
     world = Line(order="causal")
     outcome, due, forged = world.exchange(CYCLE, OLD), world.stream(), 0
-    link_token = world.cores[0].exchange.course.plan.new.link_token
+    link_token = world.cores[0].exchange.participant.plan.new.link_token
     world.run(at)
     for node, sender, said in (
         (1, 6, link_token),
@@ -387,14 +391,16 @@ def test_steps_of_a_neighbor_on_the_cycle_are_refused_before_their_turn():
     world, new = stalled("BEGIN")
     link_token, forged = new.link_token, 0
     for node in CYCLE:
-        course = world.cores[node].exchange.course
-        for link in (course.place.inward, course.place.outward):
+        participant = world.cores[node].exchange.participant
+        for link in (participant.place.inward, participant.place.outward):
             steps = [wire.Separator(link_token, True), wire.Separator(link_token, False), wire.Unlock(link_token)]
             steps += [wire.End(link_token, ())] * (link != new) + [wire.Abort(link_token, "\x1b[2J", True)]
             for message in (*steps, wire.Relayed(link_token, EVENT), wire.Lock(link_token, CYCLE, OLD)):
                 world.cores[node].link_message(link, message)
                 forged += 1
-        assert not (course.colors.gray or course.colors.returned or course.colors.crossed or course.unlocked)
+        assert not (
+            participant.colors.gray or participant.colors.returned or participant.colors.crossed or participant.unlocked
+        )
     assert world.drops == {"out_of_turn": forged}
 
 

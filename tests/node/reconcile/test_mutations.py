@@ -12,7 +12,7 @@ import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 
 from roamcast.node import wire
-from roamcast.node.reconcile import EVERYTHING, Everything
+from roamcast.node.reconcile import ALL_FILTERS, AllFilters
 from roamcast.node.reconcile.informed import Informed
 from roamcast.node.reconcile.notified import Notified
 from roamcast.node.reconcile.path import ReconfigurationPath
@@ -120,10 +120,10 @@ def InformedThatOpensTheLinkAtActivate(informed, routing):
 
     def late(link, *some):
         if link in informed.new_end:
-            add_link(link, EVERYTHING)
+            add_link(link, ALL_FILTERS)
         activate(link, *some)
 
-    routing.add_link = lambda link, held=(): isinstance(held, Everything) or add_link(link, held)
+    routing.add_link = lambda link, held=(): isinstance(held, AllFilters) or add_link(link, held)
     informed.new_end.activate = late
 
 

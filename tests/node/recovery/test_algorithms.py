@@ -249,7 +249,7 @@ def test_a_filter_given_up_is_not_missed_any_more():
     core = Core(SubscriberPull).wants("c", "a").wants(2, "a")
     core.passes(tagged(1, [("a", 1)]), 1, ["c"])
     core.passes(tagged(3, [("a", 3)]), 1, ["c"])
-    core.recovery.unsubscribed(A)
+    core.recovery.client_unsubscribed(A)
     assert len(core.recovery.lost) == 0
     core.passes(tagged(9, [("a", 9)]), 1, ["c"])
     assert len(core.recovery.lost) == 0, "the first number after subscribing again is the baseline"

@@ -102,7 +102,7 @@ def test_a_source_that_forgets_withdrawn_filters_at_once_hides_a_partition_from_
     """Why the design has publishers count a withdrawn filter for one cache lifetime."""
 
     class Forgetful(Combined):
-        def withdrawn(self, wanted):
+        def link_unsubscribed(self, wanted):
             pass
 
     assert partitioned("combined", lonely=5).owed() == []
@@ -182,9 +182,9 @@ class CombinedThatNeverAnswers(Combined):
 
 
 class CombinedThatKeepsNothing(Combined):
-    def passing(self, event, arrival, clients, published_at=None):
+    def process_event(self, event, arrival, clients, published_at=None):
         self.cache._most = 0
-        return super().passing(event, arrival, clients, published_at)
+        return super().process_event(event, arrival, clients, published_at)
 
 
 MUTANTS = [

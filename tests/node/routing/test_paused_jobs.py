@@ -14,7 +14,7 @@ import pytest
 
 from roamcast.node import capacity, wire
 from roamcast.node.filters import Filter, covers, overlaps, parse
-from roamcast.node.reconcile import EVERYTHING
+from roamcast.node.reconcile import ALL_FILTERS
 from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.types import LinkId
 from tests.node.support.tree_world import TICK, TreeWorld
@@ -66,7 +66,7 @@ class History:
         self.routing.add_link(link._replace(link_token=next(self.link_tokens)), held)
 
     def hold(self, link: LinkId, one: Filter) -> None:
-        self.relink(link, one, self.chance.choice((EVERYTHING, [one.hash], [WIDE.hash])))
+        self.relink(link, one, self.chance.choice((ALL_FILTERS, [one.hash], [WIDE.hash])))
 
     def release(self, link: LinkId, one: Filter) -> None:
         self.routing.release(link, [one.hash] * self.routing.overrides.holds_everything(link))

@@ -95,7 +95,7 @@ def test_largest_sub_during_an_exchange():
     )
     world.brokers[0].exchange.exchange((0, 1, 2, 3), 1)
     world.run(0.1)
-    assert world.brokers[1].exchange.course.phase is Phase.RELAYED
+    assert world.brokers[1].exchange.participant.phase is Phase.RELAYED
     send_on_link(world, 2, 1, largest_message(lambda filters: wire.Sub(filters, None)))
     world.run(10)
     assert not world.brokers[1].exchange.busy and not world.of_kind("link_lost") and drops(world, "oversize") == 1

@@ -160,13 +160,13 @@ class History:
                 world.at(world.time + chance.uniform(0, SPAN / 4), lambda: world.repair(lost))
                 world.at(world.time + chance.uniform(0, SPAN), self._exchange)
             return
-        locked = [node for node in world.living() if world.cores[node].exchange.course]
+        locked = [node for node in world.living() if world.cores[node].exchange.participant]
         node = chance.choice(locked or world.living())
-        course = world.cores[node].exchange.course
+        participant = world.cores[node].exchange.participant
         if self.faults == "brokers" and len(world.living()) > 3 and chance.random() < 0.6:
             world.kill(node)
-        elif course is not None:
-            link = chance.choice((course.place.inward, course.place.outward))
+        elif participant is not None:
+            link = chance.choice((participant.place.inward, participant.place.outward))
             if link in world.script.links:
                 world.script.cut(link)
             else:  # no tree link: only its channel can tell

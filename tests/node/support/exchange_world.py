@@ -18,7 +18,7 @@ from roamcast.node import exchange, reconcile, recovery
 from roamcast.node.broker import RECONCILERS, RECOVERIES
 from roamcast.node.config import NodeConfig
 from roamcast.node.exchange.coordinator import Exchange
-from roamcast.node.exchange.gate import Gate
+from roamcast.node.exchange.interceptor import Interceptor
 from roamcast.node.local_clients import LocalClients
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.strategy import Context
@@ -44,17 +44,19 @@ class Core:
         self.channels = {}  # open link -> [sent, received]
         self.listener = deque()  # of the tree, not heard yet
         self.tree = Scripted(node, world.script, self)
-        self.table, gate = SubscriptionTable(), Gate(self)
+        self.table, interceptor = SubscriptionTable(), Interceptor(self)
         source_router, seen, self.recovery = SourceRouter(world.relay), SeenEvents(), None
         if self.config.recovery != "none":
             self.recovery = RECOVERIES[self.config.recovery](
                 recovery.Context(self, self, source_router, self.table, seen, self, lambda: self.routing.links)
             )
-        self.routing = SubscriptionForwarding(Context(self, gate, self.tree, self, self.table, seen, self.recovery))
+        self.routing = SubscriptionForwarding(
+            Context(self, interceptor, self.tree, self, self.table, seen, self.recovery)
+        )
         self.reconciler = RECONCILERS[self.config.reconcile](
             reconcile.Context(self, self, source_router, self.routing, self.table)
         )
-        self.exchange = Exchange(exchange.Context(self, self, gate, self.tree, self.routing, self.table, self))
+        self.exchange = Exchange(exchange.Context(self, self, interceptor, self.tree, self.routing, self.table, self))
         self.clients = LocalClients(self, self.routing, None)
         self.handlers = self.routing.link_handlers | self.reconciler.link_handlers
         self.routed_handlers = dict(self.reconciler.routed_handlers)

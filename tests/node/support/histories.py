@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from roamcast.node import wire
 from roamcast.node.filters import covers, mergers, parse
-from roamcast.node.reconcile import Everything
+from roamcast.node.reconcile import AllFilters
 from roamcast.node.routing.simple import OwnerAdapter
 from roamcast.node.types import EventId, LinkId
 from tests.node.support.tree_world import TreeWorld
@@ -118,7 +118,7 @@ class History:
         for core in self.world.cores:
             routing = core.routing
             for keys in (*routing.overrides.deferred.values(), *routing.overrides.held.values()):
-                if not isinstance(keys, Everything):
+                if not isinstance(keys, AllFilters):
                     waiting.update(keys)
         return [number for number, one in enumerate(FILTERS) if one.hash in (moving or waiting)]
 

@@ -104,7 +104,7 @@ class Core:
                 self.links[where] = None
             self.table.add(where, named(kind))
             if type(hop) is int:
-                self.recovery.told(where, hash_of(kind))
+                self.recovery.link_subscribed(where, hash_of(kind))
         return self
 
     def run(self, seconds):
@@ -122,7 +122,7 @@ class Core:
     def passes(self, message, arrival=None, clients=()):
         """An event goes through, as the routing has it."""
         self.seen.add_if_new(*message[:4])
-        return self.recovery.passing(message, None if arrival is None else link(arrival), list(clients))
+        return self.recovery.process_event(message, None if arrival is None else link(arrival), list(clients))
 
     def over(self, neighbor, message):
         self.recovery.link_handlers[type(message)](link(neighbor), message)

@@ -19,7 +19,7 @@ from roamcast.emulation.reproduction.thesis.exchanges import Experiment, Paramet
 from roamcast.emulation.studies import store
 from roamcast.node import wire
 from roamcast.node.exchange.colors import Colors
-from roamcast.node.exchange.participant import Course
+from roamcast.node.exchange.participant import Participant
 
 SMALL = {"brokers": 12, "publishers": 4, "domains": 3}
 
@@ -59,7 +59,7 @@ def test_an_exchange_that_forgets_its_queue_is_caught(monkeypatch):
 
 
 def test_an_exchange_that_falls_back_fails_the_run(monkeypatch):
-    monkeypatch.setattr(Course, "_begin", lambda self: None)
+    monkeypatch.setattr(Participant, "_begin", lambda self: None)
     assert (
         "timeout" in simulators.execute({"algorithm": "fifo", "events": "none", "exchanges.seed": 1} | SMALL)["failed"]
     )

@@ -14,7 +14,7 @@ from roamcast.node.types import LinkId
 Send = Callable[[Sequence[LinkId], wire.Message], None]
 
 
-class Gate:
+class Interceptor:
     """A core builds it first, and gives it to the routing as its channels."""
 
     def __init__(self, channels: Channels) -> None:
