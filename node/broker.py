@@ -16,7 +16,7 @@ from typing import cast
 from roamcast.node import exchange, optimize, overlay, reconcile, recovery, wire
 from roamcast.node.auth.keys import Keyring
 from roamcast.node.auth.signatures import Signatures
-from roamcast.node.auth.signing import Signing
+from roamcast.node.auth.signing import SigningKeys
 from roamcast.node.config import NodeConfig, implementations
 from roamcast.node.environment import Environment
 from roamcast.node.exchange import make_before_break
@@ -28,7 +28,7 @@ from roamcast.node.interfaces import Digest, HopHandlers, SessionRouter, TreeSta
 from roamcast.node.link.channels import ChannelManager
 from roamcast.node.link.endpoint import Decode, Endpoint
 from roamcast.node.link.neighbors import Neighbors
-from roamcast.node.link.quality import Qualities
+from roamcast.node.link.quality import QualityEstimator
 from roamcast.node.link.relay import Relay
 from roamcast.node.link.source_route import SourceRouter
 from roamcast.node.local_clients import Deliver, LocalClients
@@ -72,7 +72,7 @@ class Broker:
         env: Environment,
         decode: Decode = wire.decode,
         keys: Keyring | None = None,
-        signing: Signing | None = None,
+        signing: SigningKeys | None = None,
         work_budget: int | None = None,
     ) -> None:
         """With `config.signatures`, only a simulation may leave out `signing`.
@@ -85,7 +85,7 @@ class Broker:
         self.env = env
         self._renews = "renewals" in config_keys()["strategy"].choices[config.strategy].supplies
         self._longest_path = config.diameter if self._renews else 0  # hops; 0: not watched
-        self.endpoint = Endpoint(node, epoch, config, env, decode, keys, self.relies_on)
+        self.endpoint = Endpoint(node, epoch, config, env, decode, keys, self.is_established)
         self.endpoint.work.budget = work_budget
         self.local = self.endpoint.local
         self.neighbors = Neighbors(self.endpoint, self, self._is_attached)
@@ -96,7 +96,7 @@ class Broker:
         self.tree: Tree = TREES[config.tree](
             overlay.Context(self.endpoint, self.neighbors, self.relay, self.links, self)
         )
-        self.relay.begin({**self.tree.relay_handlers, **self.source_router.relay_handlers}, self._misplaced)
+        self.relay.start({**self.tree.relay_handlers, **self.source_router.relay_handlers}, self._misplaced)
         table, seen = SubscriptionTable(), SeenEvents(env.now, config.signatures, self.endpoint.limiter)
         self.recovery: Recovery | None = None
         if config.recovery != "none":
@@ -118,7 +118,7 @@ class Broker:
         )
         self.exchange = None if interceptor is None else self._exchange(interceptor)
         self.reconciler = self._reconciler()
-        self.qualities = Qualities(self.endpoint, self.neighbors, self.links)
+        self.qualities = QualityEstimator(self.endpoint, self.neighbors, self.links)
         self.optimizer = self._optimizer()
         router: SessionRouter = self.routing if self.optimizer is None else Tap(self.routing, self.optimizer)
         self.clients = LocalClients(self.endpoint, router, self.routing if advertised else None, self.signatures)
@@ -159,7 +159,7 @@ class Broker:
             return handlers
 
         def checked(handler: Callable[[Peer, wire.Message], object], sender: Peer, message: wire.Message) -> None:
-            if signatures.admits(message, sender.node):
+            if signatures.verify(message, sender.node):
                 handler(sender, message)
 
         return {kind: partial(checked, handler) for kind, handler in handlers.items()}
@@ -241,11 +241,11 @@ class Broker:
         """Change the group keys; see `Endpoint.rekey`."""
         self.endpoint.rekey(keys)
 
-    def change_signing(self, signing: Signing) -> None:
+    def change_signing(self, signing: SigningKeys) -> None:
         """Change the signing key and the roster. ValueError for a life without signatures."""
         if self.signatures is None:
             raise ValueError("this node started without signatures; start it again to turn them on")
-        self.signatures.use(signing)
+        self.signatures.set_keys(signing)
 
     def datagram_received(self, datagram: bytes, signal: int | None = None, source: bytes = b"") -> bool:
         """What the radio heard, with its signal (dBm) if the radio reports that, and where it came from (see
@@ -270,7 +270,7 @@ class Broker:
         if sender.node in self.neighbors.two_way:
             self._agreement.misplaced(sender.node, message)
 
-    def relies_on(self, node: NodeId) -> bool:
+    def is_established(self, node: NodeId) -> bool:
         """Whether it is a two-way neighbor or an attached device. Asking changes nothing."""
         session = self.sessions.by_device.get(node)
         return node in self.neighbors.two_way or session is not None and session.link is not None
@@ -306,7 +306,7 @@ class Broker:
         self.tree.neighbor_up(peer)
 
     def neighbor_down(self, peer: Peer, reason: str) -> None:
-        self.relay.forget(peer.node)
+        self.relay.neighbor_down(peer.node)
         self.tree.neighbor_down(peer, reason)
 
     def suspected(self, peer: Peer, tries: int) -> None:
@@ -327,7 +327,7 @@ class Broker:
     # ---- notices of the channels, and of the courier ------------------------------------------------
     def link_message(self, link: LinkId, message: wire.Message) -> None:
         """A message came out of a channel, in order and once."""
-        if self.signatures is not None and not self.signatures.admits(message, link.other_end(self.local.node)):
+        if self.signatures is not None and not self.signatures.verify(message, link.other_end(self.local.node)):
             return
         if self.exchange is not None and self.exchange.received(link, message):
             return
@@ -357,7 +357,7 @@ class Broker:
 
     def routed_message(self, route: Route, message: wire.Message) -> None:
         """A message that was relayed along `route` is for this node, its last."""
-        if self.signatures is not None and not self.signatures.admits(message, route[-2]):
+        if self.signatures is not None and not self.signatures.verify(message, route[-2]):
             return
         handler = self.reconciler.routed_handlers.get(type(message))
         if handler is None and self.recovery is not None:
@@ -428,7 +428,7 @@ class Broker:
         if published_at is None:  # a late event may have crossed several trees
             self._path_seen(event.hop_count)
         elif self.signatures is not None:
-            published_at = self.signatures.credible(published_at)
+            published_at = self.signatures.clamp_publication_time(published_at)
         if self.optimizer is not None:
             self.optimizer.consumed(id_of(event))
         session = self.sessions.hops.get(client)

@@ -82,7 +82,7 @@ class Radio(Broadcaster, Protocol):
     def unicast(self, to: NodeId, *messages: wire.Message) -> None:
         """Send these messages in one datagram to one radio neighbor."""
 
-    def answer(self, to: NodeId, message: wire.Message) -> bool:
+    def reply(self, to: NodeId, message: wire.Message) -> bool:
         """Unicast a reply, rate-limited unless the recipient is an established peer. Return whether it was sent."""
 
 
@@ -99,14 +99,14 @@ class HopRelay(Protocol):
         to: NodeId,
         message: wire.Message,
         failed: Callable[[], None] | None = None,
-        last_word: bool = False,
+        force: bool = False,
         tries: int = ...,
     ) -> None:
         """Send a message to a radio neighbor outside the channels, retrying until acknowledged (node/link/relay.py)."""
 
 
 class SourceRouting(Protocol):
-    part_came_at: float  # s: when the latest part of a long message came for this node
+    last_fragment_at: float  # s: when the latest part of a long message came for this node
 
     def send(self, route: Route, message: wire.Message) -> None:
         """Relay a message along these ids, from this node to the last; it may get lost (node/link/source_route.py)."""

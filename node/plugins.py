@@ -31,7 +31,7 @@ _MESSAGES = {"strategy": ("link_handlers", "hop_handlers"), "reconcile": ("link_
 def check(config: NodeConfig) -> None:
     """Raises PluginError, one sentence, for a part that does not fit, or if the library for signatures is missing."""
     if config.signatures:
-        signing.require()
+        signing.require_library()
     found = selected_plugins(asdict(config))
     for key, part in found.items():
         where = f"{part.source}: {part.name}"

@@ -14,7 +14,7 @@ from roamcast.cli.errors import UserError
 
 if TYPE_CHECKING:
     from roamcast.node.auth.keys import Keyring
-    from roamcast.node.auth.signing import Signing
+    from roamcast.node.auth.signing import SigningKeys
     from roamcast.node.host.settings import NodeFile, Settings
 
 HELP = "run the node of this host on a real interface"
@@ -174,7 +174,7 @@ def _merge_settings(args: Arguments, file: NodeFile | None) -> Settings:
     return replace(settings, keys=_load_keys(settings, args.config), signing=_load_signing(settings, source))
 
 
-def _load_signing(settings: Settings, source: Path | str) -> Signing | None:
+def _load_signing(settings: Settings, source: Path | str) -> SigningKeys | None:
     """Return the signing key and roster, or None if events are not signed."""
     from roamcast.node.host import keyfile, roster
 
@@ -205,7 +205,7 @@ def _load_keys(settings: Settings, config: Path | None) -> Keyring | None:
     if secret and config is not None and config.stat().st_mode & 0o077:
         print_status(f"{config}: node.secret: the file is open to other users; chmod 600 it")
     try:
-        return Keyring.of_text(secret) if settings.key_file is None else keyfile.read(settings.key_file)
+        return Keyring.from_passphrase(secret) if settings.key_file is None else keyfile.read(settings.key_file)
     except keyfile.KeyFileError as error:
         raise UserError(str(error)) from None
 

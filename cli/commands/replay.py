@@ -92,7 +92,7 @@ def _load_keys(path: Path) -> Keyring:
         return keyfile.read(path)
     except keyfile.KeyFileError as error:
         with contextlib.suppress(settings.SettingsError):
-            if keys := Keyring.of_text(settings.read(path).config.secret):
+            if keys := Keyring.from_passphrase(settings.read(path).config.secret):
                 return keys
         raise UserError(str(error)) from None
 

@@ -48,7 +48,9 @@ MAX_NOTES, MAX_LISTED_HOSTS = 40, 10
 class Supervisor:
     def __init__(self, plan: Plan, caller: Channel) -> None:
         self._plan = plan
-        Keyring.of_text(plan.scenario.node.secret)  # stretched once, before the fork, or every node would start late
+        Keyring.from_passphrase(
+            plan.scenario.node.secret
+        )  # stretched once, before the fork, or every node would start late
         self._caller = caller
         self._began = float("inf")
         self._hosts = hosts = Hosts(plan, self._notify, self._now)

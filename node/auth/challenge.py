@@ -47,7 +47,7 @@ MIN_BROADCAST_INTERVAL = 1.0  # s, while unicast challenges are rate-limited
 _MASK = (1 << REPLAY_WINDOW) - 1
 _HANDSHAKE = (wire.Challenge, wire.Reply)
 _BEACONS = (wire.Hello, wire.News, wire.Beat)
-_BODY = wire.MAX_DATAGRAM - wire.overhead(tagged=True)
+_BODY = wire.MAX_DATAGRAM - wire.overhead(authenticated=True)
 _HANDSHAKE_BYTES = wire.encoded_size(wire.Reply(bytes(NONCE_BYTES)))  # of a challenge or a reply
 
 Messages = tuple[wire.Message, ...]

@@ -11,19 +11,19 @@ from functools import lru_cache
 from hashlib import scrypt
 
 KEY_BYTES = 32
-NUMBERS = range(16)  # four bits of the header's flags
+KEY_NUMBERS = range(16)  # four bits of the header's flags
 
 
 @dataclass(frozen=True, slots=True)
 class Key:
-    """One group key. Raises ValueError for a number outside NUMBERS or a secret that is not KEY_BYTES long."""
+    """One group key. Raises ValueError for a number outside KEY_NUMBERS or a secret that is not KEY_BYTES long."""
 
     number: int
     secret: bytes = field(repr=False)
 
     def __post_init__(self) -> None:
-        if type(self.number) is not int or self.number not in NUMBERS:
-            raise ValueError(f"found the key number {self.number!r}; use 0 to {NUMBERS[-1]}")
+        if type(self.number) is not int or self.number not in KEY_NUMBERS:
+            raise ValueError(f"found the key number {self.number!r}; use 0 to {KEY_NUMBERS[-1]}")
         if len(self.secret) != KEY_BYTES:
             raise ValueError(f"key {self.number} has {len(self.secret)} bytes; a key has {KEY_BYTES}")
 
@@ -44,7 +44,7 @@ class Keyring:
             raise ValueError(f"key {self.sending} is to send, but the keys have the numbers {numbers}")
 
     @classmethod
-    def of_text(cls, secret: str) -> Keyring | None:
+    def from_passphrase(cls, secret: str) -> Keyring | None:
         """The ring of a configuration's `secret`, with one key of number 0; None for an empty text."""
         return cls((Key(0, _stretched(secret)),), 0) if secret else None
 
@@ -53,7 +53,7 @@ class Keyring:
         return [key.number for key in self.keys]
 
     @property
-    def sender(self) -> Key:
+    def sending_key(self) -> Key:
         """The key that sends."""
         return self.keys[self.numbers.index(self.sending)]
 

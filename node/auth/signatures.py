@@ -12,7 +12,7 @@ from hashlib import blake2s
 from roamcast.node import schema, wire
 from roamcast.node.auth import signing
 from roamcast.node.auth.keys import Key
-from roamcast.node.auth.signing import Signing
+from roamcast.node.auth.signing import SigningKeys
 from roamcast.node.link.endpoint import Endpoint
 from roamcast.node.types import NodeId
 from roamcast.node.util.containers import SeenSet
@@ -34,17 +34,17 @@ _CARRIED: dict[type[wire.Message], int] = {
 class Signatures:
     """`seams.Signer` and `seams.Verifier` of a broker or a device."""
 
-    def __init__(self, endpoint: Endpoint, given: Signing | None) -> None:
+    def __init__(self, endpoint: Endpoint, given: SigningKeys | None) -> None:
         """Without `given`, it uses the stand-ins. ValueError without a group key, PluginError without the library."""
         if not endpoint.keyed:
             raise ValueError("signatures: found true without a group key; give the node one")
-        signing.require()
+        signing.require_library()
         self._endpoint = endpoint
         self._env, config = endpoint.env, endpoint.config
         self._oldest = config.replay_window + (0.0 if config.recovery == "none" else config.cache_lifetime)
-        self.use(given or Signing(signing.stand_in(endpoint.local.node), None))
+        self.set_keys(given or SigningKeys(signing.emulated_key(endpoint.local.node), None))
 
-    def use(self, given: Signing) -> None:
+    def set_keys(self, given: SigningKeys) -> None:
         """Sign with this key and check by this roster from now on."""
         self._signing = given
         self._sign = signing.signer(given.private)
@@ -52,11 +52,11 @@ class Signatures:
 
     def sign(self, event: wire.Event) -> wire.Event:
         assert self._endpoint.keys is not None
-        group = self._endpoint.keys.sender
-        head = bytes((group.number, signing.public(self._signing.private)[0]))
+        group = self._endpoint.keys.sending_key
+        head = bytes((group.number, signing.public_key(self._signing.private)[0]))
         return event._replace(signature=head + self._sign(_text(event, group, head)))
 
-    def admits(self, message: wire.Message, giver: NodeId) -> bool:
+    def verify(self, message: wire.Message, giver: NodeId) -> bool:
         while (place := _CARRIED.get(type(message))) is not None:
             message = message[place]
         if not isinstance(message, (wire.Event, wire.TaggedEvent)):
@@ -68,7 +68,7 @@ class Signatures:
                 self._env.record("event_rejected", **record_fields(message), giver=giver, reason=reason)
         return not reason
 
-    def credible(self, published_at: float) -> float:
+    def clamp_publication_time(self, published_at: float) -> float:
         """When a late event was published (s), but no earlier than replay and recovery reach. No signature covers its
         age, and a client gets no event from before it subscribed."""
         return max(published_at, self._env.now() - self._oldest)

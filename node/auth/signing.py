@@ -23,20 +23,20 @@ Roster = Mapping[NodeId, tuple[bytes, ...]]  # a node has several public keys wh
 
 
 @dataclass(frozen=True, slots=True)
-class Signing:
+class SigningKeys:
     private: bytes = field(repr=False)
     roster: Roster | None  # None in an experiment: every id has its stand-in
 
     def keys_of(self, node: NodeId) -> tuple[bytes, ...]:
-        return (public(stand_in(node)),) if self.roster is None else self.roster.get(node, ())
+        return (public_key(emulated_key(node)),) if self.roster is None else self.roster.get(node, ())
 
 
-def stand_in(node: NodeId) -> bytes:
+def emulated_key(node: NodeId) -> bytes:
     """A private key that everybody can compute: experiments cost and behave the same with it."""
     return blake2s(b"emulated %d" % node, person=b"signing").digest()
 
 
-def require() -> None:
+def require_library() -> None:
     """Import the library. Raises PluginError if it is missing."""
     try:
         from cryptography.hazmat.primitives.asymmetric import ed25519  # noqa: F401
@@ -48,7 +48,7 @@ def require() -> None:
 
 
 @lru_cache(maxsize=MAX_KEYS)
-def public(private: bytes) -> bytes:
+def public_key(private: bytes) -> bytes:
     from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
     return Ed25519PrivateKey.from_private_bytes(private).public_key().public_bytes_raw()
@@ -82,16 +82,16 @@ def holds(key: bytes, signature: bytes, text: bytes) -> bool:
     return True
 
 
-def as_json(signing: Signing | None) -> dict[str, object]:
+def as_json(signing: SigningKeys | None) -> dict[str, object]:
     """What a journal holds: the roster, and never the private key."""
     if signing is None or signing.roster is None:
         return {}
     return {"roster": {str(node): [key.hex() for key in keys] for node, keys in signing.roster.items()}}
 
 
-def from_json(node: NodeId, roster: Mapping[str, list[str]]) -> Signing:
+def from_json(node: NodeId, roster: Mapping[str, list[str]]) -> SigningKeys:
     """For a replay, which signs with the stand-in because nobody hears it. ValueError for a damaged roster."""
     found = {int(owner): tuple(map(bytes.fromhex, keys)) for owner, keys in roster.items()}
     if any(len(key) != KEY_BYTES for keys in found.values() for key in keys):
         raise ValueError(f"a public key has {KEY_BYTES} bytes")
-    return Signing(stand_in(node), found)
+    return SigningKeys(emulated_key(node), found)

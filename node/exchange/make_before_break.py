@@ -28,7 +28,7 @@ from roamcast.node.interfaces import (
     SourceRouting,
     TreeView,
 )
-from roamcast.node.link.quality import Qualities, Quality
+from roamcast.node.link.quality import Quality, QualityEstimator
 from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record, tree_path
 from roamcast.node.util.containers import ExpiringSet
 from roamcast.node.util.timers import PeriodicTimer
@@ -89,7 +89,7 @@ class MakeBeforeBreak:
         neighbors: Neighborhood,
         source_router: SourceRouting,
         tree: Tree,
-        qualities: Qualities,
+        qualities: QualityEstimator,
         exchanger: Exchanger,
     ) -> None:
         self._endpoint, self._neighbors, self._source_router = endpoint, neighbors, source_router

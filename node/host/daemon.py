@@ -29,7 +29,7 @@ from roamcast.node.host.locks import FileLock, Held
 from roamcast.node.host.logs import FieldRecordLog, JournalFile, RecordLog
 from roamcast.node.host.settings import MEGABYTE, Settings
 from roamcast.node.host.udp import UdpTransport
-from roamcast.node.link.endpoint import DATAGRAMS
+from roamcast.node.link.endpoint import COUNTER_LIMIT
 from roamcast.node.roaming.device import Device
 from roamcast.node.routing.flooding import TOO_LARGE
 from roamcast.node.schema.config import shared_settings
@@ -273,7 +273,7 @@ class HostEnvironment:
             print_status(
                 f"the tree has a path of {fields['hops']} hops, so leases may expire too early; raise node.diameter"
             )
-        elif kind == "limit_reached" and fields["name"] == DATAGRAMS:
+        elif kind == "limit_reached" and fields["name"] == COUNTER_LIMIT:
             print_status(
                 "the node has reached its datagram limit for this life and is now silent; start the node again"
             )

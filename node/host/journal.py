@@ -41,7 +41,7 @@ from typing import Any, Protocol, TextIO
 
 from roamcast.node import __version__, wire
 from roamcast.node.auth.keys import Key, Keyring
-from roamcast.node.auth.signing import Signing, as_json, from_json
+from roamcast.node.auth.signing import SigningKeys, as_json, from_json
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment, Timer
@@ -50,7 +50,7 @@ from roamcast.node.filters import Filter, FilterError, parse
 from roamcast.node.host.control_protocol import decode_bytes, encode_bytes
 from roamcast.node.host.journal_replay import Replayed
 from roamcast.node.host.journaldoubts import Doubts, code_digest
-from roamcast.node.link.endpoint import ONLY_COUNTED, Decode
+from roamcast.node.link.endpoint import MAC_ERRORS, Decode
 from roamcast.node.local_clients import ClientError, Deliver
 from roamcast.node.schema import secret
 from roamcast.node.schema.config import defaults as config_defaults
@@ -132,14 +132,14 @@ class JournaledBroker(Broker):
         env: Environment,
         decode: Decode = wire.decode,
         keys: Keyring | None = None,
-        signing: Signing | None = None,
+        signing: SigningKeys | None = None,
         work_budget: int | None = None,
     ) -> None:
         self._journal = journal
         self._inputs = count()
         self._junk: Counter[str] = Counter()
         if keys is None and secret.is_private(config.secret):
-            keys = Keyring.of_text(config.secret)
+            keys = Keyring.from_passphrase(config.secret)
         parts = {key: _told(part) for key, part in selected_plugins(asdict(config)).items()}
         self._write(
             {
@@ -193,12 +193,12 @@ class JournaledBroker(Broker):
         super().rekey(keys)  # it records nothing, and what it refuses did not happen
         self._input("rekey", **_numbers(keys))
 
-    def change_signing(self, signing: Signing) -> None:
+    def change_signing(self, signing: SigningKeys) -> None:
         super().change_signing(signing)
         self._input("signing", **as_json(signing))
 
     def datagram_received(self, datagram: bytes, signal: int | None = None, source: bytes = b"") -> bool:
-        if reason := self.endpoint.only_counts(datagram, source):
+        if reason := self.endpoint.mac_error(datagram, source):
             self.endpoint.dropped(reason)
             self._junk[reason] += 1
             return False
@@ -457,7 +457,7 @@ def _action(broker: Broker, env: Replayed, line: dict[str, Any], keys: Keyring |
         if len(source) > 255:
             raise ValueError("the source is longer than 255 bytes")
         data = decode_bytes("data", line["data"])
-        if broker.endpoint.only_counts(data, source) in ("forged", "key"):
+        if broker.endpoint.mac_error(data, source) in ("forged", "key"):
             raise ValueError("the datagram's tag is wrong, and no node journals such a one")
         return partial(broker.datagram_received, data, signal, source)
     if kind == "junk":
@@ -479,7 +479,7 @@ def _action(broker: Broker, env: Replayed, line: dict[str, Any], keys: Keyring |
 
 def _junk(line: dict[str, Any]) -> dict[str, int]:
     junk = dict(line["dropped"].items())
-    if not all(reason in ONLY_COUNTED and type(many) is int and many > 0 for reason, many in junk.items()):
+    if not all(reason in MAC_ERRORS and type(many) is int and many > 0 for reason, many in junk.items()):
         raise ValueError("these are no counts of dropped datagrams")
     return junk
 

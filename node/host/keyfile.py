@@ -16,7 +16,7 @@ import tomllib
 from contextlib import suppress
 from pathlib import Path
 
-from roamcast.node.auth.keys import KEY_BYTES, NUMBERS, Key, Keyring
+from roamcast.node.auth.keys import KEY_BYTES, KEY_NUMBERS, Key, Keyring
 
 MAX_BYTES = 1 << 16
 _HEAD = "# Group keys of a Roamcast network. Give every node a copy that only its user can read.\n"
@@ -50,12 +50,12 @@ def _parsed(path: Path, data: bytes) -> Keyring:
         found = {}
     if found.keys() != {"send", "keys"} or type(found["send"]) is not int or not isinstance(found["keys"], dict):
         raise KeyFileError(f"{path}: not a key file, which has only `send` and [keys]; {_CURE}")
-    numbers = {str(number): number for number in NUMBERS}
+    numbers = {str(number): number for number in KEY_NUMBERS}
     try:
         keys = tuple(Key(numbers[name], bytes.fromhex(digits)) for name, digits in found["keys"].items())
     except (KeyError, TypeError, ValueError):
         raise KeyFileError(
-            f"{path}: keys: found a damaged line; each has a number from 0 to {NUMBERS[-1]} and {2 * KEY_BYTES} hex "
+            f"{path}: keys: found a damaged line; each has a number from 0 to {KEY_NUMBERS[-1]} and {2 * KEY_BYTES} hex "
             "digits in quotes"
         ) from None
     try:
@@ -75,9 +75,11 @@ def add(path: Path) -> tuple[int, Keyring]:
     old = before.keys if before else ()
     # Onward from the newest, so that a number comes again as late as possible: journals name keys by it.
     first = old[-1].number + 1 if old else 0
-    free = [number for number in (*NUMBERS[first:], *NUMBERS[:first]) if not before or before.get(number) is None]
+    free = [
+        number for number in (*KEY_NUMBERS[first:], *KEY_NUMBERS[:first]) if not before or before.get(number) is None
+    ]
     if not free:
-        raise KeyFileError(f"{path}: found {len(NUMBERS)} keys, which is the most; delete the line of an old one")
+        raise KeyFileError(f"{path}: found {len(KEY_NUMBERS)} keys, which is the most; delete the line of an old one")
     keys = Keyring((*old, Key(free[0], os.urandom(KEY_BYTES))), before.sending if before else free[0])
     try:
         write(path, _text(keys, path.read_bytes() if before else b""), path.stat() if before else None)

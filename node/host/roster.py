@@ -15,7 +15,7 @@ import stat
 from pathlib import Path
 
 from roamcast.node.auth import signing
-from roamcast.node.auth.signing import KEY_BYTES, MAX_KEYS, Roster, Signing
+from roamcast.node.auth.signing import KEY_BYTES, MAX_KEYS, Roster, SigningKeys
 from roamcast.node.host import keyfile
 from roamcast.node.host.keyfile import KeyFileError
 from roamcast.node.types import NodeId
@@ -43,12 +43,12 @@ def settings_error(on: bool, keyed: bool, key: object, roster: object) -> str | 
     return None
 
 
-def read(node: NodeId, key: Path, roster: Path) -> Signing:
+def read(node: NodeId, key: Path, roster: Path) -> SigningKeys:
     """A node's signing key and its roster. Raises KeyFileError, also if others would reject the node's events by this
     roster, and PluginError without the library."""
-    signing.require()
-    found = Signing(_private(key), _entries(roster, _text(roster, 0o022)))
-    if signing.public(found.private) not in found.keys_of(node):
+    signing.require_library()
+    found = SigningKeys(_private(key), _entries(roster, _text(roster, 0o022)))
+    if signing.public_key(found.private) not in found.keys_of(node):
         raise KeyFileError(
             f"{roster}: found no line for node {node} with the key of {key}; add it with "
             f"`roamcast key sign {key} --id {node} --roster {roster}`, and give every node the new roster"
@@ -59,13 +59,13 @@ def read(node: NodeId, key: Path, roster: Path) -> Signing:
 def enroll(node: NodeId, key: Path, roster: Path) -> tuple[bool, int]:
     """Put the public key of the file `key` into the roster; either file is made if it is missing. Returns whether the
     key is new, and how many the node now has. Raises as `read` does."""
-    signing.require()
+    signing.require_library()
     if os.path.realpath(key) == os.path.realpath(roster):
         raise KeyFileError(f"{roster}: this is also the file of the signing key; give two different files")
     new, text = not os.path.lexists(key), _text(roster, 0o022) if os.path.lexists(roster) else _ROSTER_HEAD
     before = _entries(roster, text).get(node, ())
     private = _drawn(before) if new else _private(key)
-    public = signing.public(private)
+    public = signing.public_key(private)
     if public in before:
         return False, len(before)
     text = f"{text.rstrip()}\n{node} {public.hex()}\n"
@@ -80,7 +80,7 @@ def _drawn(others: tuple[bytes, ...]) -> bytes:
     """A new private key whose public one begins otherwise than these."""
     while True:
         private = os.urandom(KEY_BYTES)
-        if all(signing.public(private)[0] != other[0] for other in others):
+        if all(signing.public_key(private)[0] != other[0] for other in others):
             return private
 
 

@@ -20,7 +20,7 @@ from typing import Any
 
 from roamcast.node import schema
 from roamcast.node.auth.keys import Keyring
-from roamcast.node.auth.signing import Signing
+from roamcast.node.auth.signing import SigningKeys
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import wifi_setup
 from roamcast.node.schema.config import keys as known_keys
@@ -78,7 +78,7 @@ class Settings:
     keys: Keyring | None = None  # default: the key of the configuration's secret, if it has one
     signing_key: Path | None = None  # with `roster`: where `signing` is from, to read it again
     roster: Path | None = None
-    signing: Signing | None = None  # default: the stand-ins of an experiment
+    signing: SigningKeys | None = None  # default: the stand-ins of an experiment
 
     @property
     def keyed(self) -> bool:

@@ -70,7 +70,7 @@ class Receiver(Protocol):
         """Handle a datagram that the radio received, with its signal (dBm) if that is known. Returns whether it was
         accepted."""
 
-    def relies_on(self, node: NodeId, /) -> bool:
+    def is_established(self, node: NodeId, /) -> bool:
         """Whether that node is a partner, which keeps its address."""
 
 
@@ -196,7 +196,7 @@ class UdpTransport:
             self._asker = None
         if accepted:
             forgotten = self._known.put(node, self._from)
-            while forgotten is not None and broker.relies_on(forgotten[0]):
+            while forgotten is not None and broker.is_established(forgotten[0]):
                 forgotten = self._known.put(*forgotten)
             if self.record is not None and counter % SAMPLE == 0:
                 self.record("datagram_heard", other=node, epoch=epoch, counter=counter)

@@ -24,7 +24,7 @@ class Binding:
         self._env, self._config = endpoint.env, endpoint.config
         self._is_partner = is_partner
 
-    def goes_on(self, entry: Neighbor, counter: int) -> bool:
+    def accept(self, entry: Neighbor, counter: int) -> bool:
         """Note a datagram of this life from its source; False for a replay."""
         now = self._env.now()
         if not entry.accepts(counter):
@@ -38,7 +38,7 @@ class Binding:
             entry.rival = None
         return True
 
-    def succeeds(self, fresh: Neighbor, entry: Neighbor) -> bool:
+    def takes_over(self, fresh: Neighbor, entry: Neighbor) -> bool:
         """Return whether another incarnation or source address takes over the id of `entry`."""
         if self._endpoint.keyed:
             return True
@@ -46,13 +46,15 @@ class Binding:
         if fresh.source != entry.source:
             entry.rival = entry.rival or (fresh.peer.epoch, now)
             shortest = (self._config.hello_losses + 0.25) * self._config.hello_interval
-            return now - entry.heard_at > (entry.patience if self._is_partner(entry) else shortest)
+            return now - entry.heard_at > (entry.timeout if self._is_partner(entry) else shortest)
         if fresh.peer.epoch > entry.peer.epoch:
             return True
-        entry.strange += now - entry.since > 2 * entry.interval  # late datagrams are normal just after a restart
+        entry.strange += (
+            now - entry.first_heard_at > 2 * entry.interval
+        )  # late datagrams are normal just after a restart
         return entry.strange >= STRANGE and self._yields_to_older(entry, fresh.peer.epoch)
 
-    def is_late(self, entry: Neighbor, sequence: int) -> bool:
+    def is_stale_hello(self, entry: Neighbor, sequence: int) -> bool:
         """Whether a HELLO with this number has been overtaken by a later beacon."""
         entry.align(sequence)
         if entry.sequence is not None and sequence <= entry.sequence:
@@ -73,4 +75,4 @@ class Binding:
         if entry.strange >= STRANGE:
             entry.strange = 0
             self.conflict(entry.peer.node, epoch, entry.peer.epoch)
-        return self._env.now() - entry.heard_at > entry.patience
+        return self._env.now() - entry.heard_at > entry.timeout

@@ -21,14 +21,14 @@ from roamcast.node.interfaces import ChannelOwner, Feeder
 from roamcast.node.types import LinkId, NodeId
 from roamcast.node.util.fsm import State, Transitions, transition
 
-SPAN = 64  # sequence numbers in flight at most: what `beyond` of an ACK can name
-PIECE = 1024  # bytes of encoded message that one DATA or FRAGMENT carries at most
+MAX_WINDOW = 64  # sequence numbers in flight at most: what `beyond` of an ACK can name
+MAX_SEGMENT_BYTES = 1024  # bytes of encoded message that one DATA or FRAGMENT carries at most
 SEQUENCES = 2**32  # a channel that has used them up fails; at a thousand a second that is 50 days
 GRANULARITY = 0.001  # s, G of RFC 6298
 BAD_LUCK = 2e-4  # a link that is alive may be given up this often when a message needs several tries
-FEWEST_TRIES, MAX_TRIES = 3, 10
+MIN_TRIES, MAX_TRIES = 3, 10
 MAX_REORDERING = 10.0  # s by which an ACK can arrive after a later one
-ACK_AT = 8  # arrivals that are acknowledged without waiting for company
+ACK_THRESHOLD = 8  # arrivals that are acknowledged without waiting for company
 
 
 Carrier: TypeAlias = "wire.Data | wire.Fragment"  # of a message, or of a piece of one
@@ -47,7 +47,7 @@ TRANSITIONS: Transitions[Phase] = {
 }
 
 
-class RoundTrip:
+class RttEstimator:
     """The retransmission timeout of RFC 6298, in seconds."""
 
     __slots__ = ("_least", "_most", "smoothed", "timeout", "variation")
@@ -132,12 +132,12 @@ class Channel:
         self._phase = Phase.OPEN
         self.closed = False  # it is open no more: nothing is sent or delivered
         self.feeder: Feeder | None = None
-        self._window = min(config.channel_window, SPAN)
+        self._window = min(config.channel_window, MAX_WINDOW)
         self._give_up = config.channel_give_up
         # sending
-        self.round_trip = RoundTrip(config)
+        self.round_trip = RttEstimator(config)
         self.queue: deque[Segment] = deque()
-        self.flights: dict[int, SentSegment] = {}  # by sequence number, ascending
+        self.in_flight: dict[int, SentSegment] = {}  # by sequence number, ascending
         self.lost: list[SentSegment] = []  # of the flights, those to send again
         self._waiting: dict[int, str] = {}  # events that came there out of order, and are not delivered yet
         self.next_sequence = 0
@@ -153,7 +153,7 @@ class Channel:
         self.timer_at = 0.0
         # receiving
         self.expected = 0
-        self.held: dict[int, wire.Fragment] = {}  # out of order, at most SPAN; encoded, to save memory
+        self.held: dict[int, wire.Fragment] = {}  # out of order, at most MAX_WINDOW; encoded, to save memory
         self.gap_timer: Timer | None = None
         self.idle_timer: Timer | None = None
         self.unacknowledged = 0  # arrivals that no ACK has told
@@ -170,7 +170,7 @@ class Channel:
     @property
     def memory(self) -> int:
         """The approximate bytes of memory that the send queue takes."""
-        return self.queued_bytes + capacity.SEGMENT_OVERHEAD * (len(self.queue) + len(self.flights))
+        return self.queued_bytes + capacity.SEGMENT_OVERHEAD * (len(self.queue) + len(self.in_flight))
 
     def add(self, parcels: list[Segment], size: int) -> None:
         """Queue the parcels of one message, `size` bytes in all."""
@@ -181,17 +181,17 @@ class Channel:
 
     def take(self) -> list[SentSegment]:
         """Parcels that the window lets go now; `transmitted` is to be called for each."""
-        oldest = next(iter(self.flights)) if self.flights else self.next_sequence
+        oldest = next(iter(self.in_flight)) if self.in_flight else self.next_sequence
         taken = []
         while self.queue and self.next_sequence - oldest < self._window:
             flight = SentSegment(self.queue.popleft(), self.next_sequence)
-            self.flights[self.next_sequence] = flight
+            self.in_flight[self.next_sequence] = flight
             self.next_sequence += 1
             taken.append(flight)
         return taken
 
     def transmitted(self, flight: SentSegment, now: float, broadcast: bool) -> None:
-        if flight.tries == 0 and flight.sequence == next(iter(self.flights)):  # nothing else is in flight
+        if flight.tries == 0 and flight.sequence == next(iter(self.in_flight)):  # nothing else is in flight
             self._since = self._progress_at = now
         self._orders += 1
         flight.order = self._orders
@@ -207,18 +207,18 @@ class Channel:
 
     def deadline(self) -> float | None:
         """When to retransmit, or to give up, unless an acknowledgement comes first."""
-        if not self.flights:
+        if not self.in_flight:
             return None
         return self._since + self.round_trip.timeout
 
     def _patience(self) -> int:
         """Tries of one message, all unanswered, that tell a dead link from bad luck."""
         unanswered = min(max(1 - self._answered, 1e-6), 0.5)
-        return min(max(math.ceil(math.log(BAD_LUCK) / math.log(unanswered)), FEWEST_TRIES), MAX_TRIES)
+        return min(max(math.ceil(math.log(BAD_LUCK) / math.log(unanswered)), MIN_TRIES), MAX_TRIES)
 
     def acknowledged(self, expected: int, beyond: int, now: float) -> bool:
         """Take an ACK in; False if it tells nothing new. Moves to `lost` what it shows to be lost."""
-        flights = self.flights
+        flights = self.in_flight
         if expected > self.next_sequence:
             return False
         told = [s for s in flights if s < expected or (s > expected and beyond >> s - expected - 1 & 1)]
@@ -257,21 +257,21 @@ class Channel:
 
     def is_reneged(self, expected: int, now: float) -> bool:
         """Return whether a cumulative ACK on an idle channel lacks segments that were acknowledged long ago."""
-        return expected < self.next_sequence and not self.flights and now - self._progress_at > MAX_REORDERING
+        return expected < self.next_sequence and not self.in_flight and now - self._progress_at > MAX_REORDERING
 
     def timed_out(self, now: float, room: int) -> bool:
         """The deadline has passed: back off and put the oldest flights that fit into `room` bytes in `lost`.
 
         False if it is time to give up.
         """
-        oldest = next(iter(self.flights.values()))
+        oldest = next(iter(self.in_flight.values()))
         if now - self._progress_at >= self._give_up - 1e-9 and oldest.tries >= self._patience():
             return False
         before = now - self.round_trip.timeout
         self.round_trip.back_off()
         self._since = now
         self.lost = []
-        for flight in self.flights.values():
+        for flight in self.in_flight.values():
             room -= flight.parcel.size
             if self.lost and (room < 0 or flight.sent_at > before):
                 break
@@ -280,7 +280,7 @@ class Channel:
 
     def acknowledged_position(self) -> int:
         """The sequence number below which everything has come there in order."""
-        return next(iter(self.flights), self.next_sequence)
+        return next(iter(self.in_flight), self.next_sequence)
 
     def take_lost(self) -> list[SentSegment]:
         lost, self.lost = self.lost, []
@@ -288,7 +288,7 @@ class Channel:
 
     def undelivered_events(self) -> list[str]:
         """Events that are not known to be delivered at the far end, each once, in order."""
-        sent = self._waiting | {s: f.parcel.event for s, f in self.flights.items()}
+        sent = self._waiting | {s: f.parcel.event for s, f in self.in_flight.items()}
         events = [sent[s] for s in sorted(sent)] + [p.event for p in self.queue]
         return list(dict.fromkeys(event for event in events if event is not None))
 
@@ -300,14 +300,14 @@ class Channel:
         in_order = not ahead and sequence not in self.held
         if in_order:
             self.expected += 1
-        elif 0 < ahead < SPAN:
+        elif 0 < ahead < MAX_WINDOW:
             self.held[sequence] = (
                 wire.Fragment((), True, wire.encode_message(content.message))
                 if isinstance(content, wire.Data)
                 else content
             )
         # After a repetition our ACK was lost, and after a gap the peer can retransmit at once.
-        if not in_order or self.unacknowledged >= ACK_AT:
+        if not in_order or self.unacknowledged >= ACK_THRESHOLD:
             self.ack_now = True
         return in_order
 
@@ -361,7 +361,7 @@ class Channel:
                 timer.cancel()
         self.timer = self.ack_timer = self.gap_timer = self.idle_timer = None
         self.queue.clear()
-        self.flights.clear()
+        self.in_flight.clear()
         self._waiting.clear()
         self.held.clear()
         self.lost = []

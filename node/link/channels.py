@@ -26,14 +26,14 @@ from typing import TypeVar
 from roamcast.node import capacity, wire
 from roamcast.node.interfaces import ChannelOwner, Feeder, HopHandlers, LinkListener, Neighborhood, Radio
 from roamcast.node.link.airtime import broadcast_is_cheaper
-from roamcast.node.link.channel import PIECE, SEQUENCES, SPAN, Carrier, Channel, Segment, SentSegment
+from roamcast.node.link.channel import MAX_SEGMENT_BYTES, MAX_WINDOW, SEQUENCES, Carrier, Channel, Segment, SentSegment
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.workqueue import Job, Lane
 from roamcast.node.wire.events import carried_event_id
 
 # bytes of messages in one datagram; more than 23 of them take two bytes to count
-BODY = wire.MAX_DATAGRAM - wire.overhead(tagged=True) - 2
+BODY = wire.MAX_DATAGRAM - wire.overhead(authenticated=True) - 2
 ENVELOPE = 7  # bytes at most that a DATA or FRAGMENT adds to what it carries, without recipients
 ADDRESSEE = 16  # bytes at most of one addressee
 ACK = 27  # bytes at most of an ACK
@@ -42,7 +42,7 @@ ADDRESSEES = 16  # of one DATA
 DROPPABLE = wire.EVENTS | {wire.Late, wire.Gray, wire.InColor, wire.PushGossip, wire.SubscriberPull}
 SHORT = 128  # segments in a queue that still `has_room`
 STEPS_PER_BYTE = 4  # in the work queue, for decoding and handling a message
-RESETS = 64  # RESETs remembered
+MAX_RECENT_RESETS = 64  # RESETs remembered
 RESET_PAUSE = 0.2  # s between two RESETs for the same link
 IDLE_ACK_INTERVAL = 20.0  # s
 GAP_TIMEOUT = 20.0  # s beyond `channel_give_up` for which a missing message may block later ones
@@ -71,7 +71,7 @@ class ChannelManager:
         self._flush_set = False
         self._once: dict[Segment, list[Channel]] = {}  # to be sent at the end of this instant, and that is all
         self._once_bytes = 0
-        self._resets: BoundedDict[tuple[NodeId, int], float] = BoundedDict(RESETS)
+        self._resets: BoundedDict[tuple[NodeId, int], float] = BoundedDict(MAX_RECENT_RESETS)
         self.hop_handlers: HopHandlers = {
             wire.Data: self._data,
             wire.Fragment: self._data,
@@ -136,7 +136,7 @@ class ChannelManager:
                 full = queued + size > self._config.channel_queue
             else:
                 full = channel.control_bytes + size > max(capacity.CONTROL_BYTES, self._config.channel_queue)
-            if full or channel.position + len(parcels) > SEQUENCES - SPAN:
+            if full or channel.position + len(parcels) > SEQUENCES - MAX_WINDOW:
                 self._overflow(channel, message, event)
                 continue
             if once:
@@ -194,10 +194,11 @@ class ChannelManager:
     def _parcels(message: wire.Message) -> list[Segment]:
         event, encoded = carried_event_id(message), wire.encode_message(message)
         size, droppable = len(encoded), type(message) in DROPPABLE
-        if size <= PIECE:
+        if size <= MAX_SEGMENT_BYTES:
             return [Segment(message, encoded, True, droppable, event)]
         return [
-            Segment(None, encoded[i : i + PIECE], i + PIECE >= size, droppable, event) for i in range(0, size, PIECE)
+            Segment(None, encoded[i : i + MAX_SEGMENT_BYTES], i + MAX_SEGMENT_BYTES >= size, droppable, event)
+            for i in range(0, size, MAX_SEGMENT_BYTES)
         ]
 
     def _overflow(self, channel: Channel, message: wire.Message, event: str | None) -> None:
@@ -205,7 +206,7 @@ class ChannelManager:
         self._env.record("queue_overflow", link=link, message=message.name)
         if event is not None:
             self._env.record("event_dropped", event=event, link=link, reason="overflow")
-        if type(message) not in DROPPABLE or channel.position > SEQUENCES - 2 * SPAN:
+        if type(message) not in DROPPABLE or channel.position > SEQUENCES - 2 * MAX_WINDOW:
             self._failing[channel] = "overflow"
             self._wake(channel)
 
@@ -343,7 +344,7 @@ class ChannelManager:
         if now < deadline - 1e-9:
             self._set_timer(channel)
         elif channel.timed_out(now, BODY - ENVELOPE - ADDRESSEE):
-            channel.owner.link_unanswered(channel.link, next(iter(channel.flights.values())).sent_at)
+            channel.owner.link_unanswered(channel.link, next(iter(channel.in_flight.values())).sent_at)
             self._wake(channel)
         else:
             self._fail(channel, "channel")
@@ -395,7 +396,7 @@ class ChannelManager:
         key = (sender.node, link_token)
         if now - self._resets.get(key, -math.inf) >= RESET_PAUSE:
             self._resets.put(key, now)
-            self._endpoint.answer(sender.node, wire.Reset(link_token))
+            self._endpoint.reply(sender.node, wire.Reset(link_token))
         return None
 
     def _receive(self, channel: Channel, sequence: int, content: Carrier) -> None:

@@ -18,8 +18,8 @@ from roamcast.node.types import Epoch, NodeId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
 
-DATAGRAMS = "datagram_counter"  # name of the limit in `limit_reached`
-ONLY_COUNTED = wire.REASONS  # what `only_counts` may return
+COUNTER_LIMIT = "datagram_counter"  # name of the limit in `limit_reached`
+MAC_ERRORS = wire.REASONS  # what `mac_error` may return
 MAX_DATAGRAMS = 2**32 - 1  # that a life may send: the header's counter; 500 days at a hundred a second
 
 Decode = Callable[[bytes, bool], wire.Datagram]
@@ -37,10 +37,10 @@ class Endpoint:
         env: Environment,
         decode: Decode,
         keys: Keyring | None = None,
-        relies_on: Callable[[NodeId], bool] = lambda node: False,
+        is_established: Callable[[NodeId], bool] = lambda node: False,
     ) -> None:
         """`keys`: by default the key of the configuration's `secret`, if it has one. With keys, the world must never
-        give two lives of a node the same epoch. `relies_on(node)`: whether that node is a partner, such as a two-way
+        give two lives of a node the same epoch. `is_established(node)`: whether that node is a partner, such as a two-way
         neighbor."""
         self.local = Peer(node, epoch)
         self.config = config
@@ -51,10 +51,10 @@ class Endpoint:
         self.counter = 0  # of the datagrams sent in this life
         self.running = False
         self._decode = decode  # a world of many nodes brings one that remembers
-        self._keys = keys or Keyring.of_text(config.secret)
+        self._keys = keys or Keyring.from_passphrase(config.secret)
         self.keyed = self._keys is not None
-        self._challenges = None if self._keys is None else Challenges(self, self._keys.sender)
-        self._relies_on = relies_on
+        self._challenges = None if self._keys is None else Challenges(self, self._keys.sending_key)
+        self._is_established = is_established
 
     @property
     def keys(self) -> Keyring | None:
@@ -80,7 +80,7 @@ class Endpoint:
         if self._challenges is None:
             raise ValueError("this node started without a key; start it again to give it one")
         self._keys = keys
-        self._challenges.rekey(keys.sender)
+        self._challenges.rekey(keys.sending_key)
 
     # ---- what comes ---------------------------------------------------------------------------
     def received(self, datagram: bytes, source: bytes, heard: Heard) -> wire.Datagram | None:
@@ -107,7 +107,7 @@ class Endpoint:
         self.traffic.received(messages, len(datagram))
         return opened
 
-    def only_counts(self, datagram: bytes, source: bytes) -> str | None:
+    def mac_error(self, datagram: bytes, source: bytes) -> str | None:
         """Return the drop reason if the datagram fails the MAC check, or else None. Changes no state."""
         if self._keys is not None and self.running:
             try:
@@ -133,9 +133,9 @@ class Endpoint:
         if datagram := self._datagram(messages, to):
             self.env.unicast(to, datagram)
 
-    def answer(self, to: NodeId, message: wire.Message) -> bool:
+    def reply(self, to: NodeId, message: wire.Message) -> bool:
         """Unicast a reply, rate-limited unless the recipient is an established peer. Return whether it was sent."""
-        allowed = self._relies_on(to) or self.limiter.allow("unknown_sender_replies")
+        allowed = self._is_established(to) or self.limiter.allow("unknown_sender_replies")
         if allowed:
             self.unicast(to, message)
         return allowed
@@ -145,9 +145,9 @@ class Endpoint:
         if not self.running:
             return None
         if self.counter >= MAX_DATAGRAMS:
-            self.limiter.limit_reached(DATAGRAMS, MAX_DATAGRAMS)
+            self.limiter.limit_reached(COUNTER_LIMIT, MAX_DATAGRAMS)
             return None
-        seal = None if self._keys is None else wire.Seal(self._keys.sender, self.env.source(), to)
+        seal = None if self._keys is None else wire.MacContext(self._keys.sending_key, self.env.source(), to)
         try:
             datagram = wire.encode(self.local, self.counter + 1, messages, seal)
         except wire.TooLong:  # a neighbor's message can grow when it is forwarded

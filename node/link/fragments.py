@@ -13,13 +13,13 @@ from collections.abc import Callable, Iterator
 from roamcast.node import wire
 from roamcast.node.types import NodeId
 
-PIECE = 750  # bytes of a part (schema/messages.toml), which fits a datagram with the longest route
-MOST = -(-wire.MAX_MESSAGE // PIECE)  # parts of one message
-ASSEMBLIES = 16  # messages that wait for parts
-PATIENCE = 10.0  # s that one waits
+FRAGMENT_BYTES = 750  # bytes of a part (schema/messages.toml), which fits a datagram with the longest route
+MOST = -(-wire.MAX_MESSAGE // FRAGMENT_BYTES)  # parts of one message
+MAX_REASSEMBLIES = 16  # messages that wait for parts
+REASSEMBLY_TIMEOUT = 10.0  # s that one waits
 
 
-class Parts:
+class Fragmenter:
     def __init__(self, now: Callable[[], float], given_up: Callable[[], object] = lambda: None) -> None:
         """`given_up` is told of each message that did not become whole in time, or had to make room."""
         self._now = now
@@ -30,25 +30,25 @@ class Parts:
     def cut(self, message: wire.Message) -> Iterator[wire.Message]:
         """The message itself if it fits; else its parts, in order."""
         encoded = wire.encode_message(message)
-        if len(encoded) <= PIECE:
+        if len(encoded) <= FRAGMENT_BYTES:
             yield message
             return
         self._number = self._number + 1 & 0xFFFFFFFF
-        count = -(-len(encoded) // PIECE)
+        count = -(-len(encoded) // FRAGMENT_BYTES)
         for k in range(count):
-            yield wire.Part(self._number, k, count, encoded[k * PIECE : (k + 1) * PIECE])
+            yield wire.Part(self._number, k, count, encoded[k * FRAGMENT_BYTES : (k + 1) * FRAGMENT_BYTES])
 
     def put(self, sender: NodeId, part: wire.Part) -> wire.Message | None:
         """The message when this was its last part to come. Raises wire.Malformed for what is none."""
-        if not part.index < part.count <= MOST or len(part.data) > PIECE:
+        if not part.index < part.count <= MOST or len(part.data) > FRAGMENT_BYTES:
             raise wire.Malformed("field", "no part of a message")
         now, key = self._now(), (sender, part.number)
-        while self._waiting and next(iter(self._waiting.values()))[0] < now - PATIENCE:
+        while self._waiting and next(iter(self._waiting.values()))[0] < now - REASSEMBLY_TIMEOUT:
             self._forget_first()
         _, pieces = self._waiting.setdefault(key, (now, {}))
         pieces[part.index] = part.data
         if len(pieces) < part.count:
-            if len(self._waiting) > ASSEMBLIES:
+            if len(self._waiting) > MAX_REASSEMBLIES:
                 self._forget_first()
             return None
         del self._waiting[key]

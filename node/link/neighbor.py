@@ -3,9 +3,9 @@
 cugola-murphy-picco-mobile-environment, section 5.1.1. A neighbor goes down when nothing at all was heard of it for as
 long as `patience` beacons take. On a link that loses 30 % three beacons in a row are missed every minute or two, so a
 fixed count would flap; the count follows the loss that the gaps in the beacons' sequence numbers show, between
-`hello_losses` and PATIENCE_MOST, such that a run of that length is rarer than RUN_ODDS a beacon.
+`hello_losses` and MAX_MISSED_BEACONS, such that a run of that length is rarer than FALSE_TIMEOUT_PROBABILITY a beacon.
 tests/node/link/test_neighbors.py holds what follows from that: a link that loses nothing is missed 2.4 to 3.1 beacons after
-it vanished in the mean, a lossy one after PATIENCE_MOST + 1 at most, and at 2, 10 and 30 % of loss an end flaps no more
+it vanished in the mean, a lossy one after MAX_MISSED_BEACONS + 1 at most, and at 2, 10 and 30 % of loss an end flaps no more
 than 15 times in 360,000 beacons.
 
 A tree cannot wait for that long. After fewer beacons, `suspicion` of them, the neighbor is suspected, and the tree asks
@@ -19,29 +19,29 @@ from __future__ import annotations
 import math
 
 from roamcast.node.environment import Timer
-from roamcast.node.link.hello import TURN, Known
-from roamcast.node.link.relay import WAITS
+from roamcast.node.link.hello import SEQUENCE_MODULUS, BeaconDecoder
+from roamcast.node.link.relay import ACK_TIMEOUTS
 from roamcast.node.types import Epoch, Peer
 from roamcast.node.util.containers import update_window
 
 REPLAY_WINDOW = 64  # counters behind the newest that are still told apart
-BEACONS = 16  # beacons remembered a neighbor
+BEACON_HISTORY = 16  # beacons remembered a neighbor
 LONGEST_STATED = 0xFFFF  # ms: the longest interval that a beacon can state
 
-PROBES_LEAST, PROBES = 2, len(WAITS)  # tries of the question whether a silent neighbor is there
-RUN_ODDS = 2e-5  # probability a beacon of a run of losses that ends a living neighbor
-PATIENCE_MOST = 10  # beacons
+PROBES_LEAST, MAX_PROBES = 2, len(ACK_TIMEOUTS)  # tries of the question whether a silent neighbor is there
+FALSE_TIMEOUT_PROBABILITY = 2e-5  # probability a beacon of a run of losses that ends a living neighbor
+MAX_MISSED_BEACONS = 10  # beacons
 # A neighbor must send a beacon, and an attached device an ALIVE, within so many of our intervals. Any host sends other
 # datagrams, so they would keep it for good in a role that a forger has given it.
-ROLE_LAPSES = 4 * PATIENCE_MOST + 1
+MAX_KEEPALIVE_INTERVALS = 4 * MAX_MISSED_BEACONS + 1
 PRIOR_LOSS, PRIOR_BEACONS = 0.3, 2  # what is assumed of a link before its first beacon, and how firmly
 LOSS_MEMORY = 64  # beacons over which the loss is averaged
 
 REPLAY_MASK = (1 << REPLAY_WINDOW) - 1
-BEACON_MASK = (1 << BEACONS) - 1
+BEACON_MASK = (1 << BEACON_HISTORY) - 1
 
 
-def suspicion(loss: float) -> tuple[int, int]:
+def probe_schedule(loss: float) -> tuple[int, int]:
     """Beacons in a row to miss before a neighbor whose beacons get lost with probability `loss` is asked whether it is
     there, and how often it is asked: the fewest of both, beacons first, after which a living one is called gone no more
     often than by `patience`.
@@ -50,27 +50,27 @@ def suspicion(loss: float) -> tuple[int, int]:
     """
     unanswered = 1 - (1 - loss) ** 2
     missed = 1
-    while missed < PATIENCE_MOST and loss**missed * unanswered**PROBES > RUN_ODDS:
+    while missed < MAX_MISSED_BEACONS and loss**missed * unanswered**MAX_PROBES > FALSE_TIMEOUT_PROBABILITY:
         missed += 1
     tries = PROBES_LEAST
-    while tries < PROBES and loss**missed * unanswered**tries > RUN_ODDS:
+    while tries < MAX_PROBES and loss**missed * unanswered**tries > FALSE_TIMEOUT_PROBABILITY:
         tries += 1
     return missed, tries
 
 
-def patience(loss: float, least: int) -> int:
+def beacons_until_timeout(loss: float, least: int) -> int:
     """Beacons in a row to miss before a neighbor whose beacons get lost with probability `loss` is gone.
 
-    The smallest n with loss**n <= RUN_ODDS, between `least` and PATIENCE_MOST (or `least` if that is more).
+    The smallest n with loss**n <= FALSE_TIMEOUT_PROBABILITY, between `least` and MAX_MISSED_BEACONS (or `least` if that is more).
     """
     if loss <= 0.0:
         return least
     if loss >= 1.0:
-        return max(least, PATIENCE_MOST)
-    return max(least, min(PATIENCE_MOST, math.ceil(math.log(RUN_ODDS) / math.log(loss))))
+        return max(least, MAX_MISSED_BEACONS)
+    return max(least, min(MAX_MISSED_BEACONS, math.ceil(math.log(FALSE_TIMEOUT_PROBABILITY) / math.log(loss))))
 
 
-def believed(stated: int, own: float) -> float:
+def clamp_interval(stated: int, own: float) -> float:
     """The interval (s) of a neighbor whose beacon states so many ms: near our own, whatever it claims."""
     least = own if stated == LONGEST_STATED else own / 4  # that one stands for all longer intervals
     return min(max(stated / 1000, least), own * 4)
@@ -91,14 +91,14 @@ class Neighbor:
         "lasting",
         "loss",
         "newest",
-        "patience",
+        "timeout",
         "peer",
         "rival",
         "round",
         "samples",
         "seen",
         "sequence",
-        "since",
+        "first_heard_at",
         "source",
         "strange",
         "suspected_at",
@@ -114,7 +114,7 @@ class Neighbor:
         self.peer = peer
         self.source = source  # of its first datagram
         self.rival: tuple[Epoch, float] | None = None  # of a datagram in its name that was refused, and when
-        self.since = now
+        self.first_heard_at = now
         self.counter = counter  # the highest of its datagrams
         self.seen = 1  # bit i: the datagram `counter - i` has come
         self.newest = True  # the datagram being handled is the highest so far
@@ -123,15 +123,15 @@ class Neighbor:
         self.interval = interval
         self.two_way = False
         self.timer: Timer | None = None
-        self.suspected_at = now  # when it had last been heard, at the last suspicion
+        self.suspected_at = now  # when it had last been heard, at the last probe_schedule
         self.beacon_at = now  # when its latest beacon came
-        self.known = Known()  # what it says
+        self.known = BeaconDecoder()  # what it says
         self.forget_beacons()
 
     def forget_beacons(self) -> None:
         """Begin anew, as if no beacon had ever come."""
         self.sequence: int | None = None  # of the latest beacon
-        self.exact = False  # `sequence` is right; if not, modulo TURN only
+        self.exact = False  # `sequence` is right; if not, modulo SEQUENCE_MODULUS only
         self.guessed = False  # a turn was added to `sequence` after a silence, perhaps wrongly
         self.unknown = 0  # latest beacons in a row that did not fit what is known
         self.beacons = 0  # bit i: beacon `sequence - i` has come
@@ -139,14 +139,14 @@ class Neighbor:
         self.samples = PRIOR_BEACONS
         self.unlisted = 0  # latest beacons in a row that do not list us
         self.round = 0  # how many of them make the link one-way
-        self.patience = PATIENCE_MOST * self.interval  # s of silence until it is gone
-        self.suspicion = self.patience  # s of silence until it is asked
-        self.tries = PROBES  # of the question
+        self.timeout = MAX_MISSED_BEACONS * self.interval  # s of silence until it is gone
+        self.suspicion = self.timeout  # s of silence until it is asked
+        self.tries = MAX_PROBES  # of the question
         self.lasting = False  # few of its datagrams get lost: one without an answer is a reason to ask
 
-    def beacon(self, sequence: int, interval: float, least: int) -> None:
+    def count_beacon(self, sequence: int, interval: float, least: int) -> None:
         """Count a beacon, and the ones missed before it."""
-        gap = 1 if self.sequence is None else min(sequence - self.sequence, BEACONS)
+        gap = 1 if self.sequence is None else min(sequence - self.sequence, BEACON_HISTORY)
         for missed in range(gap - 1, -1, -1):
             self.samples = min(self.samples + 1, LOSS_MEMORY)
             self.loss += ((1.0 if missed else 0.0) - self.loss) / self.samples
@@ -154,28 +154,30 @@ class Neighbor:
         self.sequence = sequence
         self.interval = interval
         # a quarter more, because the beacons jitter
-        self.patience = (patience(self.loss, least) + 0.25) * interval
-        missed, self.tries = suspicion(self.loss)
+        self.timeout = (beacons_until_timeout(self.loss, least) + 0.25) * interval
+        missed, self.tries = probe_schedule(self.loss)
         self.suspicion = (missed + 0.25) * interval
         self.lasting = missed == 1
 
-    def counted(self, number: int, now: float) -> int | None:
-        """The sequence number of a beacon that is numbered modulo TURN; None for one that is merely late."""
+    def expand_sequence(self, number: int, now: float) -> int | None:
+        """The sequence number of a beacon that is numbered modulo SEQUENCE_MODULUS; None for one that is merely late."""
         latest = self.sequence
         if latest is None:
             self.exact = False
-            return number % TURN
-        ahead = (number - latest) % TURN
-        if not self.newest and not 0 < ahead <= TURN // 2:
+            return number % SEQUENCE_MODULUS
+        ahead = (number - latest) % SEQUENCE_MODULUS
+        if not self.newest and not 0 < ahead <= SEQUENCE_MODULUS // 2:
             return None
-        silent = now - self.beacon_at > 0.75 * TURN * self.interval  # more than one turn may have been missed
+        silent = (
+            now - self.beacon_at > 0.75 * SEQUENCE_MODULUS * self.interval
+        )  # more than one turn may have been missed
         self.guessed |= silent
-        return latest + (ahead + TURN if silent or not ahead else ahead)
+        return latest + (ahead + SEQUENCE_MODULUS if silent or not ahead else ahead)
 
     def align(self, sequence: int) -> None:
-        """A HELLO says the whole number of a beacon: what was known of it modulo TURN is known for good."""
+        """A HELLO says the whole number of a beacon: what was known of it modulo SEQUENCE_MODULUS is known for good."""
         if self.sequence is not None and (not self.exact or self.guessed and sequence <= self.sequence):
-            self.sequence = sequence - ((sequence - self.sequence) % TURN or TURN)
+            self.sequence = sequence - ((sequence - self.sequence) % SEQUENCE_MODULUS or SEQUENCE_MODULUS)
         self.exact, self.guessed = True, False
 
     def follow(self, counter: int) -> None:

@@ -18,26 +18,26 @@ from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import HopHandlers, NeighborListener, Radio
 from roamcast.node.link.binding import STRANGE, Binding
-from roamcast.node.link.hello import Listing, Said, rotates
+from roamcast.node.link.hello import BeaconEncoder, Listing, rotates
 from roamcast.node.link.neighbor import (
-    BEACONS,
+    BEACON_HISTORY,
     LONGEST_STATED,
-    ROLE_LAPSES,
+    MAX_KEEPALIVE_INTERVALS,
     Neighbor,
-    believed,
+    clamp_interval,
 )
 from roamcast.node.types import Epoch, NodeId, Peer
 from roamcast.node.util.timers import DriftFreeSchedule
 
-PEERS = 256  # lives of nodes remembered, besides attached devices; one more takes the place of another
+MAX_NEIGHBORS = 256  # lives of nodes remembered, besides attached devices; one more takes the place of another
 LISTED = 64  # of them named by one beacon
 DIGESTS = 16  # likewise
-FORGET = 600.0  # s of silence after which a life is no longer remembered
+ENTRY_LIFETIME = 600.0  # s of silence after which a life is no longer remembered
 
-MISSED = 16  # neighbors whose beacons were missed that one beacon names
+MAX_MISSED = 16  # neighbors whose beacons were missed that one beacon names
 UNKNOWN = 16  # beacons in a row that do not fit what is known until they no longer count as listing us
 
-BODY = wire.MAX_DATAGRAM - wire.overhead(tagged=True)  # bytes that a beacon may take
+BODY = wire.MAX_DATAGRAM - wire.overhead(authenticated=True)  # bytes that a beacon may take
 HELLO_BYTES, HEARD_BYTES, DIGEST_BYTES = 43, 11, 35  # at most: the fixed fields, one entry of each list
 MISSED_BYTES, MISSED_ENTRY = 2, 5  # likewise
 
@@ -60,11 +60,11 @@ class Neighbors:
         self._strange = 0  # datagrams of our own id
         self._sequence = 0
         self._queue: list[NodeId] = []  # who waits to be named, if even the neighbors must take turns
-        self._said = Said()
+        self._said = BeaconEncoder()
         self._missed: dict[NodeId, None] = {}  # whose beacons did not fit what is known of them
         self._timer: Timer | None = None
         self._rhythm = DriftFreeSchedule(self._env)
-        self._window = (1 << min(self._config.hello_window, BEACONS)) - 1
+        self._window = (1 << min(self._config.hello_window, BEACON_HISTORY)) - 1
         self.two_way: dict[NodeId, Peer] = {}
         self.hop_handlers: HopHandlers = {
             wire.Hello: self._hello,
@@ -93,7 +93,7 @@ class Neighbors:
         entry = self._table.get(sender.node)
         if entry is None or entry.peer != sender or entry.source != source and not self._endpoint.keyed:
             return self._heard_unfamiliar(entry, sender, counter, source)
-        return self._binding.goes_on(entry, counter)
+        return self._binding.accept(entry, counter)
 
     def loss(self, node: NodeId) -> float:
         """The share of a two-way neighbor's beacons that get lost, on a long average."""
@@ -127,7 +127,7 @@ class Neighbors:
         entry = self._table.get(node)
         if entry is None:
             return []
-        overdue = min(int((self._env.now() - entry.beacon_at) / entry.interval - 0.25), BEACONS)
+        overdue = min(int((self._env.now() - entry.beacon_at) / entry.interval - 0.25), BEACON_HISTORY)
         came = entry.beacons << overdue
         return [bool(came >> age & 1) for age in reversed(range(came.bit_length()))]
 
@@ -144,9 +144,9 @@ class Neighbors:
             return False
         fresh = Neighbor(sender, counter, now, self._config.hello_interval, source)
         if entry is None:
-            if len(self._table) >= PEERS and not self._make_room(now):
+            if len(self._table) >= MAX_NEIGHBORS and not self._make_room(now):
                 return False
-        elif self._binding.succeeds(fresh, entry):
+        elif self._binding.takes_over(fresh, entry):
             self._down(entry, "restarted" if self._endpoint.keyed or sender.epoch != entry.peer.epoch else "silent")
         else:
             return False
@@ -157,14 +157,14 @@ class Neighbors:
         """Forget whoever is silent longest. False if all are neighbors that are heard now. Attached devices have
         places of their own: they would leave none for a newcomer, and a forgotten one's id is free for anybody."""
         others = [e for e in self._table.values() if e.two_way or not self._attached(e.peer)]
-        if len(others) < PEERS:
+        if len(others) < MAX_NEIGHBORS:
             return True
         # by our own interval: a stranger claims a long one
         lately = now - (self._config.hello_losses + 0.25) * self._config.hello_interval
         spare = (e for e in others if not e.two_way or e.heard_at < lately)
         oldest = min(spare, key=lambda e: e.heard_at, default=None)
-        if oldest is None or now - oldest.heard_at <= oldest.patience:
-            self._endpoint.limiter.limit_reached("neighbors", PEERS)
+        if oldest is None or now - oldest.heard_at <= oldest.timeout:
+            self._endpoint.limiter.limit_reached("neighbors", MAX_NEIGHBORS)
         if oldest is None:
             return False
         self._down(oldest, "silent")
@@ -199,9 +199,9 @@ class Neighbors:
     def _listing(self, most: int) -> tuple[list[tuple[NodeId, Epoch]], int]:
         """Whom we hear now, at most so many and others the next time; and how many they are in all."""
         now = self._env.now()
-        for node in [n for n, e in self._table.items() if not e.two_way and now - e.heard_at > FORGET]:
+        for node in [n for n, e in self._table.items() if not e.two_way and now - e.heard_at > ENTRY_LIFETIME]:
             del self._table[node]
-        heard = [e for e in self._table.values() if e.beacons and now - e.heard_at <= e.patience]
+        heard = [e for e in self._table.values() if e.beacons and now - e.heard_at <= e.timeout]
         named = heard if len(heard) <= most else self._longest_waiting(heard, most)
         return [(e.peer.node, e.peer.epoch) for e in named], len(heard)
 
@@ -214,9 +214,9 @@ class Neighbors:
 
     def _hello(self, sender: Peer, hello: wire.Hello) -> None:
         entry = self._table[sender.node]  # `heard` has seen to that
-        if self._is_no_beacon(entry) or self._binding.is_late(entry, hello.sequence):
+        if self._is_no_beacon(entry) or self._binding.is_stale_hello(entry, hello.sequence):
             return
-        interval = believed(hello.interval, self._config.hello_interval)
+        interval = clamp_interval(hello.interval, self._config.hello_interval)
         entry.known.whole(hello)
         self._beacon_came(sender, entry, hello.sequence, interval, hello.heard)
 
@@ -224,7 +224,7 @@ class Neighbors:
         entry = self._table[sender.node]
         if self._is_no_beacon(entry):
             return
-        sequence = entry.counted(message.sequence, self._env.now())
+        sequence = entry.expand_sequence(message.sequence, self._env.now())
         if sequence is None:
             return  # merely late
         entry.known.learn(message)
@@ -243,12 +243,12 @@ class Neighbors:
         self, sender: Peer, entry: Neighbor, sequence: int, interval: float, heard: Listing | None
     ) -> None:
         """A beacon, whatever its form. `heard`: whom its sender hears; None if something was missed."""
-        entry.beacon(sequence, interval, self._config.hello_losses)
+        entry.count_beacon(sequence, interval, self._config.hello_losses)
         entry.beacon_at = self._env.now()
         hello = entry.known.hello
         entry.unknown = entry.unknown + 1 if hello is None else 0
         # the first beacon ever is no wonder: its sender says all as soon as it hears us
-        if entry.unknown > (not entry.two_way) and len(self._missed) < MISSED:
+        if entry.unknown > (not entry.two_way) and len(self._missed) < MAX_MISSED:
             self._missed[sender.node] = None
         if hello is not None and rotates(hello) and not entry.beacons & 0b10:
             entry.unlisted = 0  # the beacon before this one was lost, and may have been our turn
@@ -287,12 +287,12 @@ class Neighbors:
         """Beacons in a row without us that make the link one-way: two, or a round of a rotating list."""
         if hello is None or not rotates(hello):
             return 2
-        return 1 + min(math.ceil(hello.hearing / max(len(hello.heard), 1)), BEACONS)
+        return 1 + min(math.ceil(hello.hearing / max(len(hello.heard), 1)), BEACON_HISTORY)
 
     # ---- up and down ------------------------------------------------------------------------
     def _up(self, entry: Neighbor) -> None:
-        if len(self.two_way) >= PEERS:  # former devices can leave more entries than that
-            self._endpoint.limiter.limit_reached("neighbors", PEERS)
+        if len(self.two_way) >= MAX_NEIGHBORS:  # former devices can leave more entries than that
+            self._endpoint.limiter.limit_reached("neighbors", MAX_NEIGHBORS)
             return
         entry.two_way = True
         entry.unlisted = 0
@@ -315,18 +315,18 @@ class Neighbors:
 
     def _watch(self, entry: Neighbor) -> None:
         """Look again when it could be suspected or gone; moving a timer at each datagram would cost more."""
-        silence = entry.patience if entry.suspected_at == entry.heard_at else min(entry.suspicion, entry.patience)
+        silence = entry.timeout if entry.suspected_at == entry.heard_at else min(entry.suspicion, entry.timeout)
         delay = max(min(entry.heard_at + silence, self._lapses_at(entry)) - self._env.now(), 0.0)
         entry.timer = self._env.call_later(delay, lambda: self._check(entry))
 
     def _lapses_at(self, entry: Neighbor) -> float:
         """When its last beacon is too old. No device keeps a tree link going, so that counts instead."""
-        at = entry.beacon_at + max(ROLE_LAPSES * self._config.hello_interval, entry.patience)
+        at = entry.beacon_at + max(MAX_KEEPALIVE_INTERVALS * self._config.hello_interval, entry.timeout)
         return math.inf if self._env.now() + 1e-9 >= at and entry.peer.node in self._listener.linked() else at
 
     def _check(self, entry: Neighbor) -> None:
         silence = self._env.now() - entry.heard_at + 1e-9
-        if silence >= entry.patience or self._env.now() + 1e-9 >= self._lapses_at(entry):
+        if silence >= entry.timeout or self._env.now() + 1e-9 >= self._lapses_at(entry):
             self._down(entry, "silent")
             return
         if silence >= entry.suspicion and entry.suspected_at != entry.heard_at:

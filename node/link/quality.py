@@ -73,7 +73,7 @@ class _Retries(NamedTuple):
     repeated: int
 
 
-class Qualities:
+class QualityEstimator:
     """The quality of the links to all neighbors."""
 
     def __init__(self, host: LocalNode, neighbors: Neighbors, channels: ChannelManager) -> None:

@@ -20,10 +20,10 @@ from roamcast.node.util.containers import BoundedDict, ExpiringSet
 
 Misplaced = Callable[[Peer, wire.Message], None]
 
-WAITS = (0.035, 0.05, 0.07, 0.1, 0.15)  # s for the acknowledgement of each try; a lost frame costs the first
-IN_FLIGHT = 128  # messages that wait for an acknowledgement
+ACK_TIMEOUTS = (0.035, 0.05, 0.07, 0.1, 0.15)  # s for the acknowledgement of each try; a lost frame costs the first
+MAX_IN_FLIGHT = 128  # messages that wait for an acknowledgement
 WINDOW = 64  # numbers of each neighbor that are remembered
-PEERS = 256  # neighbors of whom numbers are remembered
+MAX_PEERS = 256  # neighbors of whom numbers are remembered
 # Unacknowledged tries in a row after which further ones are rate-limited: the radio retries each while all else waits.
 UNRESPONSIVE_AFTER = 10
 
@@ -54,14 +54,14 @@ class Relay:
         self._handlers: HopHandlers = {}
         self._misplaced: Misplaced | None = None
         self._number = 0
-        self._flights: dict[int, _Flight] = {}
-        self._seen: BoundedDict[NodeId, ExpiringSet[tuple[Epoch, int]]] = BoundedDict(PEERS)
+        self._in_flight: dict[int, _Flight] = {}
+        self._seen: BoundedDict[NodeId, ExpiringSet[tuple[Epoch, int]]] = BoundedDict(MAX_PEERS)
         self._unanswered: BoundedDict[NodeId, int] = BoundedDict(
-            PEERS
+            MAX_PEERS
         )  # tries since the neighbor's latest acknowledgement
         self.hop_handlers: HopHandlers = {wire.Relay: self._relay, wire.RelayAck: self._ack}
 
-    def begin(self, handlers: HopHandlers, misplaced: Misplaced | None = None) -> None:
+    def start(self, handlers: HopHandlers, misplaced: Misplaced | None = None) -> None:
         """To be called once, before anything is sent: who handles what comes in from two-way neighbors, and who
         learns of the rest. The count begins anywhere, so that a past life's acknowledgements do not fit."""
         self._handlers, self._misplaced = handlers, misplaced
@@ -72,8 +72,8 @@ class Relay:
         to: NodeId,
         message: wire.Message,
         failed: Failed | None = None,
-        last_word: bool = False,
-        tries: int = len(WAITS),
+        force: bool = False,
+        tries: int = len(ACK_TIMEOUTS),
     ) -> None:
         """Take a message to a two-way neighbor; `failed()` is called later, once, if it does not answer to so many
         tries.
@@ -83,28 +83,28 @@ class Relay:
         can cost a link, and any other neighbor can use up the room.
         """
         self._number = (self._number + 1) & 0xFFFFFFFF
-        flight = _Flight(to, wire.Relay(self._number, message), failed, WAITS[:tries])
+        flight = _Flight(to, wire.Relay(self._number, message), failed, ACK_TIMEOUTS[:tries])
         if not wire.fits(flight.relay):
             self._endpoint.dropped("oversize")
             return
-        if to not in self._neighbors.two_way and not last_word:
+        if to not in self._neighbors.two_way and not force:
             if failed is not None:
                 self._env.call_later(0.0, failed)
             return
-        if len(self._flights) >= IN_FLIGHT:
-            self._endpoint.limiter.limit_reached("relay_in_flight", IN_FLIGHT)
+        if len(self._in_flight) >= MAX_IN_FLIGHT:
+            self._endpoint.limiter.limit_reached("relay_in_flight", MAX_IN_FLIGHT)
             self._endpoint.dropped("not_relayed")
             return
-        self._flights[self._number] = flight
+        self._in_flight[self._number] = flight
         self._try(flight)
 
-    def waits_for(self, to: NodeId) -> bool:
+    def has_in_flight(self, to: NodeId) -> bool:
         """Whether a message to this neighbor is in flight."""
-        return any(flight.to == to for flight in self._flights.values())
+        return any(flight.to == to for flight in self._in_flight.values())
 
-    def forget(self, to: NodeId) -> None:
+    def neighbor_down(self, to: NodeId) -> None:
         """The neighbor is gone: whatever was on its way to it has failed."""
-        for flight in [f for f in self._flights.values() if f.to == to]:
+        for flight in [f for f in self._in_flight.values() if f.to == to]:
             self._give_up(flight)
         self._unanswered.pop(to, None)
 
@@ -123,7 +123,7 @@ class Relay:
             self._endpoint.unicast(flight.to, flight.relay)
 
     def _give_up(self, flight: _Flight) -> None:
-        if self._flights.pop(flight.relay.number, None) is None:
+        if self._in_flight.pop(flight.relay.number, None) is None:
             return
         if flight.timer is not None:
             flight.timer.cancel()
@@ -131,10 +131,10 @@ class Relay:
             self._env.call_later(0.0, flight.failed)
 
     def _ack(self, sender: Peer, message: wire.RelayAck) -> None:
-        flight = self._flights.get(message.number)
+        flight = self._in_flight.get(message.number)
         if flight is None or flight.to != sender.node:
             return  # of a repetition, mostly
-        del self._flights[message.number]
+        del self._in_flight[message.number]
         self._unanswered.pop(sender.node, None)
         if flight.timer is not None:
             flight.timer.cancel()

@@ -15,12 +15,12 @@ from functools import partial
 
 from roamcast.node import wire
 from roamcast.node.interfaces import HopHandlers, LocalNode, SourceRouteListener
-from roamcast.node.link.fragments import Parts
+from roamcast.node.link.fragments import Fragmenter
 from roamcast.node.link.relay import Relay
 from roamcast.node.types import NodeId, Peer, Route, route_index
 
 PACE = 0.002  # s between two looks at whether a part may leave
-WAITING = 512  # parts for all neighbors together
+MAX_QUEUED_FRAGMENTS = 512  # parts for all neighbors together
 
 
 class SourceRouter:
@@ -29,9 +29,9 @@ class SourceRouter:
         self._local = endpoint.local.node
         self._relay = relay
         self._listener = listener
-        self._parts = Parts(endpoint.env.now, lambda: endpoint.dropped("incomplete"))
+        self._parts = Fragmenter(endpoint.env.now, lambda: endpoint.dropped("incomplete"))
         self._waiting: dict[NodeId, deque[deque[wire.Routed]]] = {}  # by first hop: what is left of each message
-        self.part_came_at = -math.inf  # s, the latest of a long message for this node
+        self.last_fragment_at = -math.inf  # s, the latest of a long message for this node
         self.relay_handlers: HopHandlers = {wire.Routed: self._routed}
 
     def send(self, route: Route, message: wire.Message) -> None:
@@ -43,8 +43,8 @@ class SourceRouter:
             return
         if len(parts) == 1:
             self._pass_on(1, parts[0])
-        elif len(parts) + sum(len(rest) for queue in self._waiting.values() for rest in queue) > WAITING:
-            self._endpoint.limiter.limit_reached("source_route_queue", WAITING)
+        elif len(parts) + sum(len(rest) for queue in self._waiting.values() for rest in queue) > MAX_QUEUED_FRAGMENTS:
+            self._endpoint.limiter.limit_reached("source_route_queue", MAX_QUEUED_FRAGMENTS)
             self._endpoint.dropped("not_relayed")
         else:
             if not self._waiting:
@@ -57,7 +57,7 @@ class SourceRouter:
                 queue.popleft()
             if not queue:
                 del self._waiting[to]
-            elif not self._relay.waits_for(to):
+            elif not self._relay.has_in_flight(to):
                 self._relay.send(to, queue[0].popleft(), partial(self._part_failed, queue[0]))
         if self._waiting:
             self._endpoint.env.call_later(PACE, self._send_parts)
@@ -78,7 +78,7 @@ class SourceRouter:
         elif at + 1 < len(route):
             self._pass_on(at + 1, message)
         elif type(message.message) is wire.Part:
-            self.part_came_at = self._endpoint.env.now()
+            self.last_fragment_at = self._endpoint.env.now()
             try:
                 whole = self._parts.put(route[0], message.message)
             except wire.Malformed as error:

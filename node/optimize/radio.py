@@ -5,7 +5,7 @@ from __future__ import annotations
 from roamcast.node.interfaces import LocalNode
 from roamcast.node.link import airtime
 from roamcast.node.link.neighbors import Neighbors
-from roamcast.node.link.quality import Qualities
+from roamcast.node.link.quality import QualityEstimator
 from roamcast.node.types import NodeId
 
 TYPICAL = 200  # bytes of a datagram with an event
@@ -13,7 +13,7 @@ WORST_LOSS = 0.9
 
 
 class RadioCosts:
-    def __init__(self, endpoint: LocalNode, neighbors: Neighbors, qualities: Qualities) -> None:
+    def __init__(self, endpoint: LocalNode, neighbors: Neighbors, qualities: QualityEstimator) -> None:
         self._neighbors, self._qualities = neighbors, qualities
         config = endpoint.config
         self._avoids_weak = config.make_before_break == "on"  # which would remove a weak link again

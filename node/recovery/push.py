@@ -81,7 +81,7 @@ class Push(Gossip):
         """Those that no other gossiper is being asked for; an answer takes less than half an interval. Long ones
         take more, and each further gossiper would send them all once more, so their parts put off asking again."""
         now, pause = self._env.now(), self._config.gossip_interval / 2
-        again = max(pause, ARRIVING) if now - self._source_router.part_came_at < pause else pause
+        again = max(pause, ARRIVING) if now - self._source_router.last_fragment_at < pause else pause
         wanted = []
         for name in missing:
             missed = self._missed.get(key := str(name))

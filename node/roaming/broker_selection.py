@@ -13,7 +13,7 @@ import math
 from roamcast.node import wire
 from roamcast.node.interfaces import Radio
 from roamcast.node.link.binding import Binding
-from roamcast.node.link.neighbor import Neighbor, believed
+from roamcast.node.link.neighbor import Neighbor, clamp_interval
 from roamcast.node.types import NodeId, Peer
 
 BROKERS = 256  # heard and remembered
@@ -54,7 +54,7 @@ class Heard:
         return ((self.entry.beacons << overdue) & (1 << LATEST) - 1).bit_count() / slots
 
     def is_gone(self, now: float) -> bool:
-        return now - self.entry.heard_at > self.entry.patience or self.entry.heard_at == self.given_up_at
+        return now - self.entry.heard_at > self.entry.timeout or self.entry.heard_at == self.given_up_at
 
     def is_suspected(self, now: float) -> bool:
         return now - self.entry.heard_at >= 1.25 * self.entry.interval
@@ -77,9 +77,9 @@ class Beacons:
             return False
         known, now = self._of.get(sender.node), self._env.now()
         if known is not None and known.peer == sender and (known.entry.source == source or self._endpoint.keyed):
-            return self._binding.goes_on(known.entry, counter)
+            return self._binding.accept(known.entry, counter)
         fresh = Neighbor(sender, counter, now, self._config.hello_interval, source)
-        if known is not None and not self._binding.succeeds(fresh, known.entry):
+        if known is not None and not self._binding.takes_over(fresh, known.entry):
             return False
         if known is None and len(self._of) >= BROKERS:
             del self._of[min(self._of, key=lambda node: self._of[node].entry.heard_at)]
@@ -88,13 +88,13 @@ class Beacons:
 
     def hello(self, sender: Peer, hello: wire.Hello) -> None:
         """A beacon of a broker from which `heard` took the datagram."""
-        if not self._binding.is_late(self._of[sender.node].entry, hello.sequence):
-            self._came(sender, hello.sequence, believed(hello.interval, self._config.hello_interval))
+        if not self._binding.is_stale_hello(self._of[sender.node].entry, hello.sequence):
+            self._came(sender, hello.sequence, clamp_interval(hello.interval, self._config.hello_interval))
 
     def short(self, sender: Peer, message: wire.News | wire.Beat) -> None:
         """Likewise."""
         entry = self._of[sender.node].entry
-        sequence = entry.counted(message.sequence, self._env.now())
+        sequence = entry.expand_sequence(message.sequence, self._env.now())
         if sequence is not None:
             self._came(sender, sequence, entry.interval)
 
@@ -102,7 +102,7 @@ class Beacons:
         known = self._of[sender.node]
         before = known.entry.sequence
         known.slots += 1 if before is None else min(sequence - before, WINDOW)
-        known.entry.beacon(sequence, interval, self._config.hello_losses)
+        known.entry.count_beacon(sequence, interval, self._config.hello_losses)
         known.beacon_at = known.entry.beacon_at = self._env.now()
 
     def life_of(self, node: NodeId) -> Peer | None:
@@ -114,7 +114,7 @@ class Beacons:
         """Whom to ask when attached to nobody: who is heard best of late, of equals who came into range last."""
         now = self._env.now()
         fit = [one for one in self._of.values() if one.peer.node != but and self._is_fit(one, now)]
-        best = max(fit, key=lambda one: (one.freshness(now), one.entry.since, -one.peer.node), default=None)
+        best = max(fit, key=lambda one: (one.freshness(now), one.entry.first_heard_at, -one.peer.node), default=None)
         return None if best is None else best.peer
 
     def better(self, than: NodeId) -> Peer | None:

@@ -29,7 +29,7 @@ from typing import Self, TypeVar
 import trio
 
 from roamcast.node import wire
-from roamcast.node.auth.signing import Signing
+from roamcast.node.auth.signing import SigningKeys
 from roamcast.node.client import MAX_QUEUED_EVENTS, POLL_INTERVAL, ClientError, Received, as_payload, report_denied
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import FilterError
@@ -318,7 +318,7 @@ def _check(config: NodeConfig) -> None:
 
 def _signing(
     device: NodeId | None, config: NodeConfig, keyed: bool, key: str | Path | None, roster: str | Path | None
-) -> Signing | None:
+) -> SigningKeys | None:
     """The device's signing key and roster, if it signs. Raises ClientError."""
     if wrong := rosters.settings_error(config.signatures, keyed or bool(config.secret), key, roster):
         raise ClientError(wrong)

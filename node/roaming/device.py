@@ -16,7 +16,7 @@ from typing import Any
 from roamcast.node import wire
 from roamcast.node.auth.keys import Keyring
 from roamcast.node.auth.signatures import Signatures
-from roamcast.node.auth.signing import Signing
+from roamcast.node.auth.signing import SigningKeys
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Environment
 from roamcast.node.filters import Attributes, Filter
@@ -109,7 +109,7 @@ class Device:
         decode: Decode = wire.decode,
         token: bytes = b"",
         keys: Keyring | None = None,
-        signing: Signing | None = None,
+        signing: SigningKeys | None = None,
     ) -> None:
         """`token` is the session token: 16 random bytes, kept across restarts, that tell two devices with the same id
         apart. It is not a secret. Raises ValueError for another length. `keys` and `signing` are as for a broker."""
@@ -117,7 +117,7 @@ class Device:
             raise ValueError(f"a session token has {TOKEN_BYTES} bytes, not {len(token)}")
         self.config = config
         self.env = env
-        self.endpoint = Endpoint(node, epoch, config, env, decode, keys, self.relies_on)
+        self.endpoint = Endpoint(node, epoch, config, env, decode, keys, self.is_established)
         self.local = self.endpoint.local
         self._token = token
         self._resting = False  # moved out by its program: attach to nobody
@@ -185,7 +185,7 @@ class Device:
                 handler(sender, message)
         return True
 
-    def relies_on(self, node: NodeId) -> bool:
+    def is_established(self, node: NodeId) -> bool:
         """Whether it is the broker that this device is at, or asks. Asking changes nothing."""
         return self._at is not None and self._at.broker.node == node
 
@@ -371,7 +371,7 @@ class Device:
             self.endpoint.dropped("misplaced")
             return
         at.holding.had = message.serial
-        if self.signatures is not None and not self.signatures.admits(one.event, at.broker.node):
+        if self.signatures is not None and not self.signatures.verify(one.event, at.broker.node):
             return
         if not self.uplink.receive(one, message.late):
             self.env.record("duplicate", **record_fields(one.event), link=str(at.link))

@@ -192,7 +192,7 @@ class Handoffs:
             valid = [
                 event
                 for event in message.events
-                if self._verifier is None or self._verifier.admits(event, holder.broker)
+                if self._verifier is None or self._verifier.verify(event, holder.broker)
             ]
             entries = [Entry(one) for event in valid if (one := unwrap_event(event, now)) is not None]
             size = sum(entry.size for entry in entries)

@@ -3,7 +3,7 @@
 cugola-murphy-picco-mobile-environment, section 4 leaves it to the client to know when it is out of reach. The device
 asks every ALIVE_BEACONS beacon intervals, which tells the broker that the device is there, too; and at once when
 a beacon is missing. A question is repeated until it is answered, or until the missing beacons and answers are
-rarer than RUN_ODDS for a broker in range, by the share of beacons that get lost: then the device is on its own. That
+rarer than FALSE_TIMEOUT_PROBABILITY for a broker in range, by the share of beacons that get lost: then the device is on its own. That
 takes MAX_TRIES at most.
 """
 
@@ -15,8 +15,8 @@ from enum import auto
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Runtime, Timer
-from roamcast.node.link.neighbor import PROBES, RUN_ODDS
-from roamcast.node.link.relay import WAITS
+from roamcast.node.link.neighbor import FALSE_TIMEOUT_PROBABILITY, MAX_PROBES
+from roamcast.node.link.relay import ACK_TIMEOUTS
 from roamcast.node.roaming.broker_selection import Beacons
 from roamcast.node.types import NodeId, Peer
 from roamcast.node.util.fsm import State, Transitions, transition
@@ -110,11 +110,11 @@ class Question:
         if self._of is None:
             return
         broker, link_token = self._of
-        if self._tries >= PROBES and self._is_hopeless(broker.node):
+        if self._tries >= MAX_PROBES and self._is_hopeless(broker.node):
             self.end()
             self._unanswered()
             return
-        wait = WAITS[min(self._tries, len(WAITS) - 1)] * self._env.random.uniform(0.85, 1.15)
+        wait = ACK_TIMEOUTS[min(self._tries, len(ACK_TIMEOUTS) - 1)] * self._env.random.uniform(0.85, 1.15)
         self._tries += 1
         self._timer = self._env.call_later(wait, self._try)
         self._say(broker.node, wire.Alive(link_token, self._digest()))
@@ -123,4 +123,4 @@ class Question:
         """A broker that is heard is asked for as long as a channel to it would try: it may be busy."""
         if not self._beacons.is_suspected(node) and self._env.now() - self._since < self._config.channel_give_up:
             return False
-        return self._tries >= MAX_TRIES or self._beacons.odds(node, self._tries) <= RUN_ODDS
+        return self._tries >= MAX_TRIES or self._beacons.odds(node, self._tries) <= FALSE_TIMEOUT_PROBABILITY

@@ -12,7 +12,7 @@ from roamcast.node.auth.signatures import Signatures
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import FilterObserver, HopHandlers, LinkHandlers, Neighborhood, Radio, SessionRouter
 from roamcast.node.link.channels import ChannelManager
-from roamcast.node.link.neighbor import ROLE_LAPSES
+from roamcast.node.link.neighbor import MAX_KEEPALIVE_INTERVALS
 from roamcast.node.overlay import Tree
 from roamcast.node.roaming import audit
 from roamcast.node.roaming.buffer import Entry, record_dropped
@@ -290,7 +290,7 @@ class Sessions:
             or session.link_token != message.link_token
             or session.epoch != sender.epoch
         ):
-            self._endpoint.answer(sender.node, wire.Reset(message.link_token))
+            self._endpoint.reply(sender.node, wire.Reset(message.link_token))
         elif message.digest and self._disagrees(session, session.link, message.digest):
             self._endpoint.unicast(sender.node, wire.Reset(message.link_token))
             self._away(session, "digest")
@@ -313,11 +313,11 @@ class Sessions:
                 self.end(session, "left")
             else:
                 self._away(session, "moved_out")
-        self._endpoint.answer(sender.node, wire.MovedOut(message.link_token))
+        self._endpoint.reply(sender.node, wire.MovedOut(message.link_token))
 
     def link_message(self, link: LinkId, message: wire.Message) -> None:
         """Handle a message from the channel of a device."""
-        if self._verifier is not None and not self._verifier.admits(message, link.other_end(self._local)):
+        if self._verifier is not None and not self._verifier.verify(message, link.other_end(self._local)):
             return
         if handler := self.device_handlers.get(type(message)):
             handler(link, message)
@@ -356,7 +356,7 @@ class Sessions:
         now, config = self._env.now(), self._config
         for session in list(self.by_device.values()):
             session.buffer.expire(now)
-            lapsed = now - session.alive_at > ROLE_LAPSES * config.hello_interval
+            lapsed = now - session.alive_at > MAX_KEEPALIVE_INTERVALS * config.hello_interval
             if session.link is not None and (lapsed or self._is_silent(session)):
                 self._away(session, "silent")
             elif session.link is not None and not self._channels.is_open(session.link):

@@ -88,7 +88,7 @@ class Datagram(NamedTuple):
     messages: tuple[Message, ...]
 
 
-class Seal(NamedTuple):
+class MacContext(NamedTuple):
     """What a tag is made with, besides the datagram."""
 
     key: Key
@@ -96,7 +96,7 @@ class Seal(NamedTuple):
     to: NodeId | None = None  # None: to all in range
 
 
-def encode(sender: Peer, counter: int, messages: Iterable[Message], seal: Seal | None = None) -> bytes:
+def encode(sender: Peer, counter: int, messages: Iterable[Message], seal: MacContext | None = None) -> bytes:
     """One datagram. ValueError if there is no message, a field is out of bounds, or it is too large."""
     messages = tuple(messages)
     if not messages:
@@ -126,7 +126,7 @@ def _body(messages: tuple[Message, ...]) -> bytes:
 
 def verify(datagram: bytes, keys: Keyring, source: bytes, receiver: NodeId) -> None:
     """Malformed unless one of these keys made the tag, at this source, for all in range or for this receiver."""
-    flags = _header(datagram, tagged=True)[0]
+    flags = _header(datagram, authenticated=True)[0]
     key = keys.get(flags >> _KEY_SHIFT)
     if key is None:
         raise Malformed("key", str(flags >> _KEY_SHIFT))
@@ -135,15 +135,15 @@ def verify(datagram: bytes, keys: Keyring, source: bytes, receiver: NodeId) -> N
         raise Malformed("forged")
 
 
-def decode(datagram: bytes, tagged: bool = False) -> Datagram:
-    """What a datagram says; Malformed if anything in it is not as the schema has it. `tagged`: it must have a tag,
+def decode(datagram: bytes, authenticated: bool = False) -> Datagram:
+    """What a datagram says; Malformed if anything in it is not as the schema has it. `authenticated`: it must have a tag,
     which is not checked here: call `verify` first."""
-    _, node, epoch, counter = _header(datagram, tagged)
-    messages = _messages(datagram[: -_HEADER.tag_bytes] if tagged else datagram)
+    _, node, epoch, counter = _header(datagram, authenticated)
+    messages = _messages(datagram[: -_HEADER.tag_bytes] if authenticated else datagram)
     return _make(Datagram, (_make(Peer, (node, epoch)), counter, messages))
 
 
-def _header(datagram: bytes, tagged: bool) -> tuple[int, NodeId, int, int]:
+def _header(datagram: bytes, authenticated: bool) -> tuple[int, NodeId, int, int]:
     """(flags, sender, epoch, counter) of a datagram whose size and header are right."""
     if len(datagram) > MAX_DATAGRAM:
         raise Malformed("oversize", f"{len(datagram)} bytes")
@@ -158,11 +158,11 @@ def _header(datagram: bytes, tagged: bool) -> tuple[int, NodeId, int, int]:
         raise Malformed("flags", f"{flags:#04x}")
     if epoch == 0:
         raise Malformed("epoch", "is 0")
-    if flags and not tagged:
+    if flags and not authenticated:
         raise Malformed("authenticated")
-    if tagged and not flags:
+    if authenticated and not flags:
         raise Malformed("unauthenticated")
-    if tagged and len(datagram) < _LAYOUT.size + _HEADER.tag_bytes:
+    if authenticated and len(datagram) < _LAYOUT.size + _HEADER.tag_bytes:
         raise Malformed("short", "no room for the tag")
     return flags, node, epoch, counter
 
@@ -220,7 +220,7 @@ def encoded_size(message: Message) -> int:
 def fits(message: Message) -> bool:
     """Whether a message of hop scope can be sent, alone in a datagram with a tag."""
     try:
-        return overhead(tagged=True) + encoded_size(message) <= MAX_DATAGRAM
+        return overhead(authenticated=True) + encoded_size(message) <= MAX_DATAGRAM
     except TooLong:
         return False
 
@@ -240,9 +240,9 @@ def event_bytes(attributes: Attributes, payload: bytes) -> int:
     return len(payload) + sum(len(text.encode() if isinstance(text, str) else text) for text in texts)
 
 
-def overhead(tagged: bool = False) -> int:
+def overhead(authenticated: bool = False) -> int:
     """Bytes of a datagram around its messages, when it carries up to 23 of them."""
-    return _LAYOUT.size + 1 + (_HEADER.tag_bytes if tagged else 0)
+    return _LAYOUT.size + 1 + (_HEADER.tag_bytes if authenticated else 0)
 
 
 # ---- bytes ----------------------------------------------------------------------------------------

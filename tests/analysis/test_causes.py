@@ -11,7 +11,7 @@ from roamcast import topologies
 from roamcast.analysis.losses import REASONS
 from roamcast.emulation import runner
 from roamcast.node.auth.signatures import Signatures
-from roamcast.node.auth.signing import Signing
+from roamcast.node.auth.signing import SigningKeys
 from roamcast.node.routing import strategy
 from tests.analysis.injections import INJECTIONS, Injection
 
@@ -26,7 +26,7 @@ LIMITS = {"medium": 60, "nodes": 60, "positions": 60, "host": 60, "stall": 60, "
 
 def distrusting(host: int, use=Signatures.use):
     """A scenario cannot give one host another roster."""
-    return lambda self, given: use(self, Signing(given.private, {}) if self._station.local.node == host else given)
+    return lambda self, given: use(self, SigningKeys(given.private, {}) if self._station.local.node == host else given)
 
 
 def lost(

@@ -68,7 +68,7 @@ def counting() -> Iterator[Counter[str]]:
         if isinstance(messages[0], handshake):
             sent[HANDSHAKES] += len(datagram)
         else:
-            tag = wire.overhead(tagged=True) - wire.overhead()
+            tag = wire.overhead(authenticated=True) - wire.overhead()
             riders = sum(wire.encoded_size(one) for one in messages if isinstance(one, handshake))
             sent.update({TAGS: tag, CALLS: riders, REST: len(datagram) - tag - riders})
         return datagram

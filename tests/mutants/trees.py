@@ -299,7 +299,7 @@ MUTANTS = [
     _in(
         "maodv",
         "lost without a word",
-        "if tell:\n            self._relay.send(far, wire.Leave(link.link_token), last_word=True)",
+        "if tell:\n            self._relay.send(far, wire.Leave(link.link_token), force=True)",
         "if False:\n            pass",
         "the far end of a link that was given up is not told",
     ),

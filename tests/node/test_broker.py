@@ -382,7 +382,9 @@ def test_a_shared_secret_keeps_strangers_out():
     before = drops(world, 0)
     stranger = wire.encode(Peer(7, 1), 1, [wire.Reset(1)])
     world.brokers[0].datagram_received(stranger)
-    world.brokers[0].datagram_received(wire.encode(Peer(7, 1), 1, [wire.Reset(1)], wire.Seal(Key(0, bytes(32)), b"")))
+    world.brokers[0].datagram_received(
+        wire.encode(Peer(7, 1), 1, [wire.Reset(1)], wire.MacContext(Key(0, bytes(32)), b""))
+    )
     world.run(1.5)
     assert drops(world, 0) - before == {"unauthenticated": 1, "forged": 1}
 

@@ -15,7 +15,7 @@ import pytest
 from roamcast.node import capacity, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import Constraint, Filter, parse
-from roamcast.node.link.channel import PIECE, SPAN
+from roamcast.node.link.channel import MAX_SEGMENT_BYTES, MAX_WINDOW
 from roamcast.node.routing.table import batches
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.radio_world import RadioWorld
@@ -96,10 +96,10 @@ class FullBroker:
                 session.deliver(self.event(), None)
 
     def fill_channels(self):
-        channels, pieces = self.broker.links, wire.MAX_MESSAGE // PIECE
+        channels, pieces = self.broker.links, wire.MAX_MESSAGE // MAX_SEGMENT_BYTES
         for link in self.links + self.device_links:
-            for sequence in (*range(pieces), *range(pieces + 1, pieces + SPAN)):
-                fragment = wire.Fragment(((0, link.link_token, sequence),), False, bytes(PIECE))
+            for sequence in (*range(pieces), *range(pieces + 1, pieces + MAX_WINDOW)):
+                fragment = wire.Fragment(((0, link.link_token, sequence),), False, bytes(MAX_SEGMENT_BYTES))
                 channels.hop_handlers[wire.Fragment](Peer(link.high, 1), fragment)
         while "queued_bytes" not in self.reached:
             for link in self.links:

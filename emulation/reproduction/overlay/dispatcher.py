@@ -74,7 +74,7 @@ def variant(parameters: Parameters) -> Variant:
 class OutOfBand:
     """Delivers out-of-band messages in one hop, regardless of the tree."""
 
-    part_came_at = float("-inf")  # messages travel whole
+    last_fragment_at = float("-inf")  # messages travel whole
 
     def __init__(self, network: Network, peers: list[Dispatcher]) -> None:
         self._network, self._peers = network, peers

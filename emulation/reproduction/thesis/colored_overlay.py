@@ -152,7 +152,7 @@ class _Direct:
         to: NodeId,
         message: wire.Message,
         failed: Callable[[], None] | None = None,
-        last_word: bool = False,
+        force: bool = False,
         tries: int = 1,
     ) -> None:
         self._world.send_directly(self._node, to, message)

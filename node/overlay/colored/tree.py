@@ -149,7 +149,7 @@ class ColoredTree:
         if self._timer is not None:
             self._timer.cancel()
         for link in sorted(self._open):
-            self._relay.send(link.other_end(self._local), wire.Leave(link.link_token), last_word=True)
+            self._relay.send(link.other_end(self._local), wire.Leave(link.link_token), force=True)
         self._begin(None)
         self._settle(reason)
         self.places.start()
@@ -213,7 +213,7 @@ class ColoredTree:
         for layer in self.layers:
             layer.remove(link)
         if tell:
-            self._relay.send(link.other_end(self._local), wire.Leave(link.link_token), last_word=True)
+            self._relay.send(link.other_end(self._local), wire.Leave(link.link_token), force=True)
 
     def _lose(self, link: LinkId, reason: str, tell: bool = False) -> None:
         if link not in self._open:

@@ -185,7 +185,7 @@ class Maodv:
         del self.links[far]
         self._former.add_if_new(link)
         if tell:
-            self._relay.send(far, wire.Leave(link.link_token), last_word=True)
+            self._relay.send(far, wire.Leave(link.link_token), force=True)
         if self.parent != far:
             self._listener.lost(link, reason)
             return

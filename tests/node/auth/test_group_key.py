@@ -92,7 +92,7 @@ class Walk(World):
 
 def forge(world: Walk, sender: Peer, counter: int, *messages, key: Key | None = OLD, at: bytes = ELSEWHERE) -> bool:
     """Whether host 0 accepts a datagram made with this key."""
-    datagram = wire.encode(sender, counter, messages, key and wire.Seal(key, at, 0))
+    datagram = wire.encode(sender, counter, messages, key and wire.MacContext(key, at, 0))
     return world.sim.brokers[0].datagram_received(datagram, None, at)
 
 
@@ -155,7 +155,9 @@ def test_what_a_node_did_not_hear_cannot_be_brought_to_it_for_long():
 
 def test_a_neighbor_that_left_seems_to_stay_for_less_than_35_s(monkeypatch):
     """A stranger brings node 2 those broadcasts of node 3 that do not give away that it has left."""
-    monkeypatch.setattr("roamcast.node.link.neighbors.ROLE_LAPSES", 1000)  # so that the proof's end alone decides
+    monkeypatch.setattr(
+        "roamcast.node.link.neighbors.MAX_KEEPALIVE_INTERVALS", 1000
+    )  # so that the proof's end alone decides
     world = Walk()
     world.run(7.0)  # just after a renewal
     neighbors, left = world.sim.brokers[2].neighbors, world.clock.now()
@@ -246,7 +248,7 @@ def test_the_radio_learns_an_address_only_from_what_the_core_accepts():
         radio._socket.settimeout(10.0)
         radio._socket.recv(1, socket.MSG_PEEK)
         radio._socket.setblocking(False)
-        core = SimpleNamespace(datagram_received=received, relies_on=lambda node: False, linked=list)
+        core = SimpleNamespace(datagram_received=received, is_established=lambda node: False, linked=list)
         radio.read(SimpleNamespace(tick=lambda: 0.0), core)
         radio.unicast(7, b"")
         return sent
@@ -420,7 +422,7 @@ def test_all_senders_together_get_a_bounded_rate_and_bounded_tables():
 
 def recordings(world: Walk, to: list[int], message: wire.Message, rate: int) -> None:
     """From now on these hosts hear `rate` old datagrams a second, of 2,000 senders that never answer."""
-    seals = (wire.Seal(OLD, b"%d" % node, None) for node in range(100, 2100))
+    seals = (wire.MacContext(OLD, b"%d" % node, None) for node in range(100, 2100))
     tape = cycle([(wire.encode(Peer(int(one.source), 1), 1, [message], one), one.source) for one in seals])
 
     def play() -> None:

@@ -110,7 +110,7 @@ def test_a_scenario_with_a_misspelt_table_does_not_start_a_node_without_its_secr
 
 def test_a_passphrase_is_stretched_and_a_short_one_is_doubted():
     right = hashlib.scrypt(b"abc", salt=b"roamcast group key", n=32768, r=8, p=1, maxmem=2**26, dklen=32)
-    assert Keyring.of_text("abc").sender.secret == right
+    assert Keyring.from_passphrase("abc").sender.secret == right
     doubted = [bool(list(NodeConfig(secret=text).warnings())) for text in ("x" * 15, "x" * 16, "emulated", "")]
     assert doubted == [True, False, False, False]
 
@@ -118,7 +118,7 @@ def test_a_passphrase_is_stretched_and_a_short_one_is_doubted():
 def test_a_run_keeps_no_secret_and_replays_with_it(tmp_path):
     path = private(tmp_path / "s.toml", SCENARIO)
     run = runner.run(topologies.load(path), tmp_path / "run")
-    key = Keyring.of_text(PASSPHRASE).sender.secret
+    key = Keyring.from_passphrase(PASSPHRASE).sender.secret
     stored = b"".join(file.read_bytes() for file in run.rglob("*") if file.is_file())
     assert not any(secret in stored for secret in (PASSPHRASE.encode(), key, key.hex().encode()))
     replay = "replay", "run/journals/0.journal", "--check", "run/nodes/0.jsonl"

@@ -14,7 +14,7 @@ import pytest
 from roamcast.node import schema, wire
 from roamcast.node.auth import signing
 from roamcast.node.auth.keys import Key, Keyring
-from roamcast.node.auth.signing import Signing
+from roamcast.node.auth.signing import SigningKeys
 from roamcast.node.broker import Broker
 from roamcast.node.routing import duplicates
 from roamcast.node.types import Peer
@@ -24,7 +24,7 @@ from tests.node.support.radio_world import RadioWorld
 
 PUBLISHER, VICTIM, MEMBER, BEHIND = range(4)
 PRIVATE = [random.Random(node).randbytes(32) for node in range(5)]
-ROSTER = {node: (signing.public(PRIVATE[node]),) for node in range(4)}
+ROSTER = {node: (signing.public_key(PRIVATE[node]),) for node in range(4)}
 OLD, NEW = Key(0, b"o" * 32), Key(1, b"n" * 32)
 
 
@@ -39,7 +39,7 @@ class Group(RadioWorld):
         self.run(25 if config.get("tree") == "colored" else 8)
 
     def _broker(self, node, *rest):
-        return Broker(node, *rest, keys=Keyring((OLD,), 0), signing=Signing(PRIVATE[node], ROSTER))
+        return Broker(node, *rest, keys=Keyring((OLD,), 0), signing=SigningKeys(PRIVATE[node], ROSTER))
 
     def boot(self, node):
         broker = super().boot(node)
@@ -200,8 +200,10 @@ def test_every_bad_signature_is_counted_and_their_records_have_a_rate(monkeypatc
 def test_a_new_roster_shuts_a_publisher_out_and_a_neighbor_is_not_blamed_for_an_older_one():
     group = Group()
     event = group.publish(MEMBER)
-    group.brokers[BEHIND].change_signing(Signing(PRIVATE[BEHIND], ROSTER | {MEMBER: (signing.public(PRIVATE[4]),)}))
-    assert not group.brokers[BEHIND].signatures.admits(event, VICTIM)
+    group.brokers[BEHIND].change_signing(
+        SigningKeys(PRIVATE[BEHIND], ROSTER | {MEMBER: (signing.public_key(PRIVATE[4]),)})
+    )
+    assert not group.brokers[BEHIND].signatures.verify(event, VICTIM)
     for _ in range(50):
         group.brokers[MEMBER].publish("app", {"n": 1})
     group.publish()

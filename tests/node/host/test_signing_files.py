@@ -26,7 +26,7 @@ from tests.node.support import field_hosts
 from tests.node.support.field_hosts import as_root, hosts, joined, three  # noqa: F401  fixtures
 from tests.support.command import ENVIRONMENT, here
 
-A, B, C = (signing.public(signing.stand_in(node)).hex() for node in range(3))
+A, B, C = (signing.public_key(signing.emulated_key(node)).hex() for node in range(3))
 OF_ORDER_8 = "26e8958fc2b227b045c3f489f2ef98f0d5dfac05d3c63339b13802886d53fc05"
 FILES = 'keys = "keys"\nsigning_key = "1.key"\nroster = "roster"\n'
 ON = "[node]\nsignatures = true\n"
@@ -60,7 +60,7 @@ def test_keys_are_random_and_private_and_the_roster_keeps_its_comments(tmp_path)
         file.write(f"9 {A}  # Ada's Pi")
     said += "".join(sign(tmp_path, *given).stdout for given in (("2.key", 2), ("1.key", 1), ("next.key", 1)))
     found = [roster.read(1, tmp_path / name, tmp_path / "roster") for name in ("1.key", "next.key")]
-    assert found[0].roster[1] == tuple(signing.public(one.private) for one in found) and "has two keys" in said
+    assert found[0].roster[1] == tuple(signing.public_key(one.private) for one in found) and "has two keys" in said
     assert sorted(found[0].roster) == [1, 2, 9] and "Ada's Pi" in (tmp_path / "roster").read_text()
     assert not any(one.private.hex() in said + (tmp_path / "roster").read_text() for one in found)
     assert repr(found[0].private) not in repr(found[0])
@@ -103,21 +103,23 @@ def test_a_node_does_not_start_with_signatures_that_cannot_work(tmp_path, config
 
 
 def test_two_keys_of_a_node_never_begin_alike(tmp_path, monkeypatch):
-    first = signing.stand_in(1)
-    alike = next(one for one in map(signing.stand_in, range(2, 9999)) if signing.public(one)[0] == bytes.fromhex(B)[0])
+    first = signing.emulated_key(1)
+    alike = next(
+        one for one in map(signing.emulated_key, range(2, 9999)) if signing.public_key(one)[0] == bytes.fromhex(B)[0]
+    )
     (tmp_path / "roster").write_text(f"1 {B}\n")
-    draws = iter([alike, first, signing.stand_in(0)])
+    draws = iter([alike, first, signing.emulated_key(0)])
     with monkeypatch.context() as patch:
         patch.setattr(roster, "os", SimpleNamespace(**vars(os) | {"urandom": lambda _: next(draws)}))
         roster.enroll(1, tmp_path / "1.key", tmp_path / "roster")
     assert (tmp_path / "roster").read_text() == f"1 {B}\n1 {A}\n"
-    (tmp_path / "roster").write_text(f"1 {B}\n1 {signing.public(alike).hex()}\n")
+    (tmp_path / "roster").write_text(f"1 {B}\n1 {signing.public_key(alike).hex()}\n")
     with pytest.raises(keyfile.KeyFileError, match="roster:2: both keys of node 1 begin with"):
         roster.read(1, tmp_path / "1.key", tmp_path / "roster")
 
 
 def test_every_public_key_passes_for_one():
-    assert all(signing.is_public(signing.public(signing.stand_in(node))) for node in range(100))
+    assert all(signing.is_public(signing.public_key(signing.emulated_key(node))) for node in range(100))
 
 
 def test_a_real_device_never_signs_with_the_stand_in():

@@ -76,7 +76,7 @@ def test_the_echoes_of_a_long_burst_do_not_pass_for_a_twin():
         for number in range(100):  # as answers to a request for lost events go, before the next turn
             radio.broadcast(number.to_bytes(40))
         radio._socket.sendto(b"stranger", (radio.address, radio._socket.getsockname()[1]))
-        broker = SimpleNamespace(relies_on=lambda _: False, datagram_received=lambda *_: False)
+        broker = SimpleNamespace(is_established=lambda _: False, datagram_received=lambda *_: False)
         while not radio.heard and select.select([radio._socket], [], [], PATIENCE)[0]:
             radio.read(SimpleNamespace(tick=lambda: 0.0), broker)
     finally:

@@ -8,7 +8,16 @@ from hypothesis import strategies as st
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.link.channel import ACK_AT, FEWEST_TRIES, MAX_TRIES, PIECE, SPAN, Channel, RoundTrip, Segment
+from roamcast.node.link.channel import (
+    ACK_THRESHOLD,
+    MAX_SEGMENT_BYTES,
+    MAX_TRIES,
+    MAX_WINDOW,
+    MIN_TRIES,
+    Channel,
+    RttEstimator,
+    Segment,
+)
 from roamcast.node.types import LinkId
 from tests.node.support.lossy_air import event
 
@@ -42,7 +51,7 @@ def data(sequence: int) -> wire.Data:
 
 
 def test_timeout_follows_rfc_6298():
-    trip = RoundTrip(NodeConfig(rto_initial=0.3, rto_min=0.001, rto_max=10.0))
+    trip = RttEstimator(NodeConfig(rto_initial=0.3, rto_min=0.001, rto_max=10.0))
     assert trip.timeout == 0.3
     trip.sample(0.1)  # (2.2): SRTT = R, RTTVAR = R/2
     assert trip.timeout == pytest.approx(0.1 + 4 * 0.05)
@@ -54,7 +63,7 @@ def test_timeout_follows_rfc_6298():
 
 @given(st.lists(st.floats(1e-4, 5.0) | st.none(), max_size=60))
 def test_timeout_stays_in_its_bounds(events):
-    trip = RoundTrip(CONFIG)
+    trip = RttEstimator(CONFIG)
     for measured in events:
         trip.back_off() if measured is None else trip.sample(measured)
         assert CONFIG.rto_min <= trip.timeout <= CONFIG.rto_max
@@ -80,7 +89,7 @@ def test_something_sent_later_and_acknowledged_shows_a_loss_once():
     assert not one.acknowledged(1, 0b110, 0.02)
     assert one.lost == []
     assert one.acknowledged(5, 0, 0.03)
-    assert one.flights == {} and one.queued_bytes == 0
+    assert one.in_flight == {} and one.queued_bytes == 0
 
 
 def test_an_ack_of_a_repetition_does_not_condemn_what_went_out_before_it():
@@ -94,8 +103,8 @@ def test_an_ack_of_a_repetition_does_not_condemn_what_went_out_before_it():
 
 def test_the_window_is_a_span_of_sequence_numbers():
     one = channel(200, channel_window=500)
-    assert len(send(one, 0.0)) == SPAN
-    one.acknowledged(0, 0b11111, 0.01)  # 1..5 have come, 0 has not: no number beyond SPAN may go out
+    assert len(send(one, 0.0)) == MAX_WINDOW
+    one.acknowledged(0, 0b11111, 0.01)  # 1..5 have come, 0 has not: no number beyond MAX_WINDOW may go out
     assert send(one, 0.01) == []
     one.acknowledged(6, 0, 0.02)
     assert [f.sequence for f in send(one, 0.02)] == list(range(64, 70))
@@ -129,8 +138,8 @@ def test_a_link_that_answers_at_once_is_given_up_after_fewer_tries():
     for n in range(100):
         send(steady, float(n))
         steady.acknowledged(n + 1, 0, n + 0.01)
-    assert tries_until_given_up(steady, 100.0) == FEWEST_TRIES
-    assert FEWEST_TRIES < tries_until_given_up(fresh, 0.0) <= MAX_TRIES
+    assert tries_until_given_up(steady, 100.0) == MIN_TRIES
+    assert MIN_TRIES < tries_until_given_up(fresh, 0.0) <= MAX_TRIES
 
 
 @given(st.integers(0, 2**32 - 1), st.integers(0, 2**64 - 1))
@@ -138,10 +147,10 @@ def test_no_ack_from_the_air_takes_what_was_not_sent(expected, beyond):
     one = channel(10)
     send(one, 0.0)
     one.acknowledged(expected, beyond, 0.01)
-    assert set(one.flights) <= set(range(10))
+    assert set(one.in_flight) <= set(range(10))
     if expected > 10:
-        assert len(one.flights) == 10  # nonsense is not half believed
-    assert one.queued_bytes == 50 * len(one.flights)
+        assert len(one.in_flight) == 10  # nonsense is not half believed
+    assert one.queued_bytes == 50 * len(one.in_flight)
 
 
 @given(st.lists(st.integers(0, 200), max_size=300))
@@ -150,7 +159,7 @@ def test_receiver_gives_each_once_in_order_and_holds_no_more_than_a_window(seque
     came, expected = [], 0
     seen = set()
     for sequence in sequences:
-        if sequence < expected + SPAN:
+        if sequence < expected + MAX_WINDOW:
             seen.add(sequence)
         content = wire.Data((), event(sequence))
         if one.arrived(sequence, content):
@@ -158,7 +167,7 @@ def test_receiver_gives_each_once_in_order_and_holds_no_more_than_a_window(seque
         while expected in seen:
             expected += 1
         assert came == list(range(expected)) and one.expected == expected
-        assert len(one.held) < SPAN
+        assert len(one.held) < MAX_WINDOW
         ack = one.acknowledgement()
         assert ack.cumulative_ack == expected
         beyond = {expected + 1 + i for i in range(64) if ack.sack >> i & 1}
@@ -168,7 +177,7 @@ def test_receiver_gives_each_once_in_order_and_holds_no_more_than_a_window(seque
 
 def test_pieces_are_bounded():
     one = channel()
-    piece = wire.Fragment(((1, 7, 0),), False, b"x" * PIECE)
+    piece = wire.Fragment(((1, 7, 0),), False, b"x" * MAX_SEGMENT_BYTES)
     with pytest.raises(wire.Malformed, match="65536"):
         for _ in range(1000):
             assert one.assemble(piece) is None
@@ -176,7 +185,7 @@ def test_pieces_are_bounded():
 
 def test_undelivered_events_each_once():
     one = channel(3)
-    big = [Segment(None, b"x" * PIECE, last, True, "1.1.99") for last in (False, False, True)]
+    big = [Segment(None, b"x" * MAX_SEGMENT_BYTES, last, True, "1.1.99") for last in (False, False, True)]
     one.queue.extend(big)
     one._window = 4
     send(one, 0.0)
@@ -196,7 +205,7 @@ def test_events_that_came_there_before_their_turn_are_not_delivered_yet():
 
 def test_many_arrivals_in_order_are_acknowledged_without_waiting_for_company():
     one = channel()
-    for sequence in range(ACK_AT):
+    for sequence in range(ACK_THRESHOLD):
         assert not one.ack_now
         one.arrived(sequence, data(sequence))
     assert one.ack_now

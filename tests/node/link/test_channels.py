@@ -8,8 +8,8 @@ from hypothesis import strategies as st
 
 from roamcast.node import capacity, wire
 from roamcast.node.link.airtime import RECEPTION, broadcast_cost, broadcast_is_cheaper, unicast_cost
-from roamcast.node.link.channel import SPAN
-from roamcast.node.link.channels import GAP_TIMEOUT, RESETS
+from roamcast.node.link.channel import MAX_WINDOW
+from roamcast.node.link.channels import GAP_TIMEOUT, MAX_RECENT_RESETS
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.lossy_air import Air, Host, event, linked
 
@@ -99,7 +99,7 @@ def exchange(
 
 def busy(host: Host, link: LinkId) -> bool:
     state = host.links._links.get(link)
-    return state is not None and bool(state.flights or state.queue)
+    return state is not None and bool(state.in_flight or state.queue)
 
 
 def open_links(host: Host) -> set[LinkId]:
@@ -229,7 +229,7 @@ def test_resets_are_rate_limited_and_remembered_in_bounds():
     for n in range(5000):
         a.unicast(2, wire.Data(((2, 100 + n, 0),), event(n)))
     air.run(7.0)
-    assert len(b.links._resets) <= RESETS
+    assert len(b.links._resets) <= MAX_RECENT_RESETS
 
 
 def test_a_hostile_peer_cannot_grow_memory_or_crash():
@@ -242,7 +242,7 @@ def test_a_hostile_peer_cannot_grow_memory_or_crash():
         b.unicast(1, wire.Fragment(((1, 7, draw.randrange(2**32)),), False, b"z" * 1000))
     air.run(1.0)
     state = a.links._links[link]
-    assert len(state.held) < SPAN and a.received == {} and not a.failed
+    assert len(state.held) < MAX_WINDOW and a.received == {} and not a.failed
     for _ in range(100):
         b.unicast(1, wire.Ack(1, 7, draw.randrange(2**32), draw.randrange(2**64)))
     air.run(2.0)

@@ -6,9 +6,16 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from roamcast.node import wire
-from roamcast.node.link.hello import TOLD, TURN, WHOLE, Known, Said, check
-from roamcast.node.link.neighbor import BEACONS, Neighbor
-from roamcast.node.link.neighbors import FORGET, MISSED
+from roamcast.node.link.hello import (
+    FULL_HELLO_PERIOD,
+    REMOVAL_REPEATS,
+    SEQUENCE_MODULUS,
+    BeaconDecoder,
+    BeaconEncoder,
+    checksum,
+)
+from roamcast.node.link.neighbor import BEACON_HISTORY, Neighbor
+from roamcast.node.link.neighbors import ENTRY_LIFETIME, MAX_MISSED
 from roamcast.node.types import Peer
 from tests.node.support.lossy_air import Air, Host
 
@@ -35,7 +42,7 @@ def beacons(host: Host) -> list[wire.Message]:
     return [messages[0] for _, to, messages in host.sent if to is None]
 
 
-def received(known: Known, beacon: wire.Message) -> None:
+def received(known: BeaconDecoder, beacon: wire.Message) -> None:
     known.whole(beacon) if type(beacon) is wire.Hello else known.learn(beacon)
 
 
@@ -47,7 +54,7 @@ def received(known: Known, beacon: wire.Message) -> None:
     st.randoms(use_true_random=False),
 )
 def test_whoever_thinks_to_know_is_right_whatever_was_lost_and_knows_all_after_one_question(states, chance):
-    said, known, number = Said(), Known(), 0
+    said, known, number = BeaconEncoder(), BeaconDecoder(), 0
     for state, times, lossy in states:
         for _ in range(times):
             number += 1
@@ -62,7 +69,7 @@ def test_whoever_thinks_to_know_is_right_whatever_was_lost_and_knows_all_after_o
 
 
 def test_each_form_says_what_it_has_to():
-    said, number = Said(), 0
+    said, number = BeaconEncoder(), 0
 
     def form(**changes) -> wire.Message:
         nonlocal state, number
@@ -72,39 +79,43 @@ def test_each_form_says_what_it_has_to():
 
     state = wire.Hello(0, 500, ((2, 1), (3, 1)), 2, 1, 0, False, ((2, 7, 4, bytes(8)),))
     assert form() == state
-    assert form() == wire.Beat(2, check(state))
-    assert form(depth=1) == wire.News(3, None, (1, 1, False), None, check(state))
-    assert form(digests=()) == wire.News(4, None, None, (), check(state))
-    for _ in range(TOLD):  # who left the list hears no question, and may miss one beacon or two
-        assert form(heard=((2, 1),), hearing=1) == wire.News(number % TURN, ((2, 1),), None, None, check(state))
+    assert form() == wire.Beat(2, checksum(state))
+    assert form(depth=1) == wire.News(3, None, (1, 1, False), None, checksum(state))
+    assert form(digests=()) == wire.News(4, None, None, (), checksum(state))
+    for _ in range(REMOVAL_REPEATS):  # who left the list hears no question, and may miss one beacon or two
+        assert form(heard=((2, 1),), hearing=1) == wire.News(
+            number % SEQUENCE_MODULUS, ((2, 1),), None, None, checksum(state)
+        )
     assert type(form()) is wire.Beat
     assert form(heard=((2, 1), (4, 1)), hearing=2) == state  # who is new knows nothing
     assert form(heard=((2, 5), (4, 1))) == state  # nor does a new life
     assert form(hearing=3) == form(hearing=3)._replace(sequence=number - 1)  # a list that rotates
     assert form(hearing=2) == state
-    assert [type(form()) for _ in range(WHOLE)].count(wire.Hello) == 1
+    assert [type(form()) for _ in range(FULL_HELLO_PERIOD)].count(wire.Hello) == 1
     said.asked = True
     assert form() == state and type(form()) is wire.Beat
 
 
-@given(st.integers(1, 10**6), st.lists(st.integers(1, TURN), min_size=1, max_size=20))
+@given(st.integers(1, 10**6), st.lists(st.integers(1, SEQUENCE_MODULUS), min_size=1, max_size=20))
 def test_short_numbers_are_those_of_the_beacons(first, gaps):
     entry = Neighbor(Peer(2, 1), 1, 0.0, 1.0)
-    entry.beacon(entry.counted(first % TURN, 0.0), 1.0, 3)  # the first that is heard may be a short one
-    entry.align(first + TURN * 5 + 1)
-    assert entry.exact and entry.sequence % TURN == first % TURN
-    entry.beacon(first + TURN * 5 + 1, 1.0, 3)
+    entry.count_beacon(
+        entry.expand_sequence(first % SEQUENCE_MODULUS, 0.0), 1.0, 3
+    )  # the first that is heard may be a short one
+    entry.align(first + SEQUENCE_MODULUS * 5 + 1)
+    assert entry.exact and entry.sequence % SEQUENCE_MODULUS == first % SEQUENCE_MODULUS
+    entry.count_beacon(first + SEQUENCE_MODULUS * 5 + 1, 1.0, 3)
     sequence, now = entry.sequence, 0.0
     for gap in gaps:
         sequence += gap
         now += gap * 0.7
         entry.newest = True
-        assert entry.counted(sequence % TURN, now) in (sequence, sequence + TURN)
-        entry.beacon(sequence, 1.0, 3)
+        assert entry.expand_sequence(sequence % SEQUENCE_MODULUS, now) in (sequence, sequence + SEQUENCE_MODULUS)
+        entry.count_beacon(sequence, 1.0, 3)
         entry.beacon_at = now
         entry.newest = False
-        assert entry.counted(sequence % TURN, now) is None
-        assert entry.counted((sequence - 3) % TURN, now) is None
+        assert entry.expand_sequence(sequence % SEQUENCE_MODULUS, now) is None
+        assert entry.expand_sequence((sequence - 3) % SEQUENCE_MODULUS, now) is None
 
 
 # ---- neighbors -------------------------------------------------------------------------------------
@@ -161,7 +172,7 @@ def test_a_link_that_went_deaf_is_found_in_two_beacons_though_one_of_them_is_los
         a, b = hosts(air, 1, 2)
         air.run(80.0)
         (when,) = [t for t, what, _, why in a.changes if why == "one_way"]
-        assert len(shorter) == TOLD
+        assert len(shorter) == REMOVAL_REPEATS
         found.append(sum(t < when for t in shorter))
     assert found == [2, 3]
 
@@ -171,10 +182,10 @@ def test_one_that_is_never_understood_lists_us_no_more_in_the_end():
     a, b = hosts(air, 1, 2)
     air.run(10.0)
     b.neighbors.stop()
-    for n in range(b.neighbors._sequence + 1, b.neighbors._sequence + 2 + BEACONS):
+    for n in range(b.neighbors._sequence + 1, b.neighbors._sequence + 2 + BEACON_HISTORY):
         air.run(air.time + 1.0)
         assert a.two_way() == {2: b.local}
-        b.broadcast(wire.Beat(n % TURN, 1))
+        b.broadcast(wire.Beat(n % SEQUENCE_MODULUS, 1))
     air.run(air.time + 0.5)
     assert [why for *_, why in a.changes] == ["", "one_way"]
 
@@ -190,10 +201,10 @@ def test_short_beacons_of_strangers_make_nobody_a_neighbor_and_no_datagram():
             assert a.neighbors.heard(Peer(node, 1), n)
             a.neighbors._short(Peer(node, 1), wire.Beat(n, 0))
     assert a.sent == [] and a.two_way() == {}
-    assert len(a.neighbors._missed) == MISSED
+    assert len(a.neighbors._missed) == MAX_MISSED
     air.run(10.0)  # Air.carry asserts the bound of a datagram
     assert 9 <= len(a.sent) <= 11
-    air.run(FORGET + 20.0)
+    air.run(ENTRY_LIFETIME + 20.0)
     assert a.neighbors._table == {}
 
 

@@ -9,9 +9,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from roamcast.node import wire
-from roamcast.node.link.hello import TURN
-from roamcast.node.link.neighbor import PATIENCE_MOST, Neighbor, patience, suspicion
-from roamcast.node.link.neighbors import FORGET, PEERS, Neighbors
+from roamcast.node.link.hello import SEQUENCE_MODULUS
+from roamcast.node.link.neighbor import MAX_MISSED_BEACONS, Neighbor, beacons_until_timeout, probe_schedule
+from roamcast.node.link.neighbors import ENTRY_LIFETIME, MAX_NEIGHBORS, Neighbors
 from roamcast.node.types import Peer
 from tests.node.support.intruder import Intruder
 from tests.node.support.lossy_air import Air, Host, event, linked
@@ -81,14 +81,14 @@ def test_flap_rate(loss):
     for sequence in range(360_000):
         if draw.random() >= loss:
             missed = 0
-            entry.beacon(sequence, 1.0, 3)
+            entry.count_beacon(sequence, 1.0, 3)
             continue
         missed += 1
         if missed == int(entry.suspicion) and all(
             draw.random() < loss or draw.random() < loss for _ in range(entry.tries)
         ):
             unanswered += 1
-        elif missed + 1 > entry.patience:
+        elif missed + 1 > entry.timeout:
             silent += 1
             missed = 0
             entry.forget_beacons()
@@ -118,8 +118,8 @@ def test_each_silence_is_suspected_anew():
 def test_a_young_link_that_lost_nothing_is_suspected_as_soon_as_an_old_one():
     entry = Neighbor(Peer(2, 1), 1, 0.0, 1.0)
     for sequence in range(6):
-        entry.beacon(sequence, 1.0, 3)
-    assert entry.suspicion == 1.25 and entry.patience > 4
+        entry.count_beacon(sequence, 1.0, 3)
+    assert entry.suspicion == 1.25 and entry.timeout > 4
 
 
 def test_a_lossy_link_that_vanishes_is_noticed_within_the_bound():
@@ -127,7 +127,7 @@ def test_a_lossy_link_that_vanishes_is_noticed_within_the_bound():
     a, b = hosts(air, 1, 2)
     air.run(520.0)
     assert changes(a)[-1] == ("down", 2, "silent")
-    assert 500 < a.changes[-1][0] <= 500 + PATIENCE_MOST + 1
+    assert 500 < a.changes[-1][0] <= 500 + MAX_MISSED_BEACONS + 1
 
 
 def test_any_datagram_keeps_a_neighbor():
@@ -264,10 +264,14 @@ def test_a_twin_of_the_same_epoch_is_named_too():
 
 
 def test_no_run_of_missed_beacons_is_mistaken_for_a_twin():
-    for gap in range(1, 3 * TURN):
+    for gap in range(1, 3 * SEQUENCE_MODULUS):
         air, sender = Air(), Peer(2, 1)
         (a,) = hosts(air, 1)
-        for sequence, beacon in ((1, hello(1)), (1 + gap, wire.Beat((1 + gap) % TURN, 0)), (2 + gap, hello(2 + gap))):
+        for sequence, beacon in (
+            (1, hello(1)),
+            (1 + gap, wire.Beat((1 + gap) % SEQUENCE_MODULUS, 0)),
+            (2 + gap, hello(2 + gap)),
+        ):
             air.run(float(sequence))
             a.neighbors.heard(sender, sequence)
             a.neighbors.hop_handlers[type(beacon)](sender, beacon)
@@ -342,7 +346,7 @@ def test_strangers_without_end_do_not_displace_neighbors_nor_grow_memory(seed):
         sender = Peer(air.random.randrange(3, 2**32), air.random.randrange(1, 2**32))
         if a.neighbors.heard(sender, air.random.randrange(2**32)):
             a.neighbors._hello(sender, hello(air.random.randrange(2**32), interval=0xFFFF))
-    assert len(table(a)) == PEERS and a.two_way() == {2: b.local}
+    assert len(table(a)) == MAX_NEIGHBORS and a.two_way() == {2: b.local}
     assert [r["name"] for r in a.recorded("limit_reached")] == ["neighbors"]
     air.run(20.0)
     assert [c for c in changes(a) if c[0] == "down"] == []
@@ -358,16 +362,16 @@ def test_a_forger_cannot_stretch_patience():
         a.neighbors.heard(sender, n)
         a.neighbors._hello(sender, hello(n, ((1, 1),), interval=0xFFFF))
     assert changes(a) == [("up", 2, "")]
-    air.run(4.0 + 4 * (PATIENCE_MOST + 1))
+    air.run(4.0 + 4 * (MAX_MISSED_BEACONS + 1))
     assert changes(a)[-1] == ("down", 2, "silent")
 
 
 def test_the_silent_are_forgotten_in_the_end():
     air = Air(loss=lambda f, to: 1.0 if air.time > 10 else 0.0)
     a, b = hosts(air, 1, 2)
-    air.run(FORGET)
+    air.run(ENTRY_LIFETIME)
     assert set(table(a)) == {2}  # a late replay is still known as one
-    air.run(FORGET + 20.0)
+    air.run(ENTRY_LIFETIME + 20.0)
     assert table(a) == {}
 
 
@@ -415,12 +419,12 @@ def test_the_longest_beacon_fits():
 
 
 def test_patience_grows_with_loss_in_bounds():
-    assert [patience(p, 3) for p in (0.0, 0.02, 0.1, 0.3, 0.5, 1.0)] == [3, 3, 5, 9, 10, 10]
-    assert patience(0.9, 12) == 12
+    assert [beacons_until_timeout(p, 3) for p in (0.0, 0.02, 0.1, 0.3, 0.5, 1.0)] == [3, 3, 5, 9, 10, 10]
+    assert beacons_until_timeout(0.9, 12) == 12
     for p in range(101):
-        n = patience(p / 100, 3)
-        assert n == PATIENCE_MOST or (p / 100) ** n <= 2e-5
-    assert [suspicion(p) for p in (0.0, 0.01, 0.05, 0.1, 0.3, 0.5, 1.0)] == [
+        n = beacons_until_timeout(p / 100, 3)
+        assert n == MAX_MISSED_BEACONS or (p / 100) ** n <= 2e-5
+    assert [probe_schedule(p) for p in (0.0, 0.01, 0.05, 0.1, 0.3, 0.5, 1.0)] == [
         (1, 2),
         (1, 2),
         (1, 4),
@@ -429,7 +433,7 @@ def test_patience_grows_with_loss_in_bounds():
         (10, 5),
         (10, 5),
     ]
-    assert all(suspicion(p / 100)[0] <= patience(p / 100, 3) for p in range(101))
+    assert all(probe_schedule(p / 100)[0] <= beacons_until_timeout(p / 100, 3) for p in range(101))
 
 
 def test_late_beacons_are_no_conflict():

@@ -8,7 +8,7 @@ from functools import cached_property
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.link.relay import IN_FLIGHT, PEERS, WAITS, Relay
+from roamcast.node.link.relay import ACK_TIMEOUTS, MAX_IN_FLIGHT, MAX_PEERS, Relay
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
@@ -75,7 +75,7 @@ def core():
 def make(core):
     got = []
     relay = Relay(core, core)
-    relay.begin({wire.Leave: lambda sender, message: got.append((sender, message))})
+    relay.start({wire.Leave: lambda sender, message: got.append((sender, message))})
     return relay, got
 
 
@@ -99,19 +99,19 @@ def test_failure_is_told_once_and_within_half_a_second(core):
     relay, _ = make(core)
     failures = []
     relay.send(1, LEAVE, lambda: failures.append(1))
-    waited = sum(core.ring() for _ in range(len(WAITS) + 2))
+    waited = sum(core.ring() for _ in range(len(ACK_TIMEOUTS) + 2))
     assert failures == [1] and waited < 0.5
-    assert len(core.sent) == len(WAITS)
+    assert len(core.sent) == len(ACK_TIMEOUTS)
 
 
-def test_no_frame_goes_to_a_stranger_but_for_the_last_word(core):
+def test_no_frame_goes_to_a_stranger_but_for_the_force(core):
     relay, _ = make(core)
     failures = []
     relay.send(9, LEAVE, lambda: failures.append(1))
     assert not core.sent and not failures, "the failure must not come while the caller is at work"
     core.ring()
     assert failures == [1]
-    relay.send(9, LEAVE, last_word=True)
+    relay.send(9, LEAVE, force=True)
     assert [to for to, _ in core.sent] == [9]
 
 
@@ -126,9 +126,9 @@ def test_the_acknowledgement_of_another_neighbor_does_not_count(core):
 def test_what_is_in_flight_is_bounded_and_the_rest_is_dropped_without_blaming_the_neighbor(core):
     relay, _ = make(core)
     failures = []
-    for _ in range(IN_FLIGHT + 5):
+    for _ in range(MAX_IN_FLIGHT + 5):
         relay.send(1, LEAVE, lambda: failures.append(1))
-    assert len(core.sent) == IN_FLIGHT
+    assert len(core.sent) == MAX_IN_FLIGHT
     for delay, timer in core.timers:
         if delay == 0.0:
             timer.action()
@@ -140,7 +140,7 @@ def test_forget_fails_whatever_is_on_its_way_to_the_neighbor(core):
     failures = []
     relay.send(1, LEAVE, lambda: failures.append(1))
     relay.send(2, LEAVE, lambda: failures.append(2))
-    relay.forget(1)
+    relay.neighbor_down(1)
     assert failures == []
     core.ring()
     assert failures == [1]
@@ -179,7 +179,7 @@ def test_strangers_and_misplaced_messages_are_dropped_and_counted(core):
 
 def test_what_is_remembered_of_neighbors_is_bounded(core):
     relay, _ = make(core)
-    core.neighbors = {n: Peer(n, 1) for n in range(PEERS + 50)}
+    core.neighbors = {n: Peer(n, 1) for n in range(MAX_PEERS + 50)}
     for n in core.neighbors:
         relay.hop_handlers[wire.Relay](Peer(n, 1), wire.Relay(1, LEAVE))
-    assert len(relay._seen) == PEERS
+    assert len(relay._seen) == MAX_PEERS

@@ -7,8 +7,8 @@ from types import SimpleNamespace
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.link.fragments import PIECE
-from roamcast.node.link.source_route import WAITING, SourceRouter
+from roamcast.node.link.fragments import FRAGMENT_BYTES
+from roamcast.node.link.source_route import MAX_QUEUED_FRAGMENTS, SourceRouter
 from roamcast.node.types import Peer
 from tests.node.support.radio_world import RadioWorld
 
@@ -84,4 +84,4 @@ def test_only_so_many_parts_wait():
     for _ in range(20):
         world.brokers[0].source_router.send((0, 2), LONG)
     world.run(10.0)
-    assert len(arrived) == WAITING // -(-32_000 // PIECE)
+    assert len(arrived) == MAX_QUEUED_FRAGMENTS // -(-32_000 // FRAGMENT_BYTES)

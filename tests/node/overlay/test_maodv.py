@@ -528,7 +528,7 @@ def test_a_flood_of_joins_and_offers_is_bounded():
         handlers[wire.Rreq](peer, wire.Rreq(None, i, 1, 9, (), (1,), None))
     assert sum(map(len, tree.join._crossings.values())) <= 32
     assert len(tree.merge._lately) <= 64 and len(tree.search._seen) <= 128
-    assert len(world.nodes[2].relay._flights) <= 128
+    assert len(world.nodes[2].relay._in_flight) <= 128
 
 
 def test_of_many_joins_the_one_granted_just_now_is_remembered():

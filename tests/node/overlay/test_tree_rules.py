@@ -17,7 +17,7 @@ RING = [(0, 1), (1, 2), (2, 3), (3, 4), (4, 0)]
 def relayed(core):
     """From now on what the node relays is noted, not sent."""
     sent = []
-    core.relay.send = lambda to, message, failed=None, last_word=False: sent.append((to, message))
+    core.relay.send = lambda to, message, failed=None, force=False: sent.append((to, message))
     return sent
 
 

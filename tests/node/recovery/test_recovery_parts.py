@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from roamcast.node import wire
 from roamcast.node.filters import parse
-from roamcast.node.link.fragments import ASSEMBLIES, PATIENCE, PIECE, Parts
+from roamcast.node.link.fragments import FRAGMENT_BYTES, MAX_REASSEMBLIES, REASSEMBLY_TIMEOUT, Fragmenter
 from roamcast.node.recovery import cache as caches
 from roamcast.node.recovery import digest
 from roamcast.node.recovery.cache import Cache, size_of
@@ -272,8 +272,8 @@ def test_the_largest_messages_of_recovery_fit_a_datagram():
     route = tuple(range(2**32 - 64, 2**32))
     widest = digest.grouped((2**32 - k, 2**32 - 1, 2**32 - k) for k in range(1, 500))
     keyed = digest.grouped((k.to_bytes(16), 2**32 - k) for k in range(1, 500))
-    event = tagged(1, [(A, 2**32 - 1)] * ATTACHED, payload=bytes(PIECE))
-    parts = list(Parts(Clock()).cut(wire.GossipAnswer(0, event)))
+    event = tagged(1, [(A, 2**32 - 1)] * ATTACHED, payload=bytes(FRAGMENT_BYTES))
+    parts = list(Fragmenter(Clock()).cut(wire.GossipAnswer(0, event)))
     for message in (wire.GossipRequest(widest), wire.PublisherPull(route, 2**32 - 1, keyed), *parts):
         wire.encode(wire.Peer(1, 1), 1, [wire.Relay(2**32 - 1, wire.Routed(route[:2], message))], SEAL)
     for message in (wire.GossipRequest(widest), *parts):
@@ -342,12 +342,12 @@ def test_a_table_tells_all_filters_that_an_event_matches(changes):
 @given(st.integers(0, 4000), st.randoms(use_true_random=False))
 def test_parts_make_up_the_whole_in_any_order(size, chance):
     message = wire.GossipAnswer(0, tagged(1, payload=bytes(size)))
-    parts = list(Parts(Clock()).cut(message))
+    parts = list(Fragmenter(Clock()).cut(message))
     if len(parts) == 1:
         assert parts == [message]
         return
     chance.shuffle(parts)
-    into = Parts(Clock())
+    into = Fragmenter(Clock())
     assert [into.put(7, part) for part in parts[:-1] + parts[:1]] == [None] * len(parts)
     assert into.put(7, parts[-1]) == message
     assert not into._waiting
@@ -355,11 +355,11 @@ def test_parts_make_up_the_whole_in_any_order(size, chance):
 
 def test_parts_that_never_become_whole_are_bounded_in_number_and_time():
     clock, given_up = Clock(), []
-    into = Parts(clock, lambda: given_up.append(clock.time))
+    into = Fragmenter(clock, lambda: given_up.append(clock.time))
     for sender in range(100):
         into.put(sender, wire.Part(1, 0, 2, b"x"))
-    assert len(into._waiting) == ASSEMBLIES and len(given_up) == 100 - ASSEMBLIES
-    clock.time = PATIENCE + 1
+    assert len(into._waiting) == MAX_REASSEMBLIES and len(given_up) == 100 - MAX_REASSEMBLIES
+    clock.time = REASSEMBLY_TIMEOUT + 1
     into.put(500, wire.Part(1, 0, 2, b"x"))
     assert len(into._waiting) == 1 and len(given_up) == 100
 
@@ -369,14 +369,14 @@ def test_parts_that_never_become_whole_are_bounded_in_number_and_time():
     [wire.Part(1, 2, 2, b"x"), wire.Part(1, 0, 0, b"x"), wire.Part(1, 0, 255, b"x"), wire.Part(1, 0, 1, b"no message")],
 )
 def test_parts_of_nothing_are_refused(part):
-    into = Parts(Clock())
+    into = Fragmenter(Clock())
     with pytest.raises(wire.Malformed):
         into.put(1, part)
     assert not into._waiting
 
 
 def test_parts_that_do_not_agree_are_refused():
-    into = Parts(Clock())
+    into = Fragmenter(Clock())
     into.put(1, wire.Part(1, 5, 6, b"x"))
     with pytest.raises(wire.Malformed):
         into.put(1, wire.Part(1, 0, 2, b"x"))

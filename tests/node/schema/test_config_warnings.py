@@ -12,7 +12,7 @@ from roamcast.emulation import runner
 from roamcast.node.client import ClientError
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import settings
-from roamcast.node.link.channel import FEWEST_TRIES
+from roamcast.node.link.channel import MIN_TRIES
 from roamcast.node.overlay.maodv.repair import HOPS
 from roamcast.node.roaming.client import RoamingClient
 from roamcast.node.schema import config, secret
@@ -81,7 +81,7 @@ def test_keys_that_are_said_to_have_no_effect_have_none(chosen):
     ("values", "message"),
     [
         ({"ack_delay": 1.0}, "ack_delay: 1 s, but"),
-        ({"channel_give_up": 0.1}, f"channel_give_up: 0.1 s, but a link also needs {FEWEST_TRIES} unanswered tries"),
+        ({"channel_give_up": 0.1}, f"channel_give_up: 0.1 s, but a link also needs {MIN_TRIES} unanswered tries"),
         ({"channel_give_up": 0.5}, "channel_give_up: 0.5 s, but"),
         ({"recovery": "push", "cache_lifetime": 0.1}, "cache_lifetime: 0.1 s is less than a round"),
         ({"recovery": "combined", "lost_patience": 0.1}, "lost_patience: 0.1 s is less than a round"),

@@ -17,7 +17,7 @@ from roamcast.node.types import LinkId, Peer
 from tests.node.support.radio_world import RadioWorld
 
 SECRET = "emulated"
-GROUP_KEY = Keyring.of_text(SECRET).sender
+GROUP_KEY = Keyring.from_passphrase(SECRET).sender
 WRONG_KEY = Key(GROUP_KEY.number, bytes(32))
 ATTACKER_ADDRESS = b"attacker"
 MAX_U32 = 2**32 - 1
@@ -150,7 +150,7 @@ class Attacker:
         self.accepted += self.network.inject(receiver, datagram, source)
 
     def encode(self, sender: Peer, counter: int, message: wire.Message, source: bytes, receiver: int) -> bytes:
-        return wire.encode(sender, counter, [message], self.key and wire.Seal(self.key, source, receiver))
+        return wire.encode(sender, counter, [message], self.key and wire.MacContext(self.key, source, receiver))
 
     def send(self, sender: Peer, counter: int, receiver: int, message: wire.Message) -> None:
         """Send from the address of `sender`, and answer the challenge that this may cause."""

@@ -125,7 +125,7 @@ def test_parent_lost_while_a_new_parent_is_activated():
         wire.Relay(1, wire.Activate(None, (), (0, 1, 2), 5, above.link_token)),
     )
     world.crash(0)
-    for number in victim.relay._flights.copy():
+    for number in victim.relay._in_flight.copy():
         intruder.say(2, wire.RelayAck(number))
     for _ in range(20):
         world.run(0.1)

@@ -58,7 +58,7 @@ def test_refused_colored_joins_leave_no_links():
         root.links.send([link], wire.Recolored())
         world.at(world.time + 0.005, lambda: root.relay.send(1, wire.Pointer(message.link_token, 0)))
 
-    root.relay.begin({**root.tree.relay_handlers, wire.AskPlace: tease})
+    root.relay.start({**root.tree.relay_handlers, wire.AskPlace: tease})
     world.link(0, 1)
     world.run(8)
     assert len(world.of_kind("link_gained", 1)) > 20 and len(seeker.routing.links) <= 1

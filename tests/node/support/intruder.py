@@ -77,5 +77,5 @@ class Intruder:
         self.say(link.other_end(self.node), *data)
 
     def acknowledge(self, link: LinkId) -> None:
-        if (channel := self.broker.links._links.get(link)) is not None and channel.flights:
+        if (channel := self.broker.links._links.get(link)) is not None and channel.in_flight:
             self.say(link.other_end(self.node), wire.Ack(self.node, link.link_token, channel.next_sequence, 0))

@@ -150,7 +150,7 @@ class Host:
         self.sent.append((self.air.time, to, messages))
         self.air.carry(self, [to], self._datagram(messages))
 
-    def answer(self, to: NodeId, message: wire.Message) -> bool:
+    def reply(self, to: NodeId, message: wire.Message) -> bool:
         """The station's rate is tested with whole brokers."""
         self.unicast(to, message)
         return True

@@ -59,7 +59,7 @@ class Core:
         self.listener = []
         self.relay = Relay(self, self)
         self.tree = Maodv(Context(self, self, self.relay, self, self))
-        self.relay.begin(self.tree.relay_handlers)
+        self.relay.start(self.tree.relay_handlers)
         self.handlers = {**self.relay.hop_handlers, **self.tree.hop_handlers}
 
     def tree_changed(self):
@@ -160,7 +160,7 @@ class Core:
     def forget(self, node, reason):
         entry = self.heard.pop(node)
         if self.neighbors.pop(node, None) is not None:
-            self.relay.forget(node)
+            self.relay.neighbor_down(node)
             self.tree.neighbor_down(entry[0], reason)
 
     def received(self, sender, messages):

@@ -63,7 +63,7 @@ class Env:
 
 
 class SourceRouter:
-    part_came_at = float("-inf")
+    last_fragment_at = float("-inf")
 
     def __init__(self, send):
         self.send = send  # send(route, message)

@@ -33,7 +33,7 @@ def datagram(*items: object, flags: int = 0, epoch: int = 3, magic: bytes = b"Rc
     return struct.pack("!2sBBIII", magic, version, flags, 17, epoch, 1) + cbor2.dumps(list(items))
 
 
-def reason(data: bytes, seal: wire.Seal | None = None) -> str:
+def reason(data: bytes, seal: wire.MacContext | None = None) -> str:
     with pytest.raises(wire.Malformed) as found:
         opened(data, seal)
     assert found.value.reason in wire.REASONS

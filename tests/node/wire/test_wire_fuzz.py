@@ -50,7 +50,7 @@ SAMPLES = [
 ]
 
 
-def survives(data: bytes, seal: wire.Seal | None = None) -> bool:
+def survives(data: bytes, seal: wire.MacContext | None = None) -> bool:
     """Whether decode took it; if so, the same bytes must come out again."""
     try:
         found = opened(data, seal)
