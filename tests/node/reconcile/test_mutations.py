@@ -171,7 +171,7 @@ def PathWhoseStrayRecIsDropped(path, routing):
 @mutant(ReconfigurationPath)
 def PathThatLeavesItsNewLinkWaiting(path, routing):
     """No timer ends the wait after a reservation. If only `resume` fails, the last timer repairs that, and
-    test_aimed_tables.py notices the delay."""
+    security/test_lasting_faults.py notices the delay."""
     left = set()
 
     def activate(link, only, cause, activate=path.new_end.activate):

@@ -2,6 +2,9 @@
 
 The fuzzer replays and corrupts captured datagrams, mutates single fields, and generates messages of every type from
 values that it has overheard. Link messages go into an open channel at the expected sequence number.
+
+Forged headers soon cut a host off, after which little input reaches the protocols. So a fuzzer that can authenticate
+spends most of a round as a compromised host, with the right address, epoch and packet counter.
 """
 
 from __future__ import annotations
@@ -34,6 +37,7 @@ from tests.node.support import memory
 
 ROLES = ("no key", "outsider", "key holder")
 BROKERS, DEVICES = 5, 2
+COMPROMISED_SHARE = 0.7  # of a round
 BURST = 5  # datagrams at one instant
 DWELL_TIME = 8.0  # s that a device stays in range of one broker
 MAX_GROWTH = 32e6  # bytes that all hosts of a round may gain together
@@ -105,6 +109,7 @@ class FastRandom(random.Random):
 class Fuzzer(Attacker):
     def __init__(self, network: Network, seed: int, role: str) -> None:
         super().__init__(network, WRONG_KEY if role == "outsider" else GROUP_KEY)
+        self._compromised = False
         self._rng = FastRandom(f"{seed} fuzzer")
         self._numbers: dict[str, deque[int]] = defaultdict(lambda: deque(maxlen=16))  # overheard, by field name
         self._recent: dict[str, deque[wire.Message]] = defaultdict(lambda: deque(maxlen=32))  # generated, by group
@@ -112,6 +117,7 @@ class Fuzzer(Attacker):
 
     def start(self, datagrams: int, rate: float) -> None:
         """Send this many datagrams in total, at `rate` per second, while the network runs."""
+        self._compromised = self.key is not WRONG_KEY and self.sent < COMPROMISED_SHARE * datagrams
         for _ in range(BURST):
             self._send_one()
         if self.sent < datagrams:
@@ -120,8 +126,8 @@ class Fuzzer(Attacker):
     def _send_one(self) -> None:
         rng, network = self._rng, self.network
         frame = rng.choice(network.capture)
-        receiver = rng.choice(sorted(frame.receivers) if frame.receivers and rng.random() < 0.5 else network.hosts)
-        source = network.source(frame.sender) if rng.random() < 0.7 else ATTACKER_ADDRESS
+        receiver = rng.choice(sorted(frame.receivers) if frame.receivers and rng.random() < 0.8 else network.hosts)
+        source = network.source(frame.sender) if self._compromised or rng.random() < 0.7 else ATTACKER_ADDRESS
         datagram = None
         while datagram is None:
             with suppress(ValueError):  # not encodable; the corrupted datagrams cover such input
@@ -131,7 +137,7 @@ class Fuzzer(Attacker):
         self.inject(receiver, datagram, source)
 
     def _datagram(self, frame: Frame, receiver: int, source: bytes) -> bytes:
-        rng, draw = self._rng, self._rng.random()
+        rng, draw = self._rng, self._rng.uniform(0.2 if self._compromised else 0.0, 1.0)
         if draw < 0.1:
             return frame.datagram
         if draw < 0.2:
@@ -144,6 +150,10 @@ class Fuzzer(Attacker):
             message = self._pick("hop")
         else:
             message = self._wrap(self._pick("envelope" if draw < 0.7 else "inner"), frame.sender, receiver)
+        if self._compromised:
+            endpoint = self.network.brokers[frame.sender].endpoint
+            endpoint.counter += 1
+            return self.encode(sender, endpoint.counter, message, source, receiver)
         if rng.random() < 0.1:
             sender = Peer(self._number("node", 32), max(self._number("epoch", 32), 1))
         self.counters[frame.sender] += rng.choice((1, 1, 2, 8, 64))

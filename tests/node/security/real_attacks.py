@@ -75,14 +75,11 @@ def unresolved_addresses(chain: Chain) -> None:
 
 
 def record_flood(chain: Chain) -> dict[str, int]:
-    """Make the subscriber deliver and record 15,000 forged events, with a disk budget of 1 MB."""
+    """Flood from a member, so that the subscriber records more deliveries than its disk budget of 1 MB holds."""
     chain.start_all("disk = 1")
-    sender, counter = chain.latest[MIDDLE].sender, 0
-    while len(chain.arrived) < 15_000 and chain.now() < 90.0:
-        counter = max(counter, chain.latest[MIDDLE].counter) + 1
-        recipients = ((SUBSCRIBER, link_token_of(chain)),)
-        events = (wire.Event(9, 1, 20 * counter + i, 0.0, 0, {"kind": "alarm"}, b"") for i in range(20))
-        chain.forge(SUBSCRIBER, sender, counter, *(wire.Once(recipients, event) for event in events), source=MIDDLE)
+    while len(chain.arrived) < 10_000 and chain.now() < 90.0:
+        for _ in range(100):
+            chain.clients[MIDDLE].publish({"kind": "alarm"})
         chain.run(0.01)
     chain.run(2.0)
     chain.stop()

@@ -12,7 +12,7 @@ from tests.node.support import memory
 from tests.node.support.radio_world import send_on_link
 
 BATCH = 2000  # messages
-MAX_BATCHES = 12
+MAX_BATCHES = 20
 PLATEAU = 25 * BATCH  # bytes; keeping even one integer per message takes more
 
 

@@ -258,3 +258,35 @@ def test_repeated_proposals_do_not_accumulate_links():
         for link in list(victim.tree.silent):
             victim.link_message(link, wire.Recolored())
     assert [link.other_end(1) for link in victim.routing.links] == [0, 7]
+
+
+def left_waiting(path_wait: float):
+    """The attacker 0 is an old end and sends no ACTIVATE. Returns the world, and a RESERVE for the new link."""
+    world = tree_of((0, 1), (0, 2), reconcile="path", path_wait=path_wait)
+    world.link(1, 2)
+    world.run(3)
+    attacker, reconfiguration_id = world.brokers[0], LinkId.between(0, 2, 1)
+    attacker.reconciler.replaced = attacker._link[wire.Reserve] = lambda *_: None
+    world.unlink(0, 2)
+    while 2 not in world.brokers[1].tree.links:
+        world.run(0.05)
+    return world, wire.Reserve(reconfiguration_id, world.brokers[1].tree.links[2], (0, 1, 2))
+
+
+def test_repeated_reservations_do_not_block_a_new_link():
+    """The attacker reserves the new link again before each wait is over."""
+    world, reserve = left_waiting(path_wait=1.0)
+    for turn in range(16):
+        world.at(
+            world.time + turn / 2,
+            lambda: send_on_link(world, 0, 1, wire.Broken(reserve.reconfiguration_id, False), reserve),
+        )
+    assert delivers(world, 2, 1, wait=6)
+
+
+def test_new_link_resumes_after_a_broken_reservation():
+    world, reserve = left_waiting(path_wait=5.0)
+    send_on_link(world, 0, 1, reserve)
+    world.run(0.5)
+    send_on_link(world, 0, 1, wire.Broken(reserve.reconfiguration_id, False))
+    assert delivers(world, 2, 1, wait=6)

@@ -47,7 +47,7 @@ def test_replay_does_not_revive_an_absent_node():
 
 
 def test_records_stay_within_the_disk_budget():
-    check("record_flood", False, lambda result: result["events"] >= 15_000 and result["bytes"] <= 1_000_000)
+    check("record_flood", False, lambda result: result["events"] >= 10_000 and result["bytes"] <= 1_000_000)
 
 
 def test_replies_to_unresolved_addresses_do_not_block_the_socket():

@@ -181,3 +181,22 @@ def test_delivery_is_normal_60_s_after_the_attack(attack_step, settings, steps, 
     (network.run if idle else network.run_workload)(RECOVERY_TIME)
     for _ in range(3):  # a planted segment may displace a later event than the first
         assert not network.delivery_errors()
+
+
+@pytest.mark.parametrize("host", [1, DEVICE], ids=["broker", "device"])
+def test_a_changed_address_is_not_mistaken_for_spoofing(host):
+    network, _ = warmed_up(4, 1)
+    old_address = network.source
+    network.source = lambda node: b"new address" if node == host else old_address(node)
+    network.run_workload(15.0)
+    assert not network.delivery_errors()
+
+
+def test_a_restart_with_a_lower_epoch_is_not_mistaken_for_a_replay():
+    network, _ = warmed_up()
+    for epoch in (41, 6):
+        network.crash(1)
+        network.epochs[1] = epoch
+        network.boot(1)
+        network.run_workload(30.0)
+        assert not network.delivery_errors()
