@@ -17,7 +17,7 @@ from roamcast.node.types import LinkId, Peer
 from tests.node.support.radio_world import RadioWorld
 
 SECRET = "emulated"
-GROUP_KEY = Keyring.from_passphrase(SECRET).sender
+GROUP_KEY = Keyring.from_passphrase(SECRET).sending_key
 WRONG_KEY = Key(GROUP_KEY.number, bytes(32))
 ATTACKER_ADDRESS = b"attacker"
 MAX_U32 = 2**32 - 1

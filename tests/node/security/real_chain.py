@@ -299,5 +299,5 @@ class Chain:
 
     def forge(self, to: int, sender: Peer, counter: int, *messages: wire.Message, source: int = ATTACKER) -> None:
         """Against nodes with a key, the datagram has a MAC by a wrong key with the right number."""
-        seal = wire.MacContext(Key(0, bytes(KEY_BYTES)), udp.source(address(source), wire.PORT, wire.PORT))
-        self.send(to, wire.encode(sender, counter, messages, seal if self.keyed else None), source)
+        context = wire.MacContext(Key(0, bytes(KEY_BYTES)), udp.source(address(source), wire.PORT, wire.PORT))
+        self.send(to, wire.encode(sender, counter, messages, context if self.keyed else None), source)

@@ -33,7 +33,7 @@ def test_round_detects_a_leak_and_a_lasting_fault(monkeypatch):
 
     def faulty_receive(broker, datagram, signal, source):
         if source == ATTACKER_ADDRESS:
-            leaked.append(bytes(500_000))
+            leaked.append(bytes(2_000_000))
         return not leaked and receive(broker, datagram, signal, source)
 
     monkeypatch.setattr(Broker, "datagram_received", faulty_receive)

@@ -102,8 +102,8 @@ def test_delayed_datagram_expires_within_35_s(receiver, phase):
 def test_rejected_datagrams_do_not_fill_the_journal(tmp_path):
     journal = io.StringIO()
     world = RadioWorld(1, make=partial(JournaledBroker, journal), secret=SECRET)
-    seals = (wire.MacContext(WRONG_KEY, ATTACKER_ADDRESS), None)
-    junk = [bytes(2048), *(wire.encode(Peer(7, 1), 1, [hello(1)], seal) for seal in seals)]
+    contexts = (wire.MacContext(WRONG_KEY, ATTACKER_ADDRESS), None)
+    junk = [bytes(2048), *(wire.encode(Peer(7, 1), 1, [hello(1)], context) for context in contexts)]
     for datagram in junk * 1000:
         assert not world.brokers[0].datagram_received(datagram, None, ATTACKER_ADDRESS)
         world.run(0.003)
