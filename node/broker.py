@@ -33,7 +33,7 @@ from roamcast.node.link.relay import Relay
 from roamcast.node.link.source_route import SourceRouter
 from roamcast.node.local_clients import Deliver, LocalClients
 from roamcast.node.optimize import Optimizer
-from roamcast.node.optimize.radio import RadioCosts
+from roamcast.node.optimize.radio_costs import RadioCosts
 from roamcast.node.optimize.tap import Tap
 from roamcast.node.overlay import Tree
 from roamcast.node.reconcile import Reconciler, Routing
@@ -166,7 +166,7 @@ class Broker:
 
     def _exchange(self, interceptor: Interceptor) -> Exchange:
         """config.toml lets a choice exchange links only with a tree and a strategy that can."""
-        tree, routing = cast(overlay.Exchanging, self.tree), cast(exchange.Routing, self.routing)
+        tree, routing = cast(overlay.ExchangeableTree, self.tree), cast(exchange.Routing, self.routing)
         return Exchange(
             exchange.Context(self.endpoint, self.links, interceptor, tree, routing, self.routing.table, self)
         )

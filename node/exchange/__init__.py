@@ -52,7 +52,7 @@ class Context(NamedTuple):
     endpoint: LocalNode
     channels: ManagedChannels
     interceptor: Interceptor  # the routing's channels
-    tree: Exchanging
+    tree: ExchangeableTree
     routing: Routing
     table: SubscriptionTable
     listener: ExchangeListener

@@ -18,14 +18,14 @@ from roamcast.node import wire
 from roamcast.node.interfaces import LinkHandlers
 from roamcast.node.optimize import Context
 from roamcast.node.optimize.bloom import Cache, Sample
-from roamcast.node.optimize.cycle import Cycle, Heuristic
-from roamcast.node.optimize.environment import BROKERS, Environment
+from roamcast.node.optimize.heuristic import Cycle, Heuristic
+from roamcast.node.optimize.interests import BROKERS, Environment
 from roamcast.node.types import EventId, LinkId, NodeId, Route, is_valid_route_record, route_index
 from roamcast.node.util.ratelimit import Limit, Rate
 from roamcast.node.util.timers import PeriodicTimer
 
 DEAREST = 1e12  # of a link or a broker, so that no sum overflows
-DEAREST_ESTIMATE = 1e30
+MAX_ESTIMATE = 1e30
 TIE = 1e-9  # a relative gain below this is a rounding error
 
 
@@ -118,7 +118,7 @@ class Consensus:
         elif not (
             _within(message.processing, size)
             and _within(message.links, size)
-            and _within(message.estimates, size, DEAREST_ESTIMATE)
+            and _within(message.estimates, size, MAX_ESTIMATE)
         ):
             self._endpoint.dropped("bad_cost")
         elif self._knows(message.cycle):

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from roamcast.node.optimize import Context, Optimizer
 from roamcast.node.optimize.consensus import Consensus
-from roamcast.node.optimize.cycle import Cycle, Interests
+from roamcast.node.optimize.heuristic import Cycle, Interests
 
 
 class MaximumInterestTree:

@@ -110,7 +110,7 @@ class Plan(NamedTuple):
         return self.cycle[self.at - 1 if self.left else (self.at + 1) % len(self.cycle)]
 
 
-class Exchanging(Protocol):
+class ExchangeableTree(Protocol):
     """What a planned exchange asks of a tree. A broker holds one plan at a time.
 
     The exchange opens the new link's channel itself. The link is no tree link before `commit`, and a side commits only

@@ -14,7 +14,7 @@ from roamcast.analysis.local import Local
 from roamcast.analysis.summary import Summary
 from roamcast.emulation.field import logs
 from roamcast.node import schema
-from roamcast.node.optimize.consensus import DEAREST_ESTIMATE
+from roamcast.node.optimize.consensus import MAX_ESTIMATE
 from roamcast.node.schema.record_values import HOST_FIELDS
 from tests.analysis.rundirs import Log
 
@@ -23,7 +23,7 @@ OF_THE_WORLD = ("radio_", "host_")
 # what the wire can bring into a field; the ends of a link that a message names need not be in order
 BROUGHT = {
     **dict.fromkeys((*HOST_FIELDS, "holders", "cycle", "path", "epoch", "epochs", "turn", "counter"), TOP),
-    **dict.fromkeys(("cost", "expected"), 2 * DEAREST_ESTIMATE),
+    **dict.fromkeys(("cost", "expected"), 2 * MAX_ESTIMATE),
     **dict.fromkeys(("hops", "depth"), 255),
     "published": sys.float_info.max,
 }

@@ -120,11 +120,11 @@ TESTS = {
     "associativity": ("tests/node/filters/test_zones.py", "tests/node/optimize/test_associativity.py"),
     "turn": ("tests/node/overlay/test_reroot.py",),
     "fading": ("tests/node/exchange/test_make_before_break.py",),
-    "optimize": ("tests/node/optimize/test_optimize_rules.py", "tests/node/optimize/test_bloom.py"),
+    "optimize": ("tests/node/optimize/test_heuristics.py", "tests/node/optimize/test_bloom.py"),
     "exchange": ("tests/node/exchange/test_exchange.py", "tests/node/exchange/test_exchange_histories.py"),
     "colored": ("tests/node/stabilizing/test_colored.py", "tests/node/stabilizing/test_colored_histories.py"),
     "trees": (
-        "tests/node/overlay/test_tree_rules.py",
+        "tests/node/overlay/test_maodv_rules.py",
         "tests/node/overlay/test_maodv.py",
         "tests/node/overlay/test_maodv_histories.py",
     ),

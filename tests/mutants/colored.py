@@ -25,16 +25,16 @@ _COLORED = {  # file -> (what is wrong, old text, new text)
         (
             "every proposal is applied",
             "dict(message.exchanges)",
-            "{getattr(self.proposals.share, 'link_token', 0): True} | dict(message.exchanges)",
+            "{getattr(self.proposals.role, 'link_token', 0): True} | dict(message.exchanges)",
         ),
         (
             "a silent child blocks a place",
-            "self.new.children - self.silent if overdue else self.new.children",
+            "self.new.children - self.unacknowledged if overdue else self.new.children",
             "self.new.children",
         ),
         ("the degree is one too high", "len(children) >= self", "len(children) > self"),
         ("joins ignore the height", " or self.depth >= self._config.diameter", ""),
-        ("any PLACED is taken", "link != self.places.asked or ", ""),
+        ("any PLACED is taken", "link != self.joiner.asked or ", ""),
         (
             "a lost parent is noticed only by the timer",
             "if link == self.new.parent and not self._is_root:",
@@ -47,10 +47,10 @@ _COLORED = {  # file -> (what is wrong, old text, new text)
     ],
     "trees/places": [("pointers are followed forever", " and self._pointers < self._config.diameter", "")],
     "trees/proposals": [
-        ("exchanges may overlap", "self.share is not None or ", ""),
+        ("exchanges may overlap", "self.role is not None or ", ""),
         ("a late proposal is taken", " or message.color != self._tree.color", ""),
         ("the wrong side turns around", "after == self._tree.new.parent", "after != self._tree.new.parent"),
-        ("the root collects without a limit", " and len(self.ready) < MOST", ""),
+        ("the root collects without a limit", " and len(self.ready) < MAX_EXCHANGES", ""),
     ],
     "routing/colored": [
         (

@@ -16,7 +16,7 @@ from roamcast.node.types import EventId, is_valid_route_record, route_index
 from roamcast.node.util.containers import BoundedDict, SeenSet, update_window
 from roamcast.node.util.fsm import State, transition
 from roamcast.node.wire.events import id_of, untagged
-from tests.node.overlay.test_crowd_searches import pause_before_merge
+from tests.node.overlay.test_dense_cell import pause_before_merge
 from tests.node.support.maodv_world import Walkers, World
 
 ME = 5
@@ -121,7 +121,7 @@ def test_every_state_stands_in_its_table_and_can_be_reached():
         "roamcast.node.roaming.keepalive",
         "roamcast.node.roaming.session",
         "roamcast.node.overlay.maodv.merge",
-        "roamcast.node.overlay.maodv.position",
+        "roamcast.node.overlay.maodv.state",
         "roamcast.node.overlay.maodv.repair",
     } <= set(tables())
     for name, table in tables().items():

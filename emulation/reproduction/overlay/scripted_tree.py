@@ -12,7 +12,7 @@ from typing import Any
 
 from roamcast.node.interfaces import TreeListener, TreeStatus
 from roamcast.node.overlay import Plan
-from roamcast.node.overlay.static import Still
+from roamcast.node.overlay.static import StaticTree
 from roamcast.node.types import LinkId, NodeId
 
 Edge = tuple[NodeId, NodeId]
@@ -172,7 +172,7 @@ class Script:
                     yield (a, near), (b, far)
 
 
-class Scripted(Still):
+class Scripted(StaticTree):
     """One node's tree protocol, which relays the script's notifications."""
 
     def __init__(self, local: NodeId, script: Script, listener: TreeListener) -> None:
@@ -193,7 +193,7 @@ class Scripted(Still):
         """A notice of the script: lost, gained, replaced, abandoned or tree_changed."""
         getattr(self._listener, name)(*arguments)
 
-    # ---- a planned exchange (`node.trees.Exchanging`): any node can link to any ---------------------------
+    # ---- a planned exchange (`node.overlay.ExchangeableTree`): any node can link to any ---------------------------
     def link_to(self, node: NodeId) -> LinkId | None:
         return self._script.neighbors[self._local].get(node)
 

@@ -98,7 +98,7 @@ def forge(world: Overlay, sender: NodeId, link: LinkId) -> None:
     """Put a random, well-formed message on its way to the far end of the link."""
     draw, far, count = world.draw, link.other_end(sender), len(world.brokers)
     color, depth, flag = draw.randrange(COLORS + 1), draw.randrange(count), draw.random() < 0.5
-    asked, wanted = world.brokers[far].tree.places.asked, draw.choice(FILTERS)
+    asked, wanted = world.brokers[far].tree.joiner.asked, draw.choice(FILTERS)
     cycle = (sender, far, *draw.choices(range(count), k=draw.randrange(3)))
     message = draw.choice(
         [
@@ -231,7 +231,7 @@ def _exchange(given: Parameters) -> dict[str, Any]:
     chosen = config(given.brokers, order=given.order, hop_delay_min=given.shortest)
     world = settled(given.brokers, chosen, given.seed)
     for broker in world.brokers if given.printed_timeout else ():
-        broker.tree.patience -= chosen.diameter * chosen.hop_delay_min
+        broker.tree.recolor_timeout -= chosen.diameter * chosen.hop_delay_min
     load = Load(world)
     load.run(given.periods, given.events, given.proposals)
     return load.result()

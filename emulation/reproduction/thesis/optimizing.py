@@ -23,7 +23,7 @@ from roamcast.node.config import NodeConfig
 from roamcast.node.filters import Constraint, Filter
 from roamcast.node.optimize.ci import CostAndInterest
 from roamcast.node.optimize.consensus import Consensus
-from roamcast.node.optimize.cycle import Heuristic
+from roamcast.node.optimize.heuristic import Heuristic
 from roamcast.node.optimize.mit import MaximumInterestTree
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import NodeId

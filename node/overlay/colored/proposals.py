@@ -20,7 +20,7 @@ from roamcast.node.overlay.colored.layer import Layer, Share
 from roamcast.node.types import LinkId, NodeId, Route, route_index
 
 LONGEST = 255  # brokers in a cycle, as in schema/messages.toml
-MOST = 64  # exchanges in one RECOLOR, likewise
+MAX_EXCHANGES = 64  # exchanges in one RECOLOR, likewise
 
 
 class Newest(Protocol):
@@ -38,7 +38,7 @@ class Proposals:
         self._local, self._config = ctx.endpoint.local.node, ctx.endpoint.config
         self._tree = tree
         self.allowed = False
-        self.share: Share | None = None
+        self.role: Share | None = None
         self.ready: dict[
             int, bool
         ] = {}  # at the root, the thesis's set R: link_token -> whether the first side is below
@@ -56,7 +56,7 @@ class Proposals:
 
     def end(self, announced: bool) -> None:
         """The period is over, or this broker has left the tree."""
-        done, self._done, self.share, self.ready = self._done, None, None, {}
+        done, self._done, self.role, self.ready = self._done, None, None, {}
         if done is not None:  # later, because it may propose again
             self._endpoint.env.call_later(0.0, lambda: done("exchanged" if announced else "refused"))
 
@@ -70,7 +70,7 @@ class Proposals:
         cycle, old, last = message.cycle, message.old, len(message.cycle) - 1
         if not 2 <= last < LONGEST or not 0 <= old < last or len(set(cycle)) <= last:
             return "no_cycle"
-        if not self.allowed or self.share is not None or message.color != self._tree.color:
+        if not self.allowed or self.role is not None or message.color != self._tree.color:
             return "busy"
         if at in (0, last) and cycle[last - at] not in self._neighbors.two_way:
             return "unreachable"
@@ -81,7 +81,7 @@ class Proposals:
         if after is None:
             return "no_cycle"
         ends = at in (0, last), at in (old, old + 1)
-        self.share = Share(message.link_token, at <= old, *((before, after) if at <= old else (after, before)), *ends)
+        self.role = Share(message.link_token, at <= old, *((before, after) if at <= old else (after, before)), *ends)
         if at == old:
             message = message._replace(first_below=after == self._tree.new.parent)
         if at == last:
@@ -102,7 +102,7 @@ class Proposals:
 
     def _pass_up(self, message: wire.Proposed) -> None:
         parent = self._tree.new.parent
-        if self._local == self._config.root and len(self.ready) < MOST:
+        if self._local == self._config.root and len(self.ready) < MAX_EXCHANGES:
             self.ready.setdefault(message.link_token, message.first_below)
         elif self._local != self._config.root and parent is not None:
             self._channels.send([parent], message._replace(hop_count=message.hop_count + 1))

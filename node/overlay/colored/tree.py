@@ -40,21 +40,21 @@ class ColoredTree:
         self.color = 0  # of the new tree; the two colors before it are those of the current and the old one
         self.old, self.current, self.new = Layer(), Layer(), Layer()
         self.depth = 0  # in the current tree
-        self.silent: set[LinkId] = set()  # children that have not acknowledged the last RECOLOR
+        self.unacknowledged: set[LinkId] = set()  # children that have not acknowledged the last RECOLOR
         self._recolored_at = 0.0  # s
         self._turn = 0
         self._open: set[LinkId] = set()
         self._recorded: TreeStatus | None = None
         self.clock = PeriodicTimer(self._env, config.lease, self._period_over)
         # (4.1) subtracts h * delta_min, which is too early for a broker that an exchange has moved down
-        self.patience = config.lease + config.diameter * config.hop_delay_max + MARGIN  # s
+        self.recolor_timeout = config.lease + config.diameter * config.hop_delay_max + MARGIN  # s
         self._timer: Timer | None = None
-        self.places, self.proposals = Places(ctx), Proposals(ctx, self)
+        self.joiner, self.proposals = Places(ctx), Proposals(ctx, self)
         self._waitlist = Waitlist(self._env)
         self.hop_handlers: HopHandlers = {}
         self.relay_handlers: HopHandlers = {
             wire.AskPlace: self._asked_for_place,
-            wire.Pointer: self.places.pointer_received,
+            wire.Pointer: self.joiner.pointer_received,
             wire.Leave: self._leave_received,
             wire.Probe: lambda sender, message: None,  # the relay's acknowledgement is the answer
         }
@@ -70,7 +70,7 @@ class ColoredTree:
         if self._is_root:
             self.clock.set(0)
         else:
-            self.places.start()
+            self.joiner.start()
         self._settle()
 
     @property
@@ -110,22 +110,22 @@ class ColoredTree:
         if self._is_root or link != self.new.parent or not plausible:
             self._endpoint.dropped("bad_recolor")
             return
-        self.set_timer(self.patience)
+        self.set_timer(self.recolor_timeout)
         self._channels.send([link], wire.Recolored())
         self._recolor(message)
 
     def _recolor(self, message: wire.Recolor) -> None:
-        for link in sorted(self.silent & self.new.children - {self.new.parent}):  # algorithm 12
+        for link in sorted(self.unacknowledged & self.new.children - {self.new.parent}):  # algorithm 12
             self._forget(link, tell=True)
         if self._is_root:
             self.new.parent = None
         self.old, self.current, self.new = self.current, self.new, self.new.successor()
         self.color, self.depth, self._turn = message.color, message.depth, self._turn + 1
-        self.silent, self._recolored_at = set(self.new.children), self._env.now()
-        if self.silent:
-            self._channels.send(sorted(self.silent), message._replace(depth=message.depth + 1))
+        self.unacknowledged, self._recolored_at = set(self.new.children), self._env.now()
+        if self.unacknowledged:
+            self._channels.send(sorted(self.unacknowledged), message._replace(depth=message.depth + 1))
         self.new.exchanged = bool(message.exchanges)
-        share, announced = self.proposals.share, dict(message.exchanges)
+        share, announced = self.proposals.role, dict(message.exchanges)
         if share is not None and share.link_token in announced:
             self.new.exchange(share, announced[share.link_token])
         self.proposals.end(share is not None and share.link_token in announced)
@@ -133,9 +133,9 @@ class ColoredTree:
 
     def _acknowledged(self, link: LinkId, message: wire.Recolored) -> None:
         """Algorithm 11."""
-        if link not in self.silent:
+        if link not in self.unacknowledged:
             self._endpoint.dropped("bad_recolor")
-        self.silent.discard(link)
+        self.unacknowledged.discard(link)
 
     def set_timer(self, seconds: float) -> None:
         """Join again unless a RECOLOR arrives within this time."""
@@ -152,20 +152,20 @@ class ColoredTree:
             self._relay.send(link.other_end(self._local), wire.Leave(link.link_token), force=True)
         self._begin(None)
         self._settle(reason)
-        self.places.start()
+        self.joiner.start()
 
     def _begin(self, parent: LinkId | None) -> None:
         self.old, self.current, self.new = Layer(parent), Layer(parent), Layer(parent)
         self._turn += COLORS
         self.proposals.end(False)
-        self.places.stop()
+        self.joiner.stop()
 
     def _asked_for_place(self, sender: Peer, message: wire.AskPlace) -> None:
         """Algorithm 15. The child enters all three trees, so it is served at once."""
         for link in self._links_to(sender.node):  # it asks, so it has no links
             self._lose(link, "superseded")
         overdue = self._env.now() - self._recolored_at > 2 * self._config.hop_delay_max + MARGIN
-        children = sorted(self.new.children - self.silent if overdue else self.new.children)
+        children = sorted(self.new.children - self.unacknowledged if overdue else self.new.children)
         stranded = self._waitlist.asks(sender.node)
         if not self._is_root and (self.new.parent is None or self.depth >= self._config.diameter):
             self._relay.send(sender.node, wire.Pointer(message.link_token, None))
@@ -187,18 +187,18 @@ class ColoredTree:
             self._settle()
 
     def _placed(self, link: LinkId, message: wire.Placed) -> None:
-        if link != self.places.asked or message.color >= COLORS:
+        if link != self.joiner.asked or message.color >= COLORS:
             self._endpoint.dropped("bad_place")
             return
         self._begin(link)
         self.color, self.depth, self.new.exchanged = message.color, message.depth, message.exchanged
-        self.set_timer(self.patience)
+        self.set_timer(self.recolor_timeout)
         self._settle()
 
     # ---- links ----------------------------------------------------------------------------------
     def link_pending(self, link: LinkId) -> bool:
-        share = self.proposals.share
-        return link == self.places.asked or share is not None and share.ends_new and link == share.towards_new
+        share = self.proposals.role
+        return link == self.joiner.asked or share is not None and share.ends_new and link == share.towards_new
 
     def link_heard(self, link: LinkId) -> None:
         self._gain(link)
@@ -259,7 +259,7 @@ class ColoredTree:
         """Its beacon follows."""
 
     def neighbor_down(self, peer: Peer, reason: str) -> None:
-        self.places.depths.pop(peer.node, None)
+        self.joiner.depths.pop(peer.node, None)
         self._waitlist.heard(peer.node, seeking=False)
         for link in self._links_to(peer.node):
             self._lose(link, reason, tell=reason == "channel")
@@ -273,16 +273,16 @@ class ColoredTree:
     def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
         self._waitlist.heard(peer.node, hello.seeking)
         if hello.leader == self._config.root and not hello.seeking:
-            self.places.depths[peer.node] = hello.depth
+            self.joiner.depths[peer.node] = hello.depth
         else:
-            self.places.depths.pop(peer.node, None)
+            self.joiner.depths.pop(peer.node, None)
 
     # ---- injected faults: no message or client request leads here -------------------------------
     def corrupt_clock(self, chance: random.Random) -> None:
         if self._is_root:
             self.clock.set(chance.random())
         else:
-            self.set_timer(chance.uniform(0, self.patience))
+            self.set_timer(chance.uniform(0, self.recolor_timeout))
         self._recolored_at = self._env.now() + chance.uniform(-1, 1) * self._config.lease
 
     def corrupt_pointers(self, chance: random.Random, share: float) -> int:
@@ -294,16 +294,16 @@ class ColoredTree:
                 layer.parent = chance.choice([None, *links])
             layer.children ^= {link for link in links if chance.random() < share / 2}
             layer.exchanged ^= chance.random() < share
-        self.silent ^= {link for link in links if chance.random() < share / 2}
+        self.unacknowledged ^= {link for link in links if chance.random() < share / 2}
         if chance.random() < share:
             self.color, self.depth = chance.randrange(COLORS), chance.randrange(self._config.diameter + 2)
         if links and chance.random() < share:
             side, ends_new, ends_old = (chance.random() < 0.5 for _ in range(3))
-            self.proposals.share = Share(0, side, chance.choice(links), chance.choice(links), ends_new, ends_old)
+            self.proposals.role = Share(0, side, chance.choice(links), chance.choice(links), ends_new, ends_old)
             self.proposals.ready[0] = chance.random() < 0.5
         self._settle()
         return sum(one != other for one, other in zip(before, self._state()))
 
     def _state(self) -> list[object]:
         pointers = [(layer.parent, set(layer.children), layer.exchanged) for layer in self.layers]
-        return [*pointers, set(self.silent), self.color, self.depth, self.proposals.share]
+        return [*pointers, set(self.unacknowledged), self.color, self.depth, self.proposals.role]

@@ -17,9 +17,9 @@ from typing import NamedTuple
 from roamcast.node import wire
 from roamcast.node.interfaces import HopHandlers
 from roamcast.node.overlay import Context
-from roamcast.node.overlay.join import Join
-from roamcast.node.overlay.maodv.position import Position, Standing
+from roamcast.node.overlay.maodv.join import Join
 from roamcast.node.overlay.maodv.repair import CROWDED, stagger
+from roamcast.node.overlay.maodv.state import Position, Standing
 from roamcast.node.types import NodeId, Peer, is_valid_route_record
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.fsm import State, Transitions, transition

@@ -30,14 +30,14 @@ from roamcast.node import wire
 from roamcast.node.environment import Runtime, Timer
 from roamcast.node.interfaces import HopHandlers
 from roamcast.node.overlay import Context
-from roamcast.node.overlay.join import Join
-from roamcast.node.overlay.maodv.position import SEEKING, Position, Standing
+from roamcast.node.overlay.maodv.join import Join
+from roamcast.node.overlay.maodv.state import SEEKING, Position, Standing
 from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record, route_index
 from roamcast.node.util.containers import ExpiringSet
 from roamcast.node.util.fsm import State, Transitions, transition
 
 PATH = 64  # ids of a root path or a reconfiguration path; longer ones are not named
-HOPS = 18  # ids of a request's way, both trees together
+MAX_REQUEST_ROUTE = 18  # ids of a request's way, both trees together
 CANDIDATES = 16  # replies that are kept
 TRIES = 4  # joins through replies to one request
 SEEN = 128  # requests of others that are remembered
@@ -331,7 +331,7 @@ class Search:
         if hearers > CROWDED and self._leaves_to_others(hearers):
             return
         if tree.depth > message.depth and message.attempt <= 1 and not seeking:
-            if len(hops) < HOPS and len(hops) - crossing <= self._config.request_hops:
+            if len(hops) < MAX_REQUEST_ROUTE and len(hops) - crossing <= self._config.request_hops:
                 tree.relay_up(message._replace(route=hops, crossing=crossing), hops[-2], hearers)
         elif not self._endpoint.limiter.allow("route_replies", hops[-2], response_cost(hearers)):
             self._endpoint.dropped("many_requests")
@@ -358,7 +358,7 @@ class Search:
         hops = message.route
         return (
             is_valid_route_record(hops, self._local, sender.node)
-            and len(hops) < HOPS
+            and len(hops) < MAX_REQUEST_ROUTE
             and sender.node in self._neighbors.two_way
         )
 

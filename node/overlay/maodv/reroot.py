@@ -31,8 +31,8 @@ from roamcast.node import wire
 from roamcast.node.interfaces import LinkHandlers
 from roamcast.node.overlay import Context, Plan
 from roamcast.node.overlay.degree import can_add_link
-from roamcast.node.overlay.join import Join
-from roamcast.node.overlay.maodv.position import Position
+from roamcast.node.overlay.maodv.join import Join
+from roamcast.node.overlay.maodv.state import Position
 from roamcast.node.types import LinkId, NodeId
 
 BROKEN = "exchange"  # why a link is lost that an unfinished exchange has made useless
@@ -44,7 +44,7 @@ class Turnable(Position, Protocol):
 
 
 class Turn:
-    """`trees.Exchanging` for `maodv`."""
+    """`overlay.ExchangeableTree` for `maodv`."""
 
     def __init__(self, ctx: Context, tree: Turnable, join: Join) -> None:
         self._endpoint, self._neighbors, self._channels = ctx.endpoint, ctx.neighbors, ctx.channels

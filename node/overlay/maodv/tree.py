@@ -23,11 +23,11 @@ from collections.abc import Callable
 from roamcast.node import wire
 from roamcast.node.interfaces import HopHandlers, LinkHandlers
 from roamcast.node.overlay import Context, TreeStatus
-from roamcast.node.overlay.join import Join
+from roamcast.node.overlay.maodv.join import Join
 from roamcast.node.overlay.maodv.merge import Merge
-from roamcast.node.overlay.maodv.position import SEEKING, SETTLED, TRANSITIONS, Standing
 from roamcast.node.overlay.maodv.repair import Search, response_cost
 from roamcast.node.overlay.maodv.reroot import BROKEN, Turn
+from roamcast.node.overlay.maodv.state import SEEKING, SETTLED, TRANSITIONS, Standing
 from roamcast.node.types import Epoch, LinkId, NodeId, Peer, is_valid_route_record
 from roamcast.node.util.containers import BoundedDict, SeenSet
 from roamcast.node.util.fsm import transition
@@ -74,7 +74,7 @@ class Maodv:
         self.search = Search(ctx, self, self.join)
         self.merge = Merge(ctx, self, self.join)
         turn = self._turn = Turn(ctx, self, self.join)
-        self.link_to, self.may_link, self.hold = turn.link_to, turn.may_link, turn.hold  # trees.Exchanging
+        self.link_to, self.may_link, self.hold = turn.link_to, turn.may_link, turn.hold  # overlay.ExchangeableTree
         self.commit, self.release, self.missed = turn.commit, turn.release, turn.missed
         self.relay_handlers: HopHandlers = {
             **self.join.relayed,

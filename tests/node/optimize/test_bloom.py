@@ -7,7 +7,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from roamcast.node.optimize.bloom import Cache, Sample
-from roamcast.node.optimize.environment import BROKERS, Environment
+from roamcast.node.optimize.interests import BROKERS, Environment
 from roamcast.node.types import EventId
 
 

@@ -10,9 +10,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from roamcast.node import wire
-from roamcast.node.overlay.join import REMEMBERED, ROUTE, WALK, roles
-from roamcast.node.overlay.maodv.position import Standing
+from roamcast.node.overlay.maodv.join import REMEMBERED, ROUTE, WALK, roles
 from roamcast.node.overlay.maodv.repair import meeting, reconfiguration_path
+from roamcast.node.overlay.maodv.state import Standing
 from roamcast.node.overlay.maodv.tree import DEEPEST, PATH
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.maodv_world import Walkers, World

@@ -12,7 +12,7 @@ import random
 
 import pytest
 
-from roamcast.node.overlay.maodv.position import Standing
+from roamcast.node.overlay.maodv.state import Standing
 from tests.node.support.maodv_world import Walkers, World
 
 DELAYS = [(0.001, 0.01), (0.001, 0.2), (0.01, 0.5)]  # s; the last is far beyond the relay's patience

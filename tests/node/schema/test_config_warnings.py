@@ -13,7 +13,7 @@ from roamcast.node.client import ClientError
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import settings
 from roamcast.node.link.channel import MIN_TRIES
-from roamcast.node.overlay.maodv.repair import HOPS
+from roamcast.node.overlay.maodv.repair import MAX_REQUEST_ROUTE
 from roamcast.node.roaming.client import RoamingClient
 from roamcast.node.schema import config, secret
 from tests.node.support.radio_world import RadioWorld
@@ -110,7 +110,7 @@ def test_a_field_node_says_that_clients_decide_when_they_move():
 
 
 def test_the_longest_request_that_is_allowed_is_accepted_by_its_receivers():
-    assert config.keys()["request_hops"].range[1] + 1 == HOPS - 1
+    assert config.keys()["request_hops"].range[1] + 1 == MAX_REQUEST_ROUTE - 1
 
 
 def test_a_beacon_interval_beyond_what_a_beacon_can_state_keeps_its_neighbors():

@@ -255,7 +255,7 @@ def test_repeated_proposals_do_not_accumulate_links():
     for link_token in range(1, 9):
         victim.link_message(above, wire.Propose(victim.tree.color, (7, 0, 1), 0, link_token, True))
         victim.link_message(above, wire.Recolor((victim.tree.color + 1) % 3, 1, ((link_token, True),)))
-        for link in list(victim.tree.silent):
+        for link in list(victim.tree.unacknowledged):
             victim.link_message(link, wire.Recolored())
     assert [link.other_end(1) for link in victim.routing.links] == [0, 7]
 

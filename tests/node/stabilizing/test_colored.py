@@ -14,7 +14,7 @@ from roamcast.emulation.reproduction.thesis.layered import FILTERS, LONGEST, SHO
 from roamcast.node import capacity, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.faults import Injection
-from roamcast.node.overlay.colored.proposals import MOST
+from roamcast.node.overlay.colored.proposals import MAX_EXCHANGES
 from roamcast.node.types import LinkId, Peer, tree_path
 from tests.node.support.radio_world import RadioWorld
 
@@ -67,7 +67,7 @@ def with_a_silent_child():
     world = chain(3)
     world.root.tree.new.children.add(LinkId(0, 2, 7))
     world.run(world.config.lease)
-    assert world.root.tree.silent == {LinkId(0, 2, 7)}
+    assert world.root.tree.unacknowledged == {LinkId(0, 2, 7)}
     return world
 
 
@@ -123,7 +123,7 @@ def test_pointers_that_lead_in_a_circle_are_not_followed_forever():
     world = chain(4)
     world.brokers[3].tree.set_timer(0.0)
     world.run(0.001)
-    places, asked = world.brokers[3].tree.places, []
+    places, asked = world.brokers[3].tree.joiner, []
     for _ in range(4):
         asked.append(places.asked.other_end(3))
         places.pointer_received(Peer(asked[-1], 1), wire.Pointer(places.asked.link_token, 1))
@@ -147,7 +147,7 @@ def test_one_recolor_announces_an_exchange_and_the_next_activates_it():
 def test_the_printed_timeout_runs_out_when_an_exchange_moves_a_broker_down(printed):
     world = chain(3)
     for broker in world.brokers if printed else ():
-        broker.tree.patience = world.config.lease + 2 * (LONGEST - LONGEST) + 0.001  # (4.1)
+        broker.tree.recolor_timeout = world.config.lease + 2 * (LONGEST - LONGEST) + 0.001  # (4.1)
     world.brokers[2].tree.exchange((2, 1, 0), 1)  # 0 - 2 - 1
     world.run(3 * world.config.lease)
     assert bool(world.lost["no_leader"]) == printed
@@ -279,7 +279,7 @@ def test_a_forged_message_is_counted_and_has_no_effect(name):
 def test_exchanges_that_nobody_proposed_are_limited_and_change_nothing():
     world = chain(3)
     before = world.parents(NEW)
-    for link_token in range(MOST + 5):
+    for link_token in range(MAX_EXCHANGES + 5):
         world.send(1, up(world, 1), wire.Proposed(world.root.tree.color, link_token, True, 0))
     assert layered.healing_time(world, 3) == 0 and world.parents(NEW) == before
     assert world.dropped == {"no_exchange": 5} and not world.root.tree.proposals.ready
@@ -291,7 +291,7 @@ def test_early_messages_are_limited(monkeypatch):
     world.brokers[2].tree.exchange((2, 1, 0), 0)
     world.run(3 * LONGEST)
     for _ in range(100):
-        world.root.receive(world.root.tree.proposals.share.towards_new, wire.ForTable(0, wire.Unsub(())))
+        world.root.receive(world.root.tree.proposals.role.towards_new, wire.ForTable(0, wire.Unsub(())))
     assert 0 < len(world.root.routing._early) < 30 and world.records["limit_reached"] == 1
 
 

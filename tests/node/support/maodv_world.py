@@ -20,7 +20,7 @@ from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.link.relay import Relay
 from roamcast.node.overlay import Context
-from roamcast.node.overlay.maodv.position import SEEKING
+from roamcast.node.overlay.maodv.state import SEEKING
 from roamcast.node.overlay.maodv.tree import Maodv
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import RateLimiter

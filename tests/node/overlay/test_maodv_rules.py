@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.overlay.join import PROMPT_HOPS, WALK
+from roamcast.node.overlay.maodv.join import PROMPT_HOPS, WALK
 from roamcast.node.overlay.maodv.merge import DEEP, FORWARDS, OFFERS, REPEAT, TRIES, Heard, Offer
 from roamcast.node.overlay.maodv.repair import Candidate
 from roamcast.node.types import Peer

@@ -70,7 +70,7 @@ from roamcast.node.environment import Timer
 from roamcast.node.interfaces import HopHandlers
 from roamcast.node.overlay import Context
 from roamcast.node.overlay.degree import can_add_link
-from roamcast.node.overlay.maodv.position import Position, Standing
+from roamcast.node.overlay.maodv.state import Position, Standing
 from roamcast.node.types import LinkId, NodeId, Peer, Route, route_index
 from roamcast.node.util.containers import BoundedDict, SeenSet
 

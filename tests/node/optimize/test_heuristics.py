@@ -11,8 +11,8 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.optimize.ci import CostAndInterest
 from roamcast.node.optimize.consensus import edge_to_remove
-from roamcast.node.optimize.cycle import Cycle
-from roamcast.node.optimize.environment import BROKERS
+from roamcast.node.optimize.heuristic import Cycle
+from roamcast.node.optimize.interests import BROKERS
 from roamcast.node.types import LinkId
 from tests.node.support.optimize_world import Problem, World, edge, is_tree, paths_from, random_problem
 
