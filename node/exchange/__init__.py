@@ -18,7 +18,7 @@ from roamcast.node import wire
 from roamcast.node.exchange.interceptor import Interceptor
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import ExchangeListener, LinkHandlers, LocalNode, ManagedChannels
-from roamcast.node.overlay import Exchanging
+from roamcast.node.overlay import ExchangeableTree
 from roamcast.node.routing.table import FilterHash, SubscriptionTable
 from roamcast.node.types import LinkId
 from roamcast.node.wire.events import AnyEvent
