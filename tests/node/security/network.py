@@ -158,9 +158,7 @@ class Attacker:
         self.latest.pop((receiver, wire.Challenge), None)
         self.inject(receiver, self.encode(sender, counter, message, source, receiver), source)
         if challenge := self.latest.get((receiver, wire.Challenge)):
-            self.inject(
-                receiver, self.encode(sender, counter, wire.Reply(challenge.link_token), source, receiver), source
-            )
+            self.inject(receiver, self.encode(sender, counter, wire.Reply(challenge.nonce), source, receiver), source)
 
     def spoof(self, sender: int, receiver: int, message: wire.Message) -> None:
         """Send in the name of an honest host, with its next packet counter."""
