@@ -21,9 +21,9 @@ from typing import Any, NamedTuple, Self
 
 from roamcast.node.host import control_protocol
 
-RETRY = 0.02  # s
-POLL_INTERVAL = 1.0  # s that a wait lasts at most before it begins anew: what a signal calls is called in between
-MAX_QUEUED_EVENTS = 4096  # events kept here while the program waits for an answer
+CONNECT_RETRY_DELAY = 0.02  # s
+POLL_INTERVAL = 1.0  # s; the longest blocking call, so that signal handlers get to run
+MAX_QUEUED_EVENTS = 4096  # buffered while the program waits for a reply
 
 
 class ClientError(Exception):
@@ -38,19 +38,18 @@ class Received(NamedTuple):
     payload: bytes
     hops: int
     published: float  # s since the run started, by the publisher's clock
-    # came late, maybe behind later ones of its publisher: by a recovery or from a former broker
-    recovered: bool = False
+    recovered: bool = False  # late and possibly out of order, from backfill, recovery or a handoff
 
 
-def as_payload(given: object) -> bytes:
-    """A program's payload as bytes. Raises ClientError."""
-    if not isinstance(given, (bytes, bytearray, memoryview)):
-        raise ClientError(f"payload: found {type(given).__name__}; it takes bytes, so encode it first")
-    return bytes(given)
+def as_payload(value: object) -> bytes:
+    """Return a bytes-like payload as bytes. Raises ClientError for any other type."""
+    if not isinstance(value, (bytes, bytearray, memoryview)):
+        raise ClientError(f"payload: found {type(value).__name__}; it takes bytes, so encode it first")
+    return bytes(value)
 
 
 def report_denied(denied: list[str], filter: str) -> None:
-    """Tell the program that a broker has no room for a subscription of its device."""
+    """Add a subscription that the broker refused to `denied`, and log a warning once."""
     if filter not in denied:
         denied.append(filter)
         logging.getLogger("roamcast").warning(
@@ -66,12 +65,14 @@ class Client:
     `lost` counts events that the node or this client dropped because they were read too slowly. It is as current as the
     events read so far, because the node reports missing events in their place in the stream or at its end.
     `unrecorded` counts events that were published while the node could not write their records (a full disk).
-    On a roaming host, `denied` lists the subscriptions that a broker had no room for; each also logs a warning.
+    On a roaming host, `denied` lists the subscriptions that a broker had no capacity for; each also logs a warning.
     """
 
     def __init__(self, path: str | Path, timeout: float = 10.0, on_lost: Callable[[int], object] | None = None) -> None:
-        """`timeout`: time (s) that the node may take to accept the connection and to answer; events may take longer.
-        `on_lost(events)` is called with the number of lost events as soon as it is read."""
+        """Connect to the control socket at `path`.
+
+        `timeout` (s) applies to connecting and to each request. `on_lost` is called with each count of lost events.
+        """
         self.lost = self.unrecorded = 0
         self.denied: list[str] = []
         self._on_lost = on_lost
@@ -79,12 +80,12 @@ class Client:
         self._timeout = timeout
         self._events: deque[Received] = deque()
         self._buffer = bytearray()
-        self._unanswered = 0  # requests; more than one after a wait that was given up
+        self._unanswered = 0  # requests; more than one after a timeout
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         self._socket.settimeout(timeout)
         try:
             self._connect(time.monotonic() + timeout)
-            greeting = self._line(time.monotonic() + timeout)
+            greeting = self._read_line(time.monotonic() + timeout)
             if greeting.get("ok") is False:
                 raise ClientError(f"{path}: {greeting.get('error', 'refused')}")
             if greeting.get("roamcast") != control_protocol.PROTOCOL:
@@ -112,16 +113,15 @@ class Client:
         self._socket.close()
 
     def _connect(self, deadline: float) -> None:
-        """Where many programs knock at once, the node comes to each in turn."""
         while True:
             try:
                 return self._socket.connect(str(self._path))
-            except BlockingIOError:  # its queue of those who knock is full
+            except BlockingIOError:  # the listen backlog is full
                 if time.monotonic() > deadline:
                     raise ClientError(
                         f"{self._path}: the node is too busy to accept within {self._timeout:g} s; try again later"
                     ) from None
-                time.sleep(RETRY)
+                time.sleep(CONNECT_RETRY_DELAY)
 
     def subscribe(self, filter: str) -> str:
         """Receive events that match `filter`, each once even if several filters match. Returns its normal form.
@@ -130,24 +130,24 @@ class Client:
         hop, a few milliseconds each over a good radio; events published elsewhere before it gets there do not arrive.
         No node knows when a subscription has reached all others; `settle` waits for the first hop.
         """
-        return str(self._ask({"do": "subscribe", "filter": filter})["filter"])
+        return str(self._request({"do": "subscribe", "filter": filter})["filter"])
 
     def unsubscribe(self, filter: str) -> bool:
         """Stop receiving events for `filter`. Returns False if this client had not subscribed to it."""
-        return bool(self._ask({"do": "unsubscribe", "filter": filter})["held"])
+        return bool(self._request({"do": "unsubscribe", "filter": filter})["held"])
 
     def advertise(self, filter: str) -> bool:
         """Announce that this client publishes events that match `filter`; from now on, an event that matches none of
         its advertisements is refused. Returns whether the node routes by advertisements (`node.advertisements`).
 
         You can publish at once, and close afterwards. Events published before the subscriptions have arrived are
-        replayed, and reach their subscribers marked as `recovered` (docs/concepts/recovery.md gives the limits).
+        backfilled, and reach their subscribers marked as `recovered` (docs/concepts/recovery.md gives the limits).
         """
-        return bool(self._ask({"do": "advertise", "filter": filter})["routed"])
+        return bool(self._request({"do": "advertise", "filter": filter})["routed"])
 
     def unadvertise(self, filter: str) -> bool:
         """Withdraw an advertisement. Returns False if this client had not advertised it."""
-        return bool(self._ask({"do": "unadvertise", "filter": filter})["held"])
+        return bool(self._request({"do": "unadvertise", "filter": filter})["held"])
 
     def settle(self, within: float = 5.0) -> bool:
         """Wait until each tree neighbor of the node has acknowledged all subscriptions, this client's included.
@@ -157,7 +157,7 @@ class Client:
         hop takes about as long again. It returns True at once if the node has no tree neighbor, or if the strategy does
         not spread subscriptions (`flood`, `event`).
         """
-        return bool(self._ask({"do": "settle", "within": within}, within)["settled"])
+        return bool(self._request({"do": "settle", "within": within}, within)["settled"])
 
     def publish(self, attributes: Mapping[str, object], payload: bytes = b"", synced: bool = False) -> str:
         """Publish an event through the node; returns its id.
@@ -174,16 +174,16 @@ class Client:
             request["payload"] = control_protocol.encode_bytes(payload)
         if synced:
             request["synced"] = True
-        answer = self._ask(request)
+        answer = self._request(request)
         self.unrecorded += not answer.get("recorded", True)
         return str(answer["event"])
 
     def receive(self, timeout: float | None = None) -> Received | None:
-        """The next event, or None if none arrives within `timeout` s (None: wait forever; 0: do not wait)."""
+        """Return the next event, or None if none arrives within `timeout` s (None: wait forever; 0: do not wait)."""
         deadline = None if timeout is None else time.monotonic() + timeout
         while not self._events:
             try:
-                self._take(self._line(deadline))
+                self._handle_line(self._read_line(deadline))
             except TimeoutError:
                 return None
         return self._events.popleft()
@@ -198,8 +198,8 @@ class Client:
             if event is not None:
                 yield event
 
-    def _ask(self, request: Mapping[str, object], longer: float = 0.0) -> dict[str, Any]:
-        deadline = time.monotonic() + self._timeout + longer
+    def _request(self, request: Mapping[str, object], extra_timeout: float = 0.0) -> dict[str, Any]:
+        deadline = time.monotonic() + self._timeout + extra_timeout
         try:
             raw = control_protocol.encode(request)
         except TypeError as error:
@@ -213,10 +213,10 @@ class Client:
         try:
             self._send(raw)
             while True:
-                self._take(answer := self._line(deadline))
+                self._handle_line(answer := self._read_line(deadline))
                 if not self._unanswered:
                     break
-                if time.monotonic() > deadline:  # events without end are no answer
+                if time.monotonic() > deadline:  # a steady stream of events must not postpone the timeout
                     raise TimeoutError
         except TimeoutError:
             raise ClientError(
@@ -237,13 +237,13 @@ class Client:
             self._socket.shutdown(socket.SHUT_WR)  # or the next request would continue this one's line
             raise
 
-    def _take(self, line: dict[str, Any]) -> None:
-        """Count an answer, or keep what came between the answers."""
+    def _handle_line(self, line: dict[str, Any]) -> None:
+        """Count a reply, or process an event or notification."""
         if "ok" in line:
             self._unanswered = max(self._unanswered - 1, 0)
         elif "event" in line:
             if len(self._events) >= MAX_QUEUED_EVENTS:
-                self._skipped(1)
+                self._count_lost(1)
                 return
             self._events.append(
                 Received(
@@ -258,31 +258,31 @@ class Client:
         elif "denied" in line:
             report_denied(self.denied, str(line["denied"]))
         else:
-            self._skipped(int(line.get("lost", 0)))
+            self._count_lost(int(line.get("lost", 0)))
 
-    def _skipped(self, events: int) -> None:
+    def _count_lost(self, events: int) -> None:
         self.lost += events
         if events and self._on_lost is not None:
             self._on_lost(events)
 
-    def _line(self, deadline: float | None) -> dict[str, Any]:
-        """The next line. Raises TimeoutError at `deadline` and ClientError when the node closed or babbles."""
+    def _read_line(self, deadline: float | None) -> dict[str, Any]:
+        """Return the next line. Raises TimeoutError at `deadline`, and ClientError on a disconnect or bad line."""
         while (end := self._buffer.find(b"\n")) < 0:
             if len(self._buffer) > control_protocol.MAX_LINE_BYTES:
                 raise ClientError(f"{self._path}: found a program that is not a node; give a node's control socket")
-            left = POLL_INTERVAL if deadline is None else deadline - time.monotonic()
-            self._socket.settimeout(min(max(left, 0.0), POLL_INTERVAL))
+            remaining = POLL_INTERVAL if deadline is None else deadline - time.monotonic()
+            self._socket.settimeout(min(max(remaining, 0.0), POLL_INTERVAL))
             try:
-                more = self._socket.recv(65536)
-            except (BlockingIOError, TimeoutError):  # nothing has come
-                if left <= POLL_INTERVAL and deadline is not None:
+                chunk = self._socket.recv(65536)
+            except (BlockingIOError, TimeoutError):
+                if remaining <= POLL_INTERVAL and deadline is not None:
                     raise TimeoutError from None
                 continue
             except ConnectionError:
-                more = b""
-            if not more:
+                chunk = b""
+            if not chunk:
                 raise ClientError(f"{self._path}: the node went away")
-            self._buffer += more
+            self._buffer += chunk
         raw = bytes(self._buffer[:end])
         del self._buffer[: end + 1]
         try:

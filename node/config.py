@@ -1,8 +1,4 @@
-"""A node's configuration: an immutable value with the keys of schema/config.toml.
-
-The typed keys are in schema/keys.py, which is generated from that file. schema/config.py validates the values, for
-scenarios as well.
-"""
+"""A node's settings. schema/config.toml defines the keys, and schema/config.py validates the values."""
 
 from __future__ import annotations
 
@@ -11,32 +7,33 @@ from dataclasses import asdict, dataclass
 from importlib import import_module
 from typing import Any
 
-from roamcast.node.schema import config, stabilization
-from roamcast.node.schema import config_warnings as doubts
+from roamcast.node.schema import config, config_warnings, stabilization
 from roamcast.node.schema.config import Finding
 from roamcast.node.schema.config_types import Keys
 
 
 @dataclass(frozen=True, slots=True)
 class NodeConfig(Keys):
-    """Everything about a node that a scenario or a field node's file may choose."""
+    """The `[node]` table of a scenario or node file."""
 
     def errors(self) -> Iterator[Finding]:
-        """(key, found, expected) for each invalid value."""
-        for name, key in config.keys().items():  # a program may give anything
+        """Yield (key, found, expected) for each invalid value."""
+        for name, key in config.keys().items():  # values from a Python caller are unchecked
             if (kind := type(getattr(self, name))) is not key.python and (kind, key.python) != (int, float):
                 return iter([(name, kind.__name__, key.python.__name__)])
         return config.value_errors(asdict(self))
 
     def mismatches(self) -> Iterator[Finding]:
-        """(key, found, expected) for each choice that conflicts with the others, and for a lease that is too short."""
+        """Yield (key, found, expected) for each conflict between choices, and for a lease that is too short."""
         values = asdict(self)
         yield from config.conflicts(values)
         yield from stabilization.lease_errors(values)
 
     def warnings(self, given: Collection[str] = ()) -> Iterator[tuple[str, str]]:
-        """(key, consequence) for each value that is valid but probably unintended. `given`: the keys of a file, whose
-        author expects an effect even of a default."""
+        """Yield (key, message) for each value that is valid but probably unintended.
+
+        `given` lists the keys that the user set explicitly, and so expects to have an effect.
+        """
         given = () if config.includes_defaults(given) else given
         values, defaults = asdict(self), config.defaults()
         chosen = {key for key in values if key in given or values[key] != defaults[key]}
@@ -50,14 +47,14 @@ class NodeConfig(Keys):
         for key in ("max_devices", "client_buffer", "client_age", "handoff_wait"):
             if self.advertisements == "on" and values[key] != defaults[key]:
                 yield key, 'has no effect without roaming clients, which node.advertisements = "on" refuses'
-        yield from doubts.check(values, roaming=True)
+        yield from config_warnings.check(values, roaming=True)
         yield from stabilization.lease_warnings(values, max(self.diameter + 1, 2))
         if not self.diameter and stabilization.bound(values, 2) is not None:
             yield "diameter", "not set, so the lease was checked for one hop only; give the number of brokers minus one"
 
 
 def implementations(key: str) -> dict[str, Any]:
-    """The implementing class for each choice of a key, by name; choices without a class are omitted."""
+    """Return the class of each choice of a key, by name. Choices without a class are omitted."""
     found = {}
     for name, choice in config.keys()[key].choices.items():
         if choice.plugin is not None:

@@ -1,8 +1,8 @@
-"""The single port between a node and its world.
+"""The only interface between a node and its world.
 
 A node has no sockets, clock, sleep or global random state. All its output goes through an `Environment`, and all its
-input arrives through the methods of `broker.Broker`. The worlds implement the port: `sim` with a heap of timed actions,
-`daemon` with trio and UDP.
+input arrives through the methods of `broker.Broker`. The simulator implements this interface with an event queue,
+and the daemon with trio and UDP.
 """
 
 from __future__ import annotations
@@ -20,14 +20,14 @@ class Timer(Protocol):
 
 
 class Runtime(Protocol):
-    """Time, random numbers and records: the world's services to every part."""
+    """Time, random numbers and records: the world's services to every component."""
 
     @property
     def random(self) -> random.Random:
         """Seeded by the world from (seed, "node", node id, epoch); on a real host, by the system."""
 
     def now(self) -> float:
-        """Seconds since the run started; constant while one input is handled."""
+        """Return the seconds since the run started; constant while one input is handled."""
 
     def call_later(self, delay: float, action: Callable[[], None]) -> Timer:
         """Run `action` once, `delay` seconds from now (0 <= delay)."""
@@ -37,14 +37,13 @@ class Runtime(Protocol):
 
 
 class Environment(Runtime, Protocol):
-    """A Runtime plus the radio, which only `station.Endpoint` uses."""
+    """A Runtime plus the radio, which only `Endpoint` uses."""
 
     def broadcast(self, datagram: bytes) -> None:
-        """Hand one datagram to the radio for all in range: one hop, unreliable."""
+        """Send a datagram to all hosts in range, unreliably."""
 
-    def unicast(self, to: NodeId, datagram: bytes) -> None:
-        """Hand one datagram to the radio for one host in range."""
+    def unicast(self, destination: NodeId, datagram: bytes) -> None:
+        """Send a datagram to one host in range."""
 
     def source(self) -> bytes:
-        """What receivers get as the source of our datagrams, such as the address and ports. Only a node with a key
-        asks, to put it under the tag."""
+        """Return the source address and ports that receivers see. The MAC covers them."""

@@ -8,21 +8,23 @@ from __future__ import annotations
 
 import math
 import random
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter, parse
-from roamcast.node.interfaces import LocalNode, Source
+from roamcast.node.interfaces import LinkHandlers, LocalNode
+from roamcast.node.local_clients import LocalAdvertisements
+from roamcast.node.roaming.sessions import Sessions
 from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.strategy import Strategy
 from roamcast.node.routing.table import FilterHash, Hop
 from roamcast.node.schema.record_values import TABLE_POLL
 from roamcast.node.types import LinkId
 
-REJOIN = 10.0  # s after a restart during which a link to a former neighbor inherits that neighbor's old entries
-CARRYING_EVENTS = (*wire.EVENTS, wire.Late, wire.InColor)
+REJOIN_WINDOW = 10.0  # s after a restart during which a former neighbor's new link inherits its old entries
+EVENT_CARRIERS = (*wire.EVENTS, wire.Late, wire.InColor)
 INJECTION_KINDS = ("tables", "clients", "flags", "clocks", "messages", "restart", "watch")
 
 # Filters as text, by "neighbor ID" or "client NAME". Links do not survive a restart, so they cannot be the keys.
@@ -30,7 +32,7 @@ SavedTable = Mapping[str, Sequence[str]]
 
 
 class Injection(NamedTuple):
-    """One order to a broker. All fields are plain JSON, so that a journal can hold it."""
+    """A fault to inject into one broker. All fields are JSON values, so that a journal can store them."""
 
     what: str  # a kind of Damage, "messages", "restart", or "watch", which only starts recording the table
     fault: int = 0  # its index in the scenario's [[faults]]
@@ -41,86 +43,90 @@ class Injection(NamedTuple):
 
 
 def save_table(routing: Strategy, local: int) -> SavedTable:
-    """The table of broker `local`, as it would be written to disk."""
-    return {_name(hop, local): [str(one) for one in filters.values()] for hop, filters in routing.snapshot().items()}
+    """Return the routing table of broker `local`, as a broker with persistent state would store it."""
+    return {_hop_name(hop, local): list(map(str, filters.values())) for hop, filters in routing.snapshot().items()}
 
 
-def _name(hop: Hop, local: int) -> str:
+def _hop_name(hop: Hop, local: int) -> str:
     return f"client {hop}" if isinstance(hop, str) else f"neighbor {hop.other_end(local)}"
 
 
 class Injector:
-    """Exists from a broker's first injection on, and records every change of the table from then on."""
+    """Applies faults to one broker. Created at the first injection, so that other runs pay nothing."""
 
-    def __init__(self, endpoint: LocalNode, routing: Strategy, sessions: Source, advertising: Source) -> None:
+    def __init__(self, endpoint: LocalNode, routing: Strategy, handlers: LinkHandlers) -> None:
+        self._handlers = handlers
         self._env = endpoint.env
         self._local = endpoint.local.node
         self._routing = routing
         self._recorded: dict[bool, dict[Hop, set[FilterHash]]] = {False: {}, True: {}}  # by `advertised`
-        self._garbling: list[tuple[float, int, Damage]] = []  # until when (s), the fault, the damage
+        self._message_faults: list[tuple[float, int, Damage]] = []  # end time (s), fault index, damage
         self._saved: dict[str, Sequence[str]] = {}  # old entries that wait for a link to their neighbor
         self._restart = 0  # the fault that they belong to
         self._env.record("table_watched", epoch=endpoint.local.epoch)
+
+    def start(self, sessions: Sessions, advertising: LocalAdvertisements) -> None:
+        """Start recording the table, and the sources of its entries that leave no records of their own."""
         sessions.watch(partial(self._record_source, False))
         advertising.watch(partial(self._record_source, True))
         self._poll()
 
-    def inject(self, order: Injection) -> None:
-        damage = Damage(order.what, random.Random(order.seed), order.share)
+    def inject(self, injection: Injection) -> None:
+        damage = Damage(injection.what, random.Random(injection.seed), injection.share)
         self._record_table()
-        if order.what == "messages":
-            self._garbling.append((self._env.now() + order.duration, order.fault, damage))
-            self._struck(order.fault, order.what, 0)
-        elif order.what == "restart":
-            self._saved, self._restart = dict(order.saved), order.fault
-            self._env.call_later(REJOIN, self._saved.clear)
-            clients = [name.removeprefix("client ") for name in order.saved if name.startswith("client ")]
-            self._struck(order.fault, order.what, sum(map(self._restore, clients)))
-        elif order.what != "watch":
-            self._struck(order.fault, order.what, self._routing.corrupt(damage))
+        if injection.what == "messages":
+            self._message_faults.append((self._env.now() + injection.duration, injection.fault, damage))
+            self._record_fault(injection.fault, injection.what, 0)
+        elif injection.what == "restart":
+            self._saved, self._restart = dict(injection.saved), injection.fault
+            self._env.call_later(REJOIN_WINDOW, self._saved.clear)
+            clients = [name.removeprefix("client ") for name in injection.saved if name.startswith("client ")]
+            self._record_fault(injection.fault, injection.what, sum(map(self._restore, clients)))
+        elif injection.what != "watch":
+            self._record_fault(injection.fault, injection.what, self._routing.corrupt(damage))
 
-    def gained(self, link: LinkId) -> None:
-        """A link has opened. After a restart with old state, it gets the old entries of its neighbor."""
-        if _name(link, self._local) in self._saved and link in self._routing.links:
+    def link_gained(self, link: LinkId) -> None:
+        """Restore the neighbor's saved entries, after a restart with stale state."""
+        if _hop_name(link, self._local) in self._saved and link in self._routing.links:
             self._record_table()
-            self._struck(self._restart, "restart", self._restore(link))
+            self._record_fault(self._restart, "restart", self._restore(link))
 
-    def arrived(self, link: LinkId, message: wire.Message, handle: Callable[[LinkId, Any], None]) -> None:
-        """Hand a message to its handler. A routing control message may be lost, duplicated or garbled on the way."""
-        self._garbling = [one for one in self._garbling if self._env.now() < one[0]]
-        control = type(message) in self._routing.link_handlers and type(message) not in CARRYING_EVENTS
-        for _, fault, damage in self._garbling:
+    def intercept(self, link: LinkId, message: wire.Message) -> bool:
+        """Drop, duplicate or garble a routing control message at random. Return False to leave it to its handler."""
+        self._message_faults = [fault for fault in self._message_faults if self._env.now() < fault[0]]
+        control = type(message) in self._routing.link_handlers and type(message) not in EVENT_CARRIERS
+        for _, fault, damage in self._message_faults:
             if control and damage.hits():
                 self._record_table()
                 outcomes: list[list[wire.Message]] = [[], [message, message]]
                 if (garbled := _garbled(message, damage)) != message:
                     outcomes.append([garbled])
                 for copy in damage.rng.choice(outcomes):
-                    handle(link, copy)
-                self._struck(fault, "messages", 1)
-                return
-        handle(link, message)
+                    self._handlers[type(message)](link, copy)
+                self._record_fault(fault, "messages", 1)
+                return True
+        return False
 
     def _restore(self, hop: Hop) -> int:
-        """Add the hop's old entries to its present ones; returns how many were new."""
+        """Add the hop's saved entries to the table, and return how many were new."""
         present = dict(self._routing.snapshot().get(hop, {}))
-        both = {one.hash: one for one in map(parse, self._saved.pop(_name(hop, self._local)))} | present
-        self._routing.restore(hop, both)
-        return len(both) - len(present)
+        merged = {entry.hash: entry for entry in map(parse, self._saved.pop(_hop_name(hop, self._local)))} | present
+        self._routing.restore(hop, merged)
+        return len(merged) - len(present)
 
-    def _struck(self, fault: int, what: str, changes: int) -> None:
+    def _record_fault(self, fault: int, kind: str, changes: int) -> None:
         self._record_table(injected=True)
-        self._env.record("corrupted", fault=fault, what=what, changes=changes)
+        self._env.record("corrupted", fault=fault, what=kind, changes=changes)
 
     def _poll(self) -> None:
-        """All brokers look at the same instants, so their records add up to a picture of the whole network."""
+        """Record the table. All brokers poll at the same instants, which gives a global snapshot."""
         self._record_table()
         now = self._env.now()
         self._env.call_later(math.floor(now / TABLE_POLL + 1.001) * TABLE_POLL - now, self._poll)
 
-    def _record_source(self, advertised: bool, client: str, one: Filter, present: bool) -> None:
+    def _record_source(self, advertised: bool, client: str, entry: Filter, present: bool) -> None:
         self._env.record(
-            "source_changed", advertised=advertised, client=client, present=present, **_described(one.hash, one)
+            "source_changed", advertised=advertised, client=client, present=present, **_filter_fields(entry.hash, entry)
         )
 
     def _record_table(self, injected: bool = False) -> None:
@@ -138,7 +144,7 @@ class Injector:
                 advertised=advertised,
                 link=None if isinstance(hop, str) else str(hop),
                 client=hop if isinstance(hop, str) else None,
-                added=[_described(key, filters[key]) for key in sorted(filters.keys() - before)],
+                added=[_filter_fields(key, filters[key]) for key in sorted(filters.keys() - before)],
                 removed=sorted(key.hex() for key in before - filters.keys()),
                 injected=injected,
             )
@@ -147,13 +153,12 @@ class Injector:
                 del recorded[hop]
 
 
-def _described(key: FilterHash, one: Filter) -> dict[str, Any]:
-    return {"hash": key.hex(), "constraints": one.as_record()}
+def _filter_fields(key: FilterHash, entry: Filter) -> dict[str, Any]:
+    return {"hash": key.hex(), "constraints": entry.as_record()}
 
 
 def _garbled(value: Any, damage: Damage) -> Any:
-    """A message or field with other filters, other hashes and flipped flags. It stays well-formed, since anything
-    else would be dropped by the decoder."""
+    """Return a well-formed copy of a message or field, with random filters and hashes and inverted flags."""
     if isinstance(value, Filter):
         return damage.random_filter()
     if isinstance(value, bytes):

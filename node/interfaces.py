@@ -1,16 +1,7 @@
-"""The interfaces between a node's parts: one Protocol per role, all in this module.
+"""The interfaces that the protocols need from each other and from the link layer.
 
-cugola-murphy-picco-mobile-environment, section 6: a core mediates among exchangeable parts. The rule, which
-tests/test_architecture.py checks:
-
-- A part imports data types (ids, messages, filters, the table), this module, and the `__init__` of packages, which
-  define the exchangeable parts. It never imports another part.
-- A part receives its collaborators in its constructor, typed as these Protocols: individually or, for exchangeable
-  parts, as the `Context` of their package. It calls nothing else, and never reaches through them.
-- Parts are constructed in the order in which they call each other. An earlier part notifies a later one through
-  notices, which the core implements.
-- Only a core knows the classes of the parts and connects them: `broker.Broker`, `roaming.device.Device`, and the
-  dispatcher of the papers' evaluation, which has neither wire nor channels nor radio.
+The protocols run in `Broker`, and also on the ideal links of the papers' evaluations (emulation/reproduction). They
+therefore receive their collaborators as these Protocols. A lower layer notifies a higher one through a listener.
 """
 
 from __future__ import annotations
@@ -28,14 +19,12 @@ from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
 from roamcast.node.wire.events import AnyEvent
 
-Digest = tuple[
-    NodeId, int, int, bytes
-]  # neighbor, link_token, channel position, digest of the filters told up to there
+Digest = tuple[NodeId, int, int, bytes]  # neighbor, link token, channel position, digest of the announced filters
 
-# What a part does with messages, by their type. The second argument is the message.
+# A component's message handlers, by message type. The second argument is the message.
 HopHandlers = dict[type[wire.Message], Callable[[Peer, Any], None]]  # from a radio neighbor
-LinkHandlers = dict[type[wire.Message], Callable[[LinkId, Any], None]]  # out of the channel of a link
-RoutedHandlers = dict[type[wire.Message], Callable[[Route, Any], None]]  # off the tree; this node is the route's last
+LinkHandlers = dict[type[wire.Message], Callable[[LinkId, Any], None]]  # from a link's channel
+RoutedHandlers = dict[type[wire.Message], Callable[[Route, Any], None]]  # source-routed to this node
 
 
 class TreeStatus(NamedTuple):
@@ -47,9 +36,9 @@ class TreeStatus(NamedTuple):
     seeking: bool  # the fragment has no leader at present
 
 
-# ---- what lies beneath all parts (node/link/endpoint.py) -----------------------------------------------------
+# ---- services of the node (link/endpoint.py) -----------------------------------------------------------------------
 class LocalNode(Protocol):
-    """The node that a part belongs to."""
+    """The identity, settings and shared services of the node that a component belongs to."""
 
     @property
     def local(self) -> Peer: ...
@@ -73,20 +62,20 @@ class Broadcaster(LocalNode, Protocol):
 class Radio(Broadcaster, Protocol):
     @property
     def counter(self) -> int:
-        """Datagrams sent in this life."""
+        """The number of datagrams sent in this incarnation."""
 
     @property
     def keyed(self) -> bool:
-        """Whether the node has a group key. Epochs then have no order, and only the current life of a node is heard."""
+        """Whether the node has a group key. Epochs are then random, and challenges identify the current incarnation."""
 
-    def unicast(self, to: NodeId, *messages: wire.Message) -> None:
+    def unicast(self, destination: NodeId, *messages: wire.Message) -> None:
         """Send these messages in one datagram to one radio neighbor."""
 
-    def reply(self, to: NodeId, message: wire.Message) -> bool:
+    def reply(self, destination: NodeId, message: wire.Message) -> bool:
         """Unicast a reply, rate-limited unless the recipient is an established peer. Return whether it was sent."""
 
 
-# ---- the ways to others ------------------------------------------------------------------------------
+# ---- link layer ----------------------------------------------------------------------------------------------------
 class Neighborhood(Protocol):
     @property
     def two_way(self) -> Mapping[NodeId, Peer]:
@@ -96,51 +85,56 @@ class Neighborhood(Protocol):
 class HopRelay(Protocol):
     def send(
         self,
-        to: NodeId,
+        destination: NodeId,
         message: wire.Message,
         failed: Callable[[], None] | None = None,
         force: bool = False,
         tries: int = ...,
     ) -> None:
-        """Send a message to a radio neighbor outside the channels, retrying until acknowledged (node/link/relay.py)."""
+        """Send a message to a radio neighbor outside the channels, retrying until acknowledged (link/relay.py)."""
 
 
 class SourceRouting(Protocol):
-    last_fragment_at: float  # s: when the latest part of a long message came for this node
+    last_fragment_at: float  # s; arrival of the latest fragment of a long message
 
     def send(self, route: Route, message: wire.Message) -> None:
-        """Relay a message along these ids, from this node to the last; it may get lost (node/link/source_route.py)."""
+        """Send a message along a route that starts at this node, with best effort (link/source_route.py)."""
 
 
 class Channels(Protocol):
-    """The reliable channels of tree links (node/link/channels.py)."""
+    """The reliable channels of tree links (link/channels.py)."""
 
     def send(self, links: Sequence[LinkId], message: wire.Message) -> None: ...
-    def sent_position(self, link: LinkId) -> int: ...
-    def received_position(self, link: LinkId) -> int: ...
-    def acknowledged_position(self, link: LinkId) -> int: ...
+    def sent_position(self, link: LinkId) -> int:
+        """Return the number of segments queued so far."""
+
+    def received_position(self, link: LinkId) -> int:
+        """Return the number of segments delivered, including the message that is being handled."""
+
+    def acknowledged_position(self, link: LinkId) -> int:
+        """Return the peer's cumulative acknowledgement."""
 
 
 class TreeChannels(Channels, Protocol):
     def serves_tree(self, link: LinkId) -> bool:
-        """Whether the link's channel is open, and not a device's."""
+        """Return whether the channel is open and does not belong to a device."""
 
 
 class ManagedChannels(Channels, Protocol):
-    """Adds channels that are not tree links yet, or not any more."""
+    """Channels that the caller may open before their link joins the tree, and close after it has left."""
 
     def open(self, link: LinkId) -> None: ...
     def close(self, link: LinkId) -> None: ...
 
 
 class Feeder(Protocol):
-    """Hands messages to a channel by a window of its own."""
+    """A sender that keeps its own queue and paces it by the channel's acknowledgements."""
 
     def acknowledged(self) -> None:
-        """An acknowledgement has told something new."""
+        """New data was acknowledged."""
 
 
-# ---- the tree and the routing --------------------------------------------------------------------------
+# ---- tree, routing and clients -------------------------------------------------------------------------------------
 class TreeView(Protocol):
     def status(self) -> TreeStatus: ...
 
@@ -151,71 +145,66 @@ COLORS = 3
 class Coloring(NamedTuple):
     """The three trees of node/overlay/colored/tree.py at one broker."""
 
-    turn: int  # grows by one at each RECOLOR, and by COLORS when all three trees begin anew
+    turn: int  # grows by one at each RECOLOR, and by COLORS when all three trees are reset
     color: int  # of the new tree
     links: Sequence[Sequence[LinkId]]  # of the old, the current and the new tree
     exchanged: bool  # somewhere, the current tree differs from the old one
 
 
 class ColoredOverlay(Protocol):
-    """The colored tree, as its routing sees it. It issues the notice `tree_changed` after each change."""
+    """The colored tree, as its routing sees it. The tree calls `tree_changed` after each change."""
 
     def coloring(self) -> Coloring: ...
-    def corrupt_clock(self, chance: random.Random) -> None:
-        """For an injected fault: set the timer to a random phase."""
+    def corrupt_clock(self, rng: random.Random) -> None:
+        """Inject a fault: set the timer to a random phase."""
 
-    def corrupt_pointers(self, chance: random.Random, share: float) -> int:
-        """For an injected fault: damage each color, pointer and flag with probability `share`; returns how many."""
+    def corrupt_pointers(self, rng: random.Random, share: float) -> int:
+        """Inject a fault: damage each color, pointer and flag with probability `share`; return the count."""
 
 
 class Router(Protocol):
     """The routing, as clients see it; `client` names a local client or a device's session."""
 
-    def subscribe(self, client: str, wanted: Filter) -> None: ...
+    def subscribe(self, client: str, subscription: Filter) -> None: ...
     def unsubscribe(self, client: str, key: bytes) -> None: ...
     def unsubscribe_all(self, client: str, keys: Sequence[bytes]) -> None:
-        """Like `unsubscribe` for each, but in one pass."""
+        """Withdraw several filters in one pass."""
 
     def publish(self, event: wire.Event) -> None: ...
 
 
 class Exchanger(Protocol):
-    """The planned exchange of one tree link by another (node/exchange/)."""
+    """The planned exchange of one tree link by another (exchange/)."""
 
     @property
     def busy(self) -> bool:
-        """Whether this node is locked for an exchange, or waits to try one of its own again."""
+        """Whether this node is locked for an exchange, or waits to retry its own."""
 
     def exchange(self, cycle: Route, old: int, done: Callable[[str], None] | None = None) -> None:
         """Link this node, `cycle[0]`, to `cycle[-1]`, and remove the link between `cycle[old]` and `cycle[old + 1]`.
 
         `cycle` is the tree path, of 3 to 128 nodes. `done` is called once, and never from within this call, with one
-        of: done; busy (other exchanges held the cycle at every attempt); no_path (`cycle` is no path of the tree);
+        of: done; busy (other exchanges held the cycle at every attempt); no_path (`cycle` is not a path of the tree);
         refused (by the tree); link_lost, timeout or overflow (the exchange fell back).
         """
 
 
 PUBLISHERS = "publishers"  # the hop of all local clients in the advertisement table
-FilterObserver = Callable[[str, Filter, bool], None]  # the hop, the filter, and whether it came or went
-
-
-class Source(Protocol):
-    """A part whose own list of filters the routing tables are built from."""
-
-    def watch(self, watcher: FilterObserver) -> None:
-        """Report the present filters, and every change from now on."""
+FilterObserver = Callable[[str, Filter, bool], None]  # the hop, the filter, and whether it was added
 
 
 class Advertiser(Protocol):
-    """The routing, as publishers see it. It is told of each distinct filter for all local clients together."""
+    """The routing, as publishers see it. Called once per distinct filter of all local clients."""
 
-    def advertise(self, offered: Filter) -> None: ...
+    def advertise(self, advertisement: Filter) -> None: ...
     def unadvertise(self, key: bytes) -> None: ...
 
 
 class SessionRouter(Router, Protocol):
+    """The routing, as the sessions of roaming devices see it."""
+
     def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
-        """Like `subscribe` for each, but they share messages."""
+        """Subscribe to several filters with as few messages as possible."""
 
     def synchronized_links(self) -> list[LinkId]:
         """Return the tree links on which no filter is held back."""
@@ -230,8 +219,8 @@ class Delivery(Protocol):
     def deliver(self, client: str, event: AnyEvent, published_at: float | None = None) -> bool:
         """Deliver an event, and return whether it was handed over.
 
-        For a late event, `published_at` is its approximate publication time (s, by this node's clock), and only clients that
-        were subscribed at that time receive it. For any other event, `published_at` is None.
+        `published_at` is None unless the event is late. It then estimates the publication time (s, by this node's
+        clock), and the client receives the event only if it was subscribed at that time.
         """
 
 
@@ -239,16 +228,16 @@ class RecoveryDelivery(Protocol):
     """Local clients and sessions, as recovery sees them."""
 
     def deliver_recovered(self, event: AnyEvent, published_at: float) -> int:
-        """Deliver to local clients subscribed both now and at publication, `published_at` (s). Returns how many."""
+        """Deliver to the clients that are subscribed and were so at `published_at` (s). Return their number."""
 
 
-# ---- notices, which the core implements ------------------------------------------------------------------
+# ---- listeners, which Broker implements ----------------------------------------------------------------------------
 class NeighborListener(Protocol):
-    """Notices from neighbor discovery, and its queries for the next HELLO."""
+    """Receives the notifications of neighbor discovery, and supplies the content of each HELLO."""
 
     def neighbor_up(self, peer: Peer) -> None: ...
     def neighbor_down(self, peer: Peer, reason: str) -> None:
-        """`reason`: silent, one_way, restarted or channel."""
+        """A neighbor was lost. `reason` is silent, one_way, restarted or channel."""
 
     def suspected(self, peer: Peer, tries: int) -> None:
         """The neighbor has been silent for unusually long, or has not acknowledged data. Called once per silence.
@@ -260,7 +249,7 @@ class NeighborListener(Protocol):
         """A beacon arrived from a two-way neighbor."""
 
     def linked(self) -> list[NodeId]:
-        """The far ends of the tree links."""
+        """Return the tree neighbors, oldest link first."""
 
     def tree_status(self) -> TreeStatus: ...
     def digests(self) -> list[Digest]: ...
@@ -273,17 +262,22 @@ class ChannelOwner(Protocol):
         """A channel delivered a message, in order and exactly once."""
 
     def link_failed(self, link: LinkId, reason: str) -> None:
-        """A link failed. `reason` is channel (no acknowledgement for `channel_give_up`), reset (the far end does not
-        know the link), overflow (the queue was full for a message other than an event), malformed (the received data
-        cannot be reassembled) or superseded (a tree link takes the id of a device's link)."""
+        """A channel failed.
+
+        `reason` is channel (no ACK within `channel_give_up`), reset (the peer does not know the link), overflow (no
+        capacity for a control message), malformed (reassembly failed), out_of_sync (the ends disagree on sequence
+        numbers) or superseded (a tree link has taken the id of a device's link).
+        """
 
     def link_unanswered(self, link: LinkId, since: float) -> None:
         """Data sent at `since` (s) is being retransmitted because no acknowledgement has arrived."""
 
 
 class LinkListener(ChannelOwner, Protocol):
+    """The default owner of channels, which also decides about data for a link that is not open."""
+
     def link_pending(self, link: LinkId) -> bool:
-        """Whether the far end may have opened this link although it is not open here."""
+        """Return whether the peer may have opened this link although it is not open here."""
 
     def link_heard(self, link: LinkId) -> None:
         """A message arrived over a pending link (see `link_pending`)."""
@@ -295,21 +289,20 @@ class SourceRouteListener(Protocol):
 
 
 class ExchangeListener(Protocol):
-    """An exchange issues these instead of the tree's `lost` and `gained`. It has updated channels and routing itself,
-    so no reconciler hears of them."""
+    """Receives planned link changes. The exchange updates channels and routing itself, without a reconciler."""
 
     def retired(self, link: LinkId) -> None:
-        """The old link is no tree link any more."""
+        """The old link has left the tree."""
 
     def adopted(self, link: LinkId) -> None:
-        """The new link has become a tree link."""
+        """The new link has joined the tree."""
 
     def link_message(self, link: LinkId, message: wire.Message) -> None:
         """Handle a message of the tree that came over the new link before it was adopted here."""
 
 
 class TreeListener(Protocol):
-    """The contract of node/overlay/__init__.py."""
+    """Receives changes of the tree, as specified in overlay/__init__.py."""
 
     def gained(self, link: LinkId) -> None: ...
     def lost(self, link: LinkId, reason: str) -> None: ...

@@ -1,18 +1,17 @@
-"""The local clients of a node: their subscriptions, advertisements and events, and what is delivered to them.
+"""The broker's side of its local clients (cugola-murphy-picco-mobile-environment, section 2).
 
-cugola-murphy-picco-mobile-environment, section 2 (the broker's side of a client). A client is a
-name and a callback; the routing knows it as a hop by its name. Nothing is queued here: whoever
-attaches a slow client brings the queue.
+A client is a name and a callback, and the name is its hop in the routing table. Events are not queued here, so a slow
+client needs its own queue.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections import Counter
+from collections.abc import Callable, Collection, Mapping
 from textwrap import shorten
-from typing import cast
+from typing import NoReturn, cast
 
 from roamcast.node import capacity, wire
-from roamcast.node.advertising import Advertising
 from roamcast.node.auth.signatures import Signatures
 from roamcast.node.filters import (
     Attributes,
@@ -23,23 +22,29 @@ from roamcast.node.filters import (
     parse,
     why_unsatisfiable,
 )
-from roamcast.node.interfaces import Advertiser, LocalNode, Router
+from roamcast.node.interfaces import PUBLISHERS, Advertiser, FilterObserver, LocalNode, Router
 from roamcast.node.types import DEVICE_PREFIX, EventId
 from roamcast.node.wire.events import id_of, record_fields
 
-LAST_EVENT = 2**32 - 1  # the highest number that fits an event's id
+MAX_SEQUENCE = 2**32 - 1
 MAX_NAME = 64  # characters
-LONGEST_SHOWN = 120  # characters of advertisements in an error
+MAX_SHOWN = 120  # characters of advertisements in an error
 MAX_PAYLOAD = 32768  # bytes, schema/messages.toml
 
-Deliver = Callable[[wire.Event], object]  # False: it was not taken
+Deliver = Callable[[wire.Event], object]  # returns False if the client's queue is full
 
 
 class ClientError(ValueError):
-    """A request of a client that cannot be done; the text says why and what to do."""
+    """A client's request was refused. The message gives the reason and a remedy."""
 
 
 class LocalClients:
+    """Validates and records the requests of local clients, and passes them to the routing.
+
+    With an `advertiser`, clients must advertise before they publish. Requests raise FilterError for a bad filter or
+    attribute, and ClientError for an unknown client or an exceeded limit.
+    """
+
     def __init__(
         self,
         endpoint: LocalNode,
@@ -47,127 +52,132 @@ class LocalClients:
         advertiser: Advertiser | None = None,
         signer: Signatures | None = None,
     ) -> None:
-        """With an `advertiser`, advertisements are routed, and clients must advertise before they publish."""
         self._local = endpoint.local
         self._env = endpoint.env
         self._limiter = endpoint.limiter
         self._routing = routing
         self._signer = signer
         self._must_advertise = advertiser is not None
-        self.advertising = Advertising(endpoint, advertiser)
-        self._deliver: dict[str, tuple[Deliver, Deliver]] = {}  # in the usual way, and late
+        self.advertising = LocalAdvertisements(endpoint, advertiser)
+        self._callbacks: dict[str, tuple[Deliver, Deliver]] = {}  # for timely events and for late ones
         self._filters: dict[str, dict[bytes, Filter]] = {}
-        self._since: dict[tuple[str, bytes], float] = {}  # (client, filter's hash) -> when it subscribed
-        self._times: dict[str, Index] = {}  # the same times, by what an event matches
+        self._subscribed_at: dict[tuple[str, bytes], float] = {}  # s, by client and filter hash
+        self._time_index: dict[str, Index] = {}  # by client; matches an event to those times
         self._quota = capacity.FilterQuota(capacity.CLIENT_FILTERS)
         self._sequence = 0
 
     def __contains__(self, client: str) -> bool:
-        return client in self._deliver
+        return client in self._callbacks
 
     def attach(self, client: str, deliver: Deliver, recovered: Deliver | None = None) -> None:
-        """Call `deliver(event)` once for each event that matches a filter of the client, or `recovered(event)` if that
-        is given and the event comes late, perhaps after later ones of its publisher. They return False if they have no
-        room for the event. They must not call back into the broker, which handles one input at a time. Raises
-        ClientError."""
+        """Register a client, whose `deliver` is called once for each matching event.
+
+        If given, `recovered` is called instead for late events, which may be out of order. The callbacks must not
+        re-enter the broker.
+        """
         if not 0 < len(client) <= MAX_NAME:
             raise ClientError(f"client: found {client!r}; expected a name of 1 to {MAX_NAME} characters")
         if client.startswith(DEVICE_PREFIX):
             raise ClientError(f"client: found {client!r}; use a name without {DEVICE_PREFIX}, which is for devices")
-        if client in self._deliver:
+        if client in self._callbacks:
             raise ClientError(f"client {client!r} is already attached; use another name, or detach it first")
-        if len(self._deliver) >= capacity.CLIENTS:
-            self._refuse("clients", "clients", capacity.CLIENTS)
-        self._deliver[client] = deliver, recovered or deliver
+        if len(self._callbacks) >= capacity.CLIENTS:
+            self._raise_limit("clients", "clients", capacity.CLIENTS)
+        self._callbacks[client] = deliver, recovered or deliver
         self._filters[client] = {}
-        self._times[client] = Index()
+        self._time_index[client] = Index()
 
     def detach(self, client: str) -> None:
         """Remove the client with its subscriptions and advertisements."""
-        if keys := list(self._own(client)):
+        if keys := list(self._subscriptions_of(client)):
             for key in keys:
-                self._forget(client, key)
+                self._remove_subscription(client, key)
             self._routing.unsubscribe_all(client, keys)
-        for offered in list(self.advertising.of(client)):
-            self.unadvertise(client, offered)
-        del self._filters[client], self._deliver[client], self._times[client]
+        for advertisement in list(self.advertising.of(client)):
+            self.unadvertise(client, advertisement)
+        del self._filters[client], self._callbacks[client], self._time_index[client]
 
-    def subscribe(self, client: str, wanted: Filter | str) -> Filter:
-        """Subscribe; doing so again for the same filter changes nothing. Raises FilterError for a bad filter, and
-        ClientError."""
-        if isinstance(wanted, str):
-            wanted = parse(wanted)
-        own = self._own(client)
-        if wanted.hash in own:
-            return own[wanted.hash]
-        if len(own) >= capacity.FILTERS_PER_CLIENT:
-            self._refuse("filters_per_client", f"filters of client {client}", capacity.FILTERS_PER_CLIENT)
-        if exceeded := self._quota.exceeded_by(wanted):
+    def subscribe(self, client: str, subscription: Filter | str) -> Filter:
+        """Add a subscription unless the client has it already. Return the parsed filter."""
+        if isinstance(subscription, str):
+            subscription = parse(subscription)
+        filters = self._subscriptions_of(client)
+        if subscription.hash in filters:
+            return filters[subscription.hash]
+        if len(filters) >= capacity.FILTERS_PER_CLIENT:
+            self._raise_limit("filters_per_client", f"filters of client {client}", capacity.FILTERS_PER_CLIENT)
+        if exceeded := self._quota.exceeded_by(subscription):
             unit, limit = exceeded
-            self._refuse("client_filters", f"{unit} of all clients", limit)
-        self._quota.add(wanted)
-        own[wanted.hash] = wanted
-        self._since[client, wanted.hash] = now = self._env.now()
-        self._times[client].add(wanted, now)
+            self._raise_limit("client_filters", f"{unit} of all clients", limit)
+        self._quota.add(subscription)
+        filters[subscription.hash] = subscription
+        self._subscribed_at[client, subscription.hash] = now = self._env.now()
+        self._time_index[client].add(subscription, now)
         self._env.record(
-            "subscribed", client=client, filter=str(wanted), hash=wanted.hash.hex(), constraints=wanted.as_record()
+            "subscribed",
+            client=client,
+            filter=str(subscription),
+            hash=subscription.hash.hex(),
+            constraints=subscription.as_record(),
         )
-        self._routing.subscribe(client, wanted)
-        return wanted
+        self._routing.subscribe(client, subscription)
+        return subscription
 
-    def unsubscribe(self, client: str, wanted: Filter | str) -> None:
-        """Unsubscribe; without a subscription to the filter, this changes nothing."""
-        if isinstance(wanted, str):
-            wanted = parse(wanted)
-        if wanted.hash in self._own(client):
-            self._times[client].remove(wanted, self._since[client, wanted.hash])
-            self._forget(client, wanted.hash)
-            self._routing.unsubscribe(client, wanted.hash)
+    def unsubscribe(self, client: str, subscription: Filter | str) -> None:
+        """Remove a subscription, if the client has it."""
+        if isinstance(subscription, str):
+            subscription = parse(subscription)
+        if subscription.hash in self._subscriptions_of(client):
+            self._time_index[client].remove(subscription, self._subscribed_at[client, subscription.hash])
+            self._remove_subscription(client, subscription.hash)
+            self._routing.unsubscribe(client, subscription.hash)
 
-    def _forget(self, client: str, key: bytes) -> None:
-        wanted = self._filters[client].pop(key)
-        self._quota.remove(wanted)
-        del self._since[client, key]
+    def _remove_subscription(self, client: str, key: bytes) -> None:
+        subscription = self._filters[client].pop(key)
+        self._quota.remove(subscription)
+        del self._subscribed_at[client, key]
         self._env.record("unsubscribed", client=client, hash=key.hex())
 
     def subscriptions(self) -> list[tuple[str, Filter]]:
-        """Every (client, filter)."""
-        return [(client, wanted) for client, own in self._filters.items() for wanted in own.values()]
+        """Return all (client, filter) pairs."""
+        return [
+            (client, subscription) for client, filters in self._filters.items() for subscription in filters.values()
+        ]
 
-    def advertise(self, client: str, offered: Filter | str) -> Filter:
-        """Announce that the client may publish events that match the filter; doing so again changes nothing. Raises
-        FilterError for a bad filter, and ClientError."""
-        if isinstance(offered, str):
-            offered = parse(offered)
-        self._own(client)
-        if offered in self.advertising.of(client):
-            return offered
-        if why := why_unsatisfiable(offered):
-            raise ClientError(f"advertisement: found {why}; advertise a filter that your events match")
-        if exceeded := self.advertising.exceeded_by(offered):
+    def advertise(self, client: str, advertisement: Filter | str) -> Filter:
+        """Declare that the client may publish matching events. Return the parsed filter."""
+        if isinstance(advertisement, str):
+            advertisement = parse(advertisement)
+        self._subscriptions_of(client)
+        if advertisement in self.advertising.of(client):
+            return advertisement
+        if reason := why_unsatisfiable(advertisement):
+            raise ClientError(f"advertisement: found {reason}; advertise a filter that your events match")
+        if exceeded := self.advertising.exceeded_by(advertisement):
             unit, limit = exceeded
-            self._refuse("client_advertisements", f"{unit} in current and recently withdrawn advertisements", limit)
-        self._env.record("advertised", client=client, filter=str(offered), hash=offered.hash.hex())
-        self.advertising.add(client, offered)
-        return offered
+            self._raise_limit(
+                "client_advertisements", f"{unit} in current and recently withdrawn advertisements", limit
+            )
+        self._env.record("advertised", client=client, filter=str(advertisement), hash=advertisement.hash.hex())
+        self.advertising.add(client, advertisement)
+        return advertisement
 
-    def unadvertise(self, client: str, offered: Filter | str) -> bool:
-        """Withdraw an advertisement; returns False if the client does not have it."""
-        if isinstance(offered, str):
-            offered = parse(offered)
-        self._own(client)
-        if offered not in self.advertising.of(client):
+    def unadvertise(self, client: str, advertisement: Filter | str) -> bool:
+        """Withdraw an advertisement. Return False if the client does not have it."""
+        if isinstance(advertisement, str):
+            advertisement = parse(advertisement)
+        self._subscriptions_of(client)
+        if advertisement not in self.advertising.of(client):
             return False
-        self._env.record("unadvertised", client=client, hash=offered.hash.hex())
-        self.advertising.remove(client, offered)
+        self._env.record("unadvertised", client=client, hash=advertisement.hash.hex())
+        self.advertising.remove(client, advertisement)
         return True
 
     def publish(self, client: str, attributes: Mapping[str, object], payload: bytes = b"") -> EventId:
-        """Publish an event and return its id. Raises FilterError for attributes outside the language's bounds, and
-        ClientError."""
-        self._own(client)
+        """Publish an event and return its id."""
+        self._subscriptions_of(client)
         check_attributes(attributes)
-        checked = cast(Attributes, dict(attributes))  # a copy, since the caller may change its own
+        checked = cast(Attributes, dict(attributes))  # copied, because the caller may reuse the mapping
         if len(payload) > MAX_PAYLOAD:
             raise ClientError(
                 f"payload: found {len(payload)} bytes; expected at most {MAX_PAYLOAD}, or publish a reference instead"
@@ -178,58 +188,141 @@ class LocalClients:
                 "a reference instead"
             )
         self._check_advertised(client, checked)
-        if self._sequence == LAST_EVENT:
-            raise ClientError(f"this node has published {LAST_EVENT:,} events, the most in one life; restart it")
+        if self._sequence == MAX_SEQUENCE:
+            raise ClientError(
+                f"this node has published {MAX_SEQUENCE:,} events, the limit between restarts; restart it"
+            )
         self._sequence += 1
-        name = EventId(*self._local, self._sequence)
-        event = wire.Event(*name, self._env.now(), 0, checked, payload)
+        event_id = EventId(*self._local, self._sequence)
+        event = wire.Event(*event_id, self._env.now(), 0, checked, payload)
         self._env.record(
-            "published", client=client, event=str(name), attributes=attributes_as_record(checked), bytes=len(payload)
+            "published",
+            client=client,
+            event=str(event_id),
+            attributes=attributes_as_record(checked),
+            bytes=len(payload),
         )
         self._routing.publish(event if self._signer is None else self._signer.sign(event))
-        return name
+        return event_id
 
     def wanted_at(self, client: str, attributes: Attributes, published_at: float) -> bool:
-        """Whether the client subscribed to such an event before it was published, at `published_at` (s by this node's
-        clock)."""
-        return any(cast(float, since) <= published_at for since in self._times[client].match(attributes))
+        """Return whether a matching subscription of the client existed at `published_at` (s)."""
+        return any(cast(float, since) <= published_at for since in self._time_index[client].match(attributes))
 
     def deliver(self, client: str, event: wire.Event, recovered: bool = False) -> None:
-        """Deliver an event that the client wants and has not had, from the routing or late from a recovery."""
-        name = id_of(event)
-        if self._deliver[client][recovered](event) is False:
+        """Pass an event to the client's callback, and record the outcome."""
+        event_id = str(id_of(event))
+        if self._callbacks[client][recovered](event) is False:
             self._env.record("undelivered", client=client, **record_fields(event))
             return
         self._env.record(
             "delivered",
             client=client,
-            event=str(name),
+            event=str(event_id),
             hops=event.hop_count,
             published=event.published,
             recovered=recovered,
         )
 
     def _check_advertised(self, client: str, attributes: Attributes) -> None:
-        """Raises ClientError unless the client may publish such an event."""
-        own = self.advertising.of(client)
-        if not own and self._must_advertise:
+        filters = self.advertising.of(client)
+        if not filters and self._must_advertise:
             raise ClientError(
                 'event: found no advertisement of this client, which node.advertisements = "on" requires; '
                 "advertise first, with `roamcast pub --advertise FILTER` or `client.advertise(FILTER)`"
             )
-        if own and not any(offered.matches(attributes) for offered in own):
-            shown = shorten(" or ".join(map(str, own)), LONGEST_SHOWN, placeholder=" ...")
+        if filters and not any(advertisement.matches(attributes) for advertisement in filters):
+            shown = shorten(" or ".join(map(str, filters)), MAX_SHOWN, placeholder=" ...")
             raise ClientError(
                 f"event: found attributes outside what this client advertised ({shown}); "
                 "correct the event, or advertise a filter that matches it"
             )
 
-    def _own(self, client: str) -> dict[bytes, Filter]:
+    def _subscriptions_of(self, client: str) -> dict[bytes, Filter]:
         try:
             return self._filters[client]
         except KeyError:
             raise ClientError(f"client {client!r} is not attached; attach it first") from None
 
-    def _refuse(self, name: str, what: str, limit: int) -> None:
-        self._limiter.limit_reached(name, limit, what)
-        raise ClientError(f"{what}: the node allows at most {limit}; use fewer")
+    def _raise_limit(self, name: str, resource: str, limit: int) -> NoReturn:
+        self._limiter.limit_reached(name, limit, resource)
+        raise ClientError(f"{resource}: the node allows at most {limit}; use fewer")
+
+
+class LocalAdvertisements:
+    """The advertisements of all local clients (jaeger-self-managing-thesis, section 3.4.2).
+
+    The routing, if given, learns of each distinct filter once. A withdrawn filter lingers for one to two times
+    `replay_window`. A program can therefore advertise, publish and exit at once: subscriptions still reach this node
+    and fetch the event by backfill.
+    """
+
+    def __init__(self, endpoint: LocalNode, routing: Advertiser | None) -> None:
+        self._env = endpoint.env
+        self._linger = endpoint.config.replay_window
+        self._routing = routing
+        self._by_client: dict[str, dict[Filter, None]] = {}
+        self._reference_counts: Counter[Filter] = Counter()  # 0 while the filter lingers
+        self._quota = capacity.FilterQuota(capacity.CLIENT_ADVERTISEMENTS)
+        self._lingering: dict[Filter, bool] = {}  # has a timer; True if withdrawn again since the timer was set
+        self._observer: FilterObserver = lambda *_: None
+
+    def watch(self, observer: FilterObserver) -> None:
+        """Report the routed advertisements to `observer`, now and at every change."""
+        self._observer = observer
+        if self._routing is not None:
+            for advertisement in self._reference_counts:
+                observer(PUBLISHERS, advertisement, True)
+
+    def of(self, client: str) -> Collection[Filter]:
+        """Return a live view of the client's advertisements."""
+        return self._by_client.get(client, ())
+
+    def exceeded_by(self, advertisement: Filter) -> tuple[str, int] | None:
+        """Return the unit and value of a limit that the advertisement would exceed, or None."""
+        return None if advertisement in self._reference_counts else self._quota.exceeded_by(advertisement)
+
+    def add(self, client: str, advertisement: Filter) -> None:
+        """Add a filter that the client does not advertise yet."""
+        self._by_client.setdefault(client, {})[advertisement] = None
+        if self._routing is not None and advertisement not in self._reference_counts:
+            self._routing.advertise(advertisement)
+            self._observer(PUBLISHERS, advertisement, True)
+        if advertisement not in self._reference_counts:
+            self._quota.add(advertisement)
+        self._reference_counts[advertisement] += 1
+
+    def refresh(self) -> None:
+        """Renew every advertisement, including those that linger."""
+        if self._routing is not None:
+            for advertisement in self._reference_counts:
+                self._routing.advertise(advertisement)
+
+    def remove(self, client: str, advertisement: Filter) -> None:
+        """Remove a filter that the client advertises."""
+        del self._by_client[client][advertisement]
+        if not self._by_client[client]:
+            del self._by_client[client]
+        self._reference_counts[advertisement] -= 1
+        if self._reference_counts[advertisement]:
+            return
+        if self._routing is None:
+            del self._reference_counts[advertisement]
+            self._quota.remove(advertisement)
+        elif advertisement in self._lingering:
+            self._lingering[advertisement] = True  # at most one timer per filter
+        else:
+            self._set_timer(self._routing, advertisement)
+
+    def _set_timer(self, routing: Advertiser, advertisement: Filter) -> None:
+        self._lingering[advertisement] = False
+        self._env.call_later(self._linger, lambda: self._expired(routing, advertisement))
+
+    def _expired(self, routing: Advertiser, advertisement: Filter) -> None:
+        if self._lingering.pop(advertisement):
+            self._set_timer(routing, advertisement)
+        elif not self._reference_counts[advertisement]:
+            del self._reference_counts[advertisement]
+            self._quota.remove(advertisement)
+            routing.unadvertise(advertisement.hash)
+            self._observer(PUBLISHERS, advertisement, False)

@@ -1,11 +1,11 @@
-"""Reports a neighbor whose routing settings differ from this node's, because events would be lost in silence.
+"""Detects settings that do not fit the network, which would otherwise lose events silently.
 
-Nodes with leases, advertisements, hierarchical routing or simple forwarding send SETTINGS over each new link. Other
-nodes only reply, to SETTINGS or to a message that none of their parts takes, so a network without these features sends
-nothing extra. The link stays open, which lets you change one node at a time. Parts that send the same messages go
-unnoticed here; `collect` compares all shared settings.
+Nodes with leases, advertisements, hierarchical routing or simple forwarding send SETTINGS on each new link. Other nodes
+send it only in reply to SETTINGS or to a message without a handler, so a default network has no overhead. The link
+stays open, so that nodes can be reconfigured one at a time. Protocols that use the same messages are not distinguished
+here; `roamcast collect` compares all shared settings.
 
-Nodes with different trees or roots form no link. Their beacons, and the messages that no part takes, give them away.
+Nodes with different trees or roots form no link. Their beacons and unhandled messages reveal the difference.
 """
 
 from __future__ import annotations
@@ -17,21 +17,21 @@ from roamcast.node.schema.config import defaults
 from roamcast.node.types import LinkId, NodeId
 from roamcast.node.util.containers import SeenSet
 
-REMEMBERED = 256  # links, and reported differences
-LONGEST = 32  # bytes of a value, as in schema/messages.toml
-_TELLING = {("advertisements", "on"), ("forwarding", "simple"), ("strategy", "hierarchical")}
-_COMMON = ("strategy", "forwarding", "advertisements")
-# Keys of the parts that only subscription forwarding has. SETTINGS leaves out defaults at the end.
-_PARTS = ("recovery", "reconcile", "optimize", "make_before_break")
-# Messages outside links that a node sends only with this tree.
-_OF_TREE = {wire.Join: "maodv", wire.Rreq: "maodv", wire.AskPlace: "colored", wire.Flood: "none"}
+MAX_TRACKED = 256  # links, and reported differences
+MAX_VALUE_BYTES = 32  # as in schema/messages.toml
+_ANNOUNCED_CHOICES = {("advertisements", "on"), ("forwarding", "simple"), ("strategy", "hierarchical")}
+_COMMON_KEYS = ("strategy", "forwarding", "advertisements")
+# These apply only to subscription forwarding. SETTINGS omits trailing defaults.
+_PROTOCOL_KEYS = ("recovery", "reconcile", "optimize", "make_before_break")
+# Hop messages that reveal the sender's tree protocol.
+_TREE_BY_MESSAGE = {wire.Join: "maodv", wire.Rreq: "maodv", wire.AskPlace: "colored", wire.Flood: "none"}
 
 
-def shared(config: NodeConfig) -> dict[str, str]:
-    """The settings that all nodes should have in common, as text by key."""
-    values = {key: getattr(config, key) for key in _COMMON}
+def _shared_settings(config: NodeConfig) -> dict[str, str]:
+    """Return the settings that all nodes must share, as text by key."""
+    values = {key: getattr(config, key) for key in _COMMON_KEYS}
     if config.strategy == "subscription":
-        values |= {key: getattr(config, key) for key in _PARTS}
+        values |= {key: getattr(config, key) for key in _PROTOCOL_KEYS}
     if config.strategy in ("leased", "wrapped"):
         values |= {key: f"{getattr(config, key):g}" for key in ("lease", "refresh")}
         values["hierarchical"] = str(config.hierarchical).lower()
@@ -41,60 +41,61 @@ def shared(config: NodeConfig) -> dict[str, str]:
 
 
 def _printable(text: str) -> str:
-    return ascii(text)[1:-1][:LONGEST]
+    return ascii(text)[1:-1][:MAX_VALUE_BYTES]
 
 
 class SettingsCheck:
-    """Records `settings_differ` once per neighbor and key."""
+    """Records `settings_differ` once per neighbor and key, and `diameter_exceeded`."""
 
-    def __init__(self, endpoint: LocalNode, channels: Channels) -> None:
+    def __init__(self, endpoint: LocalNode, channels: Channels, check_diameter: bool) -> None:
         self._endpoint = endpoint
         self._channels = channels
-        self._ours = ours = shared(endpoint.config)
-        self._speaks_first = "lease" in ours or not _TELLING.isdisjoint(ours.items())
-        self._told: SeenSet[LinkId] = SeenSet(REMEMBERED)
-        self._reported: SeenSet[tuple[NodeId, str]] = SeenSet(REMEMBERED)
+        self._ours = ours = _shared_settings(endpoint.config)
+        self._initiates = "lease" in ours or not _ANNOUNCED_CHOICES.isdisjoint(ours.items())
+        self._announced: SeenSet[LinkId] = SeenSet(MAX_TRACKED)
+        self._reported: SeenSet[tuple[NodeId, str]] = SeenSet(MAX_TRACKED)
+        self._longest_path = endpoint.config.diameter if check_diameter else 0  # hops; 0 turns the check off
         self.link_handlers: LinkHandlers = {wire.Settings: self._received}
 
-    def gained(self, link: LinkId) -> None:
-        if self._speaks_first:
-            self.tell(link)
+    def link_gained(self, link: LinkId) -> None:
+        if self._initiates:
+            self.announce(link)
 
-    def tell(self, link: LinkId) -> None:
+    def announce(self, link: LinkId) -> None:
         """Send SETTINGS, once for each link."""
-        if self._told.add_if_new(link):
-            told = dict(self._ours)
-            while (last := next(reversed(told))) in _PARTS and told[last] == defaults()[last]:
-                del told[last]
-            self._channels.send([link], wire.Settings(tuple(told.values())))
+        if self._announced.add_if_new(link):
+            values = dict(self._ours)
+            while (last := next(reversed(values))) in _PROTOCOL_KEYS and values[last] == defaults()[last]:
+                del values[last]
+            self._channels.send([link], wire.Settings(tuple(values.values())))
 
     def _received(self, link: LinkId, message: wire.Settings) -> None:
-        self.tell(link)
+        self.announce(link)
         neighbor = link.other_end(self._endpoint.local.node)
         theirs = dict(zip(self._ours, message.values))
         if "subscription" in (strategies := {theirs.get("strategy"), self._ours["strategy"]}):
             if len(strategies) == 1:
-                theirs |= {key: defaults()[key] for key in _PARTS if key not in theirs}
-            else:  # the later values are of other keys
-                theirs = {key: theirs[key] for key in _COMMON if key in theirs}
+                theirs |= {key: defaults()[key] for key in _PROTOCOL_KEYS if key not in theirs}
+            else:  # the remaining values belong to other keys
+                theirs = {key: theirs[key] for key in _COMMON_KEYS if key in theirs}
         for key, value in theirs.items():
             self._compare(neighbor, key, self._ours[key], value)
 
-    def watching(self, handlers: LinkHandlers) -> LinkHandlers:
-        """Handlers that stand in for these. The routing takes tagged events, but only a node that pulls tags them."""
+    def wrap_handlers(self, handlers: LinkHandlers) -> LinkHandlers:
+        """Return the handlers with a check for TAGGED_EVENT, which all nodes route but only pull recovery sends."""
         handler = handlers.get(wire.TaggedEvent)
         if handler is None or self._endpoint.config.recovery not in ("none", "push"):
-            return {}
+            return handlers
 
         def tagged(link: LinkId, message: wire.Message) -> None:
-            self.tell(link)
+            self.announce(link)
             handler(link, message)
 
-        return {wire.TaggedEvent: tagged}
+        return {**handlers, wire.TaggedEvent: tagged}
 
-    def misplaced(self, neighbor: NodeId, message: wire.Message) -> None:
-        """No part takes this message of a two-way neighbor."""
-        if theirs := _OF_TREE.get(type(message)):
+    def unhandled_message(self, neighbor: NodeId, message: wire.Message) -> None:
+        """Infer a two-way neighbor's settings from a hop message that has no handler here."""
+        if theirs := _TREE_BY_MESSAGE.get(type(message)):
             self._compare(neighbor, "tree", self._endpoint.config.tree, theirs)
         elif type(message) is wire.Once:
             self._compare(neighbor, "retransmission", "true", "false")
@@ -105,6 +106,12 @@ class SettingsCheck:
             self._compare(neighbor, "root", str(config.root), str(hello.leader))
         elif config.tree == "none" and hello.leader != neighbor:
             self._compare(neighbor, "tree", "none", "maodv or colored")
+
+    def path_observed(self, hops: int) -> None:
+        """Record a path longer than `diameter`. Self-stabilization assumes that bound, but no tree enforces it."""
+        if 0 < self._longest_path < hops:
+            self._longest_path = hops
+            self._endpoint.env.record("diameter_exceeded", hops=hops)
 
     def _compare(self, neighbor: NodeId, key: str, ours: str, theirs: str) -> None:
         if theirs != ours and self._reported.add_if_new((neighbor, key)):

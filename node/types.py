@@ -1,20 +1,18 @@
-"""Names of things that outlive one message: nodes, tree links, events.
-
-The text forms are the ones that records carry, so that the analysis joins on plain strings.
-"""
+"""Identifiers of nodes, links and events, and routes. Records carry the identifiers in their `str` form."""
 
 from __future__ import annotations
 
 from typing import NamedTuple, final
 
 NodeId = int  # 0 <= id < 2**32, unique in a network
-Epoch = int  # 1 <= epoch < 2**32, another at every start of a node: higher, or with a group key any
+Epoch = int  # 1 <= epoch < 2**32; changes at every start: it increases, or is random with a group key
+Route = tuple[NodeId, ...]
 
-DEVICE_PREFIX = "@"  # of what the routing calls a device (node/roaming/session.py)
+DEVICE_PREFIX = "@"  # starts the client name of a roaming device in routing tables
 
 
 class Peer(NamedTuple):
-    """One life of one node: an id and the boot epoch it lives in."""
+    """One incarnation of a node."""
 
     node: NodeId
     epoch: Epoch
@@ -22,10 +20,9 @@ class Peer(NamedTuple):
 
 @final
 class LinkId(NamedTuple):
-    """One incarnation of a tree link; `low < high`, the link token comes from the handshake.
+    """One incarnation of a link. `low < high`, and the token comes from the handshake.
 
-    Tables are keyed by this, never by the neighbor: over radio the same neighbor comes back
-    within a timer more often than not (docs/development/design.md: links have incarnations).
+    Tables are keyed by link, never by neighbor: over radio, a lost neighbor often returns before its timers expire.
     """
 
     low: NodeId
@@ -36,15 +33,15 @@ class LinkId(NamedTuple):
     def between(cls, a: NodeId, b: NodeId, link_token: int) -> LinkId:
         return cls(a, b, link_token) if a < b else cls(b, a, link_token)
 
-    def other_end(self, near: NodeId) -> NodeId:
-        return self.high if near == self.low else self.low
+    def other_end(self, node: NodeId) -> NodeId:
+        return self.high if node == self.low else self.low
 
     def __str__(self) -> str:
         return f"{self.low}-{self.high}.{self.link_token:08x}"
 
 
 class EventId(NamedTuple):
-    """A published event, known for ever by (source, boot epoch, sequence number)."""
+    """The globally unique id of an event."""
 
     source: NodeId
     epoch: Epoch
@@ -54,26 +51,23 @@ class EventId(NamedTuple):
         return f"{self.source}.{self.epoch}.{self.sequence}"
 
 
-Route = tuple[NodeId, ...]
-
-
 def route_index(route: Route, local: NodeId, sender: NodeId) -> int:
-    """Index of this node in a route to follow, along which `sender` has passed the message on: it stands right before
-    this node, and nobody stands there twice. 0 for a route that cannot be, since whoever begins it receives nothing."""
-    at = route.index(local) if local in route else 0
-    return at if at and route[at - 1] == sender and len(set(route)) == len(route) else 0
+    """Return this node's index in a received source route, or 0 if the route is invalid.
 
-
-def tree_path(near: Route, far: Route) -> Route:
-    """The path in a tree from one node to another, both included, by their paths towards its root, themselves first;
-    empty where these do not meet."""
-    up = next((at for at, node in enumerate(near) if node in far), None)
-    if up is None:
-        return ()
-    return (*near[:up], *reversed(far[: far.index(near[up]) + 1]))
+    A valid route has no loop and lists `sender` directly before this node.
+    """
+    index = route.index(local) if local in route else 0
+    return index if index and route[index - 1] == sender and len(set(route)) == len(route) else 0
 
 
 def is_valid_route_record(route: Route, local: NodeId, sender: NodeId) -> bool:
-    """Whether a message can have come by this route, to which each node has added itself: `sender` at last, nobody
-    twice, and this node not yet."""
+    """Return whether a route that was recorded hop by hop ends at `sender`, and has no loop with this node added."""
     return route[-1:] == (sender,) and local not in route and len(set(route)) == len(route)
+
+
+def tree_path(first: Route, second: Route) -> Route:
+    """Return the path between two nodes, given the path from each to the root, or () if those paths do not meet."""
+    ancestor = next((node for node in first if node in second), None)
+    if ancestor is None:
+        return ()
+    return (*first[: first.index(ancestor)], ancestor, *reversed(second[: second.index(ancestor)]))

@@ -1,4 +1,4 @@
-"""A memory that is bounded: of more than it holds, what was remembered longest ago is forgotten."""
+"""Containers of bounded size."""
 
 from __future__ import annotations
 
@@ -8,29 +8,28 @@ from typing import TypeVar
 K = TypeVar("K")
 V = TypeVar("V")
 
-LATELY = 5.0  # s; far longer than a copy of a message is under way
+KEY_LIFETIME = 5.0  # s; far longer than a message is in transit
 
 
 class BoundedDict(OrderedDict[K, V]):
-    """A dict of at most `most` entries, the one remembered longest ago first. (A plain dict that loses its first
-    entries is slow to find the next one.)"""
+    """An ordered dict that `put` keeps within `capacity` entries by evicting the oldest."""
 
-    def __init__(self, most: int) -> None:
+    def __init__(self, capacity: int) -> None:
         super().__init__()
-        self.most = most
+        self.capacity = capacity
 
     def put(self, key: K, value: V) -> tuple[K, V] | None:
-        """Enter it, or enter it anew; what had to be forgotten for it."""
+        """Store the entry as the newest. Return the evicted entry, if any."""
         self[key] = value
         self.move_to_end(key)
-        return self.popitem(last=False) if len(self) > self.most else None
+        return self.popitem(last=False) if len(self) > self.capacity else None
 
 
 class SeenSet(BoundedDict[K, None]):
-    """What has come before."""
+    """Detects duplicates among the most recently added keys."""
 
     def add_if_new(self, key: K) -> bool:
-        """Remember it; False if it has come before, as far back as is remembered."""
+        """Add the key and return True, or return False if it is present."""
         if key in self:
             return False
         self.put(key, None)
@@ -38,23 +37,24 @@ class SeenSet(BoundedDict[K, None]):
 
 
 class ExpiringSet(BoundedDict[K, float]):
-    """What has come within LATELY seconds. For numbers that count up: a forger can claim them in advance, and `SeenSet`
-    would keep his claims until their owner gets there."""
+    """A SeenSet whose keys expire, so that a forged future sequence number cannot block the genuine one."""
 
     def add_if_new(self, key: K, now: float) -> bool:
-        """Remember it; False if it has come lately, as far back as is remembered."""
-        if key in self and now - self[key] < LATELY:
+        """Add the key and return True, or return False if it was added within KEY_LIFETIME of `now` (s)."""
+        if key in self and now - self[key] < KEY_LIFETIME:
             return False
         self.put(key, now)
         return True
 
 
-Window = tuple[int, int]  # the highest number; bits: bit i is set when `highest - i` has come
+Window = tuple[int, int]  # the highest number, and a bitmap whose bit i marks `highest - i` as received
 
 
 def update_window(highest: int, bits: int, number: int, mask: int) -> Window | None:
-    """The window with this number in it, None if it has come before. `mask`: as many ones as the window is wide; the
-    number must not lie below that."""
+    """Add a sequence number to an anti-replay window (RFC 4303, section 3.4.3). Return None for a duplicate.
+
+    `mask` has a one for each position of the window. The number must not lie below the window.
+    """
     ahead = number - highest
     if ahead > 0:
         return number, (bits << ahead | 1) & mask if ahead < mask.bit_length() else 1

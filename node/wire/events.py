@@ -1,4 +1,4 @@
-"""A published event of either kind: plain, or tagged with the data that recovery needs (node/recovery/)."""
+"""Helpers for both kinds of event: EVENT, and TAGGED_EVENT, which adds the data that pull recovery needs."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from typing import NamedTuple, TypeAlias
 from roamcast.node import wire
 from roamcast.node.types import EventId
 
-ENTRY = 200  # bytes that what holds an event takes for it, counted in
-OLDEST = (1 << 32) - 1  # ms
-COUNTER = 21  # bytes of a filter's hash and number
+ENTRY_OVERHEAD = 200  # bytes of bookkeeping per stored event
+MAX_AGE = (1 << 32) - 1  # ms
+COUNTER_BYTES = 21  # a filter's hash and sequence number
 
 AnyEvent: TypeAlias = "wire.Event | wire.TaggedEvent"
 EventVersion: TypeAlias = bytes
@@ -19,17 +19,17 @@ _VERSION, _KEY = struct.Struct("!IIId"), struct.Struct("!IIQ")
 
 
 def id_of(event: AnyEvent) -> EventId:
-    """The event's permanent id; both kinds of event begin with these fields."""
+    """Return the event's id."""
     return EventId(event[0], event[1], event[2])
 
 
 def record_fields(event: AnyEvent) -> dict[str, object]:
-    """The fields by which a record names an event. Its time tells it from a forged one with its id."""
+    """Return the fields that identify an event in a record. The time distinguishes a forgery with the same id."""
     return {"event": str(id_of(event)), "published": round(event.published, 6)}
 
 
 def carried_event_id(message: wire.Message) -> str | None:
-    """The id of the event that a message is or carries."""
+    """Return the id of the event that a message is or wraps, if any."""
     inner = message.event if type(message) is wire.Late else message
     if type(message) is wire.Gray or type(message) is wire.InColor:
         inner = message.message
@@ -37,34 +37,33 @@ def carried_event_id(message: wire.Message) -> str | None:
 
 
 def version_of(event: AnyEvent) -> EventVersion:
-    """Its id and time of publication. A forger can claim an id in advance, but not the time (routing/duplicates.py).
-    As bytes, whose hash is salted: a forger could give thousands of tuples one hash, and make a dict quadratic."""
+    """Return the id and publication time as a compact key. A forger can predict the id, but not the time."""
     return _VERSION.pack(*event[:4])
 
 
 def key_of(source: int, epoch: int, number: int) -> EventKey:
-    """An event's id, or its number for a filter, as the key of a dict. As bytes, for the same reason."""
+    """Return a compact key for an event's id, or for its sequence number under a filter."""
     return _KEY.pack(source, epoch, number)
 
 
 def age_of(published_at: float, now: float) -> int:
-    """The age as carried in messages: ms since publication. Different nodes' clocks are never compared."""
-    return min(max(round((now - published_at) * 1000), 0), OLDEST)
+    """Return the ms since publication. Messages carry ages because clocks are not synchronized."""
+    return min(max(round((now - published_at) * 1000), 0), MAX_AGE)
 
 
 class BufferedEvent(NamedTuple):
     """An event buffered for a recipient."""
 
     event: wire.Event
-    published_at: float | None = None  # when it was published (s), about, if it came late
+    published_at: float | None = None  # s; estimated, and set only for a late event
 
     def to_message(self, now: float) -> wire.Event | wire.Late:
-        """The event as a message."""
+        """Return the event, wrapped in LATE if it is late."""
         return self.event if self.published_at is None else wire.Late(age_of(self.published_at, now), self.event)
 
 
 def unwrap_event(message: wire.Message, now: float) -> BufferedEvent | None:
-    """The event that this message carries; None for any other kind of message."""
+    """Return the event in an EVENT or LATE message, or None for any other message."""
     if isinstance(message, wire.Event):
         return BufferedEvent(message)
     if isinstance(message, wire.Late) and isinstance(message.event, wire.Event):
@@ -73,15 +72,15 @@ def unwrap_event(message: wire.Message, now: float) -> BufferedEvent | None:
 
 
 def untagged(event: AnyEvent) -> wire.Event:
-    """The event as local clients receive it."""
+    """Return the event without recovery data, as clients receive it."""
     return event if isinstance(event, wire.Event) else wire.Event(*event[:7], event.signature)
 
 
 def size_of(event: AnyEvent) -> int:
-    """The approximate size of a stored event, in bytes."""
-    size = ENTRY + len(event.payload) + len(event.signature)
+    """Return the approximate size of a stored event, in bytes."""
+    size = ENTRY_OVERHEAD + len(event.payload) + len(event.signature)
     for name, value in event.attributes.items():
         size += len(name) + (len(value) if isinstance(value, (str, bytes)) else 8)
     if type(event) is wire.TaggedEvent:
-        size += COUNTER * len(event.counters)
+        size += COUNTER_BYTES * len(event.counters)
     return size

@@ -37,7 +37,7 @@ def work(world: RadioWorld, seconds: int, rate: int) -> None:
 def counted() -> None:
     """Under valgrind. Each fork starts with its parent's count, so one that does nothing gives the zero."""
     for on in (False, True):
-        with mock.patch("roamcast.node.broker.supplied", return_value={"exchanges"} if on else set()):
+        with mock.patch("roamcast.node.broker.enabled_features", return_value={"tables", *["exchanges"] * on}):
             world = RadioWorld(NODES)
         world.link(*range(NODES))
         for broker in world.brokers.values():

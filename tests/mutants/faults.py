@@ -10,8 +10,8 @@ _BY_FILE = {
         ("the chance is ignored", " and draws.random() < fault.chance", ""),
         ("a restart has no old state", "number, saved=saved", "number"),
     ],
-    "node/injection": [
-        ("messages are corrupted forever", " if self._env.now() < one[0]", ""),
+    "node/faults": [
+        ("messages are corrupted forever", " if self._env.now() < fault[0]", ""),
         ("events are corrupted too", "if control and damage.hits()", "if damage.hits()"),
         ("an injection looks like an ordinary change", "injected=True", "injected=False"),
         ("advertisement tables are not recorded", "self._routing.advertisement_snapshot()", "{}"),
@@ -20,7 +20,7 @@ _BY_FILE = {
         ("a session's new filter is not recorded", "self._watcher(session.hop, wanted, True)", "pass"),
         ("a session's withdrawal is not recorded", "self._watcher(session.hop, wanted, False)", "pass"),
     ],
-    "node/advertising": [("an advertisement never ends", "self._watcher(PUBLISHERS, offered, False)", "pass")],
+    "node/local_clients": [("an advertisement never ends", "self._observer(PUBLISHERS, advertisement, False)", "pass")],
     "analysis/routing": [
         ("subscriptions go down a hierarchy", "self.parents.get(i) == j", "self.parents.get(j) == i"),
         ("subscriptions need no advertisement", "wanted & offered", "wanted"),

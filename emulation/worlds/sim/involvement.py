@@ -118,7 +118,7 @@ class _TrackedLinks(ChannelManager):
 
 
 class _TrackedBroker(Broker):
-    channels = _TrackedLinks
+    channel_manager_class = _TrackedLinks
 
     def __init__(
         self, tracker: Involvement, node: NodeId, epoch: int, config: NodeConfig, env: Environment, decode: Decode
