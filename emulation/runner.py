@@ -25,7 +25,7 @@ from roamcast.emulation.workload import validation
 from roamcast.emulation.worlds.base import Notify, Refusal, Report, Run, World, WorldError
 from roamcast.mobility import plugins
 from roamcast.mobility.io.trace import CONTACTS, MOVEMENTS
-from roamcast.node import plugins as trial
+from roamcast.node import plugins as node_plugins
 from roamcast.node.config import NodeConfig
 from roamcast.node.schema import config
 from roamcast.topologies import Scenario, lint
@@ -41,7 +41,7 @@ LOG = "publications.csv"  # in a run directory: the log that is replayed
 
 def check(scenario: Scenario) -> None:
     """Run the validation that needs the node package. Raises WorkloadError, or PluginError for a bad plug-in."""
-    trial.check(NodeConfig(**scenario.node.model_dump()))
+    node_plugins.check(NodeConfig(**scenario.node.model_dump()))
     validation.check(scenario)
 
 

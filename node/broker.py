@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import asdict
+from functools import partial
 from typing import Any
 
 from roamcast.node import exchange, optimize, overlay, reconcile, recovery, wire
@@ -176,8 +177,27 @@ class Broker:
         # These see each message of a tree link before its handler does, and return True to consume the message.
         self._link_hooks = [self.exchange.received] if self.exchange else []
         self._new_link_callbacks = [self.settings_check.link_gained]
-        if self.signatures is not None and self.config.retransmission:
-            del self.hop_handlers[wire.Once]  # no channel would expose a true event that a forger brings first
+        if self.signatures is not None:
+            self._require_signatures(self.signatures)
+
+    def _require_signatures(self, signatures: Signatures) -> None:
+        """Verify events on all three paths: flooded, source-routed and over tree links."""
+
+        def hop(handler: Callable[[Peer, Any], None], sender: Peer, message: wire.Message) -> None:
+            if signatures.verify(message, sender.node):
+                handler(sender, message)
+
+        def routed(handler: Callable[[Route, Any], None], route: Route, message: wire.Message) -> None:
+            if signatures.verify(message, route[-2]):
+                handler(route, message)
+
+        self.hop_handlers |= {kind: partial(hop, handler) for kind, handler in self.routing.hop_handlers.items()}
+        self.routed_handlers = {kind: partial(routed, handler) for kind, handler in self.routed_handlers.items()}
+        self._link_hooks.insert(
+            0, lambda link, message: not signatures.verify(message, link.other_end(self.local.node))
+        )
+        if self.config.retransmission:  # ONCE would let an attacker inject a genuine event ahead of its channel
+            del self.hop_handlers[wire.Once]
 
     # ---- inputs from the world -------------------------------------------------------------------------------------
     def start(self) -> None:
@@ -219,7 +239,7 @@ class Broker:
             if handler is None:
                 self.endpoint.dropped("misplaced")
                 self._unhandled(sender, message)
-            elif self.signatures is None or self.signatures.verify(message, sender.node):
+            else:
                 handler(sender, message)
         return True
 
@@ -312,8 +332,6 @@ class Broker:
 
     # ---- LinkListener and SourceRouteListener ----------------------------------------------------------------------
     def link_message(self, link: LinkId, message: wire.Message) -> None:
-        if self.signatures is not None and not self.signatures.verify(message, link.other_end(self.local.node)):
-            return
         for hook in self._link_hooks:
             if hook(link, message):
                 return
@@ -339,8 +357,6 @@ class Broker:
         self.tree.link_heard(link)
 
     def routed_message(self, route: Route, message: wire.Message) -> None:
-        if self.signatures is not None and not self.signatures.verify(message, route[-2]):
-            return
         if handler := self.routed_handlers.get(type(message)):
             handler(route, message)
         else:

@@ -211,7 +211,7 @@ class LocalClients:
 
     def deliver(self, client: str, event: wire.Event, recovered: bool = False) -> None:
         """Pass an event to the client's callback, and record the outcome."""
-        event_id = str(id_of(event))
+        event_id = id_of(event)
         if self._callbacks[client][recovered](event) is False:
             self._env.record("undelivered", client=client, **record_fields(event))
             return

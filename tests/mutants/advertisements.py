@@ -5,7 +5,7 @@ from __future__ import annotations
 from tests.mutants import Mutant
 
 SUBSCRIPTIONS, ADVERTISEMENTS = "node/routing/advertisements.py", "node/routing/advertisements.py"
-LOCAL, CLIENTS, FILTERS = "node/advertising.py", "node/local_clients.py", "node/filters/covering.py"
+LOCAL, CLIENTS, FILTERS = "node/local_clients.py", "node/local_clients.py", "node/filters/covering.py"
 ANNOUNCER = "node/routing/announcer.py"
 
 MUTANTS = [
@@ -82,27 +82,31 @@ MUTANTS = [
         "the event of a program that exits at once is lost",
     ),
     Mutant(
-        "short lingering", LOCAL, "self._timed[offered] = True", "pass", "lingering counts from the first withdrawal"
+        "short lingering",
+        LOCAL,
+        "self._lingering[advertisement] = True",
+        "pass",
+        "lingering counts from the first withdrawal",
     ),
     Mutant(
         "renewal ignored",
         LOCAL,
-        "elif not self._holders[offered]:",
+        "elif not self._reference_counts[advertisement]:",
         "else:",
         "the timer withdraws an advertisement that is in use again",
     ),
-    Mutant("no limit", LOCAL, "self._quota.exceeded_by(offered)", "None", "clients can fill the memory"),
+    Mutant("no limit", LOCAL, "self._quota.exceeded_by(advertisement)", "None", "clients can fill the memory"),
     Mutant(
         "unadvertised publisher",
         CLIENTS,
-        "if not own and self._must_advertise:",
+        "if not filters and self._must_advertise:",
         "if False:",
         "an event is accepted and goes nowhere",
     ),
     Mutant(
         "outside the advertisement",
         CLIENTS,
-        "if own and not any(",
+        "if filters and not any(",
         "if False and not any(",
         "any advertisement allows any event",
     ),

@@ -22,13 +22,13 @@ def chain(nodes, **options):
 
 
 def settle(world, seconds=12.0):
-    """Long enough for beacons, elections and merges."""
+    """Wait for beacons, elections and merges."""
     world.run(seconds)
     assert_one_tree(world)
 
 
 def assert_one_tree(world):
-    """All running nodes, which hear each other somehow, are one tree whose two ends of each link agree."""
+    """Assert that all running nodes form one tree, and that both ends of each link agree."""
     links = world.tree_links()
     for node, own in links.items():
         for link in own:
@@ -67,7 +67,7 @@ def test_a_chain_becomes_a_tree_and_events_cross_it():
 
 
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
-def test_loss_delays_but_loses_nothing_on_a_standing_tree(forwarding):
+def test_datagram_loss_loses_no_event_on_a_stable_tree(forwarding):
     world = RadioWorld(9, seed=3, loss=0.15, forwarding=forwarding)
     for row in range(3):
         world.link(*range(3 * row, 3 * row + 3))
@@ -102,7 +102,7 @@ def test_a_tree_repairs_itself_around_a_broken_link_and_the_routes_follow():
     assert all(len(events) == 6 for events in got.values())
 
 
-def test_two_parts_lead_themselves_and_merge_when_they_meet():
+def test_two_partitions_elect_leaders_and_merge_when_they_meet():
     world = RadioWorld(6, seed=4)
     world.link(0, 1, 2)
     world.link(3, 4, 5)
@@ -118,7 +118,7 @@ def test_two_parts_lead_themselves_and_merge_when_they_meet():
     assert len(got) == 1
 
 
-def test_a_crashed_node_returns_with_a_new_epoch_and_finds_its_place():
+def test_a_crashed_node_rejoins_with_a_new_epoch():
     world = chain(3, seed=5)
     settle(world)
     got = attach(world, 2, "*")
@@ -135,7 +135,7 @@ def test_a_crashed_node_returns_with_a_new_epoch_and_finds_its_place():
     assert "restarted" in {record["reason"] for record in world.of_kind("neighbor_down")}
 
 
-def test_a_node_that_stops_says_so_and_its_links_end_at_once():
+def test_stopping_resets_all_links():
     world = chain(3, seed=6)
     settle(world)
     world.stop(1)
@@ -145,9 +145,8 @@ def test_a_node_that_stops_says_so_and_its_links_end_at_once():
     assert world.tree_links() == {0: set(), 2: set()}
 
 
-def test_a_tree_link_over_bad_air_does_not_flap():
-    """A third of all datagrams get lost each way, and the MAC repeats none. The channel has its own measure
-    of bad luck (test_links.py)."""
+def test_a_lossy_tree_link_does_not_flap():
+    """30 % of the datagrams are lost in each direction, without MAC retries."""
     world = RadioWorld(2, seed=5, loss=0.3, tries=1)
     world.link(0, 1)
     world.run(1500.0)
@@ -197,55 +196,57 @@ def test_same_seed_same_records():
 
 
 # ---- the oracle, over the radio ------------------------------------------------------------------------
-def minimal_cover(wanted):
+def minimal_cover(filters):
     return {
         key: f
-        for key, f in wanted.items()
-        if not any(other != key and covers(g, f) and (other < key or not covers(f, g)) for other, g in wanted.items())
+        for key, f in filters.items()
+        if not any(other != key and covers(g, f) and (other < key or not covers(f, g)) for other, g in filters.items())
     }
 
 
-def told(world, subscribed, node, to):
-    """What `node` should have told its tree neighbor `to`, from scratch."""
-    wanted = {f.hash: f for f in subscribed[node]}
+def expected_filters(world, subscribed, node, to):
+    """Compute from scratch the filters that `node` should have announced to its tree neighbor `to`."""
+    filters = {f.hash: f for f in subscribed[node]}
     for link in world.brokers[node].routing.links:
         other = link.other_end(node)
         if other != to:
-            wanted |= told(world, subscribed, other, node)
-    return minimal_cover(wanted) if world.config.forwarding == "covering" else wanted
+            filters |= expected_filters(world, subscribed, other, node)
+    return minimal_cover(filters) if world.config.forwarding == "covering" else filters
 
 
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
 @pytest.mark.parametrize("seed", range(3))
-def test_tables_equal_those_from_scratch_after_walking_about(seed, forwarding):
-    """Ten hosts walk, subscribe, take back and publish, over 10 % loss and without the digest that heals."""
+def test_tables_match_the_oracle_after_random_movement(seed, forwarding):
+    """Ten hosts move, subscribe, unsubscribe and publish, with 10 % loss and no table digests."""
     world = RadioWorld(10, seed=seed, loss=0.1, forwarding=forwarding, digest=False)
-    chance = random.Random(f"walk {seed}")
-    places = {node: [chance.uniform(0, 3), chance.uniform(0, 3)] for node in range(10)}
+    rng = random.Random(f"walk {seed}")
+    positions = {node: [rng.uniform(0, 3), rng.uniform(0, 3)] for node in range(10)}
     filters = [parse(text) for text in ("x > 1", "x > 3", "x > 5", "x = 4", 'kind = "a"', "*", "x in [4, 5]")]
     subscribed = {node: set() for node in range(10)}
     got = {node: attach(world, node) for node in range(10)}
     for step in range(200):
-        for node, place in places.items():
-            place[:] = [min(max(at + chance.gauss(0, 0.06), 0.0), 3.0) for at in place]
+        for node, position in positions.items():
+            position[:] = [min(max(at + rng.gauss(0, 0.06), 0.0), 3.0) for at in position]
         radius = 1.3 if step < 199 else 5.0
-        world.hears = {a: {b for b in places if a != b and math.dist(places[a], places[b]) < radius} for a in places}
-        node, wanted = chance.randrange(10), chance.choice(filters)
-        if chance.random() < 0.5:
-            world.brokers[node].subscribe("c", wanted)
-            subscribed[node].add(wanted)
-        elif chance.random() < 0.5:
-            world.brokers[node].unsubscribe("c", wanted)
-            subscribed[node].discard(wanted)
-        world.brokers[node].publish("c", {"x": chance.randrange(8)})
+        world.hears = {
+            a: {b for b in positions if a != b and math.dist(positions[a], positions[b]) < radius} for a in positions
+        }
+        node, subscription = rng.randrange(10), rng.choice(filters)
+        if rng.random() < 0.5:
+            world.brokers[node].subscribe("c", subscription)
+            subscribed[node].add(subscription)
+        elif rng.random() < 0.5:
+            world.brokers[node].unsubscribe("c", subscription)
+            subscribed[node].discard(subscription)
+        world.brokers[node].publish("c", {"x": rng.randrange(8)})
         world.run(0.4)
     world.run(30.0)
     assert_one_tree(world)
     assert len(world.of_kind("link_lost")) > 5, "they hardly moved"
     for node, broker in world.brokers.items():
         for link in broker.routing.links:
-            far = link.other_end(node)
-            assert broker.routing.table.filters_of(link) == told(world, subscribed, far, node)
+            peer = link.other_end(node)
+            assert broker.routing.table.filters_of(link) == expected_filters(world, subscribed, peer, node)
     delivered = Counter((record["node"], record["event"]) for record in world.of_kind("delivered"))
     assert max(delivered.values()) == 1, "nothing twice"
     for events in got.values():
@@ -280,8 +281,8 @@ def test_malformed_and_replayed_datagrams_are_counted_and_change_nothing():
     world.run(2.0)
     broker.datagram_received = arrive
     before, dropped, sent = state_of(broker), drops(world, 0), broker.endpoint.counter
-    chance = random.Random(1)
-    bad = [b"", b"Rc", chance.randbytes(5000)] + [chance.randbytes(50) for _ in range(50)]
+    rng = random.Random(1)
+    bad = [b"", b"Rc", rng.randbytes(5000)] + [rng.randbytes(50) for _ in range(50)]
     bad += [heard[-1][:cut] for cut in range(len(heard[-1]))]
     for datagram in bad:
         broker.datagram_received(datagram)
@@ -293,13 +294,13 @@ def test_malformed_and_replayed_datagrams_are_counted_and_change_nothing():
     assert new["stale"] == len(heard) and new.total() == len(bad) + len(heard)
 
 
-class Hostile:
+class MessageFuzzer:
     """Well-formed messages with values that no honest node sends, made of ids and link tokens near the real ones."""
 
-    def __init__(self, chance, world, sender):
-        self.chance = chance
+    def __init__(self, rng, world, sender):
+        self.rng = rng
         self.numbers = [0, 1, 2, 3, 4, 7, 64, 255, 2**16 - 1, 2**32 - 1]
-        self.channels = []  # (far end, link_token, sequence number that it waits for)
+        self.channels = []  # (peer end, link_token, sequence number that it waits for)
         for node, broker in world.brokers.items():
             for link in broker.routing.links:
                 self.numbers += [link.link_token, broker.links.received_position(link)]
@@ -312,11 +313,11 @@ class Hostile:
         cls = getattr(wire, table.class_name)
         message = cls(*[self.value(field.type) for field in table.fields])
         if self.channels and hasattr(message, "recipients"):
-            message = message._replace(recipients=[self.chance.choice(self.channels)])
+            message = message._replace(recipients=[self.rng.choice(self.channels)])
         return message
 
     def value(self, kind):
-        choice, bound = self.chance.choice, self.chance.randint(0, 4)
+        choice, bound = self.rng.choice, self.rng.randint(0, 4)
         if kind.kind in schema.UNSIGNED:
             return choice(self.numbers)
         return {
@@ -324,7 +325,7 @@ class Hostile:
             "tuple": lambda: tuple(self.value(item) for item in kind.items),
             "optional": lambda: self.value(kind.items[0]) if bound else None,
             "text": lambda: choice(["", "busy", "met"]),
-            "bytes": lambda: self.chance.randbytes(min(8, kind.bound)),
+            "bytes": lambda: self.rng.randbytes(min(8, kind.bound)),
             "f64": lambda: choice([0.0, -1.0, 1e300]),
             "bool": lambda: bool(bound % 2),
             "attributes": lambda: {"x": bound},
@@ -340,12 +341,12 @@ def test_a_hostile_tree_neighbor_neither_crashes_a_node_nor_keeps_it_from_healin
     settle(world)
     for node in range(4):
         attach(world, node, f"x = {node}", client="honest")
-    chance = random.Random(seed)
+    rng = random.Random(seed)
     tables = list(schema.messages().values())
     sent = 0
     for _ in range(2000):
         try:
-            message = Hostile(chance, world, 1).message(chance.choice(tables))
+            message = MessageFuzzer(rng, world, 1).message(rng.choice(tables))
             world.brokers[1].endpoint.broadcast(message)
             sent += 1
         except ValueError:
@@ -354,17 +355,17 @@ def test_a_hostile_tree_neighbor_neither_crashes_a_node_nor_keeps_it_from_healin
     assert sent > 500
     world.run(40.0)
     assert_one_tree(world)
-    world.run(60.0)  # digests and snapshots mend what forged channel messages did
+    world.run(60.0)  # digests and snapshots repair what forged channel messages did
     assert_one_tree(world)
     for broker in world.brokers.values():
         local = {f"x = {node}" for node in range(4)}
         assert {str(f) for _, f in broker.routing.table} == local
-        for link, told in broker.routing.links.items():
-            far = world.brokers[link.other_end(broker.local.node)]
-            assert told.filters == far.routing.table.filters_of(link)
+        for link, announced in broker.routing.links.items():
+            peer = world.brokers[link.other_end(broker.local.node)]
+            assert announced.filters == peer.routing.table.filters_of(link)
 
 
-def test_a_life_that_has_sent_all_its_datagrams_falls_silent_and_says_so():
+def test_an_exhausted_datagram_counter_silences_the_node_and_is_recorded():
     world = chain(2)
     settle(world)
     world.brokers[1].endpoint.counter = 2**32 - 1 - 3
@@ -376,12 +377,12 @@ def test_a_life_that_has_sent_all_its_datagrams_falls_silent_and_says_so():
     world.brokers[1].stop()
 
 
-def test_a_shared_secret_keeps_strangers_out():
+def test_a_group_key_rejects_outsiders():
     world = chain(2, seed=10, secret="open sesame")
     settle(world)
     before = drops(world, 0)
-    stranger = wire.encode(Peer(7, 1), 1, [wire.Reset(1)])
-    world.brokers[0].datagram_received(stranger)
+    unauthenticated = wire.encode(Peer(7, 1), 1, [wire.Reset(1)])
+    world.brokers[0].datagram_received(unauthenticated)
     world.brokers[0].datagram_received(
         wire.encode(Peer(7, 1), 1, [wire.Reset(1)], wire.MacContext(Key(0, bytes(32)), b""))
     )

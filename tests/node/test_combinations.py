@@ -20,19 +20,23 @@ CHOICES |= {"variant": [1, 2], "hierarchical": [False, True]}
 TIMES = {"lease": 2.0, "refresh": 1.0, "hop_delay_max": 0.05}
 TEXTS = "x = 1", "x = 2", "x in [2, 3]", "x < 2", "x > 2", "x >= 0", "x = 4 and y = 1", "x = 0 and y = 1"
 FILTERS = [parse(text) for text in TEXTS]
-ODD = [parse(text) for text in ("*", "x = true", 'x < ""', 'y < ""', "x = 1 and x = 2", "x != 2", 'x = "a"', "x <= 2")]
+EDGE_CASES = [
+    parse(text) for text in ("*", "x = true", 'x < ""', 'y < ""', "x = 1 and x = 2", "x != 2", 'x = "a"', "x <= 2")
+]
 NODES = 5
 
 
 def combinations():
-    """Those in which every choice has an effect. The default suite runs a few of them."""
+    """Yield the valid combinations in which every choice has an effect. Most are in the slow tier."""
     for values in product(*CHOICES.values()):
         chosen = {key: value for key, value in zip(CHOICES, values) if value != config.defaults()[key]}
-        whole = NodeConfig(**chosen)
-        if any(whole.mismatches()) or any(chosen.keys() & set(keys) for keys, _ in config.unused_keys(asdict(whole))):
+        settings = NodeConfig(**chosen)
+        if any(settings.mismatches()) or any(
+            chosen.keys() & set(keys) for keys, _ in config.unused_keys(asdict(settings))
+        ):
             continue
-        if "reconcile" not in chosen or whole.strategy == "subscription":
-            quick = whole.forwarding in ("simple", "merging") and len(chosen) == 2 and "reconcile" not in chosen
+        if "reconcile" not in chosen or settings.strategy == "subscription":
+            quick = settings.forwarding in ("simple", "merging") and len(chosen) == 2 and "reconcile" not in chosen
             name = ",".join(f"{key}={value}" for key, value in chosen.items())
             yield pytest.param(chosen, id=name, marks=() if quick else pytest.mark.slow)
 
@@ -42,7 +46,7 @@ class Ring(RadioWorld):
 
     def __init__(self, chosen):
         super().__init__(NODES, **TIMES, **chosen)
-        self.chance, self.got, self.wanted = random.Random(str(chosen)), [], {}
+        self.rng, self.got, self.subscriptions = random.Random(str(chosen)), [], {}
         self.link(*range(NODES))
         for node, broker in self.brokers.items():
             broker.attach("c", lambda event, node=node: self.got.append((node, event.source, event.attributes["x"])))
@@ -52,9 +56,11 @@ class Ring(RadioWorld):
 
     def resubscribe(self):
         for node, broker in self.brokers.items():
-            for wanted in self.wanted.get(node, ()):
-                broker.unsubscribe("c", wanted)
-            self.wanted[node] = [broker.subscribe("c", wanted) for wanted in self.chance.sample(FILTERS, 2)]
+            for subscription in self.subscriptions.get(node, ()):
+                broker.unsubscribe("c", subscription)
+            self.subscriptions[node] = [
+                broker.subscribe("c", subscription) for subscription in self.rng.sample(FILTERS, 2)
+            ]
 
     def check_delivery(self):
         self.got.clear()
@@ -64,9 +70,9 @@ class Ring(RadioWorld):
             self.run(0.1)
         assert sorted(self.got) == [
             (node, source, event["x"])
-            for node, own in self.wanted.items()
+            for node, own in self.subscriptions.items()
             for source, event in events
-            if any(wanted.matches(event) for wanted in own)
+            if any(subscription.matches(event) for subscription in own)
         ]
 
 
@@ -82,21 +88,21 @@ def test_events_arrive_once_after_each_change_of_the_tree(chosen):
         world.check_delivery()
 
 
-def forged(chance, tags, depth=0):
-    filters = tuple(chance.choices(FILTERS + ODD, k=chance.randrange(4)))
-    hashes, part = tuple(one.hash[: chance.choice((16, 16, 16, 0))] for one in filters), chance.randrange(2)
-    if depth < 2 and chance.random() < 0.5:
-        inner = forged(chance, tags, depth + 1)
+def forged(rng, tags, depth=0):
+    filters = tuple(rng.choices(FILTERS + EDGE_CASES, k=rng.randrange(4)))
+    hashes, index = tuple(one.hash[: rng.choice((16, 16, 16, 0))] for one in filters), rng.randrange(2)
+    if depth < 2 and rng.random() < 0.5:
+        inner = forged(rng, tags, depth + 1)
         owners = tuple(key[:8] for key in hashes)
-        return wire.ForTable(chance.choice(tags), inner) if chance.random() < 0.7 else wire.Owned(owners, inner)
-    return chance.choice(
+        return wire.ForTable(rng.choice(tags), inner) if rng.random() < 0.7 else wire.Owned(owners, inner)
+    return rng.choice(
         [
             *(wire.Sub(filters, since) for since in (None, 0, 65535)),
             *(kind(hashes) for kind in (wire.Unsub, wire.Unadv)),
-            *(kind(part, chance.random() < 0.7, filters) for kind in (wire.Snapshot, wire.AdvSnapshot)),
-            *(kind(chance.randrange(200)) for kind in (wire.Resync, wire.AdvResync)),
+            *(kind(index, rng.random() < 0.7, filters) for kind in (wire.Snapshot, wire.AdvSnapshot)),
+            *(kind(rng.randrange(200)) for kind in (wire.Resync, wire.AdvResync)),
             wire.Adv(filters),
-            wire.Switch(chance.choice(tags)),
+            wire.Switch(rng.choice(tags)),
         ]
     )
 
@@ -105,10 +111,10 @@ def forged(chance, tags, depth=0):
 def test_forged_messages_crash_nothing_and_leases_outlast_them(chosen):
     world = Ring(chosen)
     for _ in range(300):
-        liar = world.brokers[world.chance.randrange(NODES)]
-        link = world.chance.choice(list(liar.routing.links))
-        tags = [2, *(table.tags[link] for table in getattr(liar.routing, "tables", ()))]
-        liar.links.send([link], forged(world.chance, tags))
+        attacker = world.brokers[world.rng.randrange(NODES)]
+        link = world.rng.choice(list(attacker.routing.links))
+        tags = [2, *(table.tags[link] for table in getattr(attacker.routing, "tables", ()))]
+        attacker.links.send([link], forged(world.rng, tags))
         world.run(0.005)
     world.run(5.5)
     if world.config.strategy in ("leased", "wrapped"):
@@ -116,7 +122,7 @@ def test_forged_messages_crash_nothing_and_leases_outlast_them(chosen):
 
 
 def comparisons(world, link, message):
-    """How many pairs of filters are compared for this message to broker 1, in all its slices."""
+    """Return how many pairs of filters broker 1 compares for this message."""
     world.run(0.3)
     with cProfile.Profile() as profile:
         world.brokers[1].link_message(link, message)
@@ -138,6 +144,6 @@ def test_withdrawing_many_wide_filters_takes_no_cubic_time(chosen):
         broker.link_message(right, wire.Adv(unrelated + wide))
         assert count < comparisons(world, right, wire.Unadv(hashes)) <= 2 * count**2
     else:
-        heirs = [parse("x > 0"), parse("x > 5")]  # without them, the index leaves nothing to compare
-        broker.link_message(left, wire.Sub(wide[-1:] + narrow + heirs + wide, None))
+        next_widest = [parse("x > 0"), parse("x > 5")]  # without them, the index leaves nothing to compare
+        broker.link_message(left, wire.Sub(wide[-1:] + narrow + next_widest + wide, None))
         assert count < comparisons(world, left, wire.Unsub(hashes)) <= 2 * count**2

@@ -1,4 +1,4 @@
-"""Local clients: what they may ask, what they are told, what is recorded."""
+"""Requests of local clients: validation, delivery and records."""
 
 from __future__ import annotations
 
@@ -11,16 +11,16 @@ from roamcast.node.types import EventId
 from tests.node.support.tree_world import TreeWorld
 
 
-def alone():
+def single_node():
     core = TreeWorld(1).cores[0]
     core.attach("c")
     return core
 
 
 def test_records_of_a_subscription_an_event_and_its_delivery():
-    core = alone()
+    core = single_node()
     core.env.time = 2.5
-    wanted = core.clients.subscribe("c", 'kind = "temp" and value > 30')
+    subscription = core.clients.subscribe("c", 'kind = "temp" and value > 30')
     name = core.clients.publish("c", {"kind": "temp", "value": 31.5, "raw": b"\x01", "ok": True}, b"12345")
     core.clients.unsubscribe("c", 'value > 30 and kind = "temp"')
     assert name == EventId(0, 1, 1)
@@ -29,8 +29,8 @@ def test_records_of_a_subscription_an_event_and_its_delivery():
             "subscribed",
             {
                 "client": "c",
-                "filter": str(wanted),
-                "hash": wanted.hash.hex(),
+                "filter": str(subscription),
+                "hash": subscription.hash.hex(),
                 "constraints": [
                     {"name": "kind", "op": "=", "values": [{"s": "temp"}]},
                     {"name": "value", "op": ">", "values": [{"n": 30}]},
@@ -52,14 +52,14 @@ def test_records_of_a_subscription_an_event_and_its_delivery():
             },
         ),
         ("delivered", {"client": "c", "event": "0.1.1", "hops": 0, "published": 2.5, "recovered": False}),
-        ("unsubscribed", {"client": "c", "hash": wanted.hash.hex()}),
+        ("unsubscribed", {"client": "c", "hash": subscription.hash.hex()}),
     ]
     ((_, event),) = core.delivered
     assert event.payload == b"12345" and event.published == 2.5
 
 
 def test_an_event_is_delivered_once_however_many_filters_match():
-    core = alone()
+    core = single_node()
     core.attach("d")
     for text in ("x > 1", "x > 2", "*"):
         core.clients.subscribe("c", text)
@@ -69,15 +69,15 @@ def test_an_event_is_delivered_once_however_many_filters_match():
 
 
 def test_repeated_and_unknown_requests_change_nothing():
-    core = alone()
+    core = single_node()
     core.clients.subscribe("c", "x > 1")
     core.clients.subscribe("c", "x > 1")
     core.clients.unsubscribe("c", "x > 2")
     assert [kind for kind, _ in core.env.records] == ["subscribed"]
 
 
-def test_detaching_takes_the_subscriptions_along():
-    core = alone()
+def test_detaching_removes_the_subscriptions():
+    core = single_node()
     core.clients.subscribe("c", "x > 1")
     core.clients.subscribe("c", "x > 2")
     core.clients.detach("c")
@@ -89,7 +89,7 @@ def test_detaching_takes_the_subscriptions_along():
 
 
 def test_the_publisher_may_change_its_attributes_afterwards():
-    core = alone()
+    core = single_node()
     core.clients.subscribe("c", "*")
     attributes = {"x": 1}
     core.clients.publish("c", attributes)
@@ -98,13 +98,13 @@ def test_the_publisher_may_change_its_attributes_afterwards():
 
 
 def test_sequences_count_the_events_of_a_node_not_of_a_client():
-    core = alone()
+    core = single_node()
     core.attach("d")
     assert [core.clients.publish(client, {}).sequence for client in "cdc"] == [1, 2, 3]
 
 
 @pytest.mark.parametrize(
-    "ask, found",
+    "operation, found",
     [
         (lambda c: c.publish("x", {}), "'x' is not attached"),
         (lambda c: c.subscribe("x", "*"), "'x' is not attached"),
@@ -115,15 +115,15 @@ def test_sequences_count_the_events_of_a_node_not_of_a_client():
         (lambda c: c.publish("c", {}, bytes(MAX_PAYLOAD + 1)), "payload: found 32769 bytes"),
     ],
 )
-def test_what_cannot_be_done_is_a_sentence(ask, found):
-    core = alone()
+def test_invalid_requests_raise_client_error(operation, found):
+    core = single_node()
     with pytest.raises(ClientError, match=found):
-        ask(core.clients)
+        operation(core.clients)
     assert not core.env.records
 
 
 @pytest.mark.parametrize(
-    "ask",
+    "operation",
     [
         lambda c: c.subscribe("c", "kind ="),
         lambda c: c.publish("c", {"x": None}),
@@ -131,15 +131,15 @@ def test_what_cannot_be_done_is_a_sentence(ask, found):
         lambda c: c.publish("c", {f"a{i}": i for i in range(33)}),
     ],
 )
-def test_bad_filters_and_attributes_are_refused_before_anything_happens(ask):
-    core = alone()
+def test_bad_filters_and_attributes_are_refused_before_anything_happens(operation):
+    core = single_node()
     with pytest.raises(FilterError):
-        ask(core.clients)
+        operation(core.clients)
     assert not core.env.records and core.clients.publish("c", {}).sequence == 1
 
 
 def test_clients_and_their_filters_are_bounded():
-    core = alone()
+    core = single_node()
     for i in range(capacity.FILTERS_PER_CLIENT):
         core.clients.subscribe("c", parse(f"x = {i}"))
     with pytest.raises(ClientError, match="at most 1024"):

@@ -1,4 +1,4 @@
-"""The list of mutants stands: each still applies and still is Python; those by chance as well."""
+"""Every mutant still applies and compiles, and the runner works."""
 
 from __future__ import annotations
 
@@ -27,12 +27,12 @@ def test_each_group_has_tests_and_all_of_them_exist():
 
 
 @pytest.mark.parametrize("text", ["b", "a a"])
-def test_a_mutant_whose_text_does_not_stand_once_is_refused(text):
+def test_a_mutant_without_a_unique_match_is_refused(text):
     with pytest.raises(ValueError, match="not once"):
         Mutant("one", "file.py", "a", "b", "").applied(text)
 
 
-def test_mutants_by_chance_are_those_of_their_seed():
+def test_random_mutants_depend_only_on_the_seed():
     drawn = sample(["channel"], 30, 5)
     assert drawn == sample(["channel"], 30, 5) != sample(["channel"], 30, 6)
     for mutant in drawn["channel"]:
@@ -44,7 +44,7 @@ def test_a_group_without_mutants_is_named(capsys):
     assert "no mutants of cellar; there are those of reconcile" in capsys.readouterr().err
 
 
-def test_what_computes_for_ever_hangs_and_what_has_to_wait_does_not(tmp_path):
+def test_the_time_limit_counts_cpu_time_only(tmp_path):
     shutil.copytree(ROOT / "tests/mutants", tmp_path / "tests/mutants")
     for name, body in (("spins", "while True:\n        pass"), ("waits", "__import__('time').sleep(5.5)")):
         (tmp_path / f"test_{name}.py").write_text(f"def test_it():\n    {body}\n")

@@ -54,7 +54,7 @@ def test_both_ends_report_each_difference_once(first, second, differences):
 
 
 @pytest.mark.parametrize("strategies", list(permutations(("subscription", "hierarchical", "event"), 2)))
-def test_any_two_strategies_that_share_a_tree_are_told_apart_once_somebody_subscribes(strategies):
+def test_any_two_strategies_that_share_a_tree_are_distinguished_once_somebody_subscribes(strategies):
     world = pair(*({"strategy": strategy} for strategy in strategies))
     for broker in (world.brokers[0], world.brokers[1]):
         broker.attach("app", lambda event: None)
@@ -65,9 +65,9 @@ def test_any_two_strategies_that_share_a_tree_are_told_apart_once_somebody_subsc
 
 def test_a_neighbor_can_neither_fill_the_log_nor_write_to_the_terminal():
     world = pair({}, {})
-    liar = world.brokers[1]
+    attacker = world.brokers[1]
     for number in range(50):
-        liar.links.send(list(liar.routing.links), wire.Settings((f"\x1b[{number}m\n",) * 16))
+        attacker.links.send(list(attacker.routing.links), wire.Settings((f"\x1b[{number}m\n",) * 16))
     world.run(3)
     assert [one["theirs"] for one in world.of_kind("settings_differ")] == ["\\x1b[0m\\n"] * 3
     sent = [one for record in world.of_kind("traffic", 0) for one in record["sent"] if one["type"] == "SETTINGS"]
@@ -75,21 +75,21 @@ def test_a_neighbor_can_neither_fill_the_log_nor_write_to_the_terminal():
 
 
 def logged(world, capsys) -> list[str]:
-    """What real nodes print when they make the records of this world."""
+    """Return the lines that real nodes would print for this world's records."""
 
-    async def lives(radio):
+    async def feed_records(radio):
         for node in (0, 1):
             port = daemon.HostEnvironment(Settings(node), radio, 1)
             for one in (*world.of_kind("settings_differ", node), *world.of_kind("traffic", node)):
                 port.record(**one)
 
     with closing(UdpTransport(Settings(1, "lo", broadcast="127.255.255.255", port=0))) as radio:
-        trio.run(lives, radio)
+        trio.run(feed_records, radio)
     return capsys.readouterr().err.splitlines()
 
 
 @pytest.mark.parametrize(
-    ("first", "second", "said"),
+    ("first", "second", "expected"),
     [
         ({}, COLORED, ["node.tree is maodv here but colored at neighbor 1"]),
         (COLORED, {}, ["node.tree is colored here but maodv at neighbor 1", "node.root is 0 here but 1"]),
@@ -103,17 +103,17 @@ def logged(world, capsys) -> list[str]:
         *((same, same, []) for same in ({}, COLORED, FLOOD, KEYED)),
     ],
 )
-def test_settings_that_keep_nodes_apart_are_logged_once(first, second, said, capsys):
+def test_settings_that_keep_nodes_apart_are_logged_once(first, second, expected, capsys):
     world = pair(first, second)
     for broker in (world.brokers[0], world.brokers[1]):
         broker.attach("app", lambda event: None)
         broker.publish("app", {"a": 1})
     world.run(5)
     lines = logged(world, capsys)
-    assert len(lines) == len(said) and all(any(part in line for line in lines) for part in said), lines
+    assert len(lines) == len(expected) and all(any(part in line for line in lines) for part in expected), lines
 
 
-def test_a_node_without_a_tree_notices_one_that_asks_nothing_of_it():
+def test_a_flooding_node_detects_a_tree_from_beacons_alone():
     world = RadioWorld(3)
     world.crash(2)
     world.config = NodeConfig(**FLOOD)
@@ -136,7 +136,7 @@ def test_a_node_without_a_tree_notices_one_that_asks_nothing_of_it():
         ("optimize", "ci", "ci"),
     ],
 )
-def test_different_recoveries_and_optimizers_are_told_apart_once_they_work(key, first, second):
+def test_different_recoveries_and_optimizers_are_distinguished_once_they_work(key, first, second):
     world = pair({key: first}, {key: second})
     for broker in (world.brokers[0], world.brokers[1]):
         broker.attach("app", lambda event: None)
@@ -154,7 +154,7 @@ def test_different_recoveries_and_optimizers_are_told_apart_once_they_work(key, 
 
 
 @pytest.mark.parametrize("reconcile", ["notified", "informed", "path"])
-def test_different_reconcilers_are_told_apart_after_a_repair(reconcile):
+def test_different_reconcilers_are_distinguished_after_a_repair(reconcile):
     world = RadioWorld(4, reconcile=reconcile)
     world.crash(1)
     world.config = NodeConfig()

@@ -217,10 +217,10 @@ def slow_path(mutant=None) -> RecoveryWorld:
     held = []
     strategy = world.brokers[1].routing
     strategy.link_handlers, received = dict(strategy.link_handlers), strategy._event_received
-    world.brokers[1]._link = {**world.brokers[1]._link}
+    world.brokers[1].link_handlers = {**world.brokers[1].link_handlers}
     for kind in list(strategy.link_handlers):
         if strategy.link_handlers[kind] == received:
-            world.brokers[1]._link[kind] = lambda *what: held.append(what)
+            world.brokers[1].link_handlers[kind] = lambda *what: held.append(what)
     world.publish(0, "a")
     world.run(10.0)
     for link, event in held:

@@ -180,7 +180,7 @@ def test_the_wildcard_is_recorded_and_lasts_until_the_filters_fit(limit, record,
 def test_flush_follows_deferred_subscriptions_and_only_a_long_wait_needs_the_wildcard(count, wildcard):
     world, _ = chain(budget=100, forwarding="covering", reconcile="informed")
     near, far, held = world.brokers[0], world.brokers[2], set()
-    far._link[wire.Flush] = lambda *_: held.update(far.routing.table.distinct())
+    far.link_handlers[wire.Flush] = lambda *_: held.update(far.routing.table.distinct())
     filters = {near.subscribe("c", f"x = {x}") for x in range(count)}
     near.reconciler.flush.spread(next(iter(near.routing.links)), (), None)
     world.run(20)

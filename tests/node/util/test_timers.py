@@ -1,4 +1,4 @@
-"""What repeats keeps its rhythm on a clock that runs every timer late."""
+"""Periodic actions do not drift when timers fire late."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from roamcast.node.util.timers import DriftFreeSchedule
 from tests.node.support.lossy_air import Air, Host
 
 
-class Late:
-    """An environment whose timers run late; `lateness` says by how many s each."""
+class LateClock:
+    """A clock whose timers each fire `lateness()` seconds late."""
 
     def __init__(self, lateness) -> None:
         self.time, self.lateness = 0.0, lateness
@@ -21,50 +21,49 @@ class Late:
     def now(self) -> float:
         return self.time
 
-    def runs(self, delay: float) -> float:
-        """The time at which a timer that is set now runs, which it then is."""
+    def advance(self, delay: float) -> float:
+        """Advance to the time at which a new timer fires, and return that time."""
         self.time += delay + self.lateness()
         return self.time
 
 
-def beats(env: Late, first: float, interval: float, until: float) -> list[float]:
-    rhythm = DriftFreeSchedule(env)
-    found = [env.runs(rhythm.first_delay(first))]
+def firing_times(env: LateClock, first: float, interval: float, until: float) -> list[float]:
+    schedule = DriftFreeSchedule(env)
+    found = [env.advance(schedule.first_delay(first))]
     while found[-1] < until:
-        found.append(env.runs(rhythm.next_delay(interval)))
+        found.append(env.advance(schedule.next_delay(interval)))
     return found
 
 
 def test_lateness_does_not_add_up():
     draw = random.Random(1)
-    found = beats(Late(lambda: draw.uniform(0.0, 0.02)), 0.3, 0.5, 1000.0)
+    found = firing_times(LateClock(lambda: draw.uniform(0.0, 0.02)), 0.3, 0.5, 1000.0)
     assert len(found) == 2001
     assert all(0.3 + k * 0.5 <= at < 0.3 + k * 0.5 + 0.0201 for k, at in enumerate(found))
 
 
 @given(st.floats(0.0, 2.0), st.lists(st.floats(1e-3, 10.0), min_size=1, max_size=50), st.floats(0.0, 1e6))
-def test_where_nothing_is_late_the_delays_are_the_intervals(first, intervals, begins):
-    env = Late(lambda: 0.0)
+def test_without_lateness_the_delays_are_the_intervals(first, intervals, begins):
+    env = LateClock(lambda: 0.0)
     env.time = begins
-    rhythm = DriftFreeSchedule(env)
-    assert rhythm.first_delay(first) == first
-    env.runs(first)
+    schedule = DriftFreeSchedule(env)
+    assert schedule.first_delay(first) == first
+    env.advance(first)
     for interval in intervals:
-        assert rhythm.next_delay(interval) == interval  # to the last bit: a simulated run stays what it was
-        env.runs(interval)
+        assert schedule.next_delay(interval) == interval  # exactly, without rounding error
+        env.advance(interval)
 
 
-def test_what_a_frozen_host_missed_is_not_made_up_for():
+def test_missed_runs_are_skipped():
     stops = iter([0.0, 30.0, *[0.0] * 100])
-    found = beats(Late(lambda: next(stops)), 0.5, 0.5, 35.0)
+    found = firing_times(LateClock(lambda: next(stops)), 0.5, 0.5, 35.0)
     assert (
         found[:2] == [0.5, 31.0] and [round(b - a, 9) for a, b in zip(found[1:], found[2:], strict=False)] == [0.5] * 8
     )
 
 
 @pytest.mark.parametrize("late", [0.0, 0.01])
-def test_beacons_are_as_many_on_a_late_clock(late):
-    """A host whose every timer is late says as much in 500 s as one in virtual time."""
+def test_late_timers_do_not_lower_the_beacon_rate(late):
     air = Air(1)
     host = Host(air, 1, hello_interval=0.5)
     punctual = host.call_later

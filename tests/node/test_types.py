@@ -1,0 +1,52 @@
+"""Validation of routes, and paths in a tree."""
+
+from __future__ import annotations
+
+import pytest
+
+from roamcast.node.types import is_valid_route_record, route_index, tree_path
+
+LOCAL = 5
+
+
+@pytest.mark.parametrize(
+    "route, sender, index",
+    [
+        ((1, LOCAL), 1, 1),
+        ((1, 2, LOCAL, 3), 2, 2),
+        ((1, 2, LOCAL, 3), 1, 0),
+        ((1, 2, LOCAL, 3), 3, 0),
+        ((LOCAL, 1), 1, 0),
+        ((1, 2), 2, 0),
+        ((), 1, 0),
+        ((1, 2, LOCAL, 2), 2, 0),
+        ((1, LOCAL, LOCAL), 1, 0),
+        ((1, 1, LOCAL), 1, 0),
+        ((1, LOCAL, 2, LOCAL), 2, 0),
+    ],
+)
+def test_route_index(route, sender, index):
+    assert route_index(route, LOCAL, sender) == index
+
+
+@pytest.mark.parametrize(
+    "route, sender, valid",
+    [
+        ((1,), 1, True),
+        ((1, 2), 2, True),
+        ((1, 2), 1, False),
+        ((), 1, False),
+        ((LOCAL,), LOCAL, False),
+        ((LOCAL, 2), 2, False),
+        ((2, 1, 2), 2, False),
+        ((1, 1, 2), 2, False),
+    ],
+)
+def test_route_record_validation(route, sender, valid):
+    assert is_valid_route_record(route, LOCAL, sender) is valid
+
+
+def test_a_tree_path_turns_at_the_lowest_common_ancestor():
+    assert tree_path((4, 2, 1, 0), (5, 3, 1, 0)) == (4, 2, 1, 3, 5)
+    assert tree_path((1, 0), (2, 1, 0)) == (1, 2)
+    assert tree_path((1, 0), (2, 3)) == ()
