@@ -58,7 +58,7 @@ def extend(
         scenario = build(inheritance.merge_layers(layers), path)
     except ScenarioError as error:
         raise inheritance.locate_problems(error, layers) from None
-    scenario._replaced_lists = inheritance.replaced_lists(files)
+    scenario.set_replaced_lists(inheritance.replaced_lists(files))
     return scenario
 
 
@@ -87,7 +87,7 @@ def build(tables: dict[str, Any], path: Path = Path("scenario"), replaced_lists:
     problems += find_problems(path, scenario, lambda: read_trace(tables["mobility"]), broken)
     if problems := problems or find_obstacle_problems(path, scenario):
         raise ScenarioError(map(aliases.as_written, problems), more)
-    scenario._replaced_lists = tuple(replaced_lists)
+    scenario.set_replaced_lists(tuple(replaced_lists))
     return scenario
 
 

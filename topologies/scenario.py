@@ -54,6 +54,10 @@ class Scenario(Section):
         """The keys of the base scenario's lists of tables that this scenario replaces."""
         return self._replaced_lists
 
+    def set_replaced_lists(self, keys: tuple[str, ...]) -> None:
+        """Store `replaced_lists`, which only the loader knows."""
+        self._replaced_lists = keys
+
     @property
     def names(self) -> list[str]:
         """The hosts' names by id; hosts without names have their id as text."""

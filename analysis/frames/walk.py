@@ -33,6 +33,7 @@ from roamcast.analysis.frames.layers import (
 )
 from roamcast.analysis.frames.reached import seconds
 from roamcast.analysis.frames.senders import APART
+from roamcast.analysis.notes import Info
 from roamcast.analysis.run import some
 from roamcast.node import schema
 
@@ -433,7 +434,7 @@ def _left_out(told: Mapping[str, pa.Table], asked: Asked) -> Iterator[str]:
     """Notes on nodes and events that were on the air, and that the tables lack."""
     beaconing, known = set(told["telling"]["node"].to_pylist()), _known(told, asked)
     if unknown := sorted(beaconing - known):
-        yield (
+        yield Info(
             f"only short beacons were captured from some nodes ({some(unknown)}), or lists that name their neighbors "
             "by turns and not all yet: these nodes are left out of the hidden terminals; capture for longer"
         )

@@ -17,7 +17,6 @@ from typing import Any
 from roamcast.cli.arguments import integer, number
 from roamcast.cli.console import info
 from roamcast.cli.errors import FAILED, UserError
-from roamcast.diagnostics import format_stored
 
 HELP = "list, show and remove run directories"
 FOLDER = Path("runs")
@@ -65,6 +64,7 @@ class RunInfo:
     def notes(self) -> list[str]:
         """The manifest's warnings, and its reasons why the run is not valid."""
         from roamcast.analysis.intact import edits
+        from roamcast.diagnostics import format_stored
 
         sources = (self.fidelity.get("invalid_because"), self.manifest.get("notes"), self.fidelity.get("notes"))
         notes = [note for source in sources for note in _as_strings(source)]

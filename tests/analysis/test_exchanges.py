@@ -61,11 +61,11 @@ def test_a_run_that_could_have_exchanged_counts_zero_so_that_means_over_seeds_ar
     assert findings(Local(), runs.read(log.write(tmp_path / "run"))).numbers["exchanges"] == 0
 
 
-def test_check_goes_on_after_a_wrong_file_and_doubts_hasty_timers(tmp_path):
+def test_check_goes_on_after_a_wrong_file_and_warns_about_a_short_timer(tmp_path):
     base = f'base = "{Path(topologies.__file__).with_name("park-12.toml")}"\n[node]\n'
     (tmp_path / "a.toml").write_text(base + 'order = "casual"\n')
-    (tmp_path / "b.toml").write_text(base + 'optimize = "ci"\noptimize_interval = 0.001\nexchange_wait = 0.001\n')
+    (tmp_path / "b.toml").write_text(base + 'optimize = "ci"\nexchange_wait = 0.001\n')
     (tmp_path / "c.toml").write_text(base + 'keys = "walk.keys"\n')
     done = here("check", "a.toml", "b.toml", "c.toml", cwd=tmp_path)
     assert done.returncode == 2 and "a.toml: node.order" in done.stderr and 'secret = "emulated"' in done.stderr
-    assert all(said in done.stdout + done.stderr for said in ("b.toml: OK", "exchange_wait: 0.001", "interval: 0.001"))
+    assert all(said in done.stdout + done.stderr for said in ("b.toml: OK", "exchange_wait: 0.001"))

@@ -220,10 +220,10 @@ def test_no_file_of_the_folder_of_a_sweep_runs(tmp_path):
     folder.mkdir()
     poisoned(folder, marker := tmp_path / "ran")
     code = (
-        "from pathlib import Path; from roamcast.emulation.studies import engine\n"
+        "from pathlib import Path; from roamcast.emulation.studies import engine, store\n"
         "from roamcast.emulation.reproduction import simulators\n"
         "engine.run_all(simulators.execute, [{'dispatchers': 12, 'available': 12, 'seed': 1}], "
-        "lambda given, result: results.keep(Path('a.json'), result))"
+        "lambda given, result: store.write(Path('a.json'), result))"
     )
     done = subprocess.run(
         [sys.executable, "-P", "-c", code],

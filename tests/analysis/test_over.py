@@ -151,7 +151,7 @@ def test_a_note_names_what_differs_besides_the_labels(runs, spark, tmp_path):
     ("words", "told"),
     [
         (["--over", "speed"], "--over: found no --out"),
-        (["--over", "height", "--out", "."], "--over: found 'height'"),
+        (["--over", "height", "--out", "."], "--over: invalid choice: 'height'"),
         (["--over", "time", "--x", "a", "--out", "."], "--x: found together with --over"),
         (
             ["--over", "time", "--metric", "bytes", "--out", "new"],
@@ -168,7 +168,7 @@ def test_what_cannot_be_drawn_is_refused(runs, tmp_path, words, told):
 
 def test_a_missing_output_folder_is_created(runs, tmp_path):
     done = here("plot", *runs[:2], "--over", "time", "--out", "paper/figures", cwd=tmp_path)
-    assert (done.returncode, done.stderr) == (0, "")
+    assert done.returncode == 0, done.stderr
     assert (tmp_path / "paper/figures/figure-ratio-over-time.svg").is_file()
 
 

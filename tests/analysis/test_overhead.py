@@ -107,4 +107,4 @@ def test_the_cost_of_a_run(spark, tmp_path):
 
 def test_an_unknown_type_of_message_is_named():
     sent = pd.DataFrame({"type": ["EVENT", "EVENU"], "messages": [1, 1]})
-    assert "(EVENU)" in overhead.notes(sent, False)[0] and not overhead.notes(sent[:1], False)
+    assert "(EVENU)" in overhead.notes(sent)[0] and not overhead.notes(sent[:1])

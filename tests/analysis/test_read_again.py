@@ -160,8 +160,8 @@ def test_the_figure_of_a_study_tells_of_unsafe_runs_and_notes(tmp_path):
         table.Row("a", {}, 2, {"ratio": 0.6, "twice": 0.0}, notes="something"),
     ]
     table.write(tmp_path, table.Table([], rows))
-    said = here("plot", tmp_path, cwd=tmp_path).stdout
-    assert "safety is VIOLATED in 1 of 2 runs" in said and "1 of 2 runs have notes" in said
+    done = here("plot", tmp_path, cwd=tmp_path)
+    assert "safety is VIOLATED in 1 of 2 runs" in done.stderr and "1 of 2 runs have notes" in done.stdout
 
 
 def test_a_mean_says_when_some_runs_lack_the_number():

@@ -10,11 +10,7 @@ import sys
 import time
 from pathlib import Path
 
-import pytest
-
 from tests.support.runs import LIBRARY, ROOT
-
-pytestmark = pytest.mark.needs("java")
 
 
 def command(*arguments: object) -> list[str]:

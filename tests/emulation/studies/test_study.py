@@ -29,6 +29,17 @@ def contents(folder: Path) -> list[bytes]:
     return [(folder / name).read_bytes() for name in FILES]
 
 
+def test_the_command_sweeps_on_spark_and_reuses_its_results(tmp_path):
+    write_study(tmp_path, STUDY.replace('"1-2"', '"1"'))
+    done = here("sweep", "mine.toml", "--out", "out", "--jobs", 1, cwd=tmp_path)
+    assert done.returncode == 0, done.stderr
+    rows = table.read(tmp_path / "out").rows
+    assert [row.values["node.reconcile"] for row in rows] == ["path", "strawman"]
+    assert all(row.numbers["delivered"] > 0 for row in rows)
+    again = study.sweep(studies.load(tmp_path / "mine.toml"), tmp_path / "out")
+    assert (again.done, again.reused) == (0, 2)
+
+
 def test_a_sweep_has_every_metric_is_the_same_again_and_is_resumed(tmp_path):
     given, out = write_study(tmp_path), tmp_path / "out"
     told = []

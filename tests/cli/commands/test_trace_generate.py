@@ -22,14 +22,14 @@ def test_the_trace_is_the_movement_of_a_scenario_with_that_seed(tmp_path, model)
         "mobility": {"model": model, "area": [300, 200]},
     }
     written, expected = mobility.read(tmp_path / "t.movements.gz"), topologies.build(tables).movement()
-    assert written.duration == 40 and not written.trouble
+    assert written.duration == 40 and not written.warnings
     for one, other in zip(written.trajectories, expected.trajectories, strict=True):
         assert one.times.tolist() == other.times.tolist() and one.points.tolist() == other.points.tolist()
 
 
 def test_other_formats_are_written_with_notes_and_losses(tmp_path):
     done = generate(tmp_path, "random_direction t.txt --to ns2 --set ignore=0 --origin -33 151")
-    assert "note: ignore: 0 s" in done.stdout and "loss: the origin is not stored" in done.stdout
+    assert "warning: mobility.ignore: 0 s" in done.stdout and "loss: the origin is not stored" in done.stdout
     assert mobility.format_of(tmp_path / "t.txt") == "ns2"
 
 
