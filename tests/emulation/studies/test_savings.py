@@ -8,7 +8,7 @@ from pytest import approx
 from roamcast import topologies
 from roamcast.emulation.studies.backends import tables_of
 from roamcast.emulation.studies.savings import describe, estimate
-from tests.bench.bench_savings import simulated
+from tests.bench.protocols.bench_savings import simulated
 
 FORK = {  # the radio links form a tree: 0 - 1 - 2 - 3, and 1 - 4
     "run.duration": 65,

@@ -31,7 +31,7 @@ def contents(folder: Path) -> list[bytes]:
 
 def test_the_command_sweeps_on_spark_and_reuses_its_results(tmp_path):
     write_study(tmp_path, STUDY.replace('"1-2"', '"1"'))
-    done = here("sweep", "mine.toml", "--out", "out", "--jobs", 1, cwd=tmp_path)
+    done = here("sweep", "mine.toml", "--out", "out", "-j", 1, cwd=tmp_path)
     assert done.returncode == 0, done.stderr
     rows = table.read(tmp_path / "out").rows
     assert [row.values["node.reconcile"] for row in rows] == ["path", "strawman"]

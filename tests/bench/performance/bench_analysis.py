@@ -1,0 +1,107 @@
+"""How long the analysis takes: the wait for the table after a simulation, and the cost of long runs.
+
+Run by name: python -m tests.bench.performance.bench_analysis [--write] [MILLIONS OF RECORDS ...]      (default: 1 3 10)
+A long run is park-30, repeated (long_run.py), with at least one frame for ten records. Processor time and memory are
+sums over all processes of a command, Java and Python, sampled every 0.2 s. --write updates docs/results/performance.md.
+"""
+
+from __future__ import annotations
+
+import argparse
+import os
+import shutil
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+from tests.bench import measured
+from tests.bench.performance import long_run
+
+ROOT = Path(__file__).resolve().parents[3]
+PAGE, COMMAND = ROOT / "docs/results/performance.md", "tests/bench/performance/bench_analysis.py --write"
+TARGETS = {"chain-5": 3, "park-30": 8}  # s from the end of the simulation to the table
+TRIES = 3
+TICKS = os.sysconf("SC_CLK_TCK")
+
+
+def wait_for_table(name: str, out: Path) -> float:
+    """Seconds from the line that ends the simulation to the first line of the table."""
+    command = [ROOT / "roamcast", "run", ROOT / "topologies" / f"{name}.toml", "-q", "--out", out]
+    unbuffered = os.environ | {"PYTHONUNBUFFERED": "1"}
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=unbuffered) as process:
+        seen = {line.partition(" ")[0]: time.monotonic() for line in process.stdout}
+    return seen["Delivery"] - seen["Ran"]
+
+
+def measure(*arguments: str) -> tuple[float, float, float]:
+    """(wall s, processor s, MB at most) of a command and all the processes under it."""
+    begun, spent, most = time.monotonic(), dict[int, float](), 0.0
+    process = subprocess.Popen([str(ROOT / "roamcast"), *arguments], stdout=subprocess.DEVNULL)
+    while process.poll() is None:
+        resident = 0.0
+        for pid in _family(process.pid):
+            try:
+                fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+            except OSError:
+                continue
+            spent[pid] = sum(map(int, fields[11:13])) / TICKS
+            resident += int(fields[21]) * os.sysconf("SC_PAGE_SIZE") / 1e6
+        most = max(most, resident)
+        time.sleep(0.2)
+    if process.returncode:
+        raise SystemExit(f"{arguments}: ended with {process.returncode}")
+    return time.monotonic() - begun, sum(spent.values()), most
+
+
+def _family(pid: int) -> list[int]:
+    found, todo = [], [pid]
+    while todo:
+        one = todo.pop()
+        found.append(one)
+        for task in Path(f"/proc/{one}/task").glob("*/children"):
+            try:
+                todo += map(int, task.read_text().split())
+            except OSError:
+                pass
+    return found
+
+
+def waits(folder: Path) -> str:
+    text = f"| scenario | end of the simulation to table, median of {TRIES} | target |\n|---|---|---|\n"
+    for name, target in TARGETS.items():
+        waited = statistics.median(wait_for_table(name, folder / f"{name}-{k}") for k in range(TRIES))
+        text += f"| `{name}` | {waited:.1f} s | {target} s |\n"
+    return text
+
+
+def costs(folder: Path, millions: list[float]) -> str:
+    text = "| records | frames | command | elapsed, s | processor, s | peak memory, MB |\n|---|---|---|---|---|---|\n"
+    one = long_run.one_round(ROOT / "topologies" / "park-30.toml", folder / "round")
+    for size in millions:
+        run = shutil.copytree(one, folder / "long")
+        records, frames = long_run.lengthen(run, round(size * 1e6), round(size * 1e5))
+        for command in ("ingest", "analyse", "frames"):
+            wall, spent, most = measure(command, str(run))
+            text += f"| {records:,} | {frames:,} | `{command}` | {wall:.0f} | {spent:.0f} | {most:,.0f} |\n"
+            print(text.splitlines()[-1], file=sys.stderr)
+        shutil.rmtree(run)
+    return text
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--write", action="store_true")
+    parser.add_argument("millions", nargs="*", type=float, default=[1, 3, 10])
+    args = parser.parse_args()
+    with tempfile.TemporaryDirectory() as folder:
+        text = f"{measured.stamp()}\n{waits(Path(folder))}\n{costs(Path(folder), args.millions)}"
+    print(text)
+    if args.write:
+        measured.write(PAGE, COMMAND, text)
+
+
+if __name__ == "__main__":
+    main()

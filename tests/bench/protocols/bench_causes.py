@@ -1,0 +1,63 @@
+"""Each cause of loss injected alone, and the share that the analysis names rightly; in `sim`, or another world.
+
+Run by name: python -m tests.bench.protocols.bench_causes [--write] [--world netns] [--seeds N] [INJECTION ...]
+The default is all injections in sim; tests/analysis/test_causes.py defines the right answers. --write puts the world's
+table into docs/results/losses.md. netns runs in real time, up to a minute and a half for each injection and seed.
+"""
+
+from __future__ import annotations
+
+import argparse
+import tempfile
+from pathlib import Path
+
+import pytest
+
+from roamcast.analysis import run as runs
+from roamcast.analysis.findings import Findings, findings
+from roamcast.analysis.local import Local
+from tests.analysis.injections import INJECTIONS
+from tests.analysis.test_causes import TIMES, lost, named
+from tests.bench import measured
+
+ROOT = Path(__file__).resolve().parents[3]
+PAGE, COMMAND = ROOT / "docs/results/losses.md", "tests/bench/protocols/bench_causes.py --write"
+HEAD = "| injection | cause | losses | named rightly |\n|---|---|---|---|"
+
+
+def studied(path: Path) -> Findings:
+    return findings(Local(), runs.read(path))
+
+
+def line(name: str, world: str, seeds: int) -> str:
+    right = losses = 0
+    for seed in range(1, seeds + 1):
+        with tempfile.TemporaryDirectory() as folder, pytest.MonkeyPatch.context() as patch:
+            found = lost(INJECTIONS[name], Path(folder) / "run", studied, patch, TIMES, seed, world)
+        right, losses = right + int(named(INJECTIONS[name], found).sum()), losses + len(found)
+    return (
+        f"| {name} | `{INJECTIONS[name].reason}` | {losses} | {100 * right / losses:.1f} % |"
+        if losses
+        else f"| {name} | `{INJECTIONS[name].reason}` | 0 | |"
+    )
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--write", action="store_true")
+    parser.add_argument("--world", default="sim")
+    parser.add_argument("--seeds", type=int, default=2)
+    parser.add_argument("names", nargs="*", default=[])
+    args = parser.parse_args()
+    names = args.names or [name for name, one in INJECTIONS.items() if one.real or args.world == "sim"]
+    lines = [measured.stamp(load=args.world != "sim"), HEAD]
+    for name in names:
+        lines.append(line(name, args.world, args.seeds))
+        print(lines[-1], flush=True)
+    if args.write:
+        command = COMMAND if args.world == "sim" else f"{COMMAND} --world {args.world} --seeds {args.seeds}"
+        measured.write(PAGE, command, "\n".join(lines) + "\n")
+
+
+if __name__ == "__main__":
+    main()

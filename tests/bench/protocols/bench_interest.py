@@ -1,0 +1,156 @@
+"""Does a tree shaped by interest pay over radio? Each optimizer against none, in `sim`, paired by seed.
+
+Run by name: python -m tests.bench.protocols.bench_interest [--write | --seeds N] [ROW ...]   (default: all rows)
+30 hosts on 600 m x 600 m, with a range of 200 m, form 5 groups. Each host subscribes to its group's events and
+publishes one every 4 s. --write puts the table into docs/results/exchange.md. Time is virtual, so the machine's load
+changes nothing.
+"""
+
+from __future__ import annotations
+
+import argparse
+import random
+import sys
+from collections import Counter
+from pathlib import Path
+from typing import Any
+
+from roamcast import topologies
+from roamcast.analysis import statistics
+from roamcast.analysis.tally import Known, Tally
+from roamcast.emulation.observe import observe
+from roamcast.node import schema
+from tests.bench import measured
+
+ROOT = Path(__file__).resolve().parents[3]
+PAGE, COMMAND = ROOT / "docs/results/exchange.md", "tests/bench/protocols/bench_interest.py --write"
+HOSTS, GROUPS, SEEDS = 30, 5, 6
+WARM_UP, DURATION = 40, 80  # s
+OPTIMIZERS = ("none", "ci", "mst", "mit", "associativity")
+ROWS = {  # name -> label, speeds in m/s
+    "teams": ("still, each group together", None),
+    "still": ("still, groups mixed", None),
+    "walking": ("0.5 to 2 m/s", [0.5, 2]),
+    "driving": ("5 to 15 m/s", [5, 15]),
+}
+# A group publishes 45 events in the 30 s that a cache holds. The default filter, eight times as large, would be unfair.
+SMALL_CACHE = {"optimize_cache": 64, "optimize_filter": 96}
+CONTROL = {"COST_BROADCAST", "COST_REQUEST", "ZONE", "DREQ", "PREP", "NREP"} | {
+    name for name, message in schema.messages().items() if message.family == "exchange"
+}
+COMPARED = {  # heading -> decimals
+    "delivered, % of the bound": 1,
+    "hops": 2,
+    "links crossed per delivery": 2,
+    "bytes per delivery": 0,
+}
+PLAIN = ("control, B/s per host", "exchanges in the warm-up", "exchanges after it")
+Numbers = dict[str, float]
+
+
+def mobility(row: str, seed: int) -> dict[str, object]:
+    if speed := ROWS[row][1]:
+        return {"model": "random_waypoint", "area": [600, 600], "speed": speed, "pause": [0, 30]}
+    if row == "still":
+        return {"model": "static_random", "area": [600, 600]}
+    chance = random.Random(seed)  # each group within a square of 300 m; the squares overlap
+    corners = [(chance.uniform(0, 300), chance.uniform(0, 300)) for _ in range(GROUPS)]
+    places = [[low + chance.uniform(0, 300) for low in corners[host % GROUPS]] for host in range(HOSTS)]
+    return {"model": "static", "positions": places}
+
+
+def scenario(row: str, optimize: str, seed: int) -> topologies.Scenario:
+    groups = [list(range(group, HOSTS, GROUPS)) for group in range(GROUPS)]
+    return topologies.build(
+        {
+            "run": {"duration": DURATION, "warm_up": WARM_UP, "seed": seed, "capture": False},
+            "hosts": {"count": HOSTS},
+            "mobility": mobility(row, seed),
+            "radio": {"range": 200},
+            "node": {"optimize": optimize} | (SMALL_CACHE if optimize in ("ci", "mit") else {}),
+            "workload": {
+                "subscribe": [{"hosts": hosts, "filters": [f"group = {n}"]} for n, hosts in enumerate(groups)],
+                "publish": [
+                    {"hosts": hosts, "every": 4, "jitter": 0.1, "event": {"group": n}} for n, hosts in enumerate(groups)
+                ],
+            },
+        }
+    )
+
+
+def measure(given: topologies.Scenario, known: Known) -> Numbers:
+    """The columns of one run, and its `breaches`: deliveries that were double, unpublished or unsubscribed."""
+    tally, counts = Tally(given), Counter[str]()
+
+    def record(t: float, node: int, kind: str, fields: dict[str, Any]) -> None:
+        tally.record(t, node, kind, fields)
+        if kind == "exchange_ended" and fields["initiator"] and fields["outcome"] == "done":
+            counts["late" if t > WARM_UP else "early"] += 1
+        elif kind == "traffic" and t > WARM_UP:
+            counts["control"] += sum(row["bytes"] for row in fields["sent"] if row["type"] in CONTROL)
+        elif kind == "forwarded" and t > WARM_UP:
+            counts["crossed"] += len(fields["to"])
+        elif kind == "delivered" and t > WARM_UP:
+            counts["delivered"] += fields["hops"] > 0
+
+    observe(given, record)
+    found = tally.numbers(known)
+    compared = (
+        100 * found["ratio_to_bound"],
+        found["hops_mean"],
+        counts["crossed"] / counts["delivered"],
+        found["paid_bytes_per_delivery"],
+    )
+    plain = counts["control"] / HOSTS / (DURATION - WARM_UP), counts["early"], counts["late"]
+    breaches = sum(found[key] for key in ("twice", "unpublished", "unsubscribed"))
+    return dict(zip((*COMPARED, *PLAIN), (*compared, *plain), strict=True)) | {"breaches": breaches}
+
+
+def line(label: str, optimize: str, runs: dict[int, Numbers], base: dict[int, Numbers]) -> str:
+    """Means for `none`; for the others the difference from it, bold if its 95 % interval excludes zero."""
+    cells = [label, f"`{optimize}`"]
+    for key, decimals in COMPARED.items():
+        left, right = ({seed: one[key] for seed, one in side.items()} for side in (base, runs))
+        if runs is base:
+            cells.append(f"{statistics.estimate(left.values()).mean:.{decimals}f}")
+            continue
+        change = statistics.difference(left, right, paired=True)
+        text = f"{change.mean:+.{decimals}f} ± {change.high - change.mean:.{decimals}f}"
+        cells.append(f"**{text}**" if change.low > 0 or change.high < 0 else text)
+    cells += [f"{statistics.estimate(one[key] for one in runs.values()).mean:.0f}" for key in PLAIN]
+    return f"| {' | '.join(cells)} |"
+
+
+def table(rows: list[str], seeds: range) -> str:
+    headings = ("hosts", "`optimize`", *COMPARED, *PLAIN)
+    lines, breaches = [f"| {' | '.join(headings)} |", "|---" * len(headings) + "|"], 0.0
+    for row in rows:
+        runs: dict[str, dict[int, Numbers]] = {optimize: {} for optimize in OPTIMIZERS}
+        for seed in seeds:
+            print(f"{row}: seed {seed} of {len(seeds)}", file=sys.stderr)
+            known = Known()
+            for optimize in OPTIMIZERS:
+                runs[optimize][seed] = measure(scenario(row, optimize, seed), known)
+                breaches += runs[optimize][seed]["breaches"]
+        lines += [line(ROWS[row][0], optimize, runs[optimize], runs["none"]) for optimize in OPTIMIZERS]
+    total = f"{len(seeds)} seeds. Deliveries that were double, unpublished or unsubscribed, all runs: {breaches:.0f}."
+    return "\n".join([*lines, "", total])
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser()
+    which = parser.add_mutually_exclusive_group()
+    which.add_argument("--write", action="store_true")
+    which.add_argument("--seeds", type=int, default=SEEDS)
+    parser.add_argument("rows", nargs="*", metavar="ROW", help=", ".join(ROWS))
+    args = parser.parse_args()
+    if args.seeds < 2 or set(args.rows) - ROWS.keys() or args.write and args.rows:
+        parser.error(f"give at least 2 seeds, and rows among {', '.join(ROWS)}; --write measures all rows")
+    text = f"{measured.stamp(load=False)}\n{table(args.rows or list(ROWS), range(1, args.seeds + 1))}\n"
+    print(text)
+    if args.write:
+        measured.write(PAGE, COMMAND, text)
+
+
+if __name__ == "__main__":
+    main()
