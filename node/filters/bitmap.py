@@ -1,9 +1,8 @@
-"""Many filters over the same attributes, matched together: each filter is one bit of large integers.
+"""A bitmap index that matches many filters on the same attributes at once. Each filter is one bit (its *slot*).
 
-A bitmap index as of databases (Chan and Ioannidis, "Bitmap index design and evaluation", SIGMOD 1998). For
-each attribute, type and operator it is known which filters a value violates; what is left of all filters when
-the violated ones are taken out has matched. The cost of an event grows with the kinds of constraints and
-hardly with the filters: the interpreter works on thousands of bits at a step.
+Chan and Ioannidis, "Bitmap index design and evaluation", SIGMOD 1998. Each column (attribute, type and operator)
+returns the filters that a value violates, and the remaining filters match. The cost of an event grows with the number
+of columns, and hardly with the number of filters.
 """
 
 from __future__ import annotations
@@ -14,55 +13,54 @@ from typing import Any
 
 from roamcast.node.filters.language import ORDERINGS, Attributes, Constraint, Filter, Value, type_of
 
-MOST = 16384  # filters in a block: memory for the bits of a filter grows with it
-PIECE = 64  # bounds that stand together; what an event costs and the memory for a bound balance there
-SPARSE = 8  # filters of one value up to which their numbers take less memory than bits
-FEW_FOUND = 8  # filters found that are taken out of the bits one by one
-MANY_HOPS = 64  # hops beyond which it is not known in bits which filters a hop wants
+BLOCK_SIZE = 16384  # filters; the memory per filter grows with it
+CHUNK_SIZE = 64  # bounds; trades matching time against memory
+MAX_SPARSE = 8  # slots per value up to which a tuple is smaller than a bitmap
+FEW_MATCHES = 8  # up to this, `_low_bits` is faster than `_bits`
+MAX_HOP_BITMAPS = 64  # a block with more hops keeps no bitmap per hop
 
 Hops = dict[Hashable, None]
-_Key = tuple[str, str | None, str]  # of a kind of constraints: attribute, type, operator
+_Key = tuple[str, str | None, str]  # of a column: attribute, type, operator
 
 
 class Entry:
     """A filter in the index."""
 
-    __slots__ = ("access", "block", "filter", "hops", "rest", "slot")
+    __slots__ = ("access", "block", "filter", "hops", "residual", "slot")
 
     def __init__(self, filter: Filter, access: Constraint | None) -> None:
         self.filter = filter
         self.hops: Hops = {}
-        self.access = access  # the equality by which it is found, if it has one
-        self.rest = [one for one in filter.constraints if one is not access]  # to be satisfied besides
+        self.access = access  # the access predicate (index.py), if any
+        self.residual = [constraint for constraint in filter.constraints if constraint is not access]
         self.block: Block | None = None  # None while the filter is matched by itself
-        self.slot = 0  # which bit of its block it is
+        self.slot = 0
 
 
-_NOBODY = Entry(Filter(), None)  # in a slot that is free
+_FREE_SLOT = Entry(Filter(), None)
 
 
 class Block:
-    """Entries whose `rest` is about the same attributes."""
+    """Entries whose residual constraints are on the same attributes."""
 
-    __slots__ = ("_all", "_checks", "_entries", "_free", "_hops", "_kinds", "_tests")
+    __slots__ = ("_all", "_checks", "_entries", "_free", "_hops", "_columns", "_tests")
 
     def __init__(self) -> None:
         self._all = 0
         self._entries: list[Entry] = []  # by slot
         self._free: list[int] = []
-        self._kinds: dict[_Key, _Kind] = {}
-        self._tests: list[tuple[str, str | None, _Kind]] = []  # the same: attribute, type, constraints
-        self._checks: dict[int, list[Constraint]] = {}  # slots with a second constraint of one kind
-        self._hops: dict[Hashable, int] | None = {}  # the slots that each wants
+        self._columns: dict[_Key, _Column] = {}
+        self._tests: list[tuple[str, str | None, _Column]] = []  # the columns, with attribute and type
+        self._checks: dict[int, list[Constraint]] = {}  # by slot, the constraints whose column was taken
+        self._hops: dict[Hashable, int] | None = {}  # each hop's slots
 
     def __len__(self) -> int:
         return len(self._entries) - len(self._free)
 
     def entries(self) -> list[Entry]:
-        return [entry for entry in self._entries if entry is not _NOBODY]
+        return [entry for entry in self._entries if entry is not _FREE_SLOT]
 
     def add(self, entry: Entry) -> None:
-        """Put an entry in, with the hops that it has."""
         if self._free:
             slot = self._free.pop()
             self._entries[slot] = entry
@@ -75,90 +73,87 @@ class Block:
             if key is None:
                 self._checks.setdefault(slot, []).append(constraint)
                 continue
-            kind = self._kinds.get(key)
-            if kind is None:
-                kind = self._kinds[key] = _MAKE[constraint.op](constraint.op)
-                self._tests.append((*key[:2], kind))
-            kind.add(constraint, slot)
+            column = self._columns.get(key)
+            if column is None:
+                column = self._columns[key] = _COLUMN_TYPES[constraint.op](constraint.op)
+                self._tests.append((*key[:2], column))
+            column.add(constraint, slot)
         for hop in entry.hops:
-            self.wanted(entry, hop)
+            self.add_hop(entry, hop)
 
     def remove(self, entry: Entry) -> None:
-        """Take an entry out, with the hops that it has left."""
         slot = entry.slot
         for hop in entry.hops:
-            self.unwanted(entry, hop)
+            self.remove_hop(entry, hop)
         for key, constraint in self._split(entry):
             if key is not None:
-                kind = self._kinds[key]
-                kind.remove(constraint, slot)
-                if not kind.all:
-                    del self._kinds[key]
-                    self._tests = [(*key[:2], kind) for key, kind in self._kinds.items()]
+                column = self._columns[key]
+                column.remove(constraint, slot)
+                if not column.all:
+                    del self._columns[key]
+                    self._tests = [(*key[:2], column) for key, column in self._columns.items()]
         self._checks.pop(slot, None)
         self._all ^= 1 << slot
-        self._entries[slot] = _NOBODY
+        self._entries[slot] = _FREE_SLOT
         entry.block = None
         self._free.append(slot)
 
-    def wanted(self, entry: Entry, hop: Hashable) -> None:
-        """One more hop wants an entry's events."""
+    def add_hop(self, entry: Entry, hop: Hashable) -> None:
         if self._hops is not None:
             self._hops[hop] = self._hops.get(hop, 0) | 1 << entry.slot
-            if len(self._hops) > MANY_HOPS:
+            if len(self._hops) > MAX_HOP_BITMAPS:
                 self._hops = None
 
-    def unwanted(self, entry: Entry, hop: Hashable) -> None:
+    def remove_hop(self, entry: Entry, hop: Hashable) -> None:
         if self._hops is not None:
             self._hops[hop] ^= 1 << entry.slot
             if not self._hops[hop]:
                 del self._hops[hop]
 
     def match(self, attributes: Attributes, hops: set[Hashable]) -> None:
-        """Add the hops of the entries that match; all attributes that they are about are there."""
-        left = self._all
-        for name, wanted, kind in self._tests:
+        """Add the hops of the matching entries to `hops`. The event must have all of the block's attributes."""
+        matching = self._all
+        for name, value_type, column in self._tests:
             value = attributes[name]
-            if wanted is None or wanted == type_of(value):
-                left ^= left & kind.violated(value)
+            if value_type is None or value_type == type_of(value):
+                matching ^= matching & column.violated(value)
             else:
-                left ^= left & kind.all
-            if not left:
+                matching ^= matching & column.all
+            if not matching:
                 return
         if self._checks:
-            left = self._checked(left, attributes)
-        count = left.bit_count()
+            matching = self._checked(matching, attributes)
+        count = matching.bit_count()
         if self._hops is not None and len(self._hops) <= count:
             for hop, slots in self._hops.items():
-                if left & slots:
+                if matching & slots:
                     hops.add(hop)
-        elif count <= FEW_FOUND:
-            for slot in _low_bits(left):
+        elif count <= FEW_MATCHES:
+            for slot in _low_bits(matching):
                 hops.update(self._entries[slot].hops)
         else:
-            for slot in _bits(left):
+            for slot in _bits(matching):
                 hops.update(self._entries[slot].hops)
 
-    def _checked(self, left: int, attributes: Attributes) -> int:
-        """Of the slots left those that satisfy their other constraints too."""
+    def _checked(self, matching: int, attributes: Attributes) -> int:
+        """Return the slots that also satisfy their unindexed constraints."""
         for slot, constraints in self._checks.items():
-            if left >> slot & 1 and not all(constraint.matches(attributes) for constraint in constraints):
-                left ^= 1 << slot
-        return left
+            if matching >> slot & 1 and not all(constraint.matches(attributes) for constraint in constraints):
+                matching ^= 1 << slot
+        return matching
 
     def _split(self, entry: Entry) -> Iterator[tuple[_Key | None, Constraint]]:
-        """The constraints with the kind in which each stands; None for a second one of a kind, which is
-        checked by itself. That an attribute exists is known."""
+        """Yield each constraint except `exists` with its column's key, or with None if the column is taken."""
         taken = set()
-        for constraint in entry.rest:
+        for constraint in entry.residual:
             if constraint.op != "exists":
-                key = _kind_of(constraint)
+                key = _column_key(constraint)
                 yield (None if key in taken else key), constraint
                 taken.add(key)
 
 
 def _low_bits(bits: int) -> Iterator[int]:
-    """The numbers of the bits set, each found in the time of some operations on all of them."""
+    """Yield the positions of the set bits. Fastest for few bits."""
     while bits:
         slot = (bits & -bits).bit_length() - 1
         yield slot
@@ -166,27 +161,27 @@ def _low_bits(bits: int) -> Iterator[int]:
 
 
 def _bits(bits: int) -> Iterator[int]:
-    """The numbers of the bits set, found in their text form: the start costs more, each of them less."""
+    """Yield the positions of the set bits. Fastest for many bits."""
     digits = bin(bits)
     last = len(digits) - 1
-    at = digits.rfind("1")
-    while at > 0:
-        yield last - at
-        at = digits.rfind("1", 0, at)
+    offset = digits.rfind("1")
+    while offset > 0:
+        yield last - offset
+        offset = digits.rfind("1", 0, offset)
 
 
-# ---- constraints of one kind: one attribute, type and operator --------------------------------------------
+# ---- columns
 
 
-def _kind_of(constraint: Constraint) -> _Key:
-    """Attribute, type and operator; equalities of all types stand together, as `in` may mix them."""
+def _column_key(constraint: Constraint) -> _Key:
+    """Return attribute, type and operator. Equalities of all types share a column, because `in` may mix types."""
     if constraint.op in ("=", "in"):
         return constraint.name, None, "="
     return constraint.name, type_of(constraint.values[0]), constraint.op
 
 
-class _Kind:
-    """Constraints of one kind by the slots that have them; a slot has one at most."""
+class _Column:
+    """The constraints with one attribute, type and operator; at most one per slot."""
 
     __slots__ = ("all",)
 
@@ -200,107 +195,105 @@ class _Kind:
         raise NotImplementedError
 
     def violated(self, value: Value) -> int:
-        """The slots whose constraint this value, of the kind's type, does not satisfy."""
+        """Return the slots whose constraint rejects this value, which has the column's type."""
         raise NotImplementedError
 
 
-class _Bounds(_Kind):
-    """An ordering: the bounds, sorted, in pieces. The bits of all pieces below one are kept, from the lowest
-    on as far as they hold: a change voids those above it, and the next event that needs them makes them anew.
-    """
+class _Bounds(_Column):
+    """The bounds of an ordering operator, sorted and in chunks, with lazily computed cumulative bitmaps."""
 
     __slots__ = ("_below", "_bits", "_bounds", "_ends", "_find", "_slots", "_upward")
 
     def __init__(self, op: str) -> None:
         super().__init__()
-        self._upward = op in (">", ">=")  # satisfied by what is above the bound
+        self._upward = op in (">", ">=")  # satisfied by values above the bound
         self._find = bisect_left if op in (">", "<=") else bisect_right
-        self._bounds: list[list[Any]] = []  # values that have an order among themselves
-        self._slots: list[list[int]] = []  # in the same places
-        self._ends: list[Any] = []  # the highest bound of each piece
-        self._bits: list[int] = []  # its slots
-        self._below: list[int] = [0]  # those of all pieces before it
+        self._bounds: list[list[Any]] = []  # per chunk
+        self._slots: list[list[int]] = []  # parallel to `_bounds`
+        self._ends: list[Any] = []  # each chunk's highest bound
+        self._bits: list[int] = []  # each chunk's slots
+        self._below: list[int] = [0]  # the slots of all earlier chunks; a change truncates the list
 
     def add(self, constraint: Constraint, slot: int) -> None:
         bound = constraint.values[0]
         self.all |= 1 << slot
         if not self._ends:
-            self._put(0, [bound], [slot])
+            self._insert_chunk(0, [bound], [slot])
             return
-        piece = min(bisect_left(self._ends, bound), len(self._ends) - 1)
-        bounds, slots = self._bounds[piece], self._slots[piece]
-        place = bisect_right(bounds, bound)
-        bounds.insert(place, bound)
-        slots.insert(place, slot)
-        self._ends[piece] = bounds[-1]
-        self._bits[piece] |= 1 << slot
-        del self._below[piece + 1 :]
-        if len(bounds) > PIECE:
+        chunk = min(bisect_left(self._ends, bound), len(self._ends) - 1)
+        bounds, slots = self._bounds[chunk], self._slots[chunk]
+        index = bisect_right(bounds, bound)
+        bounds.insert(index, bound)
+        slots.insert(index, slot)
+        self._ends[chunk] = bounds[-1]
+        self._bits[chunk] |= 1 << slot
+        del self._below[chunk + 1 :]
+        if len(bounds) > CHUNK_SIZE:
             half = len(bounds) // 2
-            self._take(piece)
-            self._put(piece, bounds[half:], slots[half:])
-            self._put(piece, bounds[:half], slots[:half])
+            self._pop_chunk(chunk)
+            self._insert_chunk(chunk, bounds[half:], slots[half:])
+            self._insert_chunk(chunk, bounds[:half], slots[:half])
 
     def remove(self, constraint: Constraint, slot: int) -> None:
-        piece = bisect_left(self._ends, constraint.values[0])
-        while not self._bits[piece] >> slot & 1:  # others with the same bound stand before it
-            piece += 1
-        bounds, slots = self._bounds[piece], self._slots[piece]
-        place = slots.index(slot)
-        del bounds[place], slots[place]
-        self._ends[piece] = bounds[-1] if bounds else self._ends[piece]
-        self._bits[piece] ^= 1 << slot
+        chunk = bisect_left(self._ends, constraint.values[0])
+        while not self._bits[chunk] >> slot & 1:  # equal bounds can span several chunks
+            chunk += 1
+        bounds, slots = self._bounds[chunk], self._slots[chunk]
+        index = slots.index(slot)
+        del bounds[index], slots[index]
+        self._ends[chunk] = bounds[-1] if bounds else self._ends[chunk]
+        self._bits[chunk] ^= 1 << slot
         self.all ^= 1 << slot
-        del self._below[piece + 1 :]
+        del self._below[chunk + 1 :]
         if not bounds:
-            self._take(piece)
-        elif len(bounds) <= PIECE // 4:  # small pieces are joined, or many of them would be left
-            self._join(max(piece - 1, 0))
-            self._join(min(piece, len(self._ends) - 1))
+            self._pop_chunk(chunk)
+        elif len(bounds) <= CHUNK_SIZE // 4:
+            self._join(max(chunk - 1, 0))
+            self._join(min(chunk, len(self._ends) - 1))
 
-    def _join(self, piece: int) -> None:
-        """A piece and the next one, if they are small."""
-        if sum(map(len, self._bounds[piece : piece + 2])) <= PIECE // 2 and piece + 1 < len(self._ends):
-            bounds, slots = self._take(piece)
-            upper, its_slots = self._take(piece)
-            self._put(piece, bounds + upper, slots + its_slots)
+    def _join(self, chunk: int) -> None:
+        """Merge a chunk with the next if both are small."""
+        if sum(map(len, self._bounds[chunk : chunk + 2])) <= CHUNK_SIZE // 2 and chunk + 1 < len(self._ends):
+            bounds, slots = self._pop_chunk(chunk)
+            upper, upper_slots = self._pop_chunk(chunk)
+            self._insert_chunk(chunk, bounds + upper, slots + upper_slots)
 
-    def _put(self, piece: int, bounds: list[Any], slots: list[int]) -> None:
+    def _insert_chunk(self, chunk: int, bounds: list[Any], slots: list[int]) -> None:
         bits = 0
         for slot in slots:
             bits |= 1 << slot
-        self._bounds.insert(piece, bounds)
-        self._slots.insert(piece, slots)
-        self._ends.insert(piece, bounds[-1])
-        self._bits.insert(piece, bits)
-        del self._below[piece + 1 :]
+        self._bounds.insert(chunk, bounds)
+        self._slots.insert(chunk, slots)
+        self._ends.insert(chunk, bounds[-1])
+        self._bits.insert(chunk, bits)
+        del self._below[chunk + 1 :]
 
-    def _take(self, piece: int) -> tuple[list[Any], list[int]]:
-        del self._ends[piece], self._bits[piece], self._below[piece + 1 :]
-        return self._bounds.pop(piece), self._slots.pop(piece)
+    def _pop_chunk(self, chunk: int) -> tuple[list[Any], list[int]]:
+        del self._ends[chunk], self._bits[chunk], self._below[chunk + 1 :]
+        return self._bounds.pop(chunk), self._slots.pop(chunk)
 
     def violated(self, value: Value) -> int:
-        if value != value:  # not a number: nothing is above or below it
+        if value != value:  # NaN
             return self.all
-        piece = self._find(self._ends, value)
-        lower = self._up_to(piece)
-        if piece < len(self._ends):
-            slots = self._slots[piece]
-            place = self._find(self._bounds[piece], value)
-            if 2 * place <= len(slots):
-                for slot in slots[:place]:
+        chunk = self._find(self._ends, value)
+        lower = self._up_to(chunk)
+        if chunk < len(self._ends):
+            slots = self._slots[chunk]
+            index = self._find(self._bounds[chunk], value)
+            if 2 * index <= len(slots):
+                for slot in slots[:index]:
                     lower |= 1 << slot
             else:
-                lower |= self._bits[piece]
-                for slot in slots[place:]:
+                lower |= self._bits[chunk]
+                for slot in slots[index:]:
                     lower ^= 1 << slot
         return self.all ^ lower if self._upward else lower
 
-    def _up_to(self, piece: int) -> int:
+    def _up_to(self, chunk: int) -> int:
         below = self._below
-        while len(below) <= piece:
+        while len(below) <= chunk:
             below.append(below[-1] | self._bits[len(below) - 1])
-        return below[piece]
+        return below[chunk]
 
 
 # Keys of booleans among the values of equalities: in Python True is 1, here it is not.
@@ -312,8 +305,8 @@ def key_of(value: Value) -> Hashable:
     return _BOOLEANS[value] if type(value) is bool else value
 
 
-class _Values(_Kind):
-    """Slots by the values of their constraints. Of few the numbers are kept, of many the bits."""
+class _Values(_Column):
+    """Slots by the values of their constraints: a tuple for few slots, a bitmap for many."""
 
     __slots__ = ("_slots",)
 
@@ -325,29 +318,28 @@ class _Values(_Kind):
         self.all |= 1 << slot
         for value in constraint.values:
             key = key_of(value)
-            known = self._slots.get(key, ())
-            if type(known) is tuple and len(known) < SPARSE:
-                self._slots[key] = (*known, slot)
+            slots = self._slots.get(key, ())
+            if type(slots) is tuple and len(slots) < MAX_SPARSE:
+                self._slots[key] = (*slots, slot)
             else:
-                self._slots[key] = self.having(key) | 1 << slot
+                self._slots[key] = self.slots_with(key) | 1 << slot
 
     def remove(self, constraint: Constraint, slot: int) -> None:
         self.all ^= 1 << slot
         for value in constraint.values:
             key = key_of(value)
-            left = self.having(key) ^ 1 << slot
-            if not left:
+            bits = self.slots_with(key) ^ 1 << slot
+            if not bits:
                 del self._slots[key]
             else:
-                self._slots[key] = left if left.bit_count() > SPARSE // 2 else tuple(_low_bits(left))
+                self._slots[key] = bits if bits.bit_count() > MAX_SPARSE // 2 else tuple(_low_bits(bits))
 
-    def having(self, key: Hashable) -> int:
-        """The slots with this value."""
-        known = self._slots.get(key, 0)
-        if isinstance(known, int):
-            return known
+    def slots_with(self, key: Hashable) -> int:
+        slots = self._slots.get(key, 0)
+        if isinstance(slots, int):
+            return slots
         bits = 0
-        for slot in known:
+        for slot in slots:
             bits |= 1 << slot
         return bits
 
@@ -356,25 +348,25 @@ class _Equal(_Values):
     __slots__ = ()
 
     def violated(self, value: Value) -> int:
-        return self.all ^ self.having(key_of(value))
+        return self.all ^ self.slots_with(key_of(value))
 
 
 class _Unequal(_Values):
     __slots__ = ()
 
     def violated(self, value: Value) -> int:
-        return self.having(key_of(value))
+        return self.slots_with(key_of(value))
 
 
 class _Patterns(_Values):
-    """Prefixes, suffixes, infixes: the pieces of a value of each length that a pattern has are looked up."""
+    """`prefix`, `suffix` or `contains`: looks up a value's substrings of each pattern length."""
 
     __slots__ = ("_lengths", "_op")
 
     def __init__(self, op: str) -> None:
         super().__init__(op)
         self._op = op
-        self._lengths: dict[int, int] = {}  # and how many slots have each
+        self._lengths: dict[int, int] = {}  # pattern length -> number of slots
 
     def add(self, constraint: Constraint, slot: int) -> None:
         super().add(constraint, slot)
@@ -392,17 +384,17 @@ class _Patterns(_Values):
         size = len(value)
         lengths = [length for length in self._lengths if length <= size]
         if self._op == "prefix":
-            pieces: Iterable[Hashable] = [value[:length] for length in lengths]
+            substrings: Iterable[Hashable] = [value[:length] for length in lengths]
         elif self._op == "suffix":
-            pieces = [value[size - length :] for length in lengths]
+            substrings = [value[size - length :] for length in lengths]
         elif sum(size - length + 1 for length in lengths) < len(self._slots):
-            pieces = {value[at : at + length] for length in lengths for at in range(size - length + 1)}
+            substrings = {value[offset : offset + length] for length in lengths for offset in range(size - length + 1)}
         else:
-            pieces = [pattern for pattern in self._slots if pattern in value]
+            substrings = [pattern for pattern in self._slots if pattern in value]
         found = 0
-        for piece in pieces:
-            if piece in self._slots:
-                found |= self.having(piece)
+        for substring in substrings:
+            if substring in self._slots:
+                found |= self.slots_with(substring)
         return self.all ^ found
 
 
@@ -411,7 +403,7 @@ def _length(constraint: Constraint) -> int:
     return len(pattern)
 
 
-_MAKE: dict[str, Callable[[str], _Kind]] = {
+_COLUMN_TYPES: dict[str, Callable[[str], _Column]] = {
     "=": _Equal,
     "in": _Equal,
     "!=": _Unequal,

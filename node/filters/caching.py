@@ -11,10 +11,10 @@ R = TypeVar("R")
 
 
 class Cached(Generic[R]):
-    """Remembers results until their arguments take `most` encoded bytes, and then starts again."""
+    """Caches results until their arguments take `max_bytes` encoded bytes, and then starts again."""
 
-    def __init__(self, function: Callable[..., R], most: int) -> None:
-        self._function, self._most = function, most
+    def __init__(self, function: Callable[..., R], max_bytes: int) -> None:
+        self._function, self._max_bytes = function, max_bytes
         self._results: dict[tuple[Filter, ...], R] = {}
         self._size = 0
 
@@ -22,8 +22,8 @@ class Cached(Generic[R]):
         try:
             return self._results[filters]
         except KeyError:
-            size = sum(len(one.key) for one in filters)
-        if self._size + size > self._most:
+            size = sum(len(f.key) for f in filters)
+        if self._size + size > self._max_bytes:
             self.clear()
         self._size += size
         result = self._results[filters] = self._function(*filters)
@@ -33,5 +33,5 @@ class Cached(Generic[R]):
         self._results, self._size = {}, 0
 
 
-def cached(most: int) -> Callable[[Callable[..., R]], Cached[R]]:
-    return lambda function: Cached(function, most)
+def cached(max_bytes: int) -> Callable[[Callable[..., R]], Cached[R]]:
+    return lambda function: Cached(function, max_bytes)

@@ -1,10 +1,10 @@
-"""Which filters make others superfluous: covering, and perfect merging; which overlap; and which can never match.
+"""Relations between filters: covering, perfect merging, overlap and satisfiability.
 
 A filter f covers g when every event that matches g matches f; a perfect merger of f and g matches exactly the
 events that either matches (jaeger-self-managing-thesis, section 2.2.3: covering- and merging-based routing).
 
-`covers` is sound always, and exact for two filters of one constraint each. Of longer filters it compares
-constraint by constraint, so it does not see what only several constraints together imply.
+`covers` is always sound, and exact for filters of one constraint each. It compares longer filters constraint by
+constraint, so it misses implications that need several constraints together.
 
 A constraint is a set of values for each of the four types. Numbers are the finite doubles, so `> 1` starts at
 the next double; text and bytes are taken to be of any length, so `> "a"` starts at "a\\0", and `<= s` is
@@ -25,9 +25,9 @@ from roamcast.node.filters.language import MAX_CHOICES, Constraint, Filter, Filt
 
 _TYPES = ("text", "number", "bool", "bytes")
 _LARGEST = sys.float_info.max
-_FIRST: dict[str, Any] = {"text": "\0", "bytes": b"\0"}  # the least letter
-_LAST: dict[str, Any] = {"text": "\U0010ffff", "bytes": b"\xff"}  # and the greatest, with the one before it
-_LAST_BUT_ONE: dict[str, Any] = {"text": "\U0010fffe", "bytes": b"\xfe"}
+_MIN_CHAR: dict[str, Any] = {"text": "\0", "bytes": b"\0"}
+_MAX_CHAR: dict[str, Any] = {"text": "\U0010ffff", "bytes": b"\xff"}
+_BELOW_MAX_CHAR: dict[str, Any] = {"text": "\U0010fffe", "bytes": b"\xfe"}
 
 
 def covers(f: Filter, g: Filter) -> bool:
@@ -48,12 +48,12 @@ def comparison_cost(f: Filter, g: Filter) -> int:
 
 
 def update_cost(f: Filter) -> int:
-    """What it takes to enter a filter into a table or to remove it, in the same steps."""
+    """Return the work queue's steps for adding a filter to a table or removing it."""
     return 16 + len(f.key) // 2
 
 
-def is_unusual(constraint: Constraint) -> bool:
-    """Whether it lies at the very end of the numbers, or allows only a few values without being an equality."""
+def is_degenerate(constraint: Constraint) -> bool:
+    """Whether a constraint is near the largest double, or allows finitely many values without being an equality."""
     if any(type(value) is float and abs(value) >= 1e308 for value in constraint.values):
         return True
     if constraint.op in ("=", "in", "exists"):
@@ -62,7 +62,7 @@ def is_unusual(constraint: Constraint) -> bool:
 
 
 def constraint_covers(wide: Constraint, narrow: Constraint) -> bool:
-    """Whether whatever satisfies `narrow` satisfies `wide`; exact."""
+    """Whether every value that satisfies `narrow` satisfies `wide`. Exact."""
     if wide.name != narrow.name:
         return _is_empty(narrow)
     if wide.op == "exists" or wide == narrow:
@@ -72,14 +72,13 @@ def constraint_covers(wide: Constraint, narrow: Constraint) -> bool:
     if narrow.op in ("=", "in"):
         return all(map(wide.test, narrow.values))
     larger = _sets(wide)
-    return all(_includes(kind, larger.get(kind, _NOTHING), one) for kind, one in _sets(narrow).items())
+    return all(_includes(kind, larger.get(kind, _EMPTY), one) for kind, one in _sets(narrow).items())
 
 
 def merge(f: Filter, g: Filter) -> Filter | None:
-    """A filter that matches exactly what f or g matches, or None where none is found.
+    """Return a perfect merger of f and g, or None if none is found.
 
-    Found are: one covers the other; they differ in one constraint each, on the same attribute, whose union is
-    a constraint.
+    One is found if a filter covers the other, or if they differ in one constraint each and its union is a constraint.
     """
     if covers(f, g):
         return f
@@ -94,7 +93,7 @@ def merge(f: Filter, g: Filter) -> Filter | None:
         return None
     try:
         return Filter([*(constraint for constraint in f.constraints if constraint is not only_f[0]), union])
-    except FilterError:  # the bounds of a filter hold for mergers too
+    except FilterError:  # the merger exceeds a size limit
         return None
 
 
@@ -107,78 +106,73 @@ def overlaps(f: Filter, g: Filter) -> bool:
     first, second = _by_name(f), _by_name(g)
     if first is None or second is None:
         return False
-    return all(_compatible(together + second[name]) for name, together in first.items() if name in second)
+    return all(_compatible(group + second[name]) for name, group in first.items() if name in second)
 
 
 @cached(256 << 10)  # routing compares every subscription with every advertisement
 def _by_name(f: Filter) -> dict[str, tuple[Constraint, ...]] | None:
-    """The constraints of f by attribute; None if f can never match."""
-    found = {name: tuple(together) for name, together in groupby(f.constraints, lambda one: one.name)}
+    """Return the constraints of f by attribute, or None if f can never match."""
+    found = {name: tuple(group) for name, group in groupby(f.constraints, lambda one: one.name)}
     # `contradiction` says the same, but takes ten times as long to name the culprits
-    return None if any(map(_exclude, found.values())) else found
+    return None if any(map(_contradict, found.values())) else found
 
 
-def _compatible(together: Sequence[Constraint]) -> bool:
-    """The opposite of `_exclude`, with a shortcut for the usual case."""
-    for one in together:
+def _compatible(group: Sequence[Constraint]) -> bool:
+    """The negation of `_contradict`, with a shortcut for equalities."""
+    for one in group:
         if one.op == "=":
-            return all(other.test(one.values[0]) for other in together)
-    return not _exclude(together)
+            return all(other.test(one.values[0]) for other in group)
+    return not _contradict(group)
 
 
 def why_unsatisfiable(f: Filter) -> str:
-    """Why f can never match, as part of a sentence; empty if it can."""
+    """Return a phrase that explains why f can never match, or "" if it can."""
     found = contradiction(f)
     if not found:
         return ""
-    return (
-        f"{' and '.join(map(str, found))}, "
-        f"{'which exclude each other' if len(found) > 1 else 'which nothing satisfies'}"
-    )
+    reason = "which exclude each other" if len(found) > 1 else "which nothing satisfies"
+    return f"{' and '.join(map(str, found))}, {reason}"
 
 
 def contradiction(f: Filter) -> tuple[Constraint, ...]:
-    """Constraints of f that nothing satisfies together, so that f never matches; none if that is not evident.
+    """Return constraints of f that no value satisfies together, or () if none are found.
 
-    Exact where all on one attribute are about numbers or booleans, or one of them is `=` or `in`; of texts and bytes
-    two constraints are compared at a time.
+    Exact for numbers, booleans and attributes with an `=` or `in`. Text and bytes are compared in pairs.
     """
-    names = {
-        constraint.name: [one for one in f.constraints if one.name == constraint.name] for constraint in f.constraints
-    }
-    for together in names.values():
-        pairs = (pair for pair in combinations(together, 2) if _exclude(pair))
-        if found := next(pairs, tuple(together) if _exclude(together) else ()):
+    for _, constraints in groupby(f.constraints, lambda constraint: constraint.name):
+        group = tuple(constraints)
+        pairs = (pair for pair in combinations(group, 2) if _contradict(pair))
+        if found := next(pairs, group if _contradict(group) else ()):
             return found if not (alone := [one for one in found if _is_empty(one)]) else (alone[0],)
     return ()
 
 
-def _exclude(together: Sequence[Constraint]) -> bool:
+def _contradict(group: Sequence[Constraint]) -> bool:
     """Whether no value of any type satisfies all of these, which are on one attribute."""
-    said = [_sets(one) for one in together if one.op != "exists"]
-    if not said:
+    value_sets = [_sets(one) for one in group if one.op != "exists"]
+    if not value_sets:
         return False
-    kinds = [kind for kind in _TYPES if all(kind in sets for sets in said)]
-    return all(_apart(kind, [sets[kind] for sets in said]) for kind in kinds)
+    kinds = [kind for kind in _TYPES if all(kind in sets for sets in value_sets)]
+    return all(_disjoint(kind, [sets[kind] for sets in value_sets]) for kind in kinds)
 
 
-def _apart(kind: str, sets: Sequence[_Set]) -> bool:
+def _disjoint(kind: str, sets: Sequence[_Set]) -> bool:
     """Whether these sets of one type have nothing in common."""
-    chosen = next((one.low for one in sets if one.shape == "values"), None)
-    if chosen is not None:  # finite sets are intersected at once, not value by value
-        chosen = chosen.intersection(*(one.low for one in sets if one.shape == "values"))
+    candidates = next((one.low for one in sets if one.shape == "values"), None)
+    if candidates is not None:  # finite sets are intersected at once, not value by value
+        candidates = candidates.intersection(*(one.low for one in sets if one.shape == "values"))
         sets = [one for one in sets if one.shape != "values"]
     elif kind == "number":  # the least number of all of them is one of these
-        chosen = [
+        candidates = [
             -_LARGEST,
             *(one.low if one.shape == "between" else math.nextafter(one.low, math.inf) for one in sets),
         ]
-    if chosen is not None:
-        return not any(all(_holds(one, value) for one in sets) for value in chosen)
-    return any(_texts_apart(one, other) for one, other in permutations(sets, 2))
+    if candidates is not None:
+        return not any(all(_contains(one, value) for one in sets) for value in candidates)
+    return any(_texts_disjoint(one, other) for one, other in permutations(sets, 2))
 
 
-def _texts_apart(one: _Set, other: _Set) -> bool:
+def _texts_disjoint(one: _Set, other: _Set) -> bool:
     """Whether two sets of texts or bytes of any length have nothing in common, in one of the two orders."""
     match one.shape, other.shape:
         case "prefix", "prefix":
@@ -189,14 +183,14 @@ def _texts_apart(one: _Set, other: _Set) -> bool:
             return bool(one.low >= other.low)
         case "prefix", "from":
             return bool(one.low < other.low and not other.low.startswith(one.low))
-        case (("suffix" | "contains"), "below"):  # below least letters there are only fewer of them
+        case (("suffix" | "contains"), "below"):  # only shorter runs of NULs sort below a run of NULs
             least = "\0" if isinstance(other.low, str) else b"\0"
             return not other.low.strip(least) and one.low not in other.low[1:]
     return False
 
 
 def _union(a: Constraint, b: Constraint) -> Constraint | None:
-    """A constraint satisfied by exactly what satisfies a or b, if there is one, in this order."""
+    """Return the constraint equal to "a or b", or None. The caller tries both orders."""
     if a.name != b.name:
         return None
     finite = ("=", "in")
@@ -219,7 +213,7 @@ def _keys(constraint: Constraint) -> list[tuple[str, Value]]:
     return [(type_of(value), value) for value in constraint.values]
 
 
-# ---- constraints as sets of values of one type -------------------------------------------------------
+# ---- constraints as sets of values of one type
 
 
 class _Set(NamedTuple):
@@ -238,16 +232,16 @@ class _Set(NamedTuple):
     high: Any = None
 
 
-_NOTHING = _Set("values", frozenset())
+_EMPTY = _Set("values", frozenset())
 
 
-@lru_cache(maxsize=256)  # a comparison asks for each constraint up to 16 times, and `comparison_cost` pays for one
+@lru_cache(maxsize=256)  # a comparison needs each constraint up to 16 times
 def _sets(constraint: Constraint) -> Mapping[str, _Set]:
-    """The non-empty sets of a constraint, by type; not for `exists`, which is everything of all types."""
+    """Return a constraint's non-empty value sets by type. Not defined for `exists`."""
     op, values = constraint.op, constraint.values
     if op == "in":
         kinds = {kind: frozenset(value for value in values if type_of(value) == kind) for kind in _TYPES}
-        return {kind: _Set("values", chosen) for kind, chosen in kinds.items() if chosen}
+        return {kind: _Set("values", candidates) for kind, candidates in kinds.items() if candidates}
     value: Any = values[0]
     kind = type_of(value)
     if op == "=":
@@ -259,23 +253,22 @@ def _sets(constraint: Constraint) -> Mapping[str, _Set]:
     elif op in ("prefix", "suffix", "contains"):
         found = _Set(op, value)
     else:
-        bound = value + _FIRST[kind] if op in (">", "<=") else value
+        bound = value + _MIN_CHAR[kind] if op in (">", "<=") else value
         found = _lower(kind, bound) if op in ("<", "<=") else _Set("from", bound)
-    return {} if found == _NOTHING else {kind: found}
+    return {} if found == _EMPTY else {kind: found}
 
 
 def _interval(op: str, value: float) -> _Set:
     if op in (">", ">="):
         low = math.nextafter(value, math.inf) if op == ">" else value
-        return _Set("between", low, _LARGEST) if low <= _LARGEST else _NOTHING
+        return _Set("between", low, _LARGEST) if low <= _LARGEST else _EMPTY
     high = math.nextafter(value, -math.inf) if op == "<" else value
-    return _Set("between", -_LARGEST, high) if high >= -_LARGEST else _NOTHING
+    return _Set("between", -_LARGEST, high) if high >= -_LARGEST else _EMPTY
 
 
 def _lower(kind: str, bound: str | bytes) -> _Set:
-    """What is less than `bound`; a finite set if that is least letters only: less than "\\0" is just "". One
-    that no `in` could cover is not spelled out, because that would take far longer than `comparison_cost` says."""
-    if len(bound) > MAX_CHOICES or bound.strip(_FIRST[kind]):
+    """Return the values below `bound`. A short run of NULs gives a finite set, which an `in` could cover."""
+    if len(bound) > MAX_CHOICES or bound.strip(_MIN_CHAR[kind]):
         return _Set("below", bound)
     return _Set("values", frozenset(bound[:size] for size in range(len(bound))))
 
@@ -288,9 +281,9 @@ def _is_empty(constraint: Constraint) -> bool:
 def _includes(kind: str, wide: _Set, narrow: _Set) -> bool:
     """Whether every value of `narrow` (which is not empty) is in `wide`; both of the type `kind`."""
     if wide.shape == "except":
-        return not _holds(narrow, wide.low) and (narrow.shape != "except" or wide.low == narrow.low)
+        return not _contains(narrow, wide.low) and (narrow.shape != "except" or wide.low == narrow.low)
     if narrow.shape == "values":
-        return all(_holds(wide, value) for value in narrow.low)
+        return all(_contains(wide, value) for value in narrow.low)
     if kind == "number":
         return _numbers_include(wide, narrow)
     if wide.shape in ("prefix", "suffix", "contains") and not wide.low:
@@ -309,27 +302,27 @@ def _includes(kind: str, wide: _Set, narrow: _Set) -> bool:
     return _pattern_includes(kind, wide, narrow)
 
 
-def _holds(found: _Set, value: Any) -> bool:
+def _contains(found: _Set, value: Any) -> bool:
     """Whether a value of the set's own type is in it."""
     low = found.low
     match found.shape:
         case "values":
-            held = value in low
+            inside = value in low
         case "except":
-            held = value != low
+            inside = value != low
         case "between":
-            held = low <= value <= found.high
+            inside = low <= value <= found.high
         case "from":
-            held = value >= low
+            inside = value >= low
         case "below":
-            held = value < low
+            inside = value < low
         case "prefix":
-            held = value.startswith(low)
+            inside = value.startswith(low)
         case "suffix":
-            held = value.endswith(low)
+            inside = value.endswith(low)
         case _:
-            held = low in value
-    return bool(held)
+            inside = low in value
+    return bool(inside)
 
 
 def _numbers_include(wide: _Set, narrow: _Set) -> bool:
@@ -355,34 +348,33 @@ def _from_includes(kind: str, low: str | bytes, narrow: _Set) -> bool:
         return True
     if narrow.shape in ("from", "prefix"):
         return bool(narrow.low >= low)  # the least text with a prefix is the prefix itself
-    if low.strip(_FIRST[kind]) or narrow.shape == "below":
-        return False  # anything can stand before a suffix or an infix, least letters too; "" is below
+    if low.strip(_MIN_CHAR[kind]) or narrow.shape == "below":
+        return False  # NULs may precede a suffix or infix, and a `below` set contains ""
     if narrow.shape == "except":
         return not narrow.low and len(low) == 1
-    # Less than k least letters is only fewer of them: the pattern excludes those, or does not.
-    return bool(narrow.low.strip(_FIRST[kind])) or len(narrow.low) >= len(low)
+    # Only shorter runs of NULs sort below `low`, so the pattern must exclude those.
+    return bool(narrow.low.strip(_MIN_CHAR[kind])) or len(narrow.low) >= len(low)
 
 
 def _pattern_includes(kind: str, wide: _Set, narrow: _Set) -> bool:
     """Whether all of `narrow` (from, prefix, suffix, contains) has the pattern of `wide` (not empty)."""
     if narrow.shape == "from":
         if wide.shape == "suffix":
-            return False  # whatever is long enough may end in anything
-        greatest = not wide.low.strip(_LAST[kind])
+            return False  # a long enough value may end in anything
+        greatest = not wide.low.strip(_MAX_CHAR[kind])
         if wide.shape == "prefix":
             return greatest and narrow.low >= wide.low
         return greatest and _all_contain(kind, wide.low, narrow.low)
     if wide.shape == "contains":
         return wide.low in narrow.low
-    return wide.shape == narrow.shape and _holds(wide, narrow.low)
+    return wide.shape == narrow.shape and _contains(wide, narrow.low)
 
 
 def _all_contain(kind: str, infix: AnyStr, low: AnyStr) -> bool:
-    """Whether everything >= `low` contains `infix`, which consists of greatest letters only.
+    """Whether every value >= `low` contains `infix`, which consists only of the greatest character.
 
-    What is greater than `low` follows it for i letters and then has a greater one. That adds nothing to find
-    but where the greatest letter is the only greater one. So before the infix, each other letter of `low` must be the
-    greatest but one, and stand where the greatest would complete the infix.
+    A greater value shares a prefix with `low` and then has a greater character. So before the infix, every other
+    character of `low` must be the second greatest, at a position where the greatest would complete the infix.
     """
     before, found, _ = low.partition(infix)
-    return bool(found) and before == (infix[1:] + _LAST_BUT_ONE[kind]) * (len(before) // len(infix))
+    return bool(found) and before == (infix[1:] + _BELOW_MAX_CHAR[kind]) * (len(before) // len(infix))

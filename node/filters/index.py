@@ -1,65 +1,62 @@
-"""Which hops an event goes to: matching against all filters of a node at once.
+"""Matches an event against all filters of a node at once.
 
-Filters are found by access predicates (Fabret et al., "Filtering algorithms and implementation for very fast
-publish/subscribe systems", SIGMOD 2001): each stands in the cluster of one of its equalities, and for an
-event only the clusters of its values are looked at, found by hashing; a selective filter that does not match
-costs nothing. Filters without an equality share one cluster. In a cluster few filters are tested one by one;
-many are sorted by the attributes that they are about, and those about the same are matched together
-(node/filters/bitmap.py).
+Fabret et al., "Filtering algorithms and implementation for very fast publish/subscribe systems", SIGMOD 2001. Each
+filter is stored in the cluster of one of its equalities, its *access predicate*, and an event visits only the clusters
+of its own values. Filters without an equality share one cluster. A small cluster is searched linearly. A large one is
+grouped by attributes, and large groups use a bitmap index (bitmap.py).
 """
 
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable
 
-from roamcast.node.filters.bitmap import MOST, Block, Entry, key_of
+from roamcast.node.filters.bitmap import BLOCK_SIZE, Block, Entry, key_of
 from roamcast.node.filters.language import Attributes, Constraint, Filter
 
-_FEW = 8  # filters up to which each is tested by itself, for speed and memory
+_MAX_LINEAR = 8  # up to this many filters, a linear search is faster and smaller
 
 
 class Index:
-    """Filters and the hops that want their events. A hop is any hashable; each pair counts once."""
+    """A set of (filter, hop) pairs, where a hop is any hashable. Its length counts distinct filters."""
 
     def __init__(self) -> None:
         self._entries: dict[bytes, Entry] = {}  # by the filter's key
         self._clusters: dict[Constraint, _Cluster] = {}  # by access predicate
-        # the same by attribute and value: each `in` stands under all of its values
+        # The clusters by attribute and value. An `in` appears under each of its values.
         self._equal: dict[str, dict[Hashable, dict[Constraint, _Cluster]]] = {}
         self._others = _Cluster()  # filters without an equality
 
     def __len__(self) -> int:
-        """Distinct filters."""
         return len(self._entries)
 
     def add(self, filter: Filter, hop: Hashable) -> bool:
-        """Put a filter in for a hop; False if it was there."""
+        """Add a pair and return whether it is new."""
         entry = self._entries.get(filter.key)
         if entry is None:
             entry = self._entries[filter.key] = Entry(filter, self._access_of(filter))
             entry.hops[hop] = None
-            self._reach(entry.access).add(entry)
+            self._cluster_for(entry.access).add(entry)
             return True
         if hop in entry.hops:
             return False
         entry.hops[hop] = None
         if entry.block is not None:
-            entry.block.wanted(entry, hop)
+            entry.block.add_hop(entry, hop)
         return True
 
     def remove(self, filter: Filter, hop: Hashable) -> bool:
-        """Take a filter out for a hop; False if it was not there."""
+        """Remove a pair and return whether it existed."""
         entry = self._entries.get(filter.key)
         if entry is None or hop not in entry.hops:
             return False
         if len(entry.hops) == 1:
             del self._entries[filter.key]
-            cluster = self._reach(entry.access)
+            cluster = self._cluster_for(entry.access)
             cluster.remove(entry)
             if entry.access is not None and not cluster.size:
                 self._discard(entry.access)
         elif entry.block is not None:
-            entry.block.unwanted(entry, hop)
+            entry.block.remove_hop(entry, hop)
         del entry.hops[hop]
         return True
 
@@ -78,16 +75,16 @@ class Index:
         return hops
 
     def _access_of(self, filter: Filter) -> Constraint | None:
-        """The equality that finds the filter: the one in the smallest cluster."""
+        """Choose the filter's access predicate: the equality with the smallest cluster."""
         equalities = (one for one in filter.constraints if one.op in ("=", "in"))
-        return min(equalities, key=self._badness, default=None)
+        return min(equalities, key=self._access_cost, default=None)
 
-    def _badness(self, constraint: Constraint) -> tuple[int, bool]:
+    def _access_cost(self, constraint: Constraint) -> tuple[int, bool]:
         cluster = self._clusters.get(constraint)
         return cluster.size if cluster else 0, constraint.op == "in"
 
-    def _reach(self, access: Constraint | None) -> _Cluster:
-        """The cluster of an access predicate, made now if it is new."""
+    def _cluster_for(self, access: Constraint | None) -> _Cluster:
+        """Return the cluster of an access predicate, creating it if necessary."""
         if access is None:
             return self._others
         cluster = self._clusters.get(access)
@@ -113,25 +110,25 @@ class Index:
 class _Cluster:
     """The filters of one access predicate, or of none."""
 
-    __slots__ = ("bare", "few", "groups", "size")
+    __slots__ = ("bare", "linear", "groups", "size")
 
     def __init__(self) -> None:
         self.size = 0
         self.bare: Entry | None = None  # the filter that is nothing but the access predicate
-        self.few: dict[Filter, Entry] | None = {}  # the others, while they are few; then
-        # by one of the attributes that they are about, and by all of them
+        self.linear: dict[Filter, Entry] | None = {}  # the other filters; None once they are in `groups`
+        # By one of a group's attributes, and then by all of them.
         self.groups: dict[str, dict[tuple[str, ...], _Group]] = {}
 
     def add(self, entry: Entry) -> None:
         self.size += 1
-        if not entry.rest:
+        if not entry.residual:
             self.bare = entry
-        elif self.few is None:
+        elif self.linear is None:
             self._group(entry)
         else:
-            self.few[entry.filter] = entry
-            if len(self.few) > _FEW:
-                entries, self.few = self.few, None
+            self.linear[entry.filter] = entry
+            if len(self.linear) > _MAX_LINEAR:
+                entries, self.linear = self.linear, None
                 for one in entries.values():
                     self._group(one)
 
@@ -139,24 +136,24 @@ class _Cluster:
         self.size -= 1
         if entry is self.bare:
             self.bare = None
-        elif self.few is not None:
-            del self.few[entry.filter]
+        elif self.linear is not None:
+            del self.linear[entry.filter]
         else:
             self._ungroup(entry)
-            if self.size <= _FEW // 2:  # not at the same size as in `add`, which would flutter
+            if self.size <= _MAX_LINEAR // 2:  # hysteresis
                 entries = [
-                    one for groups in self.groups.values() for group in groups.values() for one in group.dissolve()
+                    one for groups in self.groups.values() for group in groups.values() for one in group.take_entries()
                 ]
-                self.few = {one.filter: one for one in entries}
+                self.linear = {one.filter: one for one in entries}
                 self.groups = {}
 
     def match(self, attributes: Attributes, hops: set[Hashable]) -> None:
         """Add the hops of the filters that match, given that the access predicate is satisfied."""
         if self.bare is not None:
             hops.update(self.bare.hops)
-        if self.few is not None:
-            if self.few:
-                _match_each(self.few.values(), attributes, hops)
+        if self.linear is not None:
+            if self.linear:
+                _match_each(self.linear.values(), attributes, hops)
             return
         groups = self.groups
         for name in groups if len(groups) < len(attributes) else attributes:
@@ -187,43 +184,43 @@ class _Cluster:
 
 
 class _Group:
-    """The filters of a cluster that are about the same attributes."""
+    """The filters of a cluster that constrain the same attributes."""
 
-    __slots__ = ("blocks", "few", "names", "size")
+    __slots__ = ("blocks", "linear", "names", "size")
 
     def __init__(self, names: tuple[str, ...]) -> None:
         self.names = names
         self.size = 0
-        self.few: dict[Filter, Entry] | None = {}
-        self.blocks: list[Block] = []  # when they are many
+        self.linear: dict[Filter, Entry] | None = {}
+        self.blocks: list[Block] = []  # used once `linear` is None
 
     def add(self, entry: Entry) -> None:
         self.size += 1
-        if self.few is None:
-            self._block(entry)
+        if self.linear is None:
+            self._add_to_block(entry)
             return
-        self.few[entry.filter] = entry
-        if len(self.few) > _FEW:
-            entries, self.few = self.few, None
+        self.linear[entry.filter] = entry
+        if len(self.linear) > _MAX_LINEAR:
+            entries, self.linear = self.linear, None
             for one in entries.values():
-                self._block(one)
+                self._add_to_block(one)
 
     def remove(self, entry: Entry) -> None:
         self.size -= 1
-        if self.few is not None:
-            del self.few[entry.filter]
+        if self.linear is not None:
+            del self.linear[entry.filter]
             return
         block = entry.block
-        assert block is not None  # as they are many
+        assert block is not None
         block.remove(entry)
         if not len(block):
             self.blocks.remove(block)
-        if self.size <= _FEW // 2:
-            self.few = {one.filter: one for one in self.dissolve()}
+        if self.size <= _MAX_LINEAR // 2:
+            self.linear = {one.filter: one for one in self.take_entries()}
 
-    def dissolve(self) -> Iterable[Entry]:
-        """All entries, which stand here no longer."""
-        entries = list(self.few.values()) if self.few is not None else []
+    def take_entries(self) -> Iterable[Entry]:
+        """Return all entries and discard the blocks."""
+        entries = list(self.linear.values()) if self.linear is not None else []
         for block in self.blocks:
             for entry in block.entries():
                 entry.block = None
@@ -232,8 +229,8 @@ class _Group:
         return entries
 
     def match(self, attributes: Attributes, hops: set[Hashable]) -> None:
-        if self.few is not None:
-            _match_each(self.few.values(), attributes, hops)
+        if self.linear is not None:
+            _match_each(self.linear.values(), attributes, hops)
             return
         for name in self.names:
             if name not in attributes:
@@ -241,8 +238,8 @@ class _Group:
         for block in self.blocks:
             block.match(attributes, hops)
 
-    def _block(self, entry: Entry) -> None:
-        block = next((one for one in self.blocks if len(one) < MOST), None)
+    def _add_to_block(self, entry: Entry) -> None:
+        block = next((one for one in self.blocks if len(one) < BLOCK_SIZE), None)
         if block is None:
             block = Block()
             self.blocks.append(block)
@@ -250,8 +247,8 @@ class _Group:
 
 
 def _names(entry: Entry) -> tuple[str, ...]:
-    """The attributes that an entry is about besides its access predicate's, each once, in order."""
-    return tuple(dict.fromkeys(constraint.name for constraint in entry.rest))
+    """Return the distinct attributes of an entry's residual constraints, in order."""
+    return tuple(dict.fromkeys(constraint.name for constraint in entry.residual))
 
 
 def _match_each(entries: Iterable[Entry], attributes: Attributes, hops: set[Hashable]) -> None:

@@ -1,4 +1,4 @@
-"""What an event's attributes may be, and filters: conjunctions of constraints on them.
+"""Event attributes, and filters: conjunctions of constraints on them.
 
 Content-based filters as in the papers' systems (virgillito-event-routing-reconfiguration, section 3.1;
 jaeger-self-managing-thesis, section 2.2.3): an event is a map from names to values, a filter a conjunction of
@@ -6,7 +6,7 @@ constraints (name, operator, values), and an event matches when it satisfies eve
 
 Values are text, numbers, booleans and bytes. Integers and floats compare as numbers; a boolean is no number.
 A constraint on a missing attribute, or on one of another type than its value, is never satisfied: this holds
-for `!=` too, so `color != "red"` wants a text attribute `color`. Text is ordered by its code points.
+for `!=` too, so `color != "red"` requires a text attribute `color`. Text is ordered by its code points.
 
 A Filter is canonical: neither the order of its constraints nor repetitions matter, 30.0 is 30, `in` with a
 single value is `=`. In its wire form a filter is an array of constraints, a constraint the array [name,
@@ -28,7 +28,7 @@ Attributes = Mapping[str, Value]
 MAX_ATTRIBUTES = 32  # of an event
 MAX_NAME = 64  # bytes of UTF-8
 MAX_VALUE = 1024  # bytes of a text or bytes value
-MAX_INTEGER = 2**53  # beyond it integers and floats part company
+MAX_INTEGER = 2**53  # larger integers are not exact as floats
 MAX_CONSTRAINTS = 16  # of a filter
 MAX_CHOICES = 32  # values of an `in`
 MAX_FILTER = 4096  # bytes of a filter's wire form, so that one always fits a message
@@ -44,7 +44,7 @@ Test = Callable[[Any], bool]
 
 
 class FilterError(ValueError):
-    """An invalid filter or attribute; the text says where, and what to do."""
+    """An invalid filter or attribute. The message gives the position and a remedy."""
 
 
 def check_name(name: Any) -> None:
@@ -81,7 +81,7 @@ def check_attributes(attributes: Mapping[Any, Any]) -> None:
     if len(attributes) > MAX_ATTRIBUTES:
         raise FilterError(f"found {len(attributes)} attributes; expected at most {MAX_ATTRIBUTES}")
     for name, value in attributes.items():
-        # This runs for every event from the air: the usual passes here, the rest is looked at closely.
+        # This runs for every received event, so common values are checked inline.
         if type(name) is not str or not 1 <= len(name) <= MAX_NAME or not name.isascii():
             check_name(name)
         kind = type(value)
@@ -93,7 +93,7 @@ def check_attributes(attributes: Mapping[Any, Any]) -> None:
 
 
 def _check_value_of(name: str, value: object) -> None:
-    """As check_value, and the error names the attribute."""
+    """Like `check_value`, but name the attribute in the error."""
     try:
         check_value(value)
     except FilterError as error:
@@ -101,12 +101,12 @@ def _check_value_of(name: str, value: object) -> None:
 
 
 def attributes_as_record(attributes: Attributes) -> list[dict[str, object]]:
-    """An event's attributes as records carry them (records.toml, `list<attribute>`)."""
+    """Return attributes in their record form (records.toml, `list<attribute>`)."""
     return [{"name": name, "value": value_as_record(value)} for name, value in attributes.items()]
 
 
 def value_as_record(value: Value) -> dict[str, object]:
-    """One value as records carry it: a struct with exactly one of n, s, b and x (bytes in hex)."""
+    """Return a value in its record form: a struct with exactly one of n, s, b and x (bytes in hex)."""
     if isinstance(value, bool):
         return {"b": value}
     if isinstance(value, str):
@@ -115,7 +115,7 @@ def value_as_record(value: Value) -> dict[str, object]:
 
 
 def type_of(value: Value) -> str:
-    """text, number, bool or bytes: what a value compares with."""
+    """Return "text", "number", "bool" or "bytes". Only values of the same type are comparable."""
     return _TYPES[type(value)]
 
 
@@ -151,11 +151,11 @@ class Constraint:
 
     @property
     def rank(self) -> tuple[str, int, bytes]:
-        """Where the constraint stands in a canonical filter: by name, operator and values."""
+        """The sort key within a canonical filter."""
         return self.name, _RANK[self.op], self.key
 
     def __setattr__(self, name: str, value: object = None) -> None:
-        raise AttributeError("a constraint does not change")
+        raise AttributeError("a constraint is immutable; create a new one")
 
     __delattr__ = __setattr__
 
@@ -180,22 +180,22 @@ class Constraint:
 
 
 def _hash(key: bytes) -> bytes:
-    """Two independent halves. The first decides the order of filters, on which the studies' recorded results depend."""
+    """Hash in two halves. The first orders filters, and the published results depend on that order."""
     half = HASH_BYTES // 2
     return blake2s(key, digest_size=half).digest() + blake2s(key, digest_size=half, person=b"second").digest()
 
 
 class Filter:
-    """A conjunction of constraints, immutable, canonical and hashable; without any it matches all events.
+    """An immutable, canonical conjunction of constraints. The empty filter matches all events.
 
-    `constraints`: tuple in canonical order. `hash`: 16 bytes that stand for the filter, in tables and on the wire.
+    `hash` identifies the filter in tables and on the wire. Raises FilterError beyond MAX_CONSTRAINTS or MAX_FILTER.
     """
 
-    __slots__ = ("_number", "constraints", "hash", "key", "value_count")
+    __slots__ = ("_int_hash", "constraints", "hash", "key", "value_count")
 
     constraints: tuple[Constraint, ...]
     hash: bytes
-    _number: int  # the hash of Python
+    _int_hash: int
     key: bytes  # the CBOR of the wire form; two filters are equal when their keys are
     value_count: int  # values in all constraints; `exists` counts as one
 
@@ -230,16 +230,14 @@ class Filter:
         return self
 
     def to_wire(self) -> Wire:
-        """The form that messages carry (type `filter` of messages.toml)."""
+        """Return the wire form (type `filter` in messages.toml)."""
         return tuple(constraint.to_wire() for constraint in self.constraints)
 
     @classmethod
     def from_wire(cls, wire: object) -> Filter:
-        """The filter of a wire form as read from the air; FilterError unless to_wire makes exactly that."""
+        """Decode a received filter. Raises FilterError unless it is valid and canonical."""
         if not isinstance(wire, (tuple, list)) or len(wire) > MAX_CONSTRAINTS:
             raise FilterError(f"a filter is an array of at most {MAX_CONSTRAINTS} constraints")
-        if not wire:  # it takes one byte, so a datagram can hold a thousand
-            return _EVERYTHING
         constraints = []
         for item in wire:
             if not isinstance(item, (tuple, list)) or not 2 <= len(item) <= 2 + MAX_CHOICES:
@@ -253,7 +251,7 @@ class Filter:
         return found
 
     def as_record(self) -> list[dict[str, object]]:
-        """The constraints as records carry them (records.toml, `list<constraint>`)."""
+        """Return the constraints in their record form (records.toml, `list<constraint>`)."""
         return [constraint.as_record() for constraint in self.constraints]
 
     def __setattr__(self, name: str, value: object = None) -> None:
@@ -265,7 +263,7 @@ class Filter:
         return isinstance(other, Filter) and self.key == other.key
 
     def __hash__(self) -> int:
-        return self._number
+        return self._int_hash
 
     def __iter__(self) -> Iterator[Constraint]:
         return iter(self.constraints)
@@ -274,7 +272,7 @@ class Filter:
         return Filter, (self.constraints,)
 
     def __str__(self) -> str:
-        """The text form; parser.parse reads the same filter from it."""
+        """Return the text form, which `parse` accepts."""
         return " and ".join(map(str, self.constraints)) or "*"
 
     def __repr__(self) -> str:
@@ -282,49 +280,45 @@ class Filter:
 
 
 _TYPES = {str: "text", int: "number", float: "number", bool: "bool", bytes: "bytes"}
-# Words of the text form, and two that people expect there: no names unless quoted.
+# Reserved words, which must be quoted to serve as names.
 WORDS = ("and", "exists", "in", *PATTERNS, "true", "false", "or", "not")
 
 
 def is_plain_name(name: str) -> bool:
-    """Whether the text form writes this name without quotes: a letter or _, then also digits and . : -, but no : at
-    its end, which would be a typing error."""
+    """Whether a name needs no quotes: a letter or _, then also digits and . : -, without a trailing colon."""
     return (
         name.isascii()
         and (name[0].isalpha() or name[0] == "_")
         and name.lower() not in WORDS
         and name[-1] != ":"
-        and all(letter.isalnum() or letter in "_.:-" for letter in name)
+        and all(char.isalnum() or char in "_.:-" for char in name)
     )
 
 
 ESCAPES = {"n": "\n", "r": "\r", "t": "\t", '"': '"', "'": "'", "\\": "\\"}
-_ESCAPED = {plain: f"\\{letter}" for letter, plain in ESCAPES.items() if letter != "'"}
+_ESCAPED = {plain: f"\\{char}" for char, plain in ESCAPES.items() if char != "'"}
 
 
 def quoted(text: str) -> str:
-    """A text value in the text form; characters that a terminal would not show become \\uXXXX."""
-    return '"' + "".join(map(_shown, text)) + '"'
+    """Return a string literal, with unprintable characters escaped."""
+    return '"' + "".join(map(_escape, text)) + '"'
 
 
-def _shown(letter: str) -> str:
-    if letter in _ESCAPED:
-        return _ESCAPED[letter]
-    if letter.isprintable():
-        return letter
-    return f"\\u{ord(letter):04x}" if ord(letter) < 0x10000 else f"\\U{ord(letter):08x}"
+def _escape(char: str) -> str:
+    if char in _ESCAPED:
+        return _ESCAPED[char]
+    if char.isprintable():
+        return char
+    return f"\\u{ord(char):04x}" if ord(char) < 0x10000 else f"\\U{ord(char):08x}"
 
 
 def value_text(value: Value) -> str:
-    """A value in the text form."""
+    """Return a value's text form."""
     if isinstance(value, bool):
         return "true" if value else "false"
     if isinstance(value, str):
         return quoted(value)
     return f"0x{value.hex()}" if isinstance(value, bytes) else repr(value)
-
-
-_EVERYTHING = Filter()
 
 
 def _utf8_size(text: str) -> int:
@@ -335,17 +329,15 @@ def _utf8_size(text: str) -> int:
 
 
 def _canonical(op: str, values: tuple[Value, ...]) -> tuple[str, tuple[Value, ...]]:
-    """The operator and values in their one form; FilterError when they do not go together."""
+    """Return the canonical operator and values. Raises FilterError if they are incompatible."""
     if type(op) is not str or op not in _RANK:
         raise FilterError(f"found {op!r}, which is not an operator; expected one of {', '.join(OPERATORS)}")
     for value in values:
         check_value(value)
     # Whole floats up to 2**53 are the integers that they equal; -0.0 is 0.
     values = tuple(
-        [
-            int(value) if type(value) is float and value.is_integer() and abs(value) <= MAX_INTEGER else value
-            for value in values
-        ]
+        int(value) if type(value) is float and value.is_integer() and abs(value) <= MAX_INTEGER else value
+        for value in values
     )
     if op == "exists":
         if values:
@@ -353,8 +345,8 @@ def _canonical(op: str, values: tuple[Value, ...]) -> tuple[str, tuple[Value, ..
     elif op == "in":
         if not 1 <= len(values) <= MAX_CHOICES:
             raise FilterError(f"found {len(values)} values for `in`; expected 1 to {MAX_CHOICES}")
-        chosen = {cbor2.dumps(value): value for value in values}
-        values = tuple(chosen[key] for key in sorted(chosen))
+        by_encoding = {cbor2.dumps(value): value for value in values}
+        values = tuple(by_encoding[key] for key in sorted(by_encoding))
         op = "in" if len(values) > 1 else "="
     elif len(values) != 1:
         raise FilterError(f"found {len(values)} values for `{op}`; expected one")
@@ -366,36 +358,36 @@ def _canonical(op: str, values: tuple[Value, ...]) -> tuple[str, tuple[Value, ..
 
 
 def _test(op: str, values: tuple[Value, ...]) -> Test:
-    """The predicate of a constraint, compiled once: this is what matching spends its time in."""
+    """Compile a constraint's predicate. This is the hot path of matching."""
     if op == "exists":
         return lambda value: True
     if op == "in":
-        # The type keeps true from 1; equal numbers hash alike whatever their Python type.
+        # The type distinguishes true from 1. Equal ints and floats hash alike.
         choices = frozenset((_TYPES[type(value)], value) for value in values)
         return lambda value: (_TYPES[type(value)], value) in choices
-    wanted = values[0]
-    kind = type(wanted)
+    operand = values[0]
+    kind = type(operand)
     if kind is int or kind is float:
-        return _NUMBER_TESTS[op](wanted)
-    return _TESTS[op](wanted, kind)
+        return _NUMBER_TESTS[op](operand)
+    return _TESTS[op](operand, kind)
 
 
 _TESTS: dict[str, Callable[[Any, Any], Test]] = {
-    "=": lambda wanted, kind: lambda value: type(value) is kind and value == wanted,
-    "!=": lambda wanted, kind: lambda value: type(value) is kind and value != wanted,
-    "<": lambda wanted, kind: lambda value: type(value) is kind and value < wanted,
-    "<=": lambda wanted, kind: lambda value: type(value) is kind and value <= wanted,
-    ">": lambda wanted, kind: lambda value: type(value) is kind and value > wanted,
-    ">=": lambda wanted, kind: lambda value: type(value) is kind and value >= wanted,
-    "prefix": lambda wanted, kind: lambda value: type(value) is kind and value.startswith(wanted),
-    "suffix": lambda wanted, kind: lambda value: type(value) is kind and value.endswith(wanted),
-    "contains": lambda wanted, kind: lambda value: type(value) is kind and wanted in value,
+    "=": lambda operand, kind: lambda value: type(value) is kind and value == operand,
+    "!=": lambda operand, kind: lambda value: type(value) is kind and value != operand,
+    "<": lambda operand, kind: lambda value: type(value) is kind and value < operand,
+    "<=": lambda operand, kind: lambda value: type(value) is kind and value <= operand,
+    ">": lambda operand, kind: lambda value: type(value) is kind and value > operand,
+    ">=": lambda operand, kind: lambda value: type(value) is kind and value >= operand,
+    "prefix": lambda operand, kind: lambda value: type(value) is kind and value.startswith(operand),
+    "suffix": lambda operand, kind: lambda value: type(value) is kind and value.endswith(operand),
+    "contains": lambda operand, kind: lambda value: type(value) is kind and operand in value,
 }
 _NUMBER_TESTS: dict[str, Callable[[Any], Test]] = {
-    "=": lambda wanted: lambda value: (type(value) is int or type(value) is float) and value == wanted,
-    "!=": lambda wanted: lambda value: (type(value) is int or type(value) is float) and value != wanted,
-    "<": lambda wanted: lambda value: (type(value) is int or type(value) is float) and value < wanted,
-    "<=": lambda wanted: lambda value: (type(value) is int or type(value) is float) and value <= wanted,
-    ">": lambda wanted: lambda value: (type(value) is int or type(value) is float) and value > wanted,
-    ">=": lambda wanted: lambda value: (type(value) is int or type(value) is float) and value >= wanted,
+    "=": lambda operand: lambda value: (type(value) is int or type(value) is float) and value == operand,
+    "!=": lambda operand: lambda value: (type(value) is int or type(value) is float) and value != operand,
+    "<": lambda operand: lambda value: (type(value) is int or type(value) is float) and value < operand,
+    "<=": lambda operand: lambda value: (type(value) is int or type(value) is float) and value <= operand,
+    ">": lambda operand: lambda value: (type(value) is int or type(value) is float) and value > operand,
+    ">=": lambda operand: lambda value: (type(value) is int or type(value) is float) and value >= operand,
 }

@@ -13,51 +13,53 @@ from roamcast.node.filters.language import HASH_BYTES, MAX_CHOICES, Filter
 
 Group = tuple[Filter, ...]
 Merged = tuple[tuple[Filter, Group], ...]  # (merger, members)
-Known = dict[Group, Merged]  # not by hashes, which a member can make equal
+MergeCache = dict[Group, Merged]
 
 _MERGEABLE = ("=", "in", "<", ">")  # the operators whose unions `merge` can find
 
 
-def mergers(filters: Iterable[Filter], known: Known | None = None) -> dict[Filter, Group]:
-    """Each merger with its constituents; it matches exactly the events that any of them matches.
+def mergers(filters: Iterable[Filter], cache: MergeCache | None = None) -> dict[Filter, Group]:
+    """Return each merger with its constituents. A merger matches exactly the union of their events.
 
     Every distinct filter is a constituent of exactly one merger, which may be the filter itself. Covered filters are
-    not searched for, so pass a minimal cover. `known` carries the groups from one call to the next, since a change
+    not searched for, so pass a minimal cover. `cache` carries the groups from one call to the next, since a change
     leaves most of them alone.
     """
     found: dict[Filter, Group] = {}
-    for _ in merging(filters, found, {} if known is None else known):
+    for _ in merge_job(filters, found, {} if cache is None else cache):
         pass
     return found
 
 
-def merging(filters: Iterable[Filter], found: dict[Filter, Group], known: Known) -> Iterator[int]:
-    """`mergers` in steps: fills `found`, and yields the cost of each step (see `comparison_cost`)."""
-    before = dict(known)
-    known.clear()
-    for one in sorted(filters, key=lambda one: one.hash):
-        found[one] = (one,)
+def merge_job(filters: Iterable[Filter], found: dict[Filter, Group], cache: MergeCache) -> Iterator[int]:
+    """Compute `mergers` as a work queue job that fills `found`."""
+    previous = dict(cache)
+    cache.clear()
+    for f in sorted(filters, key=lambda f: f.hash):
+        found[f] = (f,)
         yield 2
-    for position in range(max((len(one.constraints) for one in found), default=0)):
-        for alike in (yield from _differing_at(position, found)):
+    for position in range(max((len(f.constraints) for f in found), default=0)):
+        for similar in (yield from _differing_at(position, found)):
             merged = []
-            for group in _split(alike):
+            for group in _split(similar):
                 yield 8 * len(group)  # mostly for splitting
-                known[group] = result = before.get(group) or (yield from _merge_group(group))
+                cache[group] = result = previous.get(group) or (yield from _merge_group(group))
                 for merger, members in result:
-                    merged.append((merger, tuple(one for member in members for one in found.pop(member))))
+                    merged.append((merger, tuple(f for member in members for f in found.pop(member))))
             for merger, constituents in merged:
                 found[merger] = found.get(merger, ()) + constituents
 
 
 def _differing_at(position: int, filters: Iterable[Filter]) -> Generator[int, None, list[Group]]:
-    """The groups of filters that differ only in their constraint at this position, which is on one attribute."""
+    """Group the filters that differ only in their constraint at this position, on the same attribute."""
     groups: dict[Hashable, list[Filter]] = {}
-    for one in filters:
-        own = one.constraints
-        yield 3 + len(own) // 3
-        if position < len(own) and own[position].op in _MERGEABLE:
-            groups.setdefault((own[:position], own[position].name, own[position + 1 :]), []).append(one)
+    for f in filters:
+        constraints = f.constraints
+        yield 3 + len(constraints) // 3
+        if position < len(constraints) and constraints[position].op in _MERGEABLE:
+            groups.setdefault(
+                (constraints[:position], constraints[position].name, constraints[position + 1 :]), []
+            ).append(f)
     return [tuple(group) for group in groups.values() if len(group) > 1]
 
 
@@ -68,18 +70,18 @@ def _split(group: Group, bit: int = 0) -> Iterator[Group]:
         return
     byte, shift = divmod(bit, 8)
     for side in (0, 1):
-        yield from _split(tuple(one for one in group if one.hash[byte] >> shift & 1 == side), bit + 1)
+        yield from _split(tuple(f for f in group if f.hash[byte] >> shift & 1 == side), bit + 1)
 
 
 def _merge_group(group: Group) -> Generator[int, None, Merged]:
-    """Each filter joins the first merger that can take it."""
+    """Merge each filter into the first merger that can take it."""
     found: list[tuple[Filter, Group]] = []
-    for one in group:
-        for place, (merger, members) in enumerate(found):
-            yield 4 * comparison_cost(merger, one)
-            if (wider := merge(merger, one)) is not None:
-                found[place] = wider, (*members, one)
+    for f in group:
+        for index, (merger, members) in enumerate(found):
+            yield 4 * comparison_cost(merger, f)
+            if (wider := merge(merger, f)) is not None:
+                found[index] = wider, (*members, f)
                 break
         else:
-            found.append((one, (one,)))
+            found.append((f, (f,)))
     return tuple(found)

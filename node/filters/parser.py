@@ -18,15 +18,7 @@ import re
 from typing import NamedTuple, NoReturn
 
 from roamcast.node.filters import hints
-from roamcast.node.filters.language import (
-    ESCAPES,
-    OPERATORS,
-    WORDS,
-    Constraint,
-    Filter,
-    FilterError,
-    Value,
-)
+from roamcast.node.filters.language import ESCAPES, OPERATORS, WORDS, Constraint, Filter, FilterError, Value
 from roamcast.node.schema.strict_parsing import loses_precision
 
 MAX_TEXT = 65536  # characters read
@@ -43,7 +35,7 @@ _TOKEN = re.compile(
     re.VERBOSE | re.DOTALL,
 )
 _ESCAPE = re.compile(r"\\(?:u([0-9a-fA-F]{4})|U([0-9a-fA-F]{8})|(.))", re.DOTALL)
-# What people type who know another language, and what they would have to type here.
+# Hints for tokens from other languages.
 _HINTS = {
     "==": "write `=`",
     "<>": "write `!=`",
@@ -54,7 +46,6 @@ _HINTS = {
     "not": "there is no `not`: write `!=`",
     "(": "there are no parentheses: join constraints with `and`",
 }
-_COMPARISONS = [op for op in OPERATORS if op not in ("exists", "in")]
 
 
 class Token(NamedTuple):
@@ -64,49 +55,47 @@ class Token(NamedTuple):
 
     @property
     def word(self) -> str:
-        """The token as a word or sign of the grammar, in small letters; empty for values."""
+        """The keyword or symbol in lowercase; empty for values."""
         return self.text.lower() if self.kind in ("word", "sign") else ""
 
 
 def parse(text: str) -> Filter:
-    """Parse a filter. Raises FilterError with the column, what was found there and what to write. If the text looks
-    like another language (dialects.py), the error says how to write it here."""
+    """Parse a filter. Raises FilterError with the column, the offending token and a hint (see hints.py)."""
     try:
         return _Parser(_tokens(text)).filter()
-    except _Unread as error:
-        if (cure := hints.cure(text)) is None:
-            raise FilterError(f"{error.found}; {error.cure}") from None
-        raise FilterError(f"{error.found}; {cure}") from None
+    except _SyntaxError as error:
+        raise FilterError(f"{error.found}; {hints.suggest(text) or error.hint}") from None
 
 
-class _Unread(FilterError):
-    """A place that the grammar does not know: what stands there, and what would do."""
+class _SyntaxError(FilterError):
+    """A syntax error, whose hint `parse` may replace with a more specific one."""
 
-    def __init__(self, found: str, cure: str) -> None:
-        super().__init__(f"{found}; {cure}")
-        self.found, self.cure = found, cure
+    def __init__(self, found: str, hint: str) -> None:
+        super().__init__(f"{found}; {hint}")
+        self.found, self.hint = found, hint
 
 
 def _tokens(text: str) -> list[Token]:
     if len(text) > MAX_TEXT:
         raise FilterError(f"found a filter of {len(text)} characters; expected at most {MAX_TEXT}")
-    tokens, at = [], 0
-    while at < len(text):
-        found = _TOKEN.match(text, at)
+    tokens, position = [], 0
+    while position < len(text):
+        found = _TOKEN.match(text, position)
         if not found:
-            if text[at] in "\"'":
-                raise _Unread(
-                    f"column {at + 1}: found a text without a closing {text[at]}", f"write {text[at]} at its end"
+            if text[position] in "\"'":
+                raise _SyntaxError(
+                    f"column {position + 1}: found a text without a closing {text[position]}",
+                    f"write {text[position]} at its end",
                 )
-            start = text[at:].split(maxsplit=1)[0]
-            raise _Unread(
-                f"column {at + 1}: found `{start[:40]}`, which is not a name, operator or value",
+            start = text[position:].split(maxsplit=1)[0]
+            raise _SyntaxError(
+                f"column {position + 1}: found `{start[:40]}`, which is not a name, operator or value",
                 "put text, and names with unusual letters, in quotes",
             )
         kind = str(found.lastgroup)  # every alternative is a group
         if kind != "space":
-            tokens.append(Token(kind, found.group(), at + 1))
-        at = found.end()
+            tokens.append(Token(kind, found.group(), position + 1))
+        position = found.end()
     tokens.append(Token("end", "", len(text) + 1))
     return tokens
 
@@ -114,7 +103,7 @@ def _tokens(text: str) -> list[Token]:
 class _Parser:
     def __init__(self, tokens: list[Token]) -> None:
         self._tokens = tokens
-        self._at = 0
+        self._position = 0
 
     def filter(self) -> Filter:
         if self._peek().word == "*":
@@ -131,12 +120,9 @@ class _Parser:
     def _constraint(self) -> Constraint:
         start = self._peek()
         name = self._name()
-        token = self._peek()
-        op = token.word
-        if op in ("exists", "in", *_COMPARISONS):
-            self._take()
-        else:
-            self._refuse(f"one of {' '.join(OPERATORS)}")
+        if self._peek().word not in OPERATORS:
+            self._fail(f"one of {' '.join(OPERATORS)}")
+        op = self._take().word
         values = []
         if op == "in":
             values = self._choices()
@@ -152,23 +138,23 @@ class _Parser:
         if token.kind == "text":
             return _unquoted(self._take())
         if token.kind == "word" and token.text.endswith(":"):
-            self._refuse(f'a name that does not end in `:` (put it in quotes if you mean one: "{token.text}")')
+            self._fail(f'a name that does not end in `:` (put it in quotes if you mean one: "{token.text}")')
         if token.kind == "word" and token.word not in WORDS:
             return self._take().text
         if token.kind == "word":
-            self._refuse(f'the name of an attribute (put it in quotes if you mean one: "{token.text}")')
-        self._refuse("the name of an attribute" + ("" if self._at else ", or `*` for all events"))
+            self._fail(f'the name of an attribute (put it in quotes if you mean one: "{token.text}")')
+        self._fail("the name of an attribute" + ("" if self._position else ", or `*` for all events"))
 
     def _choices(self) -> list[Value]:
         if self._peek().word != "[":
-            self._refuse("`[`, as in [1, 2]")
+            self._fail("`[`, as in [1, 2]")
         self._take()
         values = [self._value()]
         while self._peek().word == ",":
             self._take()
             values.append(self._value())
         if self._peek().word != "]":
-            self._refuse("`,` or `]`")
+            self._fail("`,` or `]`")
         self._take()
         return values
 
@@ -183,24 +169,24 @@ class _Parser:
         if token.word in ("true", "false"):
             return self._take().word == "true"
         hint = f' (put text in quotes: "{token.text}")' if token.kind == "word" else ""
-        self._refuse(f'a value: "text", a number, true, false or 0x...{hint}')
+        self._fail(f'a value: "text", a number, true, false or 0x...{hint}')
 
     def _peek(self) -> Token:
-        return self._tokens[self._at]
+        return self._tokens[self._position]
 
     def _take(self) -> Token:
-        self._at += 1
-        return self._tokens[self._at - 1]
+        self._position += 1
+        return self._tokens[self._position - 1]
 
-    def _expect_end(self, wanted: str) -> None:
+    def _expect_end(self, expected: str) -> None:
         if self._peek().kind != "end":
-            self._refuse(wanted)
+            self._fail(expected)
 
-    def _refuse(self, wanted: str) -> NoReturn:
+    def _fail(self, expected: str) -> NoReturn:
         token = self._peek()
         found = "found the end" if token.kind == "end" else f"found `{token.text[:40]}`"
-        cure = _HINTS.get(token.word) or f"expected {wanted}"
-        raise _Unread(f"column {token.column}: {found}", cure)
+        hint = _HINTS.get(token.word) or f"expected {expected}"
+        raise _SyntaxError(f"column {token.column}: {found}", hint)
 
 
 def _unquoted(token: Token) -> str:
@@ -224,29 +210,21 @@ def _unquoted(token: Token) -> str:
 
 
 def _number(token: Token) -> int | float:
+    found = f"column {token.column}: found `{token.text[:40]}`"
     if len(token.text) > 400:
-        raise FilterError(
-            f"column {token.column}: found a number of {len(token.text)} characters; expected at most 400"
-        )
+        raise FilterError(f"{found}, a number of {len(token.text)} characters; expected at most 400")
     if re.match(r"[-+]?0[0-9]", token.text):  # a code, an octal number, or the 000 of `in [1,000]`
         raise FilterError(
-            f"column {token.column}: found `{token.text[:40]}`, with a leading zero; write a number without it and "
-            "without commas, or a text in quotes"
+            f"{found}, with a leading zero; write a number without it and without commas, or a text in quotes"
         )
     try:
         return int(token.text)
     except ValueError:
         value = float(token.text)
     if value == 0.0 and re.search("[1-9]", re.split("[eE]", token.text)[0]):
-        raise FilterError(
-            f"column {token.column}: found `{token.text[:40]}`, which is too close to 0 to tell apart; write 0"
-        )
+        raise FilterError(f"{found}, which is too close to 0 to tell apart; write 0")
     if loses_precision(token.text):
-        raise FilterError(
-            f"column {token.column}: found `{token.text[:40]}`, which has more digits than a number can "
-            f"hold; write {value!r}, "
-            "its nearest value"
-        )
+        raise FilterError(f"{found}, which has more digits than a number can hold; write {value!r}, its nearest value")
     return value
 
 

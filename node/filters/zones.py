@@ -23,9 +23,7 @@ from roamcast.node.filters.covering import comparison_cost, overlaps
 from roamcast.node.filters.language import Constraint, Filter, Value
 
 Zone = frozenset[Filter]
-# Of the event space, by a set of filters as bits. The bits are kept as bytes, whose hash is salted. That of an integer
-# is its remainder by 2**61 - 1, so a member could give all sets one hash.
-Shares = dict[bytes, float]
+Shares = dict[int, float]  # of the event space, by a bitmap of filters
 Size = Generator[int, None, float]
 EMPTY_ZONE: Zone = frozenset()
 
@@ -33,7 +31,7 @@ POINT = 2.0**-20  # the length of a single value
 HORIZON = 2.0**40  # numbers beyond it count only as single values
 AXIS = 6 * HORIZON  # the length of all values of an attribute
 MAX_STEPS = 200_000  # of one measurement; the size of a union of boxes is hard to compute in general
-WIDE = 512  # filters; with each so many, a cell counts a step more, for its time and its memory
+FILTERS_PER_STEP = 512  # a cell costs one more step for this many filters
 
 _overlaps = Cached(overlaps, 256 << 10)
 
@@ -43,7 +41,7 @@ class ZoneError(ValueError):
 
 
 def measure_overlap(x: Zone, y: Zone, without: Zone = EMPTY_ZONE) -> Size:
-    """The share of the event space, 0 to 1, that lies in both x and y but not in `without`. Raises ZoneError."""
+    """Return the share of the event space, 0 to 1, in both x and y but not in `without`. Raises ZoneError."""
     steps = _spend(0, len(x) * (len(y) + len(without)))
     groups = [sorted(x, key=lambda one: one.key)]  # a fixed order gives the same rounding at every broker
     for zone in (y, without):
@@ -55,21 +53,21 @@ def measure_overlap(x: Zone, y: Zone, without: Zone = EMPTY_ZONE) -> Size:
     if not in_y:
         return 0.0
     # Cut the space along one attribute after another. Cells that the same filters still match are kept as one.
-    cells, each = {_packed((1 << len(filters)) - 1): 1.0}, 1 + len(filters) // WIDE
+    cells, cell_cost = {(1 << len(filters)) - 1: 1.0}, 1 + len(filters) // FILTERS_PER_STEP
     for constraints in (yield from _by_attribute(filters)):
         slices, steps = yield from _slices(constraints, steps)
-        steps = _spend(steps, len(slices) * len(cells) * each)
-        cells = yield from _cut(cells, slices, in_x, in_y, each)
+        steps = _spend(steps, len(slices) * len(cells) * cell_cost)
+        cells = yield from _cut(cells, slices, in_x, in_y, cell_cost)
     sizes = []
     for matching, size in cells.items():
-        yield each
-        if not int.from_bytes(matching) & ~(in_x | in_y):
+        yield cell_cost
+        if not matching & ~(in_x | in_y):
             sizes.append(size)
     return min(math.fsum(sizes), 1.0)
 
 
 def overlapping(filters: Iterable[Filter], others: Sequence[Filter]) -> Generator[int, None, list[Filter]]:
-    """The filters that overlap one of the others."""
+    """Return the filters that overlap one of the others."""
     found = []
     for f in filters:
         for g in others:
@@ -80,20 +78,16 @@ def overlapping(filters: Iterable[Filter], others: Sequence[Filter]) -> Generato
     return found
 
 
-def _cut(cells: Shares, slices: Shares, in_x: int, in_y: int, each: int) -> Generator[int, None, Shares]:
+def _cut(cells: Shares, slices: Shares, in_x: int, in_y: int, cell_cost: int) -> Generator[int, None, Shares]:
     cut: Shares = defaultdict(float)
     for failed, width in slices.items():
-        others = ~int.from_bytes(failed)
+        others = ~failed
         for matching, size in cells.items():
-            yield each
-            left = int.from_bytes(matching) & others
+            yield cell_cost
+            left = matching & others
             if left & in_x and left & in_y:
-                cut[_packed(left)] += size * width
+                cut[left] += size * width
     return cut
-
-
-def _packed(bits: int) -> bytes:
-    return bits.to_bytes((bits.bit_length() + 7) // 8)
 
 
 def _spend(steps: int, more: int) -> int:
@@ -103,17 +97,17 @@ def _spend(steps: int, more: int) -> int:
 
 
 def _by_attribute(filters: Sequence[Filter]) -> Generator[int, None, list[dict[Constraint, int]]]:
-    """For each attribute its constraints, each with the filters that have it, as bits."""
+    """Return each attribute's constraints, each with the bitmap of the filters that have it."""
     found: dict[str, dict[Constraint, int]] = defaultdict(lambda: defaultdict(int))
-    for place, one in enumerate(filters):
+    for index, one in enumerate(filters):
         yield 1 + len(one.constraints)
         for constraint in one:
-            found[constraint.name][constraint] |= 1 << place
+            found[constraint.name][constraint] |= 1 << index
     return [found[name] for name in sorted(found)]
 
 
 def _pieces(constraints: dict[Constraint, int]) -> Iterator[tuple[Value, float]]:
-    """Cut an attribute's values at all that the constraints name: a value from each piece, and the piece's length."""
+    """Cut an attribute's axis at the constraints' values, and yield each piece's sample value and length."""
     named = [value for constraint in constraints for value in constraint.values]
     numbers = sorted({-HORIZON, HORIZON, *(one for one in named if type(one) is int or type(one) is float)})
     for low, high in pairwise(numbers):
@@ -128,7 +122,7 @@ def _pieces(constraints: dict[Constraint, int]) -> Iterator[tuple[Value, float]]
 
 
 def _slices(constraints: dict[Constraint, int], steps: int) -> Generator[int, None, tuple[Shares, int]]:
-    """The share of an attribute's values, by the filters that fail on them; and the steps spent so far."""
+    """Return the shares of an attribute's axis by the filters that reject them, and the steps spent so far."""
     named: set[Value] = set()
     for constraint in constraints:  # each named value is a piece: give up before sorting too many
         yield 1 + len(constraint.values)
@@ -143,5 +137,5 @@ def _slices(constraints: dict[Constraint, int], steps: int) -> Generator[int, No
         for constraint, filters in constraints.items():
             if not constraint.test(value):
                 failed |= filters
-        slices[_packed(failed)] += length / AXIS
+        slices[failed] += length / AXIS
     return slices, steps

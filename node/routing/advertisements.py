@@ -1,7 +1,10 @@
-"""The advertisement table, and the forwarding of advertisements to every broker.
+"""Subscription forwarding with advertisements: a subscription travels only towards publishers that it overlaps.
 
-jaeger-self-managing-thesis, section 3.4.2: advertisements spread by "any of the subscription routing algorithms". So
-this is subscription forwarding (forwarding.py) with a table of its own and under other message names.
+jaeger-self-managing-thesis, sections 2.2.3 and 3.4.2. Advertisements reach every broker through a second instance of
+subscription forwarding, with its own table and message types. A link needs a subscription only while an advertisement
+from that link overlaps it. A new advertisement therefore *pulls* subscriptions.
+
+The thesis loses the events published before the pulled subscriptions arrive. Here they are backfilled (backfill.py).
 """
 
 from __future__ import annotations
@@ -30,40 +33,39 @@ class AdvertisedForwarding(SubscriptionForwarding):
         self.advertisements = AdvertisementForwarding(ctx, self._pull, self._withdrawn)
         self.link_handlers |= dict.fromkeys(self.advertisements.link_handlers, self._advertisements_received)
         self._beacons = 0
-        self._gone = False  # whether the current message has withdrawn an advertisement
+        self._any_withdrawn = False  # whether the current message has withdrawn an advertisement
 
-    # ---- advertisements ---------------------------------------------------------------------------
-    def advertise(self, offered: Filter) -> None:
-        self.advertisements.subscribe(PUBLISHERS, offered)
+    # ---- advertisements
+    def advertise(self, advertisement: Filter) -> None:
+        self.advertisements.subscribe(PUBLISHERS, advertisement)
 
     def unadvertise(self, key: FilterHash) -> None:
         self.advertisements.unsubscribe(PUBLISHERS, key)
 
     def _advertisements_received(self, link: LinkId, message: wire.Message) -> None:
         self.advertisements.link_handlers[type(message)](link, message)
-        if self._gone:
-            self._gone = False
+        if self._any_withdrawn:
+            self._any_withdrawn = False
             self._announcers[link].remove_unneeded()  # compares all with all, so only once per message
             self._note_changes(link)
             self._retry_full_links_later()
         self.flush()
 
-    def _pull(self, link: LinkId, offered: Filter) -> None:
+    def _pull(self, link: LinkId, advertisement: Filter) -> None:
         """Send the subscriptions that overlap a new advertisement, and ask for the events they may have missed."""
         # No broker knows how long the advertisement took to get here, so ask for the whole window.
         since = self._env.now() - self._window if self._window else None
-        self._announcers[link].pull(offered.hash, since)
+        self._announcers[link].pull(advertisement.hash, since)
         self._note_changes(link)
 
-    def _withdrawn(self, link: LinkId, offered: Filter) -> None:
+    def _withdrawn(self, link: LinkId, advertisement: Filter) -> None:
         if link in self.links:
-            self._gone = True
+            self._any_withdrawn = True
 
-    # ---- subscriptions ----------------------------------------------------------------------------
     def advertised_on(self, link: LinkId) -> Mapping[FilterHash, Filter]:
         return self.advertisements.table.filters_of(link)
 
-    # ---- both layers ------------------------------------------------------------------------------
+    # ---- both layers
     def add_link(self, link: LinkId, held: Iterable[FilterHash] | AllFilters = ()) -> None:
         super().add_link(link, held)
         self.advertisements.add_link(link)
@@ -86,7 +88,7 @@ class AdvertisedForwarding(SubscriptionForwarding):
     def digests(self) -> list[Digest]:
         if 2 * len(self.links) <= MAX_DIGESTS:
             return super().digests() + self.advertisements.digests()
-        self._beacons += 1  # a beacon has no room for both layers, so they take turns
+        self._beacons += 1  # both layers do not fit in one beacon, so they alternate
         return super().digests() if self._beacons % 2 else self.advertisements.digests()
 
     def digests_received(self, node: NodeId, digests: Sequence[Digest]) -> None:
@@ -100,19 +102,19 @@ class AdvertisedForwarding(SubscriptionForwarding):
         return super().corrupt(damage) + self.advertisements.corrupt(damage)
 
 
-Notice = Callable[[LinkId, Filter], None]
+EntryCallback = Callable[[LinkId, Filter], None]
 
 
 class AdvertisementForwarding(SubscriptionForwarding):
-    """`added` and `removed` are called after each change to the entries of a link."""
+    """The advertisement layer. Calls `added` or `removed` after each change to a link's entries."""
 
-    def __init__(self, ctx: Context, added: Notice, removed: Notice) -> None:
+    def __init__(self, ctx: Context, added: EntryCallback, removed: EntryCallback) -> None:
         config = replace(ctx.endpoint.config, replay_window=0.0)  # no events pass through here
         if config.forwarding == "simple":  # an advertisement does not name its publisher
             config = replace(config, forwarding="identity")
-        own = ctx._replace(channels=_Renaming(ctx.channels), table=SubscriptionTable(), recovery=None)
-        super().__init__(own, config)
-        self._added, self._removed = added, removed
+        layer_ctx = ctx._replace(channels=_AdvertisementAdapter(ctx.channels), table=SubscriptionTable(), recovery=None)
+        super().__init__(layer_ctx, config)
+        self._on_added, self._on_removed = added, removed
         handlers = self.link_handlers
         self.link_handlers = {
             wire.Adv: lambda link, message: self.handle_sub(link, message.filters, None),
@@ -121,18 +123,18 @@ class AdvertisementForwarding(SubscriptionForwarding):
             wire.AdvSnapshot: handlers[wire.Snapshot],
         }
 
-    def add_entry(self, hop: Hop, wanted: Filter, since: float | None = None) -> bool:
-        entered = super().add_entry(hop, wanted)
-        if entered and type(hop) is LinkId:
-            self._added(hop, wanted)
-        return entered
+    def add_entry(self, hop: Hop, subscription: Filter, since: float | None = None) -> bool:
+        is_new = super().add_entry(hop, subscription)
+        if is_new and type(hop) is LinkId:
+            self._on_added(hop, subscription)
+        return is_new
 
     def remove_entry(self, hop: Hop, key: FilterHash) -> bool:
-        known = self.table.filters_of(hop).get(key)
-        left = super().remove_entry(hop, key)
-        if known is not None and type(hop) is LinkId:
-            self._removed(hop, known)
-        return left
+        advertisement = self.table.filters_of(hop).get(key)
+        removed = super().remove_entry(hop, key)
+        if advertisement is not None and type(hop) is LinkId:
+            self._on_removed(hop, advertisement)
+        return removed
 
     def digests(self) -> list[Digest]:
         return _inverted(super().digests())
@@ -146,7 +148,7 @@ def _inverted(digests: Sequence[Digest]) -> list[Digest]:
     return [(neighbor, link_token ^ 0xFFFFFFFF, position, digest) for neighbor, link_token, position, digest in digests]
 
 
-class _Renaming(ChannelAdapter):
+class _AdvertisementAdapter(ChannelAdapter):
     """Channels that send each message about subscriptions as its counterpart for advertisements."""
 
     def send(self, links: Sequence[LinkId], message: wire.Message) -> None:

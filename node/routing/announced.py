@@ -1,26 +1,24 @@
-"""What the far end of a link was told, and what is still to be sent: the *told* of wanted against told
-(forwarding.py).
+"""The filters announced on one link, and the SUB and UNSUB messages that are still to be sent.
 
-While a needed filter exceeds the link's capacity, or has waited too long in the work queue, the wildcard `*` (WILDCARD)
-is announced as well. The wildcard attracts needless events, but loses none.
+While a needed filter exceeds the link's capacity, or has waited too long in the work queue, the wildcard `*` is
+announced as well. The wildcard attracts needless events, but loses none.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 
 from roamcast.node import capacity, wire
 from roamcast.node.filters import Filter
 from roamcast.node.filters.cover_index import CoverIndex
 from roamcast.node.interfaces import Channels
-from roamcast.node.routing.table import (
-    FilterHash,
-    batches,
-    digest_of,
-)
+from roamcast.node.routing.table import FilterHash, batches, digest_of
 from roamcast.node.types import LinkId
 
 WILDCARD = Filter()
+MAX_UNSUB_HASHES = 56  # per UNSUB, which then fits a datagram
+
+Keys = tuple[FilterHash, ...]
 
 
 def earliest(first: float | None, second: float | None) -> float | None:
@@ -29,25 +27,28 @@ def earliest(first: float | None, second: float | None) -> float | None:
 
 
 class AnnouncedFilters:
-    """One link: what its far end was told, and what is still to be sent."""
+    """The sender's view of the filters that a link's peer holds. Opposite changes cancel out until they are sent.
+
+    Times are in seconds. `since` is the time from which to request backfill, or None for no backfill. `shared` is the
+    quota of all links together.
+    """
 
     def __init__(
         self, missed_since: float | None = None, covering: bool = False, shared: capacity.FilterQuota | None = None
     ) -> None:
-        """`shared` is the quota of all links together."""
-        self.filters: dict[FilterHash, Filter] = {}  # as the far end will know them once all is sent
+        self.filters: dict[FilterHash, Filter] = {}  # including unsent changes
         self._digest: bytes | None = None  # None after a change
-        self.position = 0  # of the channel, behind the last message about filters
-        self.missed_since = missed_since  # s; what was published from then until the link opened may have been missed
+        self.position = 0  # channel position after the last message about filters
+        self.missed_since = missed_since  # start of the outage before the link opened
         self.to_sub: dict[FilterHash, Filter] = {}
-        self.again: dict[FilterHash, Filter] = {}  # told before, to be told anew for what was missed
-        self.since: float | None = None  # s; events since then are asked for with these two; None: none
-        self.asked: dict[FilterHash, float] = {}  # from when on (s) the far end was asked for events
+        self.to_repeat: dict[FilterHash, Filter] = {}  # announced already; resent for backfill or to renew a lease
+        self.since: float | None = None  # of the next SUB
+        self.requested_since: dict[FilterHash, float] = {}  # per filter, the earliest events requested
         self.to_unsub: dict[FilterHash, None] = {}
         self.cover = CoverIndex() if covering else None  # of `filters`
         self._quota = capacity.FilterQuota(capacity.LINK_FILTERS, shared)  # of `filters`
         self.overflowed = False  # a needed filter did not fit, so the wildcard must stay
-        self.wildcard_active = False  # the umbrella is up; it is in `filters` only if somebody wants `*`
+        self.wildcard_active = False  # the fallback; `filters` holds `*` only if a hop subscribed to it
 
     def close(self) -> None:
         """Free the link's share of the capacity."""
@@ -66,15 +67,15 @@ class AnnouncedFilters:
     @property
     def has_changes(self) -> bool:
         """Whether a SUB or UNSUB is due."""
-        return bool(self.to_sub or self.again or self.to_unsub)
+        return bool(self.to_sub or self.to_repeat or self.to_unsub)
 
-    def whole(self) -> Mapping[FilterHash, Filter]:
-        """`filters` and the umbrella."""
+    def with_wildcard(self) -> Mapping[FilterHash, Filter]:
+        """Return `filters`, plus the wildcard if the fallback is active."""
         return {WILDCARD.hash: WILDCARD} | self.filters if self.wildcard_active else self.filters
 
     def as_sent(self) -> Mapping[FilterHash, Filter]:
-        """The filters in the form in which the far end holds them."""
-        return self.whole()
+        """Return the filters in the form in which the peer holds them."""
+        return self.with_wildcard()
 
     @property
     def digest(self) -> bytes:
@@ -90,155 +91,135 @@ class AnnouncedFilters:
     def overflow(self, now: float, since: float | None) -> None:
         """Announce the wildcard in place of a filter that does not fit."""
         self.overflowed = True
-        self.shelter(now, since)
+        self.enable_wildcard(now, since)
 
-    def shelter(self, now: float, since: float | None) -> None:
-        """Put up the umbrella, and ask for the events from `since` (s) on with it."""
+    def enable_wildcard(self, now: float, since: float | None) -> None:
+        """Subscribe to all events on this link until its filters can be sent."""
         if not self.wildcard_active and WILDCARD.hash not in self.filters:
-            self._announce(WILDCARD.hash, WILDCARD, now, since)
+            self._queue_sub(WILDCARD, now, since)
         elif since is not None:
-            self.ask(WILDCARD.hash, since)
+            self.request_backfill(WILDCARD.hash, since)
         self.wildcard_active = True
 
     def disable_wildcard(self) -> None:
         if self.wildcard_active and WILDCARD.hash not in self.filters:
-            self._recall(WILDCARD.hash)
+            self._queue_unsub(WILDCARD.hash)
         self.wildcard_active = False
 
-    def tell(self, key: FilterHash, wanted: Filter, now: float, since: float | None) -> None:
-        """`since`: from when on events may have been missed (s), None for none."""
-        if self._add(key, wanted):
-            self._announce(key, wanted, now, since)
+    def announce(self, subscription: Filter, now: float, since: float | None) -> None:
+        """Announce a new filter. The caller checks `exceeded_by` first."""
+        if self._add(subscription):
+            self._queue_sub(subscription, now, since)
         elif since is not None:
-            self.ask(key, since)
+            self.request_backfill(subscription.hash, since)
 
-    def assume(self, wanted: Filter) -> None:
+    def assume(self, subscription: Filter) -> None:
         """Note that the peer holds this filter without a SUB. A filter that does not fit is withdrawn at once."""
-        if wanted.hash in self.filters:
+        if subscription.hash in self.filters:
             return
-        if self.exceeded_by(wanted):
-            self.to_unsub[wanted.hash] = None
-        elif self._add(wanted.hash, wanted):
+        if self.exceeded_by(subscription):
+            self.to_unsub[subscription.hash] = None
+        elif self._add(subscription):
             self._digest = None
 
-    def _add(self, key: FilterHash, wanted: Filter) -> bool:
-        """Returns whether the filter is new to the far end."""
-        self.filters[key] = wanted
-        self._quota.add(wanted)
+    def _add(self, subscription: Filter) -> bool:
+        """Store a filter and return whether it is new to the peer."""
+        self.filters[subscription.hash] = subscription
+        self._quota.add(subscription)
         if self.cover is not None:
-            self.cover.add(wanted)
-        return not (self.wildcard_active and key == WILDCARD.hash)
+            self.cover.add(subscription)
+        return not (self.wildcard_active and subscription.hash == WILDCARD.hash)
 
-    def _announce(self, key: FilterHash, wanted: Filter, now: float, since: float | None) -> None:
-        self._digest = None
-        self.asked[key] = now if since is None else since
+    def _queue_sub(self, subscription: Filter, now: float, since: float | None) -> None:
+        key, self._digest = subscription.hash, None
+        self.requested_since[key] = now if since is None else since
         self.since = earliest(self.since, since)
         if key in self.to_unsub:
             del self.to_unsub[key]
             if since is not None:
-                self.again[key] = wanted
+                self.to_repeat[key] = subscription
         else:
-            self.to_sub[key] = wanted
+            self.to_sub[key] = subscription
 
-    def ask(self, key: FilterHash, since: float) -> bool:
-        """What was told already is told anew, if events from earlier on are wanted now; whether it is."""
-        if self.asked.get(key, since) <= since:
-            return False
-        self.asked[key] = since
+    def request_backfill(self, key: FilterHash, since: float) -> None:
+        """Repeat an announced filter with a backfill request, unless an earlier request includes this one."""
+        if self.requested_since.get(key, since) <= since:
+            return
+        self.requested_since[key] = since
         self.since = earliest(self.since, since)
         if key not in self.to_sub:
-            self.again[key] = self.filters.get(key, WILDCARD)
-        return True
+            self.to_repeat[key] = self.filters.get(key, WILDCARD)
 
     def withdraw(self, key: FilterHash) -> None:
         """Withdraw a filter, if it is announced."""
-        gone = self.filters.pop(key, None)
-        if gone is None:
+        withdrawn = self.filters.pop(key, None)
+        if withdrawn is None:
             return
         if self.cover is not None:
-            self.cover.discard(gone)
-        self._quota.remove(gone)
+            self.cover.discard(withdrawn)
+        self._quota.remove(withdrawn)
         if not (self.wildcard_active and key == WILDCARD.hash):
-            self._recall(key)
+            self._queue_unsub(key)
 
-    def _recall(self, key: FilterHash) -> None:
+    def _queue_unsub(self, key: FilterHash) -> None:
         self._digest = None
-        self.asked.pop(key, None)
-        self.again.pop(key, None)
+        self.requested_since.pop(key, None)
+        self.to_repeat.pop(key, None)
         if key in self.to_sub:
             del self.to_sub[key]
         else:
             self.to_unsub[key] = None
 
-    def retell(self, held: Collection[FilterHash], whole: bool, since: float | None) -> None:
-        """The far end holds these: the difference is still to be sent, or with `whole` every filter."""
-        filters = self.whole()
-        self.to_sub = {key: wanted for key, wanted in filters.items() if whole or key not in held}
+    def reannounce(self, held: Collection[FilterHash], repeat_all: bool, since: float | None) -> None:
+        """Queue the differences from the filters `held` by the peer, or with `repeat_all`, every filter."""
+        filters = self.with_wildcard()
+        self.to_sub = {key: subscription for key, subscription in filters.items() if repeat_all or key not in held}
         self.to_unsub = dict.fromkeys(sorted(key for key in held if key not in filters))
         if since is not None:
-            self.asked = dict.fromkeys(filters, since)
+            self.requested_since = dict.fromkeys(filters, since)
             self.since = earliest(self.since, since)
 
-    def take_withdrawals(self, most: int) -> tuple[FilterHash, ...]:
-        """The first of those that are still to be sent; from here on they are sent."""
-        keys = tuple(self.to_unsub)[:most]
+    def take_withdrawals(self, limit: int) -> tuple[FilterHash, ...]:
+        """Remove and return up to `limit` unsent withdrawals."""
+        keys = tuple(self.to_unsub)[:limit]
         for key in keys:
             del self.to_unsub[key]
         return keys
 
     def take_subscriptions(self) -> tuple[dict[FilterHash, Filter], float | None]:
-        """What is to be told, and since when events are asked for with it; from here on it is told."""
-        taken = self.to_sub | self.again, self.since
-        self.to_sub, self.again, self.since = {}, {}, None
+        """Remove and return the unsent filters, with the time from which they request backfill."""
+        taken = self.to_sub | self.to_repeat, self.since
+        self.to_sub, self.to_repeat, self.since = {}, {}, None
         return taken
 
 
-MAX_UNSUB = 56  # hashes in one UNSUB, which then fits a datagram
-
-Keys = tuple[FilterHash, ...]
-
-
-def send_differences(
+def send_changes(
     channels: Channels,
     unsent: Mapping[LinkId, AnnouncedFilters],
-    since_of: Callable[[float | None], int | None],
-    rider: LinkId | None,
+    encode_since: Callable[[float | None], int | None],
+    flush_id: LinkId | None = None,
 ) -> list[LinkId]:
-    """Send the `differences`. Returns the links that the `rider` went over."""
-    ridden = []
-    for links, message in differences(unsent, since_of, rider):
-        channels.send(links, message)
-        if type(message) is wire.SubFlush:
-            ridden += links
-    for link, state in unsent.items():
-        state.position = channels.sent_position(link)
-    return ridden
+    """Send the links' changes, SUB before UNSUB, and return the links that got a SUB.
 
-
-def differences(
-    unsent: Mapping[LinkId, AnnouncedFilters], since_of: Callable[[float | None], int | None], rider: LinkId | None
-) -> Iterator[tuple[list[LinkId], wire.Message]]:
-    """Take what is due, as messages with their links: SUB before UNSUB. `since_of` turns a time into a SUB's `since`.
-    The last SUB of each link carries the FLUSH of the `rider`."""
+    Links with equal changes share a message. Each link's last SUB carries the FLUSH of reconfiguration `flush_id`.
+    """
     subs: dict[tuple[int | None, Keys], tuple[list[LinkId], dict[FilterHash, Filter]]] = {}
     unsubs: dict[Keys, list[LinkId]] = {}
-    for link, state in unsent.items():
-        told, since = state.take_subscriptions()
-        if told:
-            subs.setdefault((since_of(since), tuple(told)), ([], told))[0].append(link)
-        if state.to_unsub:
-            unsubs.setdefault(tuple(state.to_unsub), []).append(link)
-            state.to_unsub = {}
+    for link, announced in unsent.items():
+        filters, since = announced.take_subscriptions()
+        if filters:
+            subs.setdefault((encode_since(since), tuple(filters)), ([], filters))[0].append(link)
+        if announced.to_unsub:
+            unsubs.setdefault(tuple(announced.to_unsub), []).append(link)
+            announced.to_unsub = {}
     for (ago, _), (links, filters) in subs.items():
-        *pieces, last = batches(filters.values())
-        for part in pieces:
-            yield links, wire.Sub(part, ago)
-        yield links, wire.Sub(last, ago) if rider is None else wire.SubFlush(last, ago, rider)
+        *leading, last = batches(filters.values())
+        for batch in leading:
+            channels.send(links, wire.Sub(batch, ago))
+        channels.send(links, wire.Sub(last, ago) if flush_id is None else wire.SubFlush(last, ago, flush_id))
     for keys, links in unsubs.items():
-        for message in withdrawals(keys):
-            yield links, message
-
-
-def withdrawals(keys: Keys) -> list[wire.Unsub]:
-    """The UNSUB messages for these filters, each small enough for a datagram."""
-    return [wire.Unsub(keys[i : i + MAX_UNSUB]) for i in range(0, len(keys), MAX_UNSUB)]
+        for start in range(0, len(keys), MAX_UNSUB_HASHES):
+            channels.send(links, wire.Unsub(keys[start : start + MAX_UNSUB_HASHES]))
+    for link, announced in unsent.items():
+        announced.position = channels.sent_position(link)
+    return [link for links, _ in subs.values() for link in links]

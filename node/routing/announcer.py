@@ -2,8 +2,8 @@
 
 cugola-murphy-picco-mobile-environment, section 2; jaeger-self-managing-thesis, sections 2.2.3 and 3.4.2.
 
-Changes are jobs in the link's lane of the work queue. They wait while the work budget is spent or the channel has no
-room. The table can change at every `yield`, so a job checks that a filter is still needed just before announcing it.
+Changes are jobs in the link's lane of the work queue. They wait while the work budget is spent or the channel is
+congested. The table can change at every `yield`, so a job checks a filter's demand just before announcing it.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from roamcast.node.util.workqueue import Job, Lane
 
 
 class Demand(Protocol):
-    """Read-only queries about the filters that a link needs; see forwarding.py."""
+    """Read-only queries about the filters that a link needs; see subscription.py."""
 
     table: SubscriptionTable
 
@@ -89,9 +89,9 @@ class Announcer:
         """Request missed events for a filter of the table, with the announced filters that cover it."""
         announced = self._announced
         if key in announced.filters:
-            announced.ask(key, since)
+            announced.request_backfill(key, since)
         elif announced.wildcard_active:
-            announced.shelter(self._env.now(), since)
+            announced.enable_wildcard(self._env.now(), since)
         elif announced.cover is not None or self._lane:
             self._submit_addition(self._request_backfill(key, since), since)
 
@@ -109,14 +109,14 @@ class Announcer:
 
     def enable_wildcard(self) -> None:
         """Subscribe to all events on this link until the unfinished jobs are done."""
-        self._announced.shelter(self._env.now(), self._backfill_from(self._pending_since))
+        self._announced.enable_wildcard(self._env.now(), self._backfill_from(self._pending_since))
 
     def close(self) -> None:
         """Discard the unfinished jobs, and free the link's share of the capacity."""
         self._lane.clear()
         self._announced.close()
 
-    # ---- scheduling -------------------------------------------------------------------------------
+    # ---- scheduling
     def _is_ready(self) -> bool:
         return self._has_room(self._link) and self._announced.accepts_changes()
 
@@ -146,7 +146,7 @@ class Announcer:
             if not self._announced.overflowed:
                 self._announced.disable_wildcard()
 
-    # ---- the algorithm ----------------------------------------------------------------------------
+    # ---- the algorithm
     def _offer(self, key: FilterHash, since: float | None) -> Job:
         """Announce a filter unless an announced one covers it, and withdraw those that it covers."""
         yield 2
@@ -170,7 +170,7 @@ class Announcer:
             self._limiter.limit_reached("wildcard_link_full", limit, f"{unit}, link {self._link}")
             announced.overflow(now, since)
         else:
-            announced.tell(subscription.hash, subscription, now, since)
+            announced.announce(subscription, now, since)
         return not exceeded
 
     def _review(self, key: FilterHash) -> Job:
@@ -198,17 +198,17 @@ class Announcer:
         for key in previous:
             yield from self._review(key)
             if since is not None and key in announced.filters:
-                announced.ask(key, since)
+                announced.request_backfill(key, since)
 
     def _request_backfill(self, key: FilterHash, since: float) -> Job:
         announced, table = self._announced, self._demand.table
         if key in announced.filters:
-            announced.ask(key, since)
+            announced.request_backfill(key, since)
         elif announced.wildcard_active:
-            announced.shelter(self._env.now(), since)
+            announced.enable_wildcard(self._env.now(), since)
         elif announced.cover is not None and table.hops_of(key):
             for wider in (yield from announced.cover.dominating(table.filter(key))):
-                announced.ask(wider.hash, since)
+                announced.request_backfill(wider.hash, since)
 
     def _pull(self, key: FilterHash, since: float | None) -> Job:
         advertisement = (self._demand.advertised_on(self._link) or {}).get(key)
@@ -222,7 +222,7 @@ class Announcer:
             for subscription in list(self._announced.filters.values()):
                 yield comparison_cost(subscription, advertisement)
                 if overlaps(subscription, advertisement):
-                    self._announced.ask(subscription.hash, since)
+                    self._announced.request_backfill(subscription.hash, since)
 
     def _remove_unneeded(self) -> Job:
         for key in list(self._announced.filters):

@@ -1,4 +1,4 @@
-"""The base of the layers between forwarding and the channels, which rename, tag or extend each message."""
+"""The base of the layers between a strategy and its channels, which translate or wrap outgoing messages."""
 
 from __future__ import annotations
 

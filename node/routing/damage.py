@@ -27,31 +27,34 @@ class Damage(NamedTuple):
         return self.rng.random() < self.share
 
     def random_filter(self) -> Filter:
-        """A filter that no client has subscribed to."""
+        """Return a filter that no client has subscribed to."""
         return Filter([Constraint("corrupt", "=", [self.rng.randrange(1000)])])
 
     def scrambled(self, entries: Entries, hops: Sequence[Hop]) -> Entries:
-        """New entries for `hops`. An entry that is hit is deleted, moved or copied to another hop, or gets another
-        filter. A hop that is hit gains an entry, so even an empty table can be damaged."""
-        known = [wanted for filters in entries.values() for wanted in filters.values()]
+        """Return damaged entries for `hops`.
+
+        An entry that is hit is deleted, garbled, or moved or copied to another hop. A hop that is hit gains an entry,
+        so even an empty table can be damaged.
+        """
+        known = [subscription for filters in entries.values() for subscription in filters.values()]
         after = {hop: dict(entries.get(hop, {})) for hop in hops}
 
         def add_any(hop: Hop) -> None:
-            wanted = self.rng.choice(known) if known and self.rng.random() < 0.5 else self.random_filter()
-            after[hop][wanted.hash] = wanted
+            subscription = self.rng.choice(known) if known and self.rng.random() < 0.5 else self.random_filter()
+            after[hop][subscription.hash] = subscription
 
         for hop in hops:
             others = [other for other in hops if other != hop]
-            for key, wanted in entries.get(hop, {}).items():
+            for key, subscription in entries.get(hop, {}).items():
                 if not self.hits():
                     continue
-                how = self.rng.choice(("delete", "garble", "move", "copy") if others else ("delete", "garble"))
-                if how != "copy":
+                action = self.rng.choice(("delete", "garble", "move", "copy") if others else ("delete", "garble"))
+                if action != "copy":
                     del after[hop][key]
-                if how == "garble":
+                if action == "garble":
                     add_any(hop)
-                elif how != "delete":
-                    after[self.rng.choice(others)][key] = wanted
+                elif action != "delete":
+                    after[self.rng.choice(others)][key] = subscription
             if self.hits():
                 add_any(hop)
         return after

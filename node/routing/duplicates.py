@@ -1,18 +1,15 @@
-"""Which events were seen: the memory that keeps an event from being handled twice.
+"""The duplicate filter, which keeps a broker from handling an event twice (jaeger-self-managing-thesis, definition 5).
 
-jaeger-self-managing-thesis, definition 5 (nothing twice). An event's id is (source, boot epoch, sequence). Each source
-has a window of sequence numbers, and one more if they jumped. What is older than the windows counts as seen, so a
-source that was not evicted, and did not jump twice, is never delivered twice.
+An event's id is (source, epoch, sequence). Each source has a sliding window of sequence numbers, and a second window
+after a jump. Older numbers count as seen. Duplicates can pass only if a source is evicted or jumps twice.
 
-Whoever passes events on can forge them. Three rules keep a forger from silencing a source once he has stopped:
+Any forwarder can forge unsigned events. Three rules restore a source's delivery after such an attack:
 
-- A number far ahead leaves the old window in place, so the source's next event is new in one or the other.
-- A window keeps a mark of each event's publication time, which a forger cannot know in advance. An event with a known
-  id and another mark is a *rival*, and is new once.
-- An event that is too old to tell by its number starts a window if it was published STALE_AFTER seconds after the latest in
-  its source's highest window. No honest copy travels that long without stating its age.
-
-A window takes memory for the events that have come, not for the numbers between them.
+- A number far ahead leaves the previous window in place, so the source's next event is new in one of the two.
+- A window stores a checksum of each publication time, which a forger cannot predict. An event with a known id and
+  another checksum is a *conflict*, and is accepted once.
+- An event below the windows starts a new one if it was published STALE_AFTER seconds after the highest window's last
+  update. No honest copy travels that long without stating its age.
 """
 
 from __future__ import annotations
@@ -30,106 +27,114 @@ from roamcast.node.util.ratelimit import RateLimiter
 
 WINDOW = 4096  # sequence numbers remembered per (source, epoch)
 MASK = (1 << WINDOW) - 1
-MAX_RIVALS = 4096
+MAX_CONFLICTS = 4096
 STALE_AFTER = 20.0  # s
 PRIME = 65521  # the largest of 16 bits
 
 
-def _life(source: NodeId, epoch: Epoch) -> int:
-    """Both as one number, which takes a quarter of the memory of a pair."""
+def _incarnation(source: NodeId, epoch: Epoch) -> int:
+    """Pack both into one integer, which takes a quarter of a tuple's memory."""
     return source << 32 | epoch
 
 
-def _version(life: int, sequence: int, published: float) -> bytes:
-    return struct.pack("QQd", life, sequence, published)
+def _version(incarnation: int, sequence: int, published: float) -> bytes:
+    return struct.pack("QQd", incarnation, sequence, published)
 
 
 class _Window:
-    """The latest sequence numbers that have come, as in node/util/containers.py, and their marks."""
+    """A bitmap of the latest sequence numbers received, with their checksums."""
 
-    __slots__ = ("bits", "highest", "marks")
+    __slots__ = ("bits", "highest", "checksums")
 
     def __init__(self, sequence: int) -> None:
         self.highest, self.bits = sequence, 0
-        self.marks = array("H")  # one for each bit that is set, the lowest number first
+        self.checksums = array("H")  # one for each bit that is set, the lowest number first
 
     def holds(self, sequence: int) -> bool:
         return sequence <= self.highest and bool(self.bits >> self.highest - sequence & 1)
 
-    def place(self, sequence: int) -> int:
-        """Where the mark of a number that has come stands."""
-        return len(self.marks) - 1 - (self.bits & (1 << self.highest - sequence) - 1).bit_count()
+    def index(self, sequence: int) -> int:
+        """Return the position of a received number in `checksums`."""
+        return len(self.checksums) - 1 - (self.bits & (1 << self.highest - sequence) - 1).bit_count()
 
-    def add(self, sequence: int, mark: int) -> int | None:
-        """By how many the marks have grown; None if the number has come before."""
+    def add(self, sequence: int, checksum: int) -> int | None:
+        """Add a number and return the growth of `checksums`, or None for a duplicate."""
         moved = update_window(self.highest, self.bits, sequence, MASK)
         if moved is None:
             return None
-        left = (self.bits >> max(WINDOW - (moved[0] - self.highest), 0)).bit_count()
-        if left:
-            del self.marks[:left]
+        expired = (self.bits >> max(WINDOW - (moved[0] - self.highest), 0)).bit_count()
+        if expired:
+            del self.checksums[:expired]
         self.highest, self.bits = moved
-        self.marks.insert(self.place(sequence) + 1, mark)
-        return 1 - left
+        self.checksums.insert(self.index(sequence) + 1, checksum)
+        return 1 - expired
 
 
 class _Source:
-    __slots__ = ("before", "floor", "heard", "window")
+    __slots__ = ("previous", "previous_limit", "updated_at", "window")
 
     def __init__(self, sequence: int) -> None:
         self.window = _Window(sequence)
-        self.before: _Window | None = None  # from before the numbers jumped
-        self.floor = 0  # the highest number that belongs to `before`
-        self.heard = 0.0  # s, when the last new event came into `window`
+        self.previous: _Window | None = None  # from before the numbers jumped
+        self.previous_limit = 0  # the highest number that belongs to `previous`
+        self.updated_at = 0.0  # s, when the last new event came into `window`
 
     def window_of(self, sequence: int) -> _Window | None:
         if -WINDOW < sequence - self.window.highest < WINDOW:
             return self.window
-        if self.before is not None and sequence <= self.floor and -WINDOW < sequence - self.before.highest < WINDOW:
-            return self.before
+        if (
+            self.previous is not None
+            and sequence <= self.previous_limit
+            and -WINDOW < sequence - self.previous.highest < WINDOW
+        ):
+            return self.previous
         return None
 
     def size(self) -> int:
-        return len(self.window.marks) + (0 if self.before is None else len(self.before.marks))
+        return len(self.window.checksums) + (0 if self.previous is None else len(self.previous.checksums))
 
 
 class SeenEvents:
+    """The events seen by one node. `signed` turns the third rule off, since it would only permit replay attacks.
+
+    `published` is the event's own timestamp. `published_at` estimates a late event's publication by the clock `now`
+    (s).
+    """
+
     def __init__(
         self, now: Callable[[], float] = float, signed: bool = False, limiter: RateLimiter | None = None
     ) -> None:
-        """`now`: the clock (s). A world without forgers needs none. `signed`: events cannot be forged, so the last rule
-        is off; it would only let old ones be played again."""
-        self._stale = math.inf if signed else STALE_AFTER
+        self._stale_after = math.inf if signed else STALE_AFTER
         self._now = now
         self._sources: OrderedDict[int, _Source] = OrderedDict()  # least recently used first
         self._limiter = limiter
-        self._rivals: SeenSet[bytes] = SeenSet(MAX_RIVALS)
-        self._marks = 0
+        self._conflicts: SeenSet[bytes] = SeenSet(MAX_CONFLICTS)
+        self._event_count = 0
 
     def add_if_new(
         self, source: NodeId, epoch: Epoch, sequence: int, published: float, published_at: float | None = None
     ) -> bool:
-        """Remember the event; False if it was seen or is too old to tell.
-
-        `published_at`: about when it was published (s by our clock), if it comes from a cache or a replay."""
-        key = _life(source, epoch)
-        known = self._sources[key] = self._sources.get(key) or _Source(sequence)
+        """Remember the event and return True, or return False if it was seen or is below the windows."""
+        key = _incarnation(source, epoch)
+        state = self._sources[key] = self._sources.get(key) or _Source(sequence)
         self._sources.move_to_end(key)
-        window = known.window_of(sequence)
+        window = state.window_of(sequence)
         if window is None:
-            if self._too_old(known, sequence, published_at):
+            if self._too_old(state, sequence, published_at):
                 return False
-            window = self._start_window(known, sequence)
-        mark = hash(published) % PRIME
-        more = window.add(sequence, mark)
-        if more is None:
-            place = window.place(sequence)
-            return window.marks[place] != mark and self._rivals.add_if_new(_version(key, sequence, published))
-        if window is known.window:  # or true events would keep a forged window fresh, until they run into it
-            known.heard = self._now()
-        self._marks += more
-        while len(self._sources) > capacity.SEEN_SOURCES or self._marks > capacity.SEEN_EVENTS:
-            self._marks -= self._sources.popitem(last=False)[1].size()
+            window = self._start_window(state, sequence)
+        checksum = hash(published) % PRIME
+        growth = window.add(sequence, checksum)
+        if growth is None:
+            index = window.index(sequence)
+            return window.checksums[index] != checksum and self._conflicts.add_if_new(
+                _version(key, sequence, published)
+            )
+        if window is state.window:  # otherwise genuine events would keep a forged window fresh
+            state.updated_at = self._now()
+        self._event_count += growth
+        while len(self._sources) > capacity.SEEN_SOURCES or self._event_count > capacity.SEEN_EVENTS:
+            self._event_count -= self._sources.popitem(last=False)[1].size()
             if self._limiter is not None:
                 self._limiter.limit_reached("duplicate_filter_sources", len(self._sources))
         return True
@@ -137,54 +142,53 @@ class SeenEvents:
     def has(
         self, source: NodeId, epoch: Epoch, sequence: int, published: float, published_at: float | None = None
     ) -> bool:
-        """Whether `add_if_new` would say False; changes nothing."""
-        known = self._sources.get(key := _life(source, epoch))
-        if known is None:
+        """Return whether `add_if_new` would reject the event."""
+        state = self._sources.get(key := _incarnation(source, epoch))
+        if state is None:
             return False
-        window = known.window_of(sequence)
+        window = state.window_of(sequence)
         if window is None:
-            return self._too_old(known, sequence, published_at)
+            return self._too_old(state, sequence, published_at)
         return window.holds(sequence) and (
-            window.marks[window.place(sequence)] == hash(published) % PRIME
-            or _version(key, sequence, published) in self._rivals
+            window.checksums[window.index(sequence)] == hash(published) % PRIME
+            or _version(key, sequence, published) in self._conflicts
         )
 
     def contains(self, source: NodeId, epoch: Epoch, sequence: int, published_at: float = -math.inf) -> bool:
-        """Whether an event with this id was seen, or is too old to tell if it was published at `published_at` (s)."""
-        known = self._sources.get(_life(source, epoch))
-        if known is None:
+        """Like `has`, for an event of which only the id is known."""
+        state = self._sources.get(_incarnation(source, epoch))
+        if state is None:
             return False
-        window = known.window_of(sequence)
-        return self._too_old(known, sequence, published_at) if window is None else window.holds(sequence)
+        window = state.window_of(sequence)
+        return self._too_old(state, sequence, published_at) if window is None else window.holds(sequence)
 
     def is_outside_window(self, source: NodeId, epoch: Epoch, sequence: int) -> bool:
-        """Of an event that `add_if_new` has just turned away: whether it was only too old to tell."""
-        return self._sources[_life(source, epoch)].window_of(sequence) is None
+        """Return whether `add_if_new` has just rejected this event for its age, rather than as a known duplicate."""
+        return self._sources[_incarnation(source, epoch)].window_of(sequence) is None
 
-    def _too_old(self, known: _Source, sequence: int, published_at: float | None) -> bool:
+    def _too_old(self, state: _Source, sequence: int, published_at: float | None) -> bool:
         return (
-            sequence < known.window.highest
-            and (self._now() if published_at is None else published_at) - known.heard < self._stale
+            sequence < state.window.highest
+            and (self._now() if published_at is None else published_at) - state.updated_at < self._stale_after
         )
 
-    def _start_window(self, known: _Source, sequence: int) -> _Window:
-        self._marks -= known.size()
-        new, old = _Window(sequence), known.window
+    def _start_window(self, state: _Source, sequence: int) -> _Window:
+        self._event_count -= state.size()
+        new, old = _Window(sequence), state.window
         if sequence < old.highest:
-            known.before = new
+            state.previous = new
         else:
-            # of the two that are left behind, the fuller one is more likely the source's own
-            if known.before is None or old.bits.bit_count() >= known.before.bits.bit_count():
-                known.before = old
-            known.window = new
-        known.floor = known.window.highest - WINDOW
-        self._marks += known.size()
+            # Keep the fuller of the two older windows, which is more likely genuine.
+            if state.previous is None or old.bits.bit_count() >= state.previous.bits.bit_count():
+                state.previous = old
+            state.window = new
+        state.previous_limit = state.window.highest - WINDOW
+        self._event_count += state.size()
         return new
 
 
 class RecoveredEvents(SeenEvents):
-    """Unsigned events that came from caches. Here nothing is too old to tell, so a forged answer affects only its
-    own id; the memory of what the tree brought judges that."""
+    """Unsigned events recovered from caches. None is too old, so a forged reply affects only its own id."""
 
-    def _too_old(self, known: _Source, sequence: int, published_at: float | None) -> bool:
+    def _too_old(self, state: _Source, sequence: int, published_at: float | None) -> bool:
         return False

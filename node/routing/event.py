@@ -13,5 +13,5 @@ from roamcast.node.wire.events import AnyEvent
 
 
 class EventForwarding(Strategy):
-    def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
+    def next_hops(self, event: AnyEvent, in_link: LinkId | None) -> tuple[list[LinkId], list[str]]:
         return list(self.links), self.table.match(event.attributes)[1]

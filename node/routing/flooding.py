@@ -1,10 +1,7 @@
-"""Flooding without a tree: every node repeats every event once, to whoever hears it.
+"""Flooding without a tree: every node rebroadcasts every event once, without acknowledgements.
 
-The baseline of all routing in mobile ad hoc networks: no tree, no subscriptions, no acknowledgements; one
-broadcast per node and event, after a random while so that those who heard the same broadcast do not all
-answer it at once (Ni, Tseng, Chen and Sheu, MobiCom 1999, call what happens otherwise a broadcast storm).
-What was seen is known by (source, epoch, sequence), as everywhere. A forger can make two events push each other out of
-that memory, and their copies would then go round. So the latest events are also remembered one by one.
+The usual baseline for mobile ad hoc networks. A random delay reduces collisions among the receivers of one broadcast
+(Ni et al., "The broadcast storm problem in a mobile ad hoc network", MobiCom 1999).
 """
 
 from __future__ import annotations
@@ -19,7 +16,7 @@ from roamcast.node.wire.events import AnyEvent, EventVersion, id_of, record_fiel
 
 MAX_EVENT_BYTES = 1150  # bytes; broadcasts are not fragmented
 JITTER = 0.01  # s before a rebroadcast, at most
-RECENT_EVENTS = 4096  # remembered one by one
+RECENT_EVENTS = 4096  # remembered individually, or forged events could evict each other's windows and circulate
 TOO_LARGE = "flood_event_bytes"  # name of the limit in `limit_reached`
 
 
@@ -39,7 +36,7 @@ class Flooding(Strategy):
         self.link_handlers = {}
         self.hop_handlers = {wire.Flood: self._flood_received}
 
-    def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
+    def next_hops(self, event: AnyEvent, in_link: LinkId | None) -> tuple[list[LinkId], list[str]]:
         return [], self.table.match(event.attributes)[1]
 
     def publish(self, event: AnyEvent) -> None:

@@ -1,7 +1,7 @@
 """Merging-based forwarding (jaeger-self-managing-thesis, section 2.2.3).
 
 Forwarding chooses a link's filters as it does with covering. Only when they are sent are they replaced by their
-canonical mergers, so holding back, keeping and replay all work on the constituents. While merging waits in the
+canonical mergers, so the reconcilers and backfill work on the constituents. While merging waits in the
 work queue, new constituents travel unmerged, and withdrawals wait.
 """
 
@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping
 
 from roamcast.node.capacity import FilterQuota
 from roamcast.node.filters import Filter
-from roamcast.node.filters.merging import Group, Known, merging
+from roamcast.node.filters.merging import Group, MergeCache, merge_job
 from roamcast.node.routing.announced import AnnouncedFilters
 from roamcast.node.routing.table import FilterHash
 from roamcast.node.util.workqueue import Job, Lane, WorkQueue
@@ -32,7 +32,7 @@ class MergedFilters(AnnouncedFilters):
         self._lane = Lane(work, on_progress)
         self._mergers: dict[FilterHash, Filter] = {}  # held by the peer
         self._merged: dict[Filter, Group] | None = None  # the result of the last merge, until it is sent
-        self._known: Known = {}
+        self._merge_cache: MergeCache = {}
         self._withdrawn_values = 0
 
     def close(self) -> None:
@@ -66,7 +66,7 @@ class MergedFilters(AnnouncedFilters):
             due = {
                 merger.hash: merger
                 for merger, group in merged.items()
-                if merger.hash not in self._mergers or since is not None and any(one.hash in due for one in group)
+                if merger.hash not in self._mergers or since is not None and any(member.hash in due for member in group)
             }
         self._mergers |= due
         for key in self.to_unsub:
@@ -76,7 +76,9 @@ class MergedFilters(AnnouncedFilters):
 
     def _merge(self) -> Job:
         self._withdrawn_values = 0
-        constituents = dict(self.whole())
+        constituents = dict(self.with_wildcard())
         merged: dict[Filter, Group] = {}
-        yield from merging(constituents.values(), merged, self._known)
-        self._merged = merged | {one: (one,) for key, one in self.whole().items() if key not in constituents}
+        yield from merge_job(constituents.values(), merged, self._merge_cache)
+        self._merged = merged | {
+            member: (member,) for key, member in self.with_wildcard().items() if key not in constituents
+        }

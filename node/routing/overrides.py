@@ -1,8 +1,10 @@
-"""What reconcilers have told later, or withdrawn later, than wanted against told would (forwarding.py).
+"""The exceptions that reconcilers make to subscription forwarding.
 
-cugola-frey-murphy-picco-dynamic-topology, section IV. Three exceptions: filters *held back* on a new link, filters
-*kept* of a lost one, and filters *assumed* of a link before its far end knows, whose UNSUB is older than that
-knowledge. This part remembers them. It knows no table and sends nothing; what follows from them is the routing's to do.
+cugola-frey-murphy-picco-dynamic-topology, section IV. This module only stores them; subscription.py applies them.
+
+- *Held* filters are not announced on a new link yet (figure 9's taggedSubs).
+- *Deferred* filters belonged to a lost link and are not withdrawn yet (figure 7's pending).
+- *Assumed* filters entered a link's table entries before its peer knew, so the peer's UNSUBs of them are ignored.
 """
 
 from __future__ import annotations
@@ -17,44 +19,39 @@ from roamcast.node.types import LinkId
 
 
 class Overrides:
-    """All exceptions of a node. `back` is read where each filter passes."""
+    """The held, deferred and assumed filters of one table. Deferred filters count against `quota`."""
 
     def __init__(self, quota: FilterQuota) -> None:
-        """Kept filters count against `quota`."""
         self._quota = quota
-        self.held: dict[LinkId, set[FilterHash] | AllFilters] = {}  # not told to this link for now
-        self.deferred: dict[LinkId, Mapping[FilterHash, Filter]] = {}  # of this lost link: not withdrawn yet
-        # link -> reconfiguration -> filters assumed of it
-        self.assumed: dict[LinkId, dict[LinkId, frozenset[FilterHash]]] = {}
+        self.held: dict[LinkId, set[FilterHash] | AllFilters] = {}
+        self.deferred: dict[LinkId, Mapping[FilterHash, Filter]] = {}  # by lost link
+        self.assumed: dict[LinkId, dict[LinkId, frozenset[FilterHash]]] = {}  # by link and reconfiguration id
 
-    def forget(self, link: LinkId) -> None:
-        """The link is closed."""
+    def remove_link(self, link: LinkId) -> None:
         self.held.pop(link, None)
         self.assumed.pop(link, None)
 
-    # ---- held back on a link --------------------------------------------------------------------
     def hold(self, link: LinkId, keys: Iterable[FilterHash] | AllFilters) -> None:
         held = keys if isinstance(keys, AllFilters) else set(keys)
         if held:
             self.held[link] = held
 
     def holds_everything(self, link: LinkId) -> bool:
-        """Or everything of others."""
+        """Return whether the link holds back all filters, or all but those of local clients."""
         return isinstance(self.held.get(link), AllFilters)
 
     def release(self, link: LinkId) -> set[FilterHash] | AllFilters:
-        """What was held back; from now on nothing is."""
+        """Stop holding filters back on the link, and return them."""
         return self.held.pop(link, set())
 
     def discard_held(self, link: LinkId, key: FilterHash) -> None:
-        """Whoever wants the filter anew wants it told."""
+        """Stop holding a filter that lost its subscribers, so that a new subscription is announced at once."""
         held = self.held.get(link)
         if held and not isinstance(held, AllFilters):
             held.discard(key)
 
-    # ---- kept of a lost link ----------------------------------------------------------------------
-    def keep(self, lost: LinkId, filters: Mapping[FilterHash, Filter]) -> None:
-        """Add to what is kept already: a liar can give a link the id of one that was lost just now."""
+    def defer(self, lost: LinkId, filters: Mapping[FilterHash, Filter]) -> None:
+        """Defer the withdrawal of a lost link's filters, in addition to any under the same link id."""
         if filters:
             filters = {**self.deferred.get(lost, {}), **filters}
             self.take_deferred(lost)
@@ -62,25 +59,24 @@ class Overrides:
             for subscription in filters.values():
                 self._quota.add(subscription)
 
-    def keeps(self, key: FilterHash) -> bool:
+    def is_deferred(self, key: FilterHash) -> bool:
         return any(key in filters for filters in self.deferred.values())
 
     def take_deferred(self, lost: LinkId) -> Iterable[FilterHash]:
-        """What was kept of the link; from now on nothing is."""
+        """Remove and return a lost link's deferred filters."""
         filters = self.deferred.pop(lost, {})
         for subscription in filters.values():
             self._quota.remove(subscription)
         return filters
 
-    # ---- assumed of a link --------------------------------------------------------------------------
     def assume(self, link: LinkId, keys: Iterable[FilterHash], reconfiguration_id: LinkId) -> None:
         self.assumed.setdefault(link, {})[reconfiguration_id] = frozenset(keys)
 
-    def assured(self, link: LinkId, reconfiguration_id: LinkId) -> None:
-        """The far end of the link knows what this reconfiguration assumed of it."""
-        of = self.assumed.get(link, {})
-        of.pop(reconfiguration_id, None)
-        if not of:
+    def confirm(self, link: LinkId, reconfiguration_id: LinkId) -> None:
+        """End the assumptions that one reconfiguration made about the link."""
+        pending = self.assumed.get(link, {})
+        pending.pop(reconfiguration_id, None)
+        if not pending:
             self.assumed.pop(link, None)
 
     def assumed_of(self, link: LinkId) -> frozenset[FilterHash]:

@@ -1,4 +1,4 @@
-"""The base of the strategies whose subscriptions can ask for events that were missed (recent.py, replay.py)."""
+"""The base of the strategies that propagate subscriptions: backfill requests and table capacity."""
 
 from __future__ import annotations
 
@@ -8,23 +8,22 @@ from collections.abc import Collection
 from roamcast.node import capacity
 from roamcast.node.filters import Filter
 from roamcast.node.routing.announced import WILDCARD
-from roamcast.node.routing.backfill import RecentEvents, Replay
+from roamcast.node.routing.backfill import Backfill, RecentEvents
 from roamcast.node.routing.strategy import Context, Strategy
 from roamcast.node.types import LinkId
 from roamcast.node.util.containers import SeenSet
 
 TABLES = {"wrapped": 2, "colored": 3}  # strategies with more than one subscription table
 MAX_REPAIRS = 64  # links known to replace others
-REPAIR_WINDOW = 3.0  # s from the radio loss of a link until another one has taken its place, at most
+REPAIR_WINDOW = 3.0  # s; the longest outage assumed for a link that a repair replaces
 SINCE_UNIT = 0.01  # s, the unit of `since` in messages
 MAX_SINCE = 65535
 
 
 class PropagatingStrategy(Strategy):
-    """Remembers recent events, and works out how far back a link needs them."""
+    """Caches events for `window` seconds, and computes how far back a link needs them. 0 turns backfill off."""
 
     def __init__(self, ctx: Context, window: float) -> None:
-        """`window`: how far back to replay (s); 0 for no replay."""
         super().__init__(ctx)
         self._window = window
         config = ctx.endpoint.config
@@ -34,40 +33,40 @@ class PropagatingStrategy(Strategy):
         self._has_room = ctx.has_room
         # Links with a wildcard entry because the table was full. Their peers do not know, so no UNSUB removes it.
         self._fallback_links: set[LinkId] = set()
-        self._begun = -math.inf  # s; nothing was missed before
-        self._repairs: SeenSet[LinkId] = SeenSet(MAX_REPAIRS)  # links that take the place of a lost one
-        self._replay: Replay | None = None
+        self._started_at = -math.inf  # s; nothing was missed before
+        self._repairs: SeenSet[LinkId] = SeenSet(MAX_REPAIRS)
+        self._backfill: Backfill | None = None
         if self._window:
             self._recent = RecentEvents(self._window, ctx.endpoint.limiter)
-            self._replay = Replay(
-                self._env,
-                ctx.channels,
-                self._recent,
-                lambda link, one: self._forward(one.event, None, [link], one.published_at),
-            )
+            self._backfill = Backfill(self._env, ctx.channels, self._recent, self._forward)
 
     def start(self) -> None:
-        self._begun = self._env.now()
+        self._started_at = self._env.now()
 
     def share_backfill(self, router: PropagatingStrategy) -> None:
-        """Replay the events of `router`, which routes them on behalf of this strategy."""
-        self._replay, self._repairs, self._begun = router._replay, router._repairs, router._begun
+        """Use the event cache of `router`, which forwards events on behalf of this strategy."""
+        self._backfill, self._repairs, self._started_at = router._backfill, router._repairs, router._started_at
+
+    def remove_link(self, link: LinkId, keep: bool = False) -> None:
+        super().remove_link(link)
+        self._fallback_links.discard(link)
+        if self._backfill is not None:
+            self._backfill.remove_link(link)
 
     def note_repair(self, link: LinkId) -> None:
-        """This link, which is about to open, takes the place of one that was lost just now."""
         self._repairs.add_if_new(link)
 
-    def backfill(self, link: LinkId, entered: Collection[Filter], since: float | None) -> None:
-        """Send over the link what it has come to want and may have missed."""
-        if self._replay is not None and since is not None and entered:
-            self._replay.begin(link, entered, since)
+    def backfill(self, link: LinkId, filters: Collection[Filter], since: float | None) -> None:
+        """Send the link the cached events since `since` (s) that match these filters. None sends nothing."""
+        if self._backfill is not None and since is not None and filters:
+            self._backfill.start(link, filters, since)
 
     def is_backfilling(self, link: LinkId) -> bool:
-        """Return whether a replay over the link is unfinished."""
-        return self._replay is not None and self._replay.is_pending(link)
+        """Return whether backfill over the link is unfinished."""
+        return self._backfill is not None and self._backfill.is_pending(link)
 
     def _admits(self, link: LinkId, subscription: Filter) -> bool:
-        """Return whether the table has room for a new entry of a link. If not, the caller enters the wildcard."""
+        """Return whether a link's new entry fits in the table. If not, the caller adds the wildcard instead."""
         exceeded = self.table.exceeded_by(subscription)
         if exceeded is None or subscription.hash == WILDCARD.hash:
             return True
@@ -77,16 +76,16 @@ class PropagatingStrategy(Strategy):
         return False
 
     def _missed_since(self, link: LinkId) -> float | None:
-        """From when on (s) the far end of a link that opens now may lack events of this side; None without replay."""
+        """Return the time (s) from which a new link may have missed events, or None without backfill."""
         if not self._window:
             return None
         window = min(REPAIR_WINDOW, self._window) if link in self._repairs else self._window
-        return max(self._env.now() - window, self._begun)
+        return max(self._env.now() - window, self._started_at)
 
-    def _since(self, ago: int | None) -> float | None:
-        """The time (s) that a message's `since` refers to, but no earlier than this node remembers."""
+    def _decode_since(self, ago: int | None) -> float | None:
+        """Convert a SUB's `since` to local time (s), limited to the backfill window."""
         return None if ago is None or not self._window else self._env.now() - min(ago * SINCE_UNIT, self._window)
 
-    def _ago(self, since: float | None) -> int | None:
-        """A time (s) as a message's `since`."""
+    def _encode_since(self, since: float | None) -> int | None:
+        """Convert local time (s) to a SUB's `since`."""
         return None if since is None else min(max(math.ceil((self._env.now() - since) / SINCE_UNIT), 0), MAX_SINCE)

@@ -1,15 +1,11 @@
-"""The HELLO digest: finds that two ends of a link disagree about its filters, and heals it.
+"""Anti-entropy for subscription tables: detects and repairs disagreement between the two ends of a link.
 
-A beacon states, per link, the digest of what its sender told over the link and the position of
-the channel at which that holds. Whoever has received exactly that much of the channel compares,
-asks with RESYNC on a difference, and is answered by a SNAPSHOT of all filters in parts, in the
-same FIFO channel as SUB and UNSUB. Both sides are limited in rate, because a difference that a
-limit of the receiver makes (see node/capacity.py) does not go away.
+For each link, a beacon carries a digest of the announced filters and the channel position at which it holds. A peer
+that has received exactly that much compares the digest with its table. On a mismatch it sends RESYNC, and gets a
+SNAPSHOT of all filters, in order with SUB and UNSUB. Both messages are rate-limited, because a mismatch caused by a
+full table persists.
 
-A neighbor that keeps changing filters can prevent every comparison. So a link whose digest has not agreed for long
-asks in any case, and only the first request of a series is void after a further change.
-
-A snapshot's filters enter the table as they come, as those of a SUB would. Only the last part removes anything.
+Constant changes can prevent every comparison, so a link that stays unchecked for long requests a snapshot anyway.
 """
 
 from __future__ import annotations
@@ -25,94 +21,107 @@ from roamcast.node.routing.table import FilterHash, SubscriptionTable, batches
 from roamcast.node.types import LinkId, NodeId
 
 MAX_DIGESTS = 16  # in a HELLO
-FIRST_PAUSE = 5.0  # s between two requests over a link, doubling ...
-LAST_PAUSE = 20.0  # s ... up to this; a forger can stretch the pause, and healing then takes two of them
-UNCONFIRMED = 40  # beacon intervals without an equal digest until a link asks anyway; LAST_PAUSE at least
-ANY_POSITION = 0xFFFFFFFF  # in a RESYNC that no change makes void
-ANSWER_PAUSE = 2.0  # s between two snapshots sent over a link
-OVERTAKEN = 5.0  # s for which beacons may lag behind a change, or be ahead of a silent channel; then one is forged
+MIN_BACKOFF = 5.0  # s between two requests over a link; doubles after each
+MAX_BACKOFF = 20.0  # s; recovery from an attack can take twice this
+MAX_UNCHECKED_BEACONS = 40  # intervals without a matching digest before a request; at least MAX_BACKOFF
+ANY_POSITION = 0xFFFFFFFF  # in a RESYNC that later changes do not invalidate
+MIN_SNAPSHOT_INTERVAL = 2.0  # s, per link
+POSITION_TIMEOUT = 5.0  # s after which a digest is compared although the positions differ
 
 
 class _Snapshot:
-    """One that is under way."""
+    """A partly received snapshot. Each message adds its filters at once; only the last one removes entries."""
 
     def __init__(self) -> None:
-        self.parts = 0  # that have come
-        self.admitted: set[FilterHash] = set()  # in the table; the umbrella stands for those without room
+        self.next_index = 0
+        self.admitted: set[FilterHash] = set()  # in the table; the wildcard replaces filters that did not fit
         self.added = 0  # of these, the new ones
 
 
-class _Link:
-    __slots__ = ("position", "ahead", "behind", "checked_at", "ask_after", "pause", "answer_after", "sent", "snapshot")
+class _LinkState:
+    __slots__ = (
+        "position",
+        "ahead",
+        "behind",
+        "checked_at",
+        "request_after",
+        "backoff",
+        "reply_after",
+        "sent",
+        "snapshot",
+    )
 
     def __init__(self, now: float) -> None:
-        self.position = 0  # of the channel, behind the last message about filters received
+        self.position = 0  # channel position after the last message about filters received
         self.ahead = 0, 0.0  # the latest position that a beacon lagged behind, and since when (s)
         self.behind = -1, 0.0  # the latest position received that a beacon was ahead of, likewise
         self.checked_at = now  # when a digest last agreed, or a snapshot was asked for
-        self.ask_after = 0.0
-        self.pause = FIRST_PAUSE
-        self.answer_after = 0.0
-        self.sent = 0  # position of the channel behind the last snapshot sent
+        self.request_after = 0.0
+        self.backoff = MIN_BACKOFF
+        self.reply_after = 0.0
+        self.sent = 0  # channel position after the last snapshot sent
         self.snapshot: _Snapshot | None = None
 
 
-class Telling(Protocol):
-    """The table's owner."""
+class TableOwner(Protocol):
+    """The operations that resynchronization needs from subscription forwarding."""
 
     @property
     def links(self) -> Mapping[LinkId, AnnouncedFilters]: ...
     def has_unconfirmed(self, link: LinkId) -> bool: ...
     def note_sent(self, link: LinkId) -> None: ...
-    def admit(self, link: LinkId, filters: Iterable[Filter]) -> int: ...
-    def replace(self, link: LinkId, filters: Sequence[Filter], admitted: Iterable[FilterHash]) -> tuple[int, int]: ...
+    def add_snapshot_entries(self, link: LinkId, filters: Iterable[Filter]) -> int: ...
+    def replace_entries(
+        self, link: LinkId, filters: Sequence[Filter], admitted: Iterable[FilterHash]
+    ) -> tuple[int, int]: ...
 
 
 class Resync:
-    """Per link: what is compared, asked and answered."""
+    """Compares digests, and requests, sends and applies snapshots."""
 
-    def __init__(self, endpoint: LocalNode, channels: Channels, table: SubscriptionTable, routing: Telling) -> None:
+    def __init__(self, endpoint: LocalNode, channels: Channels, table: SubscriptionTable, routing: TableOwner) -> None:
         self._endpoint = endpoint
         self._env = endpoint.env
         self._local = endpoint.local.node
         self._channels = channels
         self._table = table
         self._routing = routing
-        self._links: dict[LinkId, _Link] = {}
-        self._turns: list[LinkId] = []  # for a place in a beacon, the longest waiting first
+        self._links: dict[LinkId, _LinkState] = {}
+        self._rotation: list[LinkId] = []  # the link that has waited longest for a beacon comes first
 
-    def forget(self, link: LinkId) -> None:
+    def remove_link(self, link: LinkId) -> None:
         self._links.pop(link, None)
 
-    def _state(self, link: LinkId) -> _Link:
+    def _state(self, link: LinkId) -> _LinkState:
         state = self._links.get(link)
         if state is None:
-            state = self._links[link] = _Link(self._env.now())
+            state = self._links[link] = _LinkState(self._env.now())
         return state
 
     def changed(self, link: LinkId) -> None:
-        """A SUB or UNSUB was applied: the comparison moves on, and a snapshot under way is void."""
-        state = self._links.get(link) or self._state(link)
+        """Note that a SUB or UNSUB was applied, which invalidates a partly received snapshot."""
+        state = self._state(link)
         state.position = self._channels.received_position(link)
         state.snapshot = None
 
     def digests(self) -> list[Digest]:
-        """For the next beacon. Links that have gone unchecked for too long ask for a snapshot now."""
-        told = self._routing.links
-        overdue = self._env.now() - max(UNCONFIRMED * self._endpoint.config.hello_interval, LAST_PAUSE)
-        for link in [link for link in told if self._state(link).checked_at < overdue]:
-            self._ask(link, ANY_POSITION)
-        links = told if len(told) <= MAX_DIGESTS else self._longest_waiting()
+        """Return the digests for the next beacon, and request snapshots on links unchecked for too long."""
+        announced = self._routing.links
+        overdue = self._env.now() - max(MAX_UNCHECKED_BEACONS * self._endpoint.config.hello_interval, MAX_BACKOFF)
+        for link in [link for link in announced if self._state(link).checked_at < overdue]:
+            self._request(link, ANY_POSITION)
+        links = announced if len(announced) <= MAX_DIGESTS else self._next_in_rotation()
         return [
-            (link.other_end(self._local), link.link_token, told[link].position, told[link].digest) for link in links
+            (link.other_end(self._local), link.link_token, announced[link].position, announced[link].digest)
+            for link in links
         ]
 
-    def _longest_waiting(self) -> list[LinkId]:
-        """New links queue at the back, so those that come and go cannot decide which is passed over."""
+    def _next_in_rotation(self) -> list[LinkId]:
+        """Return the links for the next beacon, round robin."""
         links = self._routing.links
-        turns = [link for link in dict.fromkeys((*self._turns, *links)) if link in links]
-        self._turns = turns[MAX_DIGESTS:] + turns[:MAX_DIGESTS]
-        return turns[:MAX_DIGESTS]
+        rotation = [link for link in dict.fromkeys((*self._rotation, *links)) if link in links]
+        self._rotation = rotation[MAX_DIGESTS:] + rotation[:MAX_DIGESTS]
+        return rotation[:MAX_DIGESTS]
 
     def digests_received(self, node: NodeId, digests: Sequence[Digest]) -> None:
         local = self._local
@@ -126,64 +135,62 @@ class Resync:
     def _compare(self, link: LinkId, position: int, digest: bytes) -> None:
         state = self._state(link)
         if self._routing.has_unconfirmed(link):
-            return  # this end is ahead of what the other knows
-        if self._is_awaited(link, state, position) or self._is_overtaken(state, position):
-            return  # not all was received that the beacon speaks of, or more
+            return  # the peer does not know the assumed entries yet
+        if self._is_in_transit(link, state, position) or self._is_outdated(state, position):
+            return
         if digest == self._table.digest(link):
-            state.pause, state.checked_at = FIRST_PAUSE, self._env.now()
-        elif self._env.now() >= state.ask_after:
-            self._ask(link, position if state.pause == FIRST_PAUSE else ANY_POSITION)
+            state.backoff, state.checked_at = MIN_BACKOFF, self._env.now()
+        elif self._env.now() >= state.request_after:
+            self._request(link, position if state.backoff == MIN_BACKOFF else ANY_POSITION)
 
-    def _ask(self, link: LinkId, position: int) -> None:
+    def _request(self, link: LinkId, position: int) -> None:
         state = self._state(link)
         state.checked_at = self._env.now()
-        state.ask_after = state.checked_at + state.pause
-        state.pause = min(2 * state.pause, LAST_PAUSE)
+        state.request_after = state.checked_at + state.backoff
+        state.backoff = min(2 * state.backoff, MAX_BACKOFF)
         self._channels.send([link], wire.Resync(position))
 
-    def _is_awaited(self, link: LinkId, state: _Link, position: int) -> bool:
-        """Whether a beacon's change is still on its way. After a forged acknowledgement it never comes."""
+    def _is_in_transit(self, link: LinkId, state: _LinkState, position: int) -> bool:
+        """Return whether the beacon is ahead of the channel. After a forged ACK, the channel never catches up."""
         received = self._channels.received_position(link)
         if position <= received:
             return False
         if state.behind[0] != received:
             state.behind = received, self._env.now()
-        return self._env.now() - state.behind[1] < OVERTAKEN
+        return self._env.now() - state.behind[1] < POSITION_TIMEOUT
 
-    def _is_overtaken(self, state: _Link, position: int) -> bool:
-        """Whether a beacon is older than the last change. None ever catches up with a forged change."""
+    def _is_outdated(self, state: _LinkState, position: int) -> bool:
+        """Return whether the beacon predates the last change. No beacon catches up with a forged change."""
         if position >= state.position:
             return False
         if state.ahead[0] != state.position:
             state.ahead = state.position, self._env.now()
-        return self._env.now() - state.ahead[1] < OVERTAKEN
+        return self._env.now() - state.ahead[1] < POSITION_TIMEOUT
 
-    def requested(self, link: LinkId, message: wire.Resync) -> None:
-        """The far end's table disagrees with what it was told up to there: tell it all, in order."""
-        told = self._routing.links.get(link)
-        if told is None or self._channels.acknowledged_position(link) < self._state(link).sent:
+    def request_received(self, link: LinkId, message: wire.Resync) -> None:
+        """Answer RESYNC with a snapshot, unless the request is outdated."""
+        announced = self._routing.links.get(link)
+        if announced is None or self._channels.acknowledged_position(link) < self._state(link).sent:
             return  # the last snapshot is still on its way
-        if message.position in (told.position, ANY_POSITION):  # else the next beacon compares anew
-            self.asked(link)
+        if message.position in (announced.position, ANY_POSITION):  # otherwise the next beacon compares again
+            self.reply(link)
 
-    def asked(self, link: LinkId) -> None:
+    def reply(self, link: LinkId) -> None:
         """Send a snapshot, unless one was sent just now."""
-        if link not in self._routing.links:
-            return
         state = self._state(link)
         now = self._env.now()
-        if now < state.answer_after:
+        if now < state.reply_after:
             return
-        state.answer_after = now + ANSWER_PAUSE
+        state.reply_after = now + MIN_SNAPSHOT_INTERVAL
         self.send(link)
 
     def send(self, link: LinkId) -> None:
         """Send a snapshot of the link's announced filters, in parts."""
         sent = self._routing.links[link].as_sent()
         filters = [sent[key] for key in sorted(sent)]
-        pieces = list(batches(filters)) or [()]
-        for number, piece in enumerate(pieces, 1):
-            self._channels.send([link], wire.Snapshot(number - 1, number == len(pieces), piece))
+        chunks = list(batches(filters)) or [()]
+        for number, chunk in enumerate(chunks, 1):
+            self._channels.send([link], wire.Snapshot(number - 1, number == len(chunks), chunk))
         self._state(link).sent = self._channels.sent_position(link)
         self._routing.note_sent(link)
 
@@ -193,16 +200,16 @@ class Resync:
             return
         state = self._state(link)
         snapshot, state.snapshot = _Snapshot() if message.index == 0 else state.snapshot, None
-        if snapshot is None or message.index != snapshot.parts:  # a part is missing: wait for the next snapshot
+        if snapshot is None or message.index != snapshot.next_index:  # a gap: wait for the next snapshot
             return
-        snapshot.parts += 1
+        snapshot.next_index += 1
         state.position = self._channels.received_position(link)
         if message.last:
-            added, removed = self._routing.replace(link, message.filters, snapshot.admitted)
+            added, removed = self._routing.replace_entries(link, message.filters, snapshot.admitted)
             if added or snapshot.added or removed:
                 self._env.record("table_healed", link=str(link), added=snapshot.added + added, removed=removed)
         else:
             state.snapshot = snapshot
-            snapshot.added += self._routing.admit(link, message.filters)
+            snapshot.added += self._routing.add_snapshot_entries(link, message.filters)
             held = self._table.filters_of(link)
-            snapshot.admitted.update(one.hash if one.hash in held else WILDCARD.hash for one in message.filters)
+            snapshot.admitted.update(entry.hash if entry.hash in held else WILDCARD.hash for entry in message.filters)

@@ -28,28 +28,27 @@ class Subscription(Filter):
     owner: bytes
     plain: Filter
 
-    def __init__(self, wanted: Filter, owner: bytes) -> None:
-        super().__init__(wanted.constraints)
+    def __init__(self, subscription: Filter, owner: bytes) -> None:
+        super().__init__(subscription.constraints)
         object.__setattr__(self, "owner", owner)
-        object.__setattr__(self, "plain", wanted.plain)
+        object.__setattr__(self, "plain", subscription.plain)
         object.__setattr__(self, "hash", _key(self.hash, owner))
 
 
 class OwnerAdapter(ChannelAdapter):
-    """Sits between forwarding and the channels, and carries each subscription's owner across."""
+    """Adds owners to outgoing filters, and restores them before passing incoming messages to `handlers`."""
 
     def __init__(self, endpoint: LocalNode, channels: Channels, handlers: LinkHandlers) -> None:
-        """`handlers` is the live table of the forwarding's message handlers."""
         super().__init__(channels)
         self._endpoint = endpoint
         self._handlers = handlers
 
-    def subscription(self, client: str, wanted: Filter) -> Subscription:
-        """A local client's subscription to this filter."""
-        return Subscription(wanted, self._owner(client))
+    def subscription(self, client: str, subscription: Filter) -> Subscription:
+        """Return a local client's table entry for this filter."""
+        return Subscription(subscription, self._owner(client))
 
     def key(self, client: str, filter_hash: FilterHash) -> FilterHash:
-        """The hash of that subscription."""
+        """Return the hash of that entry."""
         return _key(filter_hash, self._owner(client))
 
     def _owner(self, client: str) -> bytes:
@@ -67,14 +66,16 @@ class OwnerAdapter(ChannelAdapter):
         ):
             self._endpoint.dropped("misplaced")
             return
-        filters = tuple(Subscription(one, owner) if owner else one for one, owner in zip(message.filters, owned.owners))
+        filters = tuple(
+            Subscription(entry, owner) if owner else entry for entry, owner in zip(message.filters, owned.owners)
+        )
         self._handlers[type(message)](link, message._replace(filters=filters))
 
 
 def with_owners(message: wire.Sub | wire.Snapshot) -> wire.Owned:
-    """The message with plain filters, and their owners beside them."""
-    owners = tuple(one.owner if isinstance(one, Subscription) else b"" for one in message.filters)
-    return wire.Owned(owners, message._replace(filters=tuple(one.plain for one in message.filters)))
+    """Wrap a message in OWNED, which lists the owners beside the plain filters."""
+    owners = tuple(entry.owner if isinstance(entry, Subscription) else b"" for entry in message.filters)
+    return wire.Owned(owners, message._replace(filters=tuple(entry.plain for entry in message.filters)))
 
 
 def _key(filter_hash: FilterHash, owner: bytes) -> FilterHash:

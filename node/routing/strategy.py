@@ -1,8 +1,7 @@
 """The base of all routing strategies: local clients, duplicate detection, and forwarding to the next hops.
 
-cugola-murphy-picco-mobile-environment, section 2. A strategy holds the subscription table. It decides which
-subscriptions to send to tree neighbors and where each event goes. Every strategy offers the services that reconcilers
-use (node/reconcile/); one that forwards no subscriptions has nothing to hold back or keep.
+cugola-murphy-picco-mobile-environment, section 2. A strategy owns the subscription table. It decides which
+subscriptions to announce to tree neighbors, and where each event goes.
 """
 
 from __future__ import annotations
@@ -36,7 +35,7 @@ MAX_HOPS = 255  # an event's hop count is a u8
 
 
 class Context(NamedTuple):
-    """The collaborators that a strategy may call. It shares the table and the memory of events with recovery."""
+    """A strategy's collaborators. The table and the duplicate filter are shared with recovery."""
 
     endpoint: Broadcaster
     channels: Channels
@@ -45,8 +44,7 @@ class Context(NamedTuple):
     table: SubscriptionTable
     seen: SeenEvents
     recovery: Recovery | None
-    # a world that counts messages itself asks for no records of events, which take most of the time
-    quiet: bool = False
+    quiet: bool = False  # omit the records of events, for studies that count messages themselves
     neighbors: Neighborhood | None = None  # in a world with a radio
     has_room: Callable[[LinkId], bool] = lambda link: True  # the channels' flow control for subscription changes
     # True if all messages that must follow subscriptions use `after_announcements`. Otherwise deferred work
@@ -66,14 +64,14 @@ class Strategy:
         self._recovery = ctx.recovery
         self._seen = ctx.seen
         self._quiet = ctx.quiet
-        # No signature covers the count, so a member could end a true event's way with a copy that arrives first.
+        # Signatures do not cover the hop count, so a forged count must not stop a signed event.
         self._hop_limit = MAX_HOPS + 1 if ctx.endpoint.config.signatures else MAX_HOPS
-        self._recent: RecentEvents | None = None  # where links may ask for what they missed
+        self._recent: RecentEvents | None = None  # the cache for backfill
         self.blocked_link: LinkId | None = (
             None  # the link that events may not cross right now (node/exchange/colors.py)
         )
         self.table = ctx.table
-        self.links: dict[LinkId, AnnouncedFilters] = {}  # what was told over each: nothing, by most strategies
+        self.links: dict[LinkId, AnnouncedFilters] = {}  # the open tree links
         self.link_handlers: LinkHandlers = {
             **dict.fromkeys(wire.EVENTS, self._event_received),
             wire.Late: self._late_received,
@@ -83,7 +81,7 @@ class Strategy:
     def start(self) -> None:
         """Called when the node starts."""
 
-    # ---- links come and go: what reconcilers ask ------------------------------------------------
+    # ---- tree links
     def add_link(self, link: LinkId, held: Iterable[FilterHash] | AllFilters = ()) -> None:
         self.links.setdefault(link, AnnouncedFilters())
 
@@ -91,94 +89,88 @@ class Strategy:
         self.links.pop(link, None)
 
     def note_repair(self, link: LinkId) -> None:
-        """This link, which is about to open, takes the place of one that was lost just now."""
+        """Note that this link, which is about to open, replaces one that was just lost."""
 
     def holds_back(self, link: LinkId) -> bool:
-        """Whether filters are still held back from this link, so that a message sent over it cannot act as a fence."""
+        """Return whether filters are still held back on this link, so that other messages would overtake them."""
         return False
 
     def synchronized_links(self) -> list[LinkId]:
-        """The links on which no filter is held back; see also `after_announcements`."""
+        """Return the links on which no filter is held back; see also `after_announcements`."""
         return [link for link in self.links if not self.holds_back(link)]
 
     def tree_changed(self) -> None:
-        """This node's parent, depth or leader has changed."""
+        """Called when this node's parent, depth or leader has changed."""
 
     def after_announcements(self, action: Callable[[], object]) -> None:
         """Run `action` once all subscriptions so far are in the channels, so that its messages follow them."""
         action()
 
-    # ---- local clients --------------------------------------------------------------------------
-    def subscribe(self, client: str, wanted: Filter) -> None:
-        self.table.add(client, wanted)
+    # ---- local clients
+    def subscribe(self, client: str, subscription: Filter) -> None:
+        self.subscribe_all(client, [subscription])
 
     def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
-        """Like `subscribe` for each. A strategy that tells its neighbors should put them into few messages."""
-        for wanted in filters:
-            self.subscribe(client, wanted)
+        """Add a client's subscriptions. By default, a subscription is handled like a renewal."""
+        self.refresh([(client, subscription) for subscription in filters])
 
     def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
-        """Renew these (client, filter) pairs. Called once per refresh period if the strategy supplies "renewals"."""
-        for client, wanted in subscriptions:
-            self.subscribe(client, wanted)
+        """Add or renew (client, filter) pairs. Called each refresh period if the strategy supplies "renewals"."""
+        for client, subscription in subscriptions:
+            self.table.add(client, subscription)
 
     def unsubscribe(self, client: str, key: FilterHash) -> None:
-        self.table.remove(client, key)
+        self.unsubscribe_all(client, [key])
 
     def unsubscribe_all(self, client: str, keys: Sequence[FilterHash]) -> None:
-        """Like `unsubscribe` for each; see `subscribe_all`."""
+        """Remove a client's subscriptions by their hashes."""
         for key in keys:
-            self.unsubscribe(client, key)
+            self.table.remove(client, key)
 
-    def advertise(self, offered: Filter) -> None:
-        """Local clients may publish events that match this filter. Called only with `advertisements = "on"`."""
+    def advertise(self, advertisement: Filter) -> None:
+        """Add an advertisement of the local clients. Called only with `advertisements = "on"`."""
 
     def unadvertise(self, key: FilterHash) -> None:
         """Withdraw an advertisement of the local clients."""
 
     def publish(self, event: AnyEvent) -> None:
         """Publish a local client's event. A device may resend an unconfirmed event; it is published only once."""
-        if self._is_unpublished(event):
+        if self._accept_publication(event):
             self._route(event, None)
 
-    def _is_unpublished(self, event: AnyEvent) -> bool:
-        """Forged numbers can make a new event look old. It is then lost, which must leave a record."""
+    def _accept_publication(self, event: AnyEvent) -> bool:
+        """Return whether a local event is new. Record its loss if forged sequence numbers make it look old."""
         new = self._seen.add_if_new(*event[:4])
         if not new and (event.source == self._local or self._seen.is_outside_window(*event[:3])):
             self._env.record("duplicate", **record_fields(event), link=None)
         return new
 
-    # ---- the HELLO's digests --------------------------------------------------------------------
+    # ---- the HELLO's digests
     def digests_received(self, node: NodeId, digests: Sequence[Digest]) -> None:
         """Handle the digests in a neighbor's HELLO, which summarize the filters that it sent over its links."""
 
     def digests(self) -> list[Digest]:
-        """For the next HELLO: (neighbor, link_token, channel position, digest of the filters sent to it)."""
+        """Return (neighbor, link token, channel position, digest of the announced filters) for the next HELLO."""
         return []
 
-    # ---- injected faults: no message or client request leads here --------------------------------
+    # ---- fault injection
     def snapshot(self) -> Entries:
-        """The filters that decide right now which events each hop gets. May be a live view, and should be cheap:
-        a run with corruption polls it to record the tables."""
+        """Return each hop's current filters, possibly as a live view. Runs with corruption poll this."""
         return self.table.by_hop()
 
     def advertisement_snapshot(self) -> Entries:
-        """Likewise, the advertisements that came from each hop."""
+        """Return each hop's advertisements, likewise."""
         return {}
 
     def restore(self, hop: Hop, filters: Mapping[FilterHash, Filter]) -> None:
-        """Overwrite the entries of an open link or a client without telling anyone, as a memory error would.
-        Entries that stay are left untouched, and new ones count as fresh."""
+        """Overwrite a hop's entries silently, as a memory error would. Only new entries count as renewed."""
         for key in [key for key in self.table.filters_of(hop) if key not in filters]:
             self.table.remove(hop, key)
-        for wanted in filters.values():
-            self.table.add(hop, wanted)
+        for subscription in filters.values():
+            self.table.add(hop, subscription)
 
     def corrupt(self, damage: Damage) -> int:
-        """Damage the routing state without telling anyone; returns how many entries, flags or clocks changed.
-
-        Entries are damaged through `snapshot` and `restore`. A strategy with flags or clocks extends this method.
-        """
+        """Damage the routing state silently, and return the number of changed entries, flags or clocks."""
         if damage.what not in ("tables", "clients"):
             return 0
         before = self.snapshot()
@@ -189,9 +181,9 @@ class Strategy:
             self.restore(hop, filters)
         return changed
 
-    # ---- events -----------------------------------------------------------------------------------
-    def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
-        """Tree links and local clients that this event goes to; `arrival` may be among them."""
+    # ---- events
+    def next_hops(self, event: AnyEvent, in_link: LinkId | None) -> tuple[list[LinkId], list[str]]:
+        """Return the tree links and local clients that get this event. `in_link` may be among them."""
         raise NotImplementedError
 
     def _late_received(self, link: LinkId, message: wire.Late) -> None:
@@ -202,7 +194,7 @@ class Strategy:
         self._event_received(link, event, self._env.now() - message.age / 1000)
 
     def _event_received(self, link: LinkId, event: AnyEvent, published_at: float | None = None) -> None:
-        """`published_at`: when it was published (s), about, if it comes late; None: just now."""
+        """Route a neighbor's event. `published_at` is the estimated publication time (s) of a late event."""
         if link not in self.links:
             self._endpoint.dropped("dead_link")
             return
@@ -212,24 +204,24 @@ class Strategy:
             return
         self._route(event, link, published_at)
 
-    def _route(self, event: AnyEvent, arrival: LinkId | None, published_at: float | None = None) -> None:
-        links, clients = self.next_hops(event, arrival)
-        if arrival in links:
-            links.remove(arrival)
+    def _route(self, event: AnyEvent, in_link: LinkId | None, published_at: float | None = None) -> None:
+        links, clients = self.next_hops(event, in_link)
+        if in_link in links:
+            links.remove(in_link)
         if self.blocked_link is not None and published_at is None and self.blocked_link in links:
             links.remove(self.blocked_link)
         if self._recovery is not None:
-            event, clients = self._recovery.process_event(event, arrival, clients, published_at)
+            event, clients = self._recovery.process_event(event, in_link, clients, published_at)
         if self._recent is not None:
             now = self._env.now()
-            self._recent.passed(event, now, now if published_at is None else published_at, arrival, links)
+            self._recent.add(event, now, now if published_at is None else published_at, in_link, links)
         if links:
-            self._forward(event, arrival, links, published_at)
+            self._forward(event, in_link, links, published_at)
         for client in clients:
             self._delivery.deliver(client, event, published_at)
 
     def _forward(
-        self, event: AnyEvent, arrival: LinkId | None, links: list[LinkId], published_at: float | None = None
+        self, event: AnyEvent, in_link: LinkId | None, links: list[LinkId], published_at: float | None = None
     ) -> None:
         record = self._env.record
         if event.hop_count >= self._hop_limit:
@@ -241,7 +233,7 @@ class Strategy:
                 "forwarded",
                 **{
                     "event": str(id_of(event)),
-                    "from": None if arrival is None else str(arrival),
+                    "from": None if in_link is None else str(in_link),
                     "to": [str(link) for link in links],
                     "published": round(event.published, 6),
                 },

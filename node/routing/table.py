@@ -1,9 +1,7 @@
-"""The subscription table: which hop wants events that match which filter.
+"""The subscription table: the filters of each hop.
 
-cugola-murphy-picco-mobile-environment, section 2 and section 6 (SubscriptionTable). A hop is a
-tree link's incarnation (`LinkId`) or the name of a local client (`str`); the table does not care
-which, except that `match` tells the two apart. Per hop it has a digest of the
-filters' hashes, so that two ends of a link can compare what one told with what the other holds.
+cugola-murphy-picco-mobile-environment, sections 2 and 6 (SubscriptionTable). A hop is a tree link (`LinkId`) or the
+name of a local client (`str`).
 """
 
 from __future__ import annotations
@@ -22,11 +20,11 @@ Hop = LinkId | str
 FilterHash = bytes  # Filter.hash
 
 MAX_FILTERS_PER_LINK = capacity.LINK_FILTERS.entries
-MAX_PART = 64  # filters in one message (schema/messages.toml)
-PART_BYTES = 900  # of filters in one message, which then fits a datagram; a longer filter goes alone
+MAX_BATCH_FILTERS = 64  # filters in one message (schema/messages.toml)
+MAX_BATCH_BYTES = 900  # of filters in one message, which then fits a datagram; a longer filter goes alone
 
-_NOTHING: Mapping[FilterHash, Filter] = {}
-_NOBODY: Mapping[Hop, None] = {}
+_NO_FILTERS: Mapping[FilterHash, Filter] = {}
+_NO_HOPS: Mapping[Hop, None] = {}
 
 
 def digest_of(keys: Iterable[FilterHash]) -> bytes:
@@ -35,31 +33,31 @@ def digest_of(keys: Iterable[FilterHash]) -> bytes:
 
 
 def batches(filters: Iterable[Filter]) -> Iterator[tuple[Filter, ...]]:
-    """Cut many filters into what one message carries."""
-    part: list[Filter] = []
+    """Split filters into batches that each fit one message."""
+    batch: list[Filter] = []
     size = 0
-    for one in filters:
-        size += len(one.key)
-        if part and (size > PART_BYTES or len(part) == MAX_PART):
-            yield tuple(part)
-            part, size = [], len(one.key)
-        part.append(one)
-    if part:
-        yield tuple(part)
+    for subscription in filters:
+        size += len(subscription.key)
+        if batch and (size > MAX_BATCH_BYTES or len(batch) == MAX_BATCH_FILTERS):
+            yield tuple(batch)
+            batch, size = [], len(subscription.key)
+        batch.append(subscription)
+    if batch:
+        yield tuple(batch)
 
 
 class SubscriptionTable:
-    """Pairs (hop, filter), found by either; the order of insertion decides all iteration."""
+    """A set of (hop, filter) entries, iterated in insertion order. Its length counts distinct filters."""
 
     def __init__(self) -> None:
         self._filters: dict[FilterHash, Filter] = {}
-        self._hops: dict[FilterHash, dict[Hop, None]] = {}  # a dict is a set that keeps its order
-        self._of: dict[Hop, dict[FilterHash, Filter]] = {}
-        self._digests: dict[Hop, bytes] = {}  # computed when asked for, and kept until the hop's entries change
-        self.index = Index()  # hops by what an event matches
+        self._hops: dict[FilterHash, dict[Hop, None]] = {}  # ordered sets
+        self._by_hop: dict[Hop, dict[FilterHash, Filter]] = {}
+        self._digests: dict[Hop, bytes] = {}  # cached until the hop's entries change
+        self.index = Index()  # from events to hops
         # entries beyond the first with the same hop and filter; simple forwarding gives each its own hash
         self._repeats: dict[tuple[Hop, bytes], int] = {}
-        self._by_filter: Index | None = None  # answers with hashes; made when first asked
+        self._by_filter: Index | None = None
         self.cover: CoverIndex | None = None  # the distinct filters; covering sets it while the table is empty
         self.quota = capacity.FilterQuota(capacity.TABLE_FILTERS)  # of the distinct filters
         self._entries, self._max_entries = 0, capacity.TABLE_ENTRIES
@@ -76,105 +74,107 @@ class SubscriptionTable:
         return None if subscription.hash in self._filters else self.quota.exceeded_by(subscription)
 
     def __len__(self) -> int:
-        """Distinct filters."""
         return len(self._filters)
 
     def __iter__(self) -> Iterator[tuple[FilterHash, Filter]]:
         return iter(self._filters.items())
 
+    def hashes(self) -> list[FilterHash]:
+        return list(self._filters)
+
     def distinct(self) -> list[Filter]:
-        """A copy of the filters."""
+        """Return a copy of the distinct filters."""
         return list(self._filters.values())
 
-    def add(self, hop: Hop, wanted: Filter) -> bool:
-        """Enter the pair; False if it was there."""
-        key = wanted.hash
+    def add(self, hop: Hop, subscription: Filter) -> bool:
+        """Add an entry and return whether it is new."""
+        key = subscription.hash
         hops = self._hops.get(key)
         if hops is None:
-            known = self._filters[key] = wanted
+            stored = self._filters[key] = subscription
             self._hops[key] = {hop: None}
-            self.quota.add(wanted)
+            self.quota.add(subscription)
             if self._by_filter is not None:
-                self._by_filter.add(wanted, key)
+                self._by_filter.add(subscription, key)
             if self.cover is not None:
-                self.cover.add(wanted)
+                self.cover.add(subscription)
         elif hop in hops:
             return False
         else:
-            known = self._filters[key]  # one object a filter, however many hops want it
+            stored = self._filters[key]  # all hops share one object
             hops[hop] = None
-        self._of.setdefault(hop, {})[key] = known
+        self._by_hop.setdefault(hop, {})[key] = stored
         self._digests.pop(hop, None)
         self._entries += 1
-        if not self.index.add(known, hop):
-            self._repeats[hop, known.key] = self._repeats.get((hop, known.key), 0) + 1
+        if not self.index.add(stored, hop):
+            self._repeats[hop, stored.key] = self._repeats.get((hop, stored.key), 0) + 1
         return True
 
     def remove(self, hop: Hop, key: FilterHash) -> Filter | None:
-        """Take the pair out and return its filter; None if it was not there."""
+        """Remove an entry and return its filter, or None if it did not exist."""
         if key not in self.filters_of(hop):
             return None
-        known = self._of[hop].pop(key)
-        if not self._of[hop]:
-            del self._of[hop]
+        stored = self._by_hop[hop].pop(key)
+        if not self._by_hop[hop]:
+            del self._by_hop[hop]
         self._digests.pop(hop, None)
         self._entries -= 1
         hops = self._hops[key]
         del hops[hop]
         if not hops:
             del self._hops[key], self._filters[key]
-            self.quota.remove(known)
+            self.quota.remove(stored)
             if self._by_filter is not None:
-                self._by_filter.remove(known, key)
+                self._by_filter.remove(stored, key)
             if self.cover is not None:
-                self.cover.discard(known)
-        repeats = self._repeats.pop((hop, known.key), 0) if self._repeats else 0
+                self.cover.discard(stored)
+        repeats = self._repeats.pop((hop, stored.key), 0) if self._repeats else 0
         if not repeats:
-            self.index.remove(known, hop)
+            self.index.remove(stored, hop)
         elif repeats > 1:
-            self._repeats[hop, known.key] = repeats - 1
-        return known
+            self._repeats[hop, stored.key] = repeats - 1
+        return stored
 
     def filters_of(self, hop: Hop) -> Mapping[FilterHash, Filter]:
-        """A live view: copy before changing the table."""
-        return self._of.get(hop, _NOTHING)
+        """Return a live view of a hop's filters."""
+        return self._by_hop.get(hop, _NO_FILTERS)
 
     def by_hop(self) -> Mapping[Hop, Mapping[FilterHash, Filter]]:
-        """A live view of all entries."""
-        return self._of
+        """Return a live view of all entries."""
+        return self._by_hop
 
     def filter(self, key: FilterHash) -> Filter:
-        """KeyError when no hop wants it."""
+        """Return the filter with this hash. Raises KeyError if it has no subscriber."""
         return self._filters[key]
 
     def hops_of(self, key: FilterHash) -> Mapping[Hop, None]:
-        """A live view of the hops that want this filter."""
-        return self._hops.get(key, _NOBODY)
+        """Return a live view of the hops that subscribe to this filter."""
+        return self._hops.get(key, _NO_HOPS)
 
     def is_local(self, key: FilterHash) -> bool:
-        """Whether a local client wants it."""
+        """Return whether a local client subscribes to this filter."""
         return any(type(hop) is str for hop in self.hops_of(key))
 
     def digest(self, hop: Hop) -> bytes:
-        if hop not in self._of:
+        if hop not in self._by_hop:
             return digest_of(())
         if hop not in self._digests:
-            self._digests[hop] = digest_of(self._of[hop])
+            self._digests[hop] = digest_of(self._by_hop[hop])
         return self._digests[hop]
 
     def by_filter(self) -> Index:
-        """The index that `matching` needs. Making it for a large table takes a while."""
+        """Return the index from events to filter hashes, building it on first use."""
         if self._by_filter is None:
             self._by_filter = Index()
-            for key, wanted in self._filters.items():
-                self._by_filter.add(wanted, key)
+            for key, subscription in self._filters.items():
+                self._by_filter.add(subscription, key)
         return self._by_filter
 
     def matching(self, attributes: Attributes) -> list[FilterHash]:
-        """Hashes of all filters that an event matches, in their order."""
+        """Return the sorted hashes of the filters that match an event."""
         return sorted(cast("set[FilterHash]", self.by_filter().match(attributes)))
 
     def match(self, attributes: Attributes) -> tuple[list[LinkId], list[str]]:
-        """Return the links and the local clients that want an event, both sorted."""
+        """Return the links and the local clients with a matching filter, both sorted."""
         hops = self.index.match(attributes)
         return sorted([hop for hop in hops if type(hop) is LinkId]), sorted([hop for hop in hops if type(hop) is str])

@@ -24,22 +24,27 @@ from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.types import LinkId
 from roamcast.node.wire.events import AnyEvent, record_fields, size_of
 
+CONTROL = (wire.Sub, wire.Unsub, wire.Owned)
 
-class Waiting:
-    """Holds events for `seconds`. Beyond `channel_queue` bytes it opens early: order is lost, but no event."""
+
+class OrderingQueue:
+    """Delays events for `seconds`, until those of the previous tree have arrived (section 4.5.4).
+
+    Beyond `channel_queue` bytes it releases them early, which loses their order but no event.
+    """
 
     def __init__(self, host: LocalNode, seconds: float) -> None:
         self._limiter, self._max_bytes = host.limiter, host.config.channel_queue
         self._actions: list[Callable[[], None]] = []
         self._bytes = 0
-        self.over = False
+        self.released = False
         host.env.call_later(seconds, self.release)
 
     def add(self, size: int, send: Callable[[], None]) -> None:
         """Call `send` for an event of `size` bytes when the wait is over."""
         self._actions.append(send)
         self._bytes += size
-        if self.over:
+        if self.released:
             self.release()
         elif self._bytes > self._max_bytes:
             self._limiter.limit_reached("ordering_queue_bytes", self._max_bytes)
@@ -47,16 +52,13 @@ class Waiting:
 
     def release(self) -> None:
         """End the wait, and send the events in order."""
-        actions, self._actions, self.over = self._actions, [], True
+        actions, self._actions, self.released = self._actions, [], True
         for send in actions:
             send()
 
 
-CONTROL = (wire.Sub, wire.Unsub, wire.Owned)
-
-
 class Table(ChannelAdapter):
-    """The forwarding of one color. It also serves as that forwarding's channels, and colors what it sends."""
+    """The forwarding instance of one color, and the adapter that colors its messages."""
 
     def __init__(self, ctx: Context, config: NodeConfig) -> None:
         super().__init__(ctx.channels)
@@ -64,7 +66,7 @@ class Table(ChannelAdapter):
         self.retired = False  # the old table starts nothing, because its color may be the new one on arrival
         self.inner = SubscriptionForwarding(ctx._replace(channels=self, table=SubscriptionTable()), config)
 
-    def follow(self, links: Sequence[LinkId]) -> None:
+    def set_links(self, links: Sequence[LinkId]) -> None:
         staying = set(links)
         for link in [link for link in self.inner.links if link not in staying]:
             self.inner.remove_link(link)
@@ -72,7 +74,7 @@ class Table(ChannelAdapter):
             self.inner.add_link(link)
 
     def receive(self, link: LinkId, message: wire.Message) -> None:
-        """Even the old table passes this on: it set out in a current color, so it arrives in time, like an event."""
+        """Apply a control message. Even the old table forwards it, since it arrives in time, like an event."""
         retired, self.retired = self.retired, False
         self.inner.link_handlers[type(message)](link, message)
         self.retired = retired
@@ -82,7 +84,7 @@ class Table(ChannelAdapter):
             self._channels.send(links, wire.ForTable(self.color, message))
 
 
-class Brush(ChannelAdapter):
+class EventAdapter(ChannelAdapter):
     """Colors the events that are sent through it."""
 
     color = 0
@@ -92,23 +94,23 @@ class Brush(ChannelAdapter):
 
 
 class ColoredRouting(Strategy):
-    """Needs the colored tree. The core must renew subscriptions once per refresh period."""
+    """Needs the colored tree. The broker must call `refresh` once per refresh period."""
 
     def __init__(self, ctx: Context) -> None:
-        self._brush = Brush(ctx.channels)
-        super().__init__(ctx._replace(channels=self._brush))
+        self._event_adapter = EventAdapter(ctx.channels)
+        super().__init__(ctx._replace(channels=self._event_adapter))
         self._config = config = ctx.endpoint.config
         self._tree = cast(ColoredOverlay, ctx.tree)  # config.toml refuses any other tree
-        self._empty = partial(Table, ctx, replace(config, replay_window=0.0))
-        self.old, self.current, self.new = self._empty(), self._empty(), self._empty()
+        self._new_table = partial(Table, ctx, replace(config, replay_window=0.0))
+        self.old, self.current, self.new = self._new_table(), self._new_table(), self._new_table()
         self._turn = 0
         self._renewed: dict[tuple[str, FilterHash], Filter] = {}  # for the empty tables after a join
         self._early: list[tuple[LinkId, wire.ForTable]] = []
         self._early_bytes = 0
         # s after RECOLOR until no event of the previous color is left: RECOLOR crosses the tree, then the last event
         self.drain = 2 * config.diameter * config.hop_delay_max
-        self._waiting: dict[LinkId | None, Waiting] = {}  # None: at the publisher
-        self._home = self.current  # routes the events that have waited at the publisher
+        self._queues: dict[LinkId | None, OrderingQueue] = {}  # None: at the publisher
+        self._publisher_table = self.current  # routes the events that have waited at the publisher
         self.link_handlers = {wire.InColor: self._colored_received, wire.ForTable: self._control_received}
 
     @property
@@ -116,24 +118,24 @@ class ColoredRouting(Strategy):
         return self.old, self.current, self.new
 
     def _table(self, color: int, link: LinkId) -> Table | None:
-        """The table of this color, if its tree has the link."""
+        """Return the table of this color, if its tree has the link."""
         return next((table for table in self.tables if table.color == color and link in table.inner.links), None)
 
-    # ---- the tree -------------------------------------------------------------------------------
+    # ---- the tree
     def tree_changed(self) -> None:
         coloring = self._tree.coloring()
-        turns, self._turn = min(coloring.turn - self._turn, COLORS), coloring.turn
-        for _ in range(turns):
+        rotations, self._turn = min(coloring.turn - self._turn, COLORS), coloring.turn
+        for _ in range(rotations):
             self.old.inner.discard()
-            self.old, self.current, self.new = self.current, self.new, self._empty()
+            self.old, self.current, self.new = self.current, self.new, self._new_table()
         self.old.retired = True
         for age, table, links in zip((2, 1, 0), self.tables, coloring.links):
             table.color = (coloring.color - age) % COLORS
-            table.follow(links)
-            if turns == COLORS:
-                table.inner.refresh((client, wanted) for (client, _), wanted in self._renewed.items())
-        if turns:
-            self._begin_waiting(coloring.exchanged)
+            table.set_links(links)
+            if rotations == COLORS:
+                table.inner.refresh((client, subscription) for (client, _), subscription in self._renewed.items())
+        if rotations:
+            self._start_ordering(coloring.exchanged)
             early, self._early, self._early_bytes = self._early, [], 0
             for link, message in early:
                 self._apply(link, message)
@@ -143,36 +145,31 @@ class ColoredRouting(Strategy):
         for table in self.tables:
             table.inner.remove_link(link)
 
-    def _begin_waiting(self, exchanged: bool) -> None:
-        """The thesis waits for a whole period. Then an event that crosses two new links outlives its color."""
-        if self._home not in self.tables:  # a join has discarded it
-            self._home = self.current
-        for waiting in self._waiting.values():  # they are over by now, unless RECOLOR came early
-            waiting.release()
-        self._home = self.current
-        places: Iterable[LinkId | None] = ()
+    def _start_ordering(self, exchanged: bool) -> None:
+        """Delay events for `drain`. With the thesis's full period, an event on two new links outlives its color."""
+        if self._publisher_table not in self.tables:  # a join has discarded it
+            self._publisher_table = self.current
+        for queue in self._queues.values():  # already released, unless RECOLOR came early
+            queue.release()
+        self._publisher_table = self.current
+        queue_at: Iterable[LinkId | None] = ()
         if self._config.order == "causal" and exchanged:
-            places = [None]
+            queue_at = [None]
         elif self._config.order == "fifo":
-            places = [link for link in self.current.inner.links if link not in self.old.inner.links]
-        self._waiting = {place: Waiting(self._endpoint, self.drain) for place in places}
+            queue_at = [link for link in self.current.inner.links if link not in self.old.inner.links]
+        self._queues = {link: OrderingQueue(self._endpoint, self.drain) for link in queue_at}
 
-    # ---- subscriptions --------------------------------------------------------------------------
-    def subscribe(self, client: str, wanted: Filter) -> None:
-        self.subscribe_all(client, [wanted])
+    # ---- subscriptions
 
     def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
-        self._renewed |= {(client, wanted.hash): wanted for wanted in filters}
+        self._renewed |= {(client, subscription.hash): subscription for subscription in filters}
         for table in (self.current, self.new):
             table.inner.subscribe_all(client, filters)
 
     def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
         subscriptions = list(subscriptions)
-        self._renewed = {(client, wanted.hash): wanted for client, wanted in subscriptions}
+        self._renewed = {(client, subscription.hash): subscription for client, subscription in subscriptions}
         self.new.inner.refresh(subscriptions)
-
-    def unsubscribe(self, client: str, key: FilterHash) -> None:
-        self.unsubscribe_all(client, [key])
 
     def unsubscribe_all(self, client: str, keys: Sequence[FilterHash]) -> None:
         for key in keys:
@@ -181,7 +178,7 @@ class ColoredRouting(Strategy):
             table.inner.unsubscribe_all(client, keys)
 
     def _control_received(self, link: LinkId, message: wire.ForTable) -> None:
-        """RECOLOR does not travel over a link that it announces, so the far end may have moved on first."""
+        """Apply a message, or buffer it if a new link's peer received RECOLOR before this broker."""
         in_a_tree = any(link in table.inner.links for table in self.tables)
         if in_a_tree or link not in self.links:
             self._apply(link, message)
@@ -200,12 +197,12 @@ class ColoredRouting(Strategy):
         else:
             table.receive(link, message.message)
 
-    # ---- events ---------------------------------------------------------------------------------
+    # ---- events
     def publish(self, event: AnyEvent) -> None:
-        if not self._is_unpublished(event):
+        if not self._accept_publication(event):
             return
-        if None in self._waiting:
-            self._waiting[None].add(size_of(event), lambda: self._route_by(self._home, event, None))
+        if None in self._queues:
+            self._queues[None].add(size_of(event), lambda: self._route_by(self._publisher_table, event, None))
         else:
             self._route_by(self.current, event, None)
 
@@ -220,22 +217,22 @@ class ColoredRouting(Strategy):
         else:
             self._env.record("duplicate", **record_fields(event), link=str(link))
 
-    def _route_by(self, table: Table, event: AnyEvent, arrival: LinkId | None) -> None:
-        links, clients = table.inner.next_hops(event, arrival)
-        links = [link for link in links if link != arrival]
-        if at_once := [link for link in links if link not in self._waiting or self._waiting[link].over]:
-            self._send(table.color, event, arrival, at_once)
+    def _route_by(self, table: Table, event: AnyEvent, in_link: LinkId | None) -> None:
+        links, clients = table.inner.next_hops(event, in_link)
+        links = [link for link in links if link != in_link]
+        if ready := [link for link in links if link not in self._queues or self._queues[link].released]:
+            self._send(table.color, event, in_link, ready)
         for link in links:
-            if link not in at_once:
-                self._waiting[link].add(size_of(event), partial(self._send, table.color, event, arrival, [link]))
+            if link not in ready:
+                self._queues[link].add(size_of(event), partial(self._send, table.color, event, in_link, [link]))
         for client in clients:
             self._delivery.deliver(client, event)
 
-    def _send(self, color: int, event: AnyEvent, arrival: LinkId | None, links: list[LinkId]) -> None:
-        self._brush.color = color
-        self._forward(event, arrival, links)
+    def _send(self, color: int, event: AnyEvent, in_link: LinkId | None, links: list[LinkId]) -> None:
+        self._event_adapter.color = color
+        self._forward(event, in_link, links)
 
-    # ---- injected faults ------------------------------------------------------------------------
+    # ---- injected faults
     def snapshot(self) -> Entries:
         return self.current.inner.snapshot()
 

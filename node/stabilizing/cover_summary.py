@@ -1,9 +1,8 @@
-"""Which filter stands for which on one link, for leased covering and merging.
+"""The covering and merging relations among one link's filters, for leased routing.
 
-jaeger-self-managing-thesis, section 3.3.2. This is an index over the entries: filters are compared when entries
-change, so that a renewal only takes a lookup. Long work is done in the work queue, and every wanted filter is
-covered between any two steps. A filter whose comparisons have to wait stands for itself. A merger stays until its
-constituents are merged anew.
+jaeger-self-managing-thesis, section 3.3.2. Filters are compared when entries change, so that a renewal takes only a
+lookup. Comparisons run in the work queue, and every filter stays covered between any two steps: a new filter represents
+itself until it is compared, and a merger stays until its constituents are merged again.
 """
 
 from __future__ import annotations
@@ -11,35 +10,35 @@ from __future__ import annotations
 from roamcast.node.capacity import FilterQuota
 from roamcast.node.filters import Filter, comparison_cost, dominates, update_cost
 from roamcast.node.filters.cover_index import CoverIndex
-from roamcast.node.filters.merging import Group, Known, merging
+from roamcast.node.filters.merging import Group, MergeCache, merge_job
 from roamcast.node.routing.table import FilterHash
 from roamcast.node.util.workqueue import Job, Lane
 
 
-class Summary:
-    """The filters wanted on one link, grouped under the widest of them (*heads*), which may in turn be merged."""
+class CoverSummary:
+    """The filters needed on one link, grouped under the widest of them (*heads*), which may in turn be merged."""
 
     def __init__(self, merging: bool, lane: Lane, quota: FilterQuota) -> None:
         self._merging = merging
         self._lane = lane
         self._quota = quota
-        self.widest: dict[FilterHash, Filter] = {}  # for every wanted filter, the head that covers it; often itself
+        self.widest: dict[FilterHash, Filter] = {}  # for each filter, the head that covers it; often itself
         self._groups: dict[FilterHash, dict[FilterHash, Filter]] = {}  # the inverse
         self._heads: dict[FilterHash, Filter] = {}
-        self._placed = CoverIndex()  # the heads that have been compared
-        self._known: Known = {}
+        self._compared = CoverIndex()  # the heads that have been compared
+        self._merge_cache: MergeCache = {}
         self._unmerged = False  # the heads have changed since the last merge began
-        self.filters: dict[FilterHash, Filter] = {}  # what the far end has to hold: the heads, or their mergers
+        self.filters: dict[FilterHash, Filter] = {}  # to announce: the heads, or their mergers
         self.merger: dict[FilterHash, Filter] = {}  # for each head, its merger; itself if it has none
         self.constituents: dict[FilterHash, dict[FilterHash, None]] = {}  # the inverse
         self._regrouped: dict[FilterHash, None] = {}
 
-    def add(self, wanted: Filter) -> tuple[str, int] | None:
+    def add(self, subscription: Filter) -> tuple[str, int] | None:
         """Add a new filter, or return the unit and value of the limit that it exceeds. Call `advance` afterwards."""
-        exceeded = self._quota.exceeded_by(wanted)
+        exceeded = self._quota.exceeded_by(subscription)
         if exceeded is None:
-            self._quota.add(wanted)
-            self._add_head(wanted)
+            self._quota.add(subscription)
+            self._add_head(subscription)
         return exceeded
 
     def remove(self, key: FilterHash) -> None:
@@ -64,42 +63,42 @@ class Summary:
         self._quota.clear()
 
     def take_regrouped(self) -> dict[FilterHash, None]:
-        """The keys of `filters` that came, went or changed their constituents since the last call."""
+        """Return the keys of `filters` that were added, removed or given other constituents since the last call."""
         taken, self._regrouped = self._regrouped, {}
         return taken
 
-    # ---- covering ---------------------------------------------------------------------------------
+    # ---- covering
 
-    def _add_head(self, wanted: Filter) -> None:
-        key = wanted.hash
-        self._heads[key] = self.widest[key] = wanted
-        self._groups[key] = {key: wanted}
-        self._assign(key, wanted)
+    def _add_head(self, subscription: Filter) -> None:
+        key = subscription.hash
+        self._heads[key] = self.widest[key] = subscription
+        self._groups[key] = {key: subscription}
+        self._assign(key, subscription)
         self._unmerged = self._merging
-        self._lane.append(self._placing(wanted), key)
+        self._lane.append(self._compare(subscription), key)
 
-    def _placing(self, wanted: Filter) -> Job:
+    def _compare(self, subscription: Filter) -> Job:
         """Put the filter under a wider one, or narrower ones under it. Any of them may go during a pause."""
-        candidates, steps = self._placed.wider(wanted)
-        yield steps + len(wanted.key) // 4
+        candidates, steps = self._compared.wider(subscription)
+        yield steps + len(subscription.key) // 4
         for other in candidates:
-            yield comparison_cost(other, wanted)
-            if wanted.hash not in self._heads:
+            yield comparison_cost(other, subscription)
+            if subscription.hash not in self._heads:
                 return
-            if dominates(other, wanted) and other.hash in self._heads:
-                yield self._join(wanted, other)
+            if dominates(other, subscription) and other.hash in self._heads:
+                yield self._join(subscription, other)
                 return
-        candidates, steps = self._placed.narrower(wanted)
+        candidates, steps = self._compared.narrower(subscription)
         yield steps
         for other in candidates:
-            yield comparison_cost(wanted, other)
-            if dominates(wanted, other) and wanted.hash in self._heads and other.hash in self._heads:
-                yield self._join(other, wanted)
-        if wanted.hash in self._heads:
-            self._placed.add(wanted)
+            yield comparison_cost(subscription, other)
+            if dominates(subscription, other) and subscription.hash in self._heads and other.hash in self._heads:
+                yield self._join(other, subscription)
+        if subscription.hash in self._heads:
+            self._compared.add(subscription)
 
     def _join(self, head: Filter, widest: Filter) -> int:
-        """Returns the steps that it took."""
+        """Move a head's group under a wider head, and return the cost in steps."""
         joining = self._groups[head.hash]
         self._drop(head)
         self._groups[widest.hash] |= joining
@@ -108,17 +107,17 @@ class Summary:
 
     def _drop(self, head: Filter) -> None:
         del self._heads[head.hash], self._groups[head.hash]
-        self._placed.discard(head)
+        self._compared.discard(head)
         self._lane.cancel(head.hash)
         self._unassign(head.hash)
         self._unmerged = self._merging
 
-    # ---- merging ----------------------------------------------------------------------------------
+    # ---- merging
     def _merge(self) -> Job:
-        """Heads that come or go during a pause are left to the next merge."""
+        """Merge the heads. Those that change during a pause are left to the next merge."""
         self._unmerged = False
         found: dict[Filter, Group] = {}
-        yield from merging(list(self._heads.values()), found, self._known)
+        yield from merge_job(list(self._heads.values()), found, self._merge_cache)
         for merger, group in found.items():
             for head in group:
                 moves = head.hash in self._heads and self.merger[head.hash].hash != merger.hash

@@ -1,10 +1,8 @@
 """Self-stabilizing routing: every entry is leased, and expires unless its subscriber keeps renewing it.
 
-jaeger-self-managing-thesis, section 3.3. leases.py holds the entries and their flags, and renewals.py decides what goes
-over each link. A lease has no duration or timestamp that could be corrupted: it ends at the second overrun of this
-broker's clock. An entry that expires is withdrawn from the neighbors like any other.
-
-While a channel has no room, its renewals and changes accumulate in `AnnouncedFilters`, where repetitions cancel out.
+jaeger-self-managing-thesis, section 3.3. leases.py holds the entries' flags, and renewals.py chooses the renewals for
+each link. A lease has no duration or timestamp that could be corrupted: it ends at the second overrun of this broker's
+clock. An expired entry is withdrawn from the neighbors like any other.
 """
 
 from __future__ import annotations
@@ -16,14 +14,13 @@ from roamcast.node import wire
 from roamcast.node.capacity import FilterQuota
 from roamcast.node.filters import Filter
 from roamcast.node.reconcile import AllFilters
-from roamcast.node.routing.announced import WILDCARD, AnnouncedFilters, send_differences
+from roamcast.node.routing.announced import WILDCARD, AnnouncedFilters, send_changes
 from roamcast.node.routing.damage import Damage
-from roamcast.node.routing.hierarchical import EVERYTHING
 from roamcast.node.routing.propagation import PropagatingStrategy
 from roamcast.node.routing.simple import OwnerAdapter
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.table import FilterHash, Hop
-from roamcast.node.stabilizing.cover_summary import Summary
+from roamcast.node.stabilizing.cover_summary import CoverSummary
 from roamcast.node.stabilizing.leases import Leases
 from roamcast.node.stabilizing.renewals import CoveringRenewals, Renewals
 from roamcast.node.types import LinkId
@@ -33,7 +30,7 @@ from roamcast.node.wire.events import AnyEvent
 
 
 class Leased(PropagatingStrategy):
-    """The core must call `start`, and renew its clients' subscriptions once per refresh period with `refresh`."""
+    """The broker must call `start`, and renew its clients' subscriptions once per refresh period with `refresh`."""
 
     def __init__(self, ctx: Context) -> None:
         super().__init__(ctx, ctx.endpoint.config.replay_window)
@@ -58,28 +55,25 @@ class Leased(PropagatingStrategy):
         self.clock.set(self._env.random.random())
         self.rounds.set(self._env.random.random())
 
-    # ---- links come and go ----------------------------------------------------------------------
+    # ---- tree links
     def add_link(self, link: LinkId, held: Iterable[FilterHash] | AllFilters = ()) -> None:
         self.links.setdefault(link, AnnouncedFilters(self._missed_since(link), shared=self._announced_quota))
         self.tree_changed()
 
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
-        self.links.pop(link, None)
+        super().remove_link(link)
         if link in self.renewals:
             self.renewals.pop(link).close()
-        self._fallback_links.discard(link)
-        if self._replay is not None:
-            self._replay.forget(link)
         self._remove(link, list(self.table.filters_of(link)))
 
     def holds_back(self, link: LinkId) -> bool:
         return bool(self.links[link].to_sub)
 
     def tree_changed(self) -> None:
-        for link, told in self.links.items():
+        for link, announced in self.links.items():
             if self._forwards_over(link):
                 if link not in self.renewals:
-                    self._open(link, told)
+                    self._open(link, announced)
             elif link in self.renewals:
                 self.renewals.pop(link).close()
         self._flush()
@@ -89,51 +83,47 @@ class Leased(PropagatingStrategy):
             return False
         return not self._config.hierarchical or link.other_end(self._local) == self._tree.status().parent
 
-    def _open(self, link: LinkId, told: AnnouncedFilters) -> None:
+    def _open(self, link: LinkId, announced: AnnouncedFilters) -> None:
         """Send all subscriptions now, so that a repaired tree does not wait for the next refresh."""
         if self._config.forwarding in ("covering", "merging"):
             lane = Lane(self._endpoint.work, partial(self._progressed, link))
             quota = FilterQuota(self._summary_quota.limit, self._summary_quota)
-            summary = Summary(self._config.forwarding == "merging", lane, quota)
-            self.renewals[link] = CoveringRenewals(self._endpoint, link, told, self.leases, summary)
+            summary = CoverSummary(self._config.forwarding == "merging", lane, quota)
+            self.renewals[link] = CoveringRenewals(self._endpoint, link, announced, self.leases, summary)
         else:
-            self.renewals[link] = Renewals(self._endpoint, link, told, self.leases)
+            self.renewals[link] = Renewals(self._endpoint, link, announced, self.leases)
         self.renewals[link].open()
         if self._config.hierarchical:  # a parent gets all events without asking
-            self.backfill(link, [EVERYTHING], told.missed_since)
+            self.backfill(link, [WILDCARD], announced.missed_since)
 
-    # ---- local clients --------------------------------------------------------------------------
-    def subscribe(self, client: str, wanted: Filter) -> None:
-        self.refresh([(client, wanted)])
-
-    def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
-        self.refresh([(client, wanted) for wanted in filters])
+    # ---- local clients
 
     def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
         owners = self._owners
-        entries = [(client, owners.subscription(client, one) if owners else one) for client, one in subscriptions]
-        new = [wanted.hash for client, wanted in entries if self.leases.renew(client, wanted)]
-        self._pass_on(new, [wanted for _, wanted in entries])
-
-    def unsubscribe(self, client: str, key: FilterHash) -> None:
-        self.unsubscribe_all(client, [key])
+        entries = [(client, owners.subscription(client, plain) if owners else plain) for client, plain in subscriptions]
+        new = [subscription.hash for client, subscription in entries if self.leases.renew(client, subscription)]
+        self._propagate(new, [subscription for _, subscription in entries])
 
     def unsubscribe_all(self, client: str, keys: Sequence[FilterHash]) -> None:
         self._remove(client, [self._owners.key(client, key) for key in keys] if self._owners else keys)
 
-    # ---- messages from tree neighbors -----------------------------------------------------------
+    # ---- messages from tree neighbors
     def _sub_received(self, link: LinkId, message: wire.Sub) -> None:
         if link not in self.links:
             self._endpoint.dropped("dead_link")
             return
-        new, renewed, since = [], [], self._since(message.since)
-        for wanted in message.filters:
-            # A filter without room renews the wildcard instead, which expires once all filters fit.
-            entry = wanted if wanted.hash in self.table.filters_of(link) or self._admits(link, wanted) else WILDCARD
+        new, renewed, since = [], [], self._decode_since(message.since)
+        for subscription in message.filters:
+            # A filter that does not fit renews the wildcard instead, which expires once all filters fit.
+            entry = (
+                subscription
+                if subscription.hash in self.table.filters_of(link) or self._admits(link, subscription)
+                else WILDCARD
+            )
             renewed.append(entry)
             if self.leases.renew(link, entry):
                 new.append(entry.hash)
-        self._pass_on(new, renewed, since, link)
+        self._propagate(new, renewed, since, link)
         self.backfill(link, renewed, since)
 
     def _unsub_received(self, link: LinkId, message: wire.Unsub) -> None:
@@ -143,24 +133,24 @@ class Leased(PropagatingStrategy):
         else:
             self._endpoint.dropped("dead_link")
 
-    # ---- entries are renewed, removed, or expire --------------------------------------------------
-    def _pass_on(
+    # ---- entries are renewed, removed, or expire
+    def _propagate(
         self,
         changed: Collection[FilterHash],
         renewed: Collection[Filter] = (),
         since: float | None = None,
         in_link: LinkId | None = None,
     ) -> None:
-        """Forward that the entries `changed` came or went, and that `in_link` or local clients `renewed` filters."""
+        """Forward the added or removed entries (`changed`), and the renewals from `in_link` or local clients."""
         for link, renewals in self.renewals.items():
-            renewals.follow(changed, () if link == in_link else renewed, since)
+            renewals.update(changed, () if link == in_link else renewed, since)
         self._flush()
 
     def _remove(self, hop: Hop, keys: Iterable[FilterHash]) -> None:
-        self._pass_on([key for key in keys if self.leases.remove(hop, key)])
+        self._propagate([key for key in keys if self.leases.remove(hop, key)])
 
     def _overrun(self) -> None:
-        self._pass_on(self.leases.overrun())
+        self._propagate(self.leases.overrun())
 
     def _next_round(self) -> None:
         for renewals in self.renewals.values():
@@ -168,20 +158,20 @@ class Leased(PropagatingStrategy):
         # Until it expires, a fallback wildcard covers other filters, and variant 2 drops their renewals.
         self._fallback_links &= self.table.hops_of(WILDCARD.hash).keys()
         for link in sorted(self._fallback_links):
-            self._pass_on((), [WILDCARD], None, link)
+            self._propagate((), [WILDCARD], None, link)
         self._flush()
 
     def _progressed(self, link: LinkId) -> None:
-        self.renewals[link].settle(())
+        self.renewals[link].announce_changes(())
         self._flush()
 
     def _flush(self) -> None:
-        """Send the changes of each link whose channel has room, and try the others again later."""
-        for link, told in self.links.items():
-            if not told.has_changes:
+        """Send each link's changes. On a congested channel they accumulate, and repetitions cancel out."""
+        for link, announced in self.links.items():
+            if not announced.has_changes:
                 continue
             if self._has_room(link):
-                send_differences(self._channels, {link: told}, self._ago, None)
+                send_changes(self._channels, {link: announced}, self._encode_since)
             elif not self._flush_scheduled:
                 self._flush_scheduled = True
                 self._env.call_later(SLICE_INTERVAL, self._flush_again)
@@ -190,18 +180,18 @@ class Leased(PropagatingStrategy):
         self._flush_scheduled = False
         self._flush()
 
-    # ---- events -----------------------------------------------------------------------------------
-    def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
+    # ---- events
+    def next_hops(self, event: AnyEvent, in_link: LinkId | None) -> tuple[list[LinkId], list[str]]:
         links, clients = self.table.match(event.attributes)
         if self._flooding:
             links = list(self.links)
         elif self._config.hierarchical:
-            for up in self.renewals:
-                if up not in links:
-                    links.append(up)
+            for uplink in self.renewals:
+                if uplink not in links:
+                    links.append(uplink)
         return links, clients
 
-    # ---- injected faults --------------------------------------------------------------------------
+    # ---- injected faults
     def restore(self, hop: Hop, filters: Mapping[FilterHash, Filter]) -> None:
         changed = sorted(filters.keys() ^ self.table.filters_of(hop).keys())
         super().restore(hop, filters)

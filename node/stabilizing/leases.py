@@ -22,20 +22,20 @@ class Leases:
         self.stale: ByHop = {}  # flag 0: not renewed since the clock last overran
 
     def entries(self) -> list[Entry]:
-        """All of them, in the table's order."""
+        """Return all entries, in the table's order."""
         return [(hop, key) for hop, filters in self._table.by_hop().items() for key in filters]
 
     def ids(self) -> list[FilterHash]:
         """Return the distinct ids."""
-        return [key for key, _ in self._table]
+        return self._table.hashes()
 
-    def renew(self, hop: Hop, wanted: Filter) -> bool:
-        """Enter the filter with its flag set. Returns whether the entry is new."""
-        self.set_flag(hop, wanted.hash)
-        return self._table.add(hop, wanted)
+    def renew(self, hop: Hop, subscription: Filter) -> bool:
+        """Add the entry with its flag set, and return whether it is new."""
+        self.set_flag(hop, subscription.hash)
+        return self._table.add(hop, subscription)
 
     def remove(self, hop: Hop, key: FilterHash) -> bool:
-        """Remove an entry whatever its flag. Returns whether it was there."""
+        """Remove an entry regardless of its flag, and return whether it existed."""
         self.set_flag(hop, key)
         return self._table.remove(hop, key) is not None
 
@@ -58,8 +58,8 @@ class Leases:
         self.stale = {hop: dict.fromkeys(filters) for hop, filters in self._table.by_hop().items()}
         return expired
 
-    def wanted(self, link: LinkId, key: FilterHash) -> Filter | None:
-        """The filter with this id, if a hop other than `link` holds it."""
+    def needed_on(self, link: LinkId, key: FilterHash) -> Filter | None:
+        """Return the filter with this id if a hop other than `link` holds it, else None."""
         hops = self._table.hops_of(key)
         return self._table.filter(key) if len(hops) > (link in hops) else None
 

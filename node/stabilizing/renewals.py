@@ -6,7 +6,7 @@ cut into rounds of one refresh period; a filter crosses the link at most once pe
 wait for the next round. The gap between outgoing renewals is then at most one round or the gap between incoming ones,
 which is what equation 3.3 needs, at the one message per entry and period of equation 3.26.
 
-The wildcard (told.py) replaces filters beyond the link's capacity. It is a lease like any other, renewed each round.
+The wildcard replaces filters beyond the link's capacity. It is a lease like any other, renewed each round.
 """
 
 from __future__ import annotations
@@ -18,110 +18,110 @@ from roamcast.node.filters.language import MAX_CHOICES
 from roamcast.node.interfaces import LocalNode
 from roamcast.node.routing.announced import WILDCARD, AnnouncedFilters
 from roamcast.node.routing.table import FilterHash
-from roamcast.node.stabilizing.cover_summary import Summary
+from roamcast.node.stabilizing.cover_summary import CoverSummary
 from roamcast.node.stabilizing.leases import Leases
 from roamcast.node.types import LinkId
 
 
 class Renewals:
-    """Simple and identity-based routing. Whatever is due is queued in `told`, and the strategy sends it."""
+    """Simple and identity-based routing. Queues due renewals in `announced`, from where the strategy sends them."""
 
-    def __init__(self, host: LocalNode, link: LinkId, told: AnnouncedFilters, leases: Leases) -> None:
+    def __init__(self, host: LocalNode, link: LinkId, announced: AnnouncedFilters, leases: Leases) -> None:
         self._env, self._limiter = host.env, host.limiter
         self._link = link
-        self._told = told
+        self._announced = announced
         self._leases = leases
         self.sent: dict[FilterHash, bool] = {}  # in this round -> whether another renewal waits for the next
 
     def open(self) -> None:
         """Announce all needed filters on a new link, and request the events that it may have missed."""
-        told = self._told
-        self.follow(self._leases.ids(), (), None)
-        if told.missed_since is not None:
-            for key in told.whole():
-                told.ask(key, told.missed_since)
+        announced = self._announced
+        self.update(self._leases.ids(), (), None)
+        if announced.missed_since is not None:
+            for key in announced.with_wildcard():
+                announced.request_backfill(key, announced.missed_since)
 
     def close(self) -> None:
         """Withdraw everything."""
-        told = self._told
-        told.overflowed = False
-        told.disable_wildcard()
-        for key in list(told.filters):
-            told.withdraw(key)
-        told.close()
+        announced = self._announced
+        announced.overflowed = False
+        announced.disable_wildcard()
+        for key in list(announced.filters):
+            announced.withdraw(key)
+        announced.close()
 
     def changed(self, keys: Collection[FilterHash]) -> None:
-        """Take note that entries with these ids came or went."""
+        """Note that entries with these ids were added or removed."""
 
-    def follow(self, changed: Collection[FilterHash], renewed: Iterable[Filter], since: float | None) -> None:
-        """Entries with the ids `changed` came or went, and other hops have renewed these filters."""
+    def update(self, changed: Collection[FilterHash], renewed: Iterable[Filter], since: float | None) -> None:
+        """Process the added or removed entries (`changed`), and other hops' renewals."""
         if changed:
             self.changed(changed)
-        for wanted in renewed:
-            self.renewed(wanted, since)
+        for subscription in renewed:
+            self.renewed(subscription, since)
         if changed:
-            self.settle(changed)
+            self.announce_changes(changed)
 
-    def renewed(self, wanted: Filter, since: float | None) -> None:
-        """Another hop has subscribed or renewed, and may have missed events from `since` (s) on."""
-        self._offer(wanted, since)
+    def renewed(self, subscription: Filter, since: float | None) -> None:
+        """Forward another hop's subscription or renewal (algorithm 1), with backfill from `since` (s)."""
+        self._offer(subscription, since)
 
-    def settle(self, keys: Collection[FilterHash]) -> None:
-        """Bring the far end up to date about ids whose entries came or went."""
+    def announce_changes(self, keys: Collection[FilterHash]) -> None:
+        """Announce or withdraw the ids whose entries were added or removed."""
         for key in keys:
-            wanted = self._leases.wanted(self._link, key)
-            if wanted is None:
+            subscription = self._leases.needed_on(self._link, key)
+            if subscription is None:
                 self._withdraw(key)
-            elif key not in self._told.filters:
-                self._offer(wanted)
+            elif key not in self._announced.filters:
+                self._offer(subscription)
 
     def next_round(self) -> None:
         """Queue the renewals that waited, and withdraw whatever a fault has left without an entry."""
-        told = self._told
+        announced = self._announced
         postponed, self.sent = [key for key, waits in self.sent.items() if waits], {}
-        told.recount()
-        for key in [key for key in told.filters if not self._is_needed(key)]:
+        announced.recount()
+        for key in [key for key in announced.filters if not self._is_needed(key)]:
             self._withdraw(key)
-        if told.wildcard_active:
-            told.overflowed = False
+        if announced.wildcard_active:
+            announced.overflowed = False
             self._offer_missing()
-            if not told.overflowed:
-                told.disable_wildcard()
+            if not announced.overflowed:
+                announced.disable_wildcard()
         for key in postponed:
-            if key in told.filters:
-                self._offer(told.filters[key])
+            if key in announced.filters:
+                self._offer(announced.filters[key])
 
     def _offer_missing(self) -> None:
-        self.follow(self._leases.ids(), (), None)
+        self.update(self._leases.ids(), (), None)
 
     def _is_needed(self, key: FilterHash) -> bool:
-        return self._leases.wanted(self._link, key) is not None
+        return self._leases.needed_on(self._link, key) is not None
 
     def _overflow(self, exceeded: tuple[str, int], since: float | None) -> None:
         """Fall back to the wildcard. The first overflow of each round renews its lease."""
         unit, limit = exceeded
         self._limiter.limit_reached("wildcard_link_full", limit, f"{unit}, link {self._link}")
-        if not self._told.overflowed:
-            self._told.again[WILDCARD.hash] = WILDCARD
-        self._told.overflow(self._env.now(), since)
+        if not self._announced.overflowed:
+            self._announced.to_repeat[WILDCARD.hash] = WILDCARD
+        self._announced.overflow(self._env.now(), since)
 
-    def _offer(self, wanted: Filter, since: float | None = None) -> None:
+    def _offer(self, subscription: Filter, since: float | None = None) -> None:
         """Send the filter now, or in the next round if it was sent in this one."""
-        told, key = self._told, wanted.hash
-        if key not in told.filters and (exceeded := told.exceeded_by(wanted)):
+        announced, key = self._announced, subscription.hash
+        if key not in announced.filters and (exceeded := announced.exceeded_by(subscription)):
             self._overflow(exceeded, since)
             return
-        if key not in told.filters:
-            told.tell(key, wanted, self._env.now(), since)
+        if key not in announced.filters:
+            announced.announce(subscription, self._env.now(), since)
         elif since is not None:
-            told.ask(key, since)
-        queued = key in told.to_sub or key in told.again
+            announced.request_backfill(key, since)
+        queued = key in announced.to_sub or key in announced.to_repeat
         waits = self.sent[key] = key in self.sent and not queued
         if not waits:
-            told.again[key] = wanted
+            announced.to_repeat[key] = subscription
 
     def _withdraw(self, key: FilterHash) -> None:
-        self._told.withdraw(key)
+        self._announced.withdraw(key)
         self.sent.pop(key, None)
 
 
@@ -133,9 +133,11 @@ class CoveringRenewals(Renewals):
     therefore never silence a real subscription.
     """
 
-    def __init__(self, host: LocalNode, link: LinkId, told: AnnouncedFilters, leases: Leases, summary: Summary) -> None:
-        super().__init__(host, link, told, leases)
-        self._cautious = host.config.variant == 1
+    def __init__(
+        self, host: LocalNode, link: LinkId, announced: AnnouncedFilters, leases: Leases, summary: CoverSummary
+    ) -> None:
+        super().__init__(host, link, announced, leases)
+        self._variant_1 = host.config.variant == 1
         self._summary = summary
 
     def close(self) -> None:
@@ -143,49 +145,49 @@ class CoveringRenewals(Renewals):
         self._summary.close()
 
     def changed(self, keys: Collection[FilterHash]) -> None:
-        summary, changes = self._summary, {key: self._leases.wanted(self._link, key) for key in keys}
-        for key, wanted in changes.items():
-            if wanted is None and key in summary.widest:
+        summary, changes = self._summary, {key: self._leases.needed_on(self._link, key) for key in keys}
+        for key, subscription in changes.items():
+            if subscription is None and key in summary.widest:
                 summary.remove(key)
-        for key, wanted in changes.items():
-            if wanted is not None and key not in summary.widest and (exceeded := summary.add(wanted)):
+        for key, subscription in changes.items():
+            if subscription is not None and key not in summary.widest and (exceeded := summary.add(subscription)):
                 self._overflow(exceeded, None)
         summary.advance()
 
     def _offer_missing(self) -> None:
         super()._offer_missing()
         for key, merger in self._summary.filters.items():
-            if key not in self._told.filters:
+            if key not in self._announced.filters:
                 self._offer(merger)
 
-    def renewed(self, wanted: Filter, since: float | None) -> None:
-        key = wanted.hash
+    def renewed(self, subscription: Filter, since: float | None) -> None:
+        key = subscription.hash
         if key not in self._summary.widest:  # the summary was full
-            self._told.overflow(self._env.now(), since)
+            self._announced.overflow(self._env.now(), since)
             return
         widest = self._summary.widest[key]
         merger = self._summary.merger[widest.hash]
         if widest.hash == key or since is not None:
             self._offer(merger, since)
-        if self._cautious and merger.hash != key:
+        if self._variant_1 and merger.hash != key:
             fresh = self._is_fresh(merger, widest)
-            self._offer(merger if fresh or not self._may_tell(wanted) else wanted)
+            self._offer(merger if fresh or not self._may_announce(subscription) else subscription)
 
     def _is_fresh(self, merger: Filter, widest: Filter) -> bool:
-        """A merger may have thousands of constituents. Of so many, only the one that stands for the renewal counts."""
+        """Return whether all constituents have their flag set. In a very large merger, only `widest` is checked."""
         constituents = self._summary.constituents[merger.hash]
-        judged = constituents if len(constituents) <= MAX_CHOICES else [widest.hash]
-        return all(self._leases.is_fresh(self._link, key) for key in judged)
+        checked = constituents if len(constituents) <= MAX_CHOICES else [widest.hash]
+        return all(self._leases.is_fresh(self._link, key) for key in checked)
 
-    def _may_tell(self, covered: Filter) -> bool:
-        """A covered filter is not worth the umbrella, nor the room that others wait for."""
-        told = self._told
-        return not told.overflowed and (covered.hash in told.filters or not told.exceeded_by(covered))
+    def _may_announce(self, covered: Filter) -> bool:
+        """Return whether the link has spare capacity. A covered filter must not trigger or prolong the wildcard."""
+        announced = self._announced
+        return not announced.overflowed and (covered.hash in announced.filters or not announced.exceeded_by(covered))
 
-    def settle(self, keys: Collection[FilterHash]) -> None:
+    def announce_changes(self, keys: Collection[FilterHash]) -> None:
         regrouped = self._summary.take_regrouped()
         for key in regrouped:
-            # A filter that was covered may have expired at the far end, although it was told once.
+            # A formerly covered filter may have expired at the peer, although it was announced once.
             # So may a merger whose former constituents were wrong entries, because nobody renewed those.
             if key in self._summary.filters:
                 self._offer(self._summary.filters[key])
@@ -195,5 +197,8 @@ class CoveringRenewals(Renewals):
 
     def _is_needed(self, key: FilterHash) -> bool:
         return (
-            key in self._summary.filters or self._cautious and key in self._summary.widest and not self._told.overflowed
+            key in self._summary.filters
+            or self._variant_1
+            and key in self._summary.widest
+            and not self._announced.overflowed
         )

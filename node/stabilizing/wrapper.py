@@ -30,11 +30,11 @@ TAGS = range(2, 2**32)  # for SWITCH
 
 
 class Table(ChannelAdapter):
-    """One instance of the inner strategy. It also serves as that instance's channels, and tags what it sends."""
+    """One instance of the inner strategy, and the adapter that tags its messages."""
 
     def __init__(self, ctx: Context, wrapper: Wrapped) -> None:
         super().__init__(ctx.channels)
-        self.begun = ctx.endpoint.env.now()  # s
+        self.created_at = ctx.endpoint.env.now()  # s
         self.tags: dict[LinkId, int] = {}  # the name of this table on each link
         self.subscriptions: dict[tuple[str, FilterHash], Filter] = {}  # of local clients
         self.advertisements: dict[FilterHash, Filter] = {}  # likewise
@@ -47,12 +47,12 @@ class Table(ChannelAdapter):
         self.inner.add_link(link)
 
     def subscribe(self, subscriptions: Sequence[tuple[str, Filter]]) -> None:
-        self.subscriptions |= {(client, wanted.hash): wanted for client, wanted in subscriptions}
+        self.subscriptions |= {(client, subscription.hash): subscription for client, subscription in subscriptions}
         self.inner.refresh(subscriptions)
 
-    def advertise(self, offered: Filter) -> None:
-        self.advertisements[offered.hash] = offered
-        self.inner.advertise(offered)
+    def advertise(self, advertisement: Filter) -> None:
+        self.advertisements[advertisement.hash] = advertisement
+        self.inner.advertise(advertisement)
 
     def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
         for tag in dict.fromkeys(self.tags[link] for link in links):
@@ -66,12 +66,12 @@ def _inner(ctx: Context) -> SubscriptionForwarding:
     return AdvertisedForwarding(ctx) if config.advertisements == "on" else SubscriptionForwarding(ctx)
 
 
-def _united(older: Entries, newer: Entries) -> Entries:
+def _union(older: Entries, newer: Entries) -> Entries:
     return {hop: {**older.get(hop, {}), **newer.get(hop, {})} for hop in {**older, **newer}}
 
 
 class Wrapped(PropagatingStrategy):
-    """The core must call `start`, and renew subscriptions and advertisements once per refresh period."""
+    """The broker must call `start`, and renew subscriptions and advertisements once per refresh period."""
 
     def __init__(self, ctx: Context) -> None:
         super().__init__(ctx, ctx.endpoint.config.replay_window)
@@ -92,7 +92,7 @@ class Wrapped(PropagatingStrategy):
             table.inner.start()
         self.clock.set(0)
 
-    # ---- switching ------------------------------------------------------------------------------
+    # ---- switching
     def _overrun(self) -> None:
         status = self._tree.status()
         if status.parent is None and not status.seeking:
@@ -104,28 +104,28 @@ class Wrapped(PropagatingStrategy):
         elif link.other_end(self._local) != self._tree.status().parent or message.tag not in TAGS:
             self._endpoint.dropped("bad_switch")
         else:
-            self.clock.set(0)  # if this broker becomes the root, it keeps the rhythm
+            self.clock.set(0)  # if this broker becomes the root, it keeps the phase
             self._switch(message.tag, link)
 
-    def _switch(self, tag: int, arrival: LinkId | None) -> None:
-        if self._env.now() - self.newer.begun < self._config.refresh:
+    def _switch(self, tag: int, in_link: LinkId | None) -> None:
+        if self._env.now() - self.newer.created_at < self._config.refresh:
             self._catch_up()
         self.older.inner.discard()
         self.older, self.newer = self.newer, Table(self._ctx, self)
-        if onward := [link for link in self.links if link != arrival]:
+        if onward := [link for link in self.links if link != in_link]:
             self._channels.send(onward, wire.Switch(tag))
         for link in self.links:
             self.newer.add_link(link, tag)
 
     def _catch_up(self) -> None:
         """Renew on the clients' behalf, because SWITCH came before their renewals, as happens when two trees merge."""
-        for offered in self.older.advertisements.values():
-            self.newer.advertise(offered)
-        self.newer.subscribe([(client, wanted) for (client, _), wanted in self.older.subscriptions.items()])
+        for advertisement in self.older.advertisements.values():
+            self.newer.advertise(advertisement)
+        self.newer.subscribe([(client, subscription) for (client, _), subscription in self.older.subscriptions.items()])
 
     def _control_received(self, link: LinkId, tagged: wire.ForTable) -> None:
         kind = type(tagged.message)
-        table = next((one for one in (self.newer, self.older) if one.tags.get(link) == tagged.tag), None)
+        table = next((table for table in (self.newer, self.older) if table.tags.get(link) == tagged.tag), None)
         if table is None:
             self._endpoint.dropped("unknown_table")
         elif kind in self.link_handlers or kind not in table.inner.link_handlers:
@@ -133,7 +133,7 @@ class Wrapped(PropagatingStrategy):
         else:
             table.inner.link_handlers[kind](link, tagged.message)
 
-    # ---- the tree -------------------------------------------------------------------------------
+    # ---- the tree
     def add_link(self, link: LinkId, held: Iterable[FilterHash] | AllFilters = ()) -> None:
         super().add_link(link)
         self.older.add_link(link, OLDER)
@@ -149,21 +149,16 @@ class Wrapped(PropagatingStrategy):
         for table in self.tables:
             table.inner.tree_changed()
 
-    # ---- local clients --------------------------------------------------------------------------
-    def subscribe(self, client: str, wanted: Filter) -> None:
-        self.subscribe_all(client, [wanted])
+    # ---- local clients
 
     def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:
         # The advertisements that a subscription must follow may not be renewed yet.
         for table in self.tables if self._config.advertisements == "on" else (self.newer,):
-            table.subscriptions |= {(client, wanted.hash): wanted for wanted in filters}
+            table.subscriptions |= {(client, subscription.hash): subscription for subscription in filters}
             table.inner.subscribe_all(client, filters)
 
     def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
         self.newer.subscribe(list(subscriptions))
-
-    def unsubscribe(self, client: str, key: FilterHash) -> None:
-        self.unsubscribe_all(client, [key])
 
     def unsubscribe_all(self, client: str, keys: Sequence[FilterHash]) -> None:
         for table in self.tables:
@@ -171,38 +166,40 @@ class Wrapped(PropagatingStrategy):
                 table.subscriptions.pop((client, key), None)
             table.inner.unsubscribe_all(client, keys)
 
-    def advertise(self, offered: Filter) -> None:
+    def advertise(self, advertisement: Filter) -> None:
         for table in self.tables:  # the subscriptions that it must pull may not be renewed yet
-            table.advertise(offered)
+            table.advertise(advertisement)
 
     def unadvertise(self, key: FilterHash) -> None:
         for table in self.tables:
             table.advertisements.pop(key, None)
             table.inner.unadvertise(key)
 
-    # ---- events ---------------------------------------------------------------------------------
-    def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
-        links, clients = self.older.inner.next_hops(event, arrival)
-        more_links, more_clients = self.newer.inner.next_hops(event, arrival)
+    # ---- events
+    def next_hops(self, event: AnyEvent, in_link: LinkId | None) -> tuple[list[LinkId], list[str]]:
+        links, clients = self.older.inner.next_hops(event, in_link)
+        more_links, more_clients = self.newer.inner.next_hops(event, in_link)
         return sorted({*links, *more_links}), sorted({*clients, *more_clients})
 
-    # ---- injected faults ------------------------------------------------------------------------
+    # ---- injected faults
     def snapshot(self) -> Entries:
-        return _united(*(table.inner.snapshot() for table in self.tables))
+        return _union(*(table.inner.snapshot() for table in self.tables))
 
     def advertisement_snapshot(self) -> Entries:
-        return _united(*(table.inner.advertisement_snapshot() for table in self.tables))
+        return _union(*(table.inner.advertisement_snapshot() for table in self.tables))
 
     def restore(self, hop: Hop, filters: Mapping[FilterHash, Filter]) -> None:
         older = self.older.inner.snapshot().get(hop, {})
         newer = self.newer.inner.snapshot().get(hop, {})
-        self.newer.inner.restore(hop, {key: one for key, one in filters.items() if key in newer or key not in older})
-        self.older.inner.restore(hop, {key: one for key, one in filters.items() if key in older})
+        self.newer.inner.restore(
+            hop, {key: entry for key, entry in filters.items() if key in newer or key not in older}
+        )
+        self.older.inner.restore(hop, {key: entry for key, entry in filters.items() if key in older})
 
     def corrupt(self, damage: Damage) -> int:
         if damage.what == "clocks":
             self.clock.set(damage.rng.random())
-            self.newer.begun = self._env.now() + damage.rng.uniform(-1, 1) * self._config.lease
+            self.newer.created_at = self._env.now() + damage.rng.uniform(-1, 1) * self._config.lease
             return 2
         if damage.what == "flags":
             hit = [(table, link) for table in self.tables for link in self.links if damage.hits()]

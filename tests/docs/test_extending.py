@@ -174,9 +174,9 @@ def test_parts_from_outside_run_and_run_again_from_the_very_same_text(folder):
         ),
         (('"near":', '"flood":'), "near.py", "near.py: flood: a node.strategy has that name already; give it another"),
         (
-            ("def next_hops(self, event, arrival)", "def next_hops(self, event)"),
+            ("def next_hops(self, event, in_link)", "def next_hops(self, event)"),
             "near.py",
-            "near.py: near: Near.next_hops takes (event); it needs next_hops(event, arrival) (Strategy in "
+            "near.py: near: Near.next_hops takes (event); it needs next_hops(event, in_link) (Strategy in "
             "node/routing/strategy.py)",
         ),
         (
@@ -250,7 +250,7 @@ def test_a_field_node_has_parts_from_outside_or_says_what_is_wrong(folder):
         and "one from outside, whose file ROAMCAST_PARTS names" in said
     )
     text = (folder / "near.py").read_text()
-    (folder / "near.py").write_text(text.replace("(self, event, arrival)", "(self, event)"))
+    (folder / "near.py").write_text(text.replace("(self, event, in_link)", "(self, event)"))
     assert "near.py: near: Near.next_hops takes (event)" in refused(roamcast(folder, "node", "--config", "node.toml"))
     assert not (folder / "1.journal").exists()
     (folder / "near.py").write_text(text)

@@ -20,7 +20,6 @@ from roamcast.node.filters import Filter
 from roamcast.node.interfaces import Channels
 from roamcast.node.reconcile import AllFilters, Routing
 from roamcast.node.reconcile.informed import Informed
-from roamcast.node.routing.announced import AnnouncedFilters
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import FilterHash, Hop
@@ -35,9 +34,9 @@ class Literal(SubscriptionForwarding):
 
     def __init__(self, ctx: Context) -> None:
         super().__init__(ctx)
-        self._moving = False  # entries go from the table to `pending`: nobody is told
+        self._moving = False  # entries move from the table to `pending`, without messages
 
-    # ---- a link goes, figure 7's manageBrokenLink and unsubTimerExpires --------------------------------
+    # ---- a link goes, figure 7's manageBrokenLink and unsubTimerExpires
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
         self._moving = keep
         super().remove_link(link, keep)
@@ -57,50 +56,47 @@ class Literal(SubscriptionForwarding):
         """The end of figure 2's processUnsubFrom, whose entry is out of the table already."""
         hops = self.table.hops_of(key)
         if not hops:
-            for link, state in self.links.items():
-                self.on_unneeded(link, state, key)
+            for link in self.links:
+                self.on_unneeded(link, key)
         elif len(hops) == 1 and (only := next(iter(hops))) in self.links:
-            self.on_unneeded(only, self.links[only], key)
+            self.on_unneeded(only, key)
 
     def remove_entry(self, hop: Hop, key: FilterHash) -> bool:
         return False if self._moving and self.stays else super().remove_entry(hop, key)
 
-    # ---- a link comes -------------------------------------------------------------------------------
+    # ---- a link comes
     def release(self, link: LinkId, still: Iterable[FilterHash] = ()) -> None:
         """Figure 9's steps 4 and 7: `still` are its taggedSubs, and nothing else is held back."""
         held = self.overrides.release(link)
-        state = self.links.get(link)
-        if state is None:
+        if link not in self.links:
             return
         still = set(still)
-        for key in [key for key, _ in self.table] if isinstance(held, AllFilters) else sorted(held):
+        for key in self.table.hashes() if isinstance(held, AllFilters) else sorted(held):
             if key not in still and self.is_needed(link, key):
-                self.on_needed(link, state, key, self.table.filter(key))
+                self.on_needed(link, self.table.filter(key))
         self.overrides.hold(link, still)
         self.flush()
 
-    def on_needed(
-        self, link: LinkId, state: AnnouncedFilters, key: FilterHash, wanted: Filter, since: float | None = None
-    ) -> None:
+    def on_needed(self, link: LinkId, subscription: Filter, since: float | None = None) -> None:
         if not self._silent(link):
-            state.to_sub[key] = wanted
-            self.unsent[link] = state
+            self.links[link].to_sub[subscription.hash] = subscription
+            self.unsent[link] = self.links[link]
 
-    def on_unneeded(self, link: LinkId, state: AnnouncedFilters, key: FilterHash) -> None:
+    def on_unneeded(self, link: LinkId, key: FilterHash) -> None:
         if not self._moving and not self._silent(link):
-            state.to_unsub[key] = None
-            self.unsent[link] = state
+            self.links[link].to_unsub[key] = None
+            self.unsent[link] = self.links[link]
 
-    def wanted_here(self, key: FilterHash, wanted: Filter, since: float | None) -> None:
+    def on_local_subscriber(self, subscription: Filter, since: float | None) -> None:
         """Do nothing: figure 9 holds back tagged subscriptions even for local subscribers."""
 
     def _silent(self, link: LinkId) -> bool:
         """Before ACTIVATE the paper's new link is not there."""
         return self.overrides.holds_everything(link)
 
-    # ---- events ---------------------------------------------------------------------------------------
-    def next_hops(self, event: AnyEvent, arrival: LinkId | None) -> tuple[list[LinkId], list[str]]:
-        links, clients = super().next_hops(event, arrival)
+    # ---- events
+    def next_hops(self, event: AnyEvent, in_link: LinkId | None) -> tuple[list[LinkId], list[str]]:
+        links, clients = super().next_hops(event, in_link)
         return [link for link in links if link in self.links] if self.stays else links, clients
 
 
