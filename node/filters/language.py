@@ -215,7 +215,7 @@ class Filter:
         put(self, "value_count", sum([len(constraint.values) or 1 for constraint in ordered]))
         put(self, "hash", _hash(key))
         # Not hash(bytes), which changes from run to run: sets of filters must iterate alike in every run.
-        put(self, "_number", int.from_bytes(self.hash[:8], "big") >> 3)
+        put(self, "_int_hash", int.from_bytes(self.hash[:8], "big") >> 3)
 
     def matches(self, attributes: Attributes) -> bool:
         """Whether an event with these attributes satisfies every constraint."""

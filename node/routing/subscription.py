@@ -151,9 +151,8 @@ class SubscriptionForwarding(PropagatingStrategy):
         if link in self.links:
             self.overrides.assume(link, (subscription.hash for subscription in filters), reconfiguration_id)
             since = self._missed_since(link)
-            self.backfill(
-                link, [subscription for subscription in filters if self.add_entry(link, subscription, since)], since
-            )
+            added = [subscription for subscription in filters if self.add_entry(link, subscription, since)]
+            self.backfill(link, added, since)
 
     def confirm_assumed(self, link: LinkId, reconfiguration_id: LinkId) -> None:
         """Note that the peer now knows the entries assumed by this reconfiguration."""

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from tests.mutants import Mutant
 
-SUBSCRIPTIONS, ADVERTISEMENTS = "node/routing/advertisements.py", "node/routing/advertisements.py"
 LOCAL, CLIENTS, FILTERS = "node/local_clients.py", "node/local_clients.py", "node/filters/covering.py"
+ADVERTISEMENTS = "node/routing/advertisements.py"
 ANNOUNCER = "node/routing/announcer.py"
 
 MUTANTS = [
@@ -16,7 +16,9 @@ MUTANTS = [
         "",
         "subscriptions ignore advertisements",
     ),
-    Mutant("no pull", ADVERTISEMENTS, "self._added(hop, wanted)", "pass", "a later advertisement pulls nothing"),
+    Mutant(
+        "no pull", ADVERTISEMENTS, "self._on_added(hop, subscription)", "pass", "a later advertisement pulls nothing"
+    ),
     Mutant(
         "pull back",
         ANNOUNCER,
@@ -25,8 +27,8 @@ MUTANTS = [
         "a subscription is sent back to where it came from",
     ),
     Mutant(
-        "no replay",
-        SUBSCRIPTIONS,
+        "no backfill",
+        ADVERTISEMENTS,
         "self._env.now() - self._window if",
         "self._env.now() if",
         "the first events are lost",
@@ -34,14 +36,14 @@ MUTANTS = [
     Mutant(
         "no second request",
         ANNOUNCER,
-        "self._announced.ask(subscription.hash, since)",
+        "self._announced.request_backfill(subscription.hash, since)",
         "pass",
-        "a covering subscription hides the request for replay",
+        "a covering subscription hides the request for backfill",
     ),
     Mutant(
         "no retraction",
         ADVERTISEMENTS,
-        "if known is not None and type(hop) is LinkId:",
+        "if advertisement is not None and type(hop) is LinkId:",
         "if False:",
         "subscriptions outlive the advertisement",
     ),
@@ -53,27 +55,27 @@ MUTANTS = [
         "a subscription goes although another advertisement overlaps it",
     ),
     Mutant(
-        "kept for ever",
-        SUBSCRIPTIONS,
+        "not deferred",
+        ADVERTISEMENTS,
         " + self.advertisements.deferred_filters(lost)",
         "",
         "a lost link without subscriptions keeps its advertisements",
     ),
     Mutant(
-        "never let go",
-        SUBSCRIPTIONS,
+        "never withdrawn",
+        ADVERTISEMENTS,
         "self.advertisements.withdraw_deferred(lost)",
         "pass",
         "a lost link's advertisements stay",
     ),
     Mutant(
         "no digest",
-        SUBSCRIPTIONS,
+        ADVERTISEMENTS,
         "self.advertisements.digests_received(node, digests)",
         "pass",
         "a damaged advertisement table stays damaged",
     ),
-    Mutant("no turns", SUBSCRIPTIONS, "self._beacons += 1", "pass", "with many links, only one table is compared"),
+    Mutant("no turns", ADVERTISEMENTS, "self._beacons += 1", "pass", "with many links, only one table is compared"),
     Mutant(
         "no lingering",
         LOCAL,

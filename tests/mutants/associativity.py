@@ -57,7 +57,7 @@ _BY_FILE = {  # (what is wrong, the text, its replacement)
     ],
     "filters/zones": [
         ("a zone counts where the other does not", "left & in_x and left & in_y", "left & in_y"),
-        ("nothing is left out", "if not int.from_bytes(matching) & ~(in_x | in_y):", "if True:"),
+        ("nothing is left out", "if not matching & ~(in_x | in_y):", "if True:"),
         ("a single value has no size", "(value, POINT) for", "(value, 0.0) for"),
         ("a measurement has no limit", "if steps + more > MAX_STEPS:", "if steps + more > 5 * MAX_STEPS:"),
     ],

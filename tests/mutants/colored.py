@@ -52,10 +52,10 @@ _COLORED = {  # file -> (what is wrong, old text, new text)
         ("the wrong side turns around", "after == self._tree.new.parent", "after != self._tree.new.parent"),
         ("the root collects without a limit", " and len(self.ready) < MAX_EXCHANGES", ""),
     ],
-    "routing/colored": [
+    "stabilizing/colored": [
         (
             "the new table is not emptied",
-            "self.new, self._empty()\n        self.old.r",
+            "self.new, self._new_table()\n        self.old.r",
             "self.new, self.old\n            self.new.retired = False\n        self.old.r",
         ),
         ("the old table passes nothing on", "= self.retired, False", "= self.retired, self.retired"),
@@ -77,12 +77,12 @@ _COLORED = {  # file -> (what is wrong, old text, new text)
             "for table in (self.new,):",
         ),
         ("early messages are dropped", "if in_a_tree or", "if True or"),
-        ("a join does not renew", "if turns == COLORS:", "if False:"),
-        ("causal order holds nothing", "places = [None]", "pass"),
+        ("a join does not renew", "if rotations == COLORS:", "if False:"),
+        ("causal order holds nothing", "queue_at = [None]", "pass"),
         ("causal order holds in every period", '"causal" and exchanged', '"causal"'),
         ("FIFO order holds nothing", "if link not in self.old.inner.links]", "if False]"),
         ("events wait for one crossing only", "self.drain = 2 * ", "self.drain = "),
+        ("events wait without a limit", "elif self._bytes > self._max_bytes:", "elif False:"),
     ],
-    "routing/waiting": [("events wait without a limit", "elif self._bytes > self._max_bytes:", "elif False:")],
 }
 MUTANTS = listed(_COLORED)

@@ -24,19 +24,19 @@ _BY_FILE = {  # (what is wrong, the text, its replacement)
         ("clients do not renew", "self.clients.subscriptions() + ", ""),
         ("sessions do not renew", " + self.sessions.subscriptions()", ""),
     ],
-    "routing/leases": [
-        ("a renewal sets no flag", "self.set_flag(hop, wanted.hash)", "pass"),
+    "stabilizing/leases": [
+        ("a renewal sets no flag", "self.set_flag(hop, subscription.hash)", "pass"),
         ("flags are never cleared", "{hop: dict.fromkeys(filters) for", "{hop: {} for"),
         ("no second chance", "in self.stale.items() ", "in list(self._table.by_hop().items()) "),
-        ("an entry is wanted on its own link", "len(hops) > (link in hops)", "hops"),
+        ("an entry is needed on its own link", "len(hops) > (link in hops)", "hops"),
         ("a clear flag counts as set", " and not self.is_stale(hop, key)", ""),
     ],
-    "routing/renewals": [
+    "stabilizing/renewals": [
         ("postponed renewals are dropped", "if waits]", "if False]"),
         ("every renewal is forwarded", "key in self.sent and not queued", "False"),
         ("a round never ends", "if waits], {}", "if waits], self.sent"),
         ("a round withdraws nothing", "if not self._is_needed(key)]", "if False]"),
-        ("replay is not asked for again", "told.ask(key, since)", "pass"),
+        ("backfill is not asked for again", "announced.request_backfill(key, since)", "pass"),
         ("variant 1 is variant 2", "host.config.variant == 1", "False"),
         ("variant 2 is variant 1", "host.config.variant == 1", "True"),
         ("a stand-in is not renewed", "self._offer(merger if fresh or", "fresh or self._offer(merger if"),
@@ -44,28 +44,28 @@ _BY_FILE = {  # (what is wrong, the text, its replacement)
         (
             "an uncovered filter or a regrouped merger waits for its renewal",
             "if key in self._summary.filters:",
-            "if key in self._summary.filters and key not in self._told.filters:",
+            "if key in self._summary.filters and key not in self._announced.filters:",
         ),
-        ("the teller ignores the limit", "(exceeded := told.exceeded_by(wanted))", "False"),
-        ("the umbrella is not renewed", "if not self._told.overflowed:", "if False:"),
-        ("the umbrella goes too early", "if not told.overflowed:", "if True:"),
-        ("free room is not used", "told.overflowed = False\n            self._offer_missing()", "pass"),
-        ("a former parent keeps its entries", "for key in list(told.filters):", "for key in ():"),
-        ("a new link asks for no replay", "told.ask(key, told.missed_since)", "pass"),
+        ("the sender ignores the limit", "(exceeded := announced.exceeded_by(subscription))", "False"),
+        ("the wildcard is not renewed", "if not self._announced.overflowed:", "if False:"),
+        ("the wildcard goes too early", "if not announced.overflowed:", "if True:"),
+        ("free capacity is not used", "announced.overflowed = False\n            self._offer_missing()", "pass"),
+        ("a former parent keeps its entries", "for key in list(announced.filters):", "for key in ():"),
+        ("a new link asks for no backfill", "announced.request_backfill(key, announced.missed_since)", "pass"),
     ],
-    "routing/summary": [
-        ("a wider filter absorbs nothing", "self._join(other, wanted)", "0"),
+    "stabilizing/cover_summary": [
+        ("a wider filter absorbs nothing", "self._join(other, subscription)", "0"),
         ("nothing is merged", "self._merging = merging", "self._merging = False"),
         ("covered filters go with their cover", "self._add_head(uncovered)", "pass"),
     ],
-    "routing/leased": [
-        ("expiry is not passed on", "self._pass_on(self.leases.overrun())", "self.leases.overrun()"),
+    "stabilizing/leased": [
+        ("expiry is not passed on", "self._propagate(self.leases.overrun())", "self.leases.overrun()"),
         ("a renewal goes back", "() if link == in_link else renewed", "renewed"),
         ("a lost link's entries stay", "self._remove(link, list(self.table.filters_of(link)))", "pass"),
         ("a new link waits for renewals", "self.renewals[link].open()", "pass"),
-        ("a new parent gets no replay", "self.backfill(link, [EVERYTHING], told.missed_since)", "pass"),
+        ("a new parent gets no backfill", "self.backfill(link, [WILDCARD], announced.missed_since)", "pass"),
         ("events do not go up", "elif self._config.hierarchical:", "elif False:"),
-        ("a link holds any number of leases", "self._admits(link, wanted)", "True"),
+        ("a link holds any number of leases", "self._admits(link, subscription)", "True"),
     ],
 }
 
