@@ -75,7 +75,7 @@ TESTS = {
         "tests/node/reconcile/test_strawman.py",
         "tests/node/reconcile/test_figures.py",
         "tests/node/reconcile/test_path.py",
-        "tests/node/routing/test_routing_rules.py",
+        "tests/node/routing/test_new_links.py",
         "tests/node/routing/test_backfill.py",
         "tests/node/reconcile/test_reconcile.py",
         "tests/node/routing/test_transient.py",
@@ -83,8 +83,8 @@ TESTS = {
     ),
     "routing": (
         "tests/node/routing/test_duplicates.py",
-        "tests/node/routing/test_routing_rules.py",
-        "tests/node/routing/test_routing.py",
+        "tests/node/routing/test_new_links.py",
+        "tests/node/routing/test_subscription.py",
         "tests/node/routing/test_backfill.py",
         "tests/node/link/test_once.py",
         "tests/node/routing/test_strategies.py",
@@ -102,8 +102,8 @@ TESTS = {
         "tests/node/routing/test_announcer.py",
     ),
     "advertisements": (
-        "tests/node/routing/test_advertised.py",
-        "tests/node/routing/test_advertised_oracle.py",
+        "tests/node/routing/test_advertisements.py",
+        "tests/node/routing/test_advertisements_oracle.py",
         "tests/node/filters/test_covering.py",
     ),
     "members": (

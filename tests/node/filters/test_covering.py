@@ -12,7 +12,6 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from roamcast.node.filters import Constraint, Filter, covers, merge, overlaps, parse, why_unsatisfiable
-from roamcast.node.filters.cover_index import CoverIndex
 from roamcast.node.filters.covering import contradiction
 from roamcast.node.filters.language import ORDERINGS, PATTERNS
 from tests.node.support.filter_strategies import NAMES, VALUES, attributes, filters
@@ -95,7 +94,7 @@ def test_covering_of_single_constraints_is_exact(case):
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_what_is_told_of_two_constraints_that_can_never_match_is_so(case):
+def test_contradiction_is_exact_for_two_constraints(case):
     domain, constraints = CASES[case]
     satisfied = {one: {value for value in map(key_of, domain) if one.test(value[1])} for one in constraints}
     wrong = [
@@ -140,12 +139,12 @@ def key_of(value) -> tuple:
     ('a prefix "x" and a prefix "y"', 'a prefix "x" and a prefix "y", which exclude each other'),
     ("a = 1 and b = 2", ""), ("a > 1 and a < 1.5", ""), ("a exists and a = 1", ""), ("*", ""),
 ])  # fmt: skip
-def test_a_filter_that_can_never_match_is_told_by_what_excludes_what(text, why):
+def test_an_unsatisfiable_filter_is_explained(text, why):
     assert why_unsatisfiable(parse(text)) == why
 
 
 @given(filters(6), attributes())
-def test_what_can_never_match_never_matches(f, event):
+def test_an_unsatisfiable_filter_never_matches(f, event):
     assert not (why_unsatisfiable(f) and f.matches(event))
 
 
@@ -227,21 +226,3 @@ def test_a_merger_keeps_the_bounds_of_a_filter():
         for letter in "ab"
     ]
     assert merge(*long) is None
-
-
-EDGES = [("<", ""), ("<=", ""), ("!=", True), (">=", 1.7976931348623157e308), ("=", 1.7976931348623157e308), (">", 0)]
-EDGES += [("<=", -1.7976931348623157e308), (">=", -1.7976931348623157e308), ("<", 1), ("=", ""), ("=", False)]
-EDGE_FILTERS = [Filter([Constraint("a", op, [value])]) for op, value in EDGES]
-
-
-@given(st.lists(filters(), max_size=12), st.integers(0, 3))
-def test_the_index_misses_no_cover(drawn, gone):
-    index, all_of = CoverIndex(), list(dict.fromkeys(drawn + EDGE_FILTERS))
-    for one in all_of:
-        index.add(one)
-    for one in all_of[:gone]:
-        index.discard(one)
-    there = all_of[gone:]
-    for one in all_of:
-        assert [f for f in index.wider(one)[0] if covers(f, one)] == [f for f in there if covers(f, one)]
-        assert [g for g in index.narrower(one)[0] if covers(one, g)] == [g for g in there if covers(one, g)]

@@ -1,5 +1,4 @@
-"""Filters in other languages are refused with what is written here instead; what is translated reads, and means the
-same."""
+"""Filters in other languages are rejected with a valid translation or an explanation."""
 
 from __future__ import annotations
 
@@ -56,7 +55,7 @@ TRANSLATED = {
     "kind = TEMP and size is 'big'": 'size = "big"',
     "name =~ 'p'": 'name contains "p"',
 }
-NAMED = {
+EXPLAINED = {
     "#": "MQTT topic; write `*` to match every event",
     "$.kind == 'temp'": "`kind = ...`",
     "$['kind'] = 'temp'": "`kind = ...`",
@@ -104,34 +103,34 @@ def refusal(text: str) -> str:
 
 
 @pytest.mark.parametrize("text", TRANSLATED)
-def test_what_is_easy_is_translated(text):
-    said = refusal(text)
-    assert said.startswith("column ") and f"write `{TRANSLATED[text]}`" in said
+def test_simple_filters_are_translated(text):
+    message = refusal(text)
+    assert message.startswith("column ") and f"write `{TRANSLATED[text]}`" in message
     filters.parse(TRANSLATED[text])
 
 
-@pytest.mark.parametrize("text", NAMED)
-def test_what_is_not_is_named(text):
-    assert NAMED[text] in refusal(text)
+@pytest.mark.parametrize("text", EXPLAINED)
+def test_other_filters_are_explained(text):
+    assert EXPLAINED[text] in refusal(text)
 
 
 def test_a_name_that_ends_in_a_colon_stands_in_quotes():
-    wanted = filters.parse('"value:" = 31')
-    assert str(wanted) == '"value:" = 31' and filters.parse(str(wanted)) == wanted
+    subscription = filters.parse('"value:" = 31')
+    assert str(subscription) == '"value:" = 31' and filters.parse(str(subscription)) == subscription
     assert filters.parse("a:b = 1").constraints[0].name == "a:b"
 
 
 @given(st.text(alphabet="ab 'in\"()%$/#+:=<>!&|.,0[]{}~", max_size=60) | st.text(max_size=60))
-def test_whatever_is_typed_is_read_or_refused(text):
+def test_any_text_parses_or_raises_filter_error(text):
     try:
         filters.parse(text)
     except filters.FilterError as error:
         assert "\n" not in str(error) or "\n" in text
 
 
-def test_long_texts_are_looked_at_no_longer_than_short_ones():
+def test_long_texts_get_no_hint():
     for piece in ("'", "a ", "''", "a/", "a = 'x' ", "(", "in("):
-        text = piece * (hints.LONGEST // len(piece) - 1) + "?"
-        assert hints.cure(text) is None or refusal(text)  # and it ends
-    assert hints.cure("a IN (1)" + " " * hints.LONGEST) is None
-    assert re.match("column", refusal("a IN (1)" + " " * hints.LONGEST))
+        text = piece * (hints.MAX_LENGTH // len(piece) - 1) + "?"
+        assert hints.suggest(text) is None or refusal(text)  # and it ends
+    assert hints.suggest("a IN (1)" + " " * hints.MAX_LENGTH) is None
+    assert re.match("column", refusal("a IN (1)" + " " * hints.MAX_LENGTH))

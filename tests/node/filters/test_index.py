@@ -1,4 +1,4 @@
-"""The index matches as one filter after the other would, whatever was added and removed."""
+"""The index agrees with a linear search after any additions and removals."""
 
 from __future__ import annotations
 
@@ -10,16 +10,19 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from roamcast.node.filters import Constraint, Filter, Index, parse
-from roamcast.node.filters.bitmap import MANY_HOPS, MOST, PIECE
+from roamcast.node.filters.bitmap import BLOCK_SIZE, CHUNK_SIZE, MAX_HOP_BITMAPS
 from roamcast.node.filters.language import ORDERINGS, PATTERNS
 from tests.node.support.filter_strategies import attributes, filters
+from tests.support.examples import examples
 
 HOPS = ["north", "south", 7]
 
 
 def is_empty(index: Index) -> bool:
     rest = index._others
-    return not (index._entries or index._clusters or index._equal or rest.bare or rest.few or rest.groups or rest.size)
+    return not (
+        index._entries or index._clusters or index._equal or rest.bare or rest.linear or rest.groups or rest.size
+    )
 
 
 def brute(pairs: set, event: dict) -> set:
@@ -31,11 +34,11 @@ def brute(pairs: set, event: dict) -> set:
     st.lists(attributes(), max_size=5),
     st.randoms(use_true_random=False),
 )
-def test_index_equals_brute_force(steps, events, chance):
+def test_index_equals_brute_force(steps, events, rng):
     index, pairs = Index(), set()
     for adding, filter, hop in steps:
         if not adding and pairs:
-            filter, hop = chance.choice(sorted(pairs, key=str))
+            filter, hop = rng.choice(sorted(pairs, key=str))
             assert index.remove(filter, hop)
             pairs.remove((filter, hop))
         else:
@@ -48,34 +51,34 @@ def test_index_equals_brute_force(steps, events, chance):
 @pytest.mark.parametrize("names", [1, 3])
 def test_large_clusters_grow_and_shrink(names):
     """Many filters behind one access predicate: counted, and looked at one by one when few are left."""
-    chance = random.Random(names)
+    rng = random.Random(names)
     index, pairs = Index(), set()
 
     def constraint(name: str) -> Constraint:
-        op = chance.choice(["=", "!=", "<", "<=", ">", ">=", "in", "exists"])
-        values = () if op == "exists" else [chance.randrange(6) / 2 for _ in range(3 if op == "in" else 1)]
+        op = rng.choice(["=", "!=", "<", "<=", ">", ">=", "in", "exists"])
+        values = () if op == "exists" else [rng.randrange(6) / 2 for _ in range(3 if op == "in" else 1)]
         return Constraint(name, op, values)
 
     def some_filter() -> Filter:
-        rest = [constraint(f"x{chance.randrange(names)}") for _ in range(chance.randrange(4))]
+        rest = [constraint(f"x{rng.randrange(names)}") for _ in range(rng.randrange(4))]
         return Filter([Constraint("kind", "=", ("k",)), *rest])
 
     def check() -> None:
         for _ in range(10):
             event = {
                 "kind": "k",
-                **{f"x{i}": chance.choice([0, 0.5, 1, 2, 2.5, True, "a"]) for i in range(names)},
+                **{f"x{i}": rng.choice([0, 0.5, 1, 2, 2.5, True, "a"]) for i in range(names)},
             }
             assert index.match(event) == brute(pairs, event)
         assert index.match({"kind": "other", "x0": 1}) == set()
 
     for round in range(6):
         for _ in range(40):
-            pair = some_filter(), chance.randrange(30)
+            pair = some_filter(), rng.randrange(30)
             index.add(*pair)
             pairs.add(pair)
         check()
-        for pair in chance.sample(sorted(pairs, key=str), len(pairs) - round % 3):
+        for pair in rng.sample(sorted(pairs, key=str), len(pairs) - round % 3):
             assert index.remove(*pair)
             pairs.remove(pair)
             if len(pairs) < 12:
@@ -85,7 +88,7 @@ def test_large_clusters_grow_and_shrink(names):
     assert is_empty(index) and index.match({"kind": "k", "x0": 1}) == set()
 
 
-# ---- many filters about the same attributes: each is a bit ---------------------------------------------
+# ---- many filters about the same attributes: each is a bit
 
 ORDERED = [
     0,
@@ -116,8 +119,8 @@ ORDERED = [
     b"\xff",
 ]
 BOUNDS = [*ORDERED, True, False]
-# what no event carries (node/filters/language.py) but a matcher may be asked all the same is among them
-MET = st.one_of(
+# Includes values that no valid event carries.
+EVENT_VALUES = st.one_of(
     st.sampled_from(BOUNDS),
     st.floats(),
     st.integers(),
@@ -127,30 +130,30 @@ MET = st.one_of(
 )
 
 
-def some_constraint(chance: random.Random, name: str) -> Constraint:
-    op = chance.choice(["=", "!=", *ORDERINGS * 2, *PATTERNS, "exists", "in"])
+def some_constraint(rng: random.Random, name: str) -> Constraint:
+    op = rng.choice(["=", "!=", *ORDERINGS * 2, *PATTERNS, "exists", "in"])
     if op == "exists":
         return Constraint(name, op)
     if op == "in":
-        return Constraint(name, op, chance.sample(BOUNDS, 3))
+        return Constraint(name, op, rng.sample(BOUNDS, 3))
     usable = (
         BOUNDS if op in ("=", "!=") else [value for value in ORDERED if op in ORDERINGS or type(value) in (str, bytes)]
     )
-    if op in ORDERINGS and chance.random() < 0.5:
-        return Constraint(name, op, (chance.uniform(-5, 5),))
-    return Constraint(name, op, (chance.choice(usable),))
+    if op in ORDERINGS and rng.random() < 0.5:
+        return Constraint(name, op, (rng.uniform(-5, 5),))
+    return Constraint(name, op, (rng.choice(usable),))
 
 
-@settings(max_examples=60)
+@settings(max_examples=examples(60))
 @given(
     st.integers(0, 2**32),
-    st.sampled_from([3, 3 * MANY_HOPS]),
+    st.sampled_from([3, 3 * MAX_HOP_BITMAPS]),
     st.booleans(),
-    st.lists(st.dictionaries(st.sampled_from("ab"), MET), min_size=1, max_size=12),
+    st.lists(st.dictionaries(st.sampled_from("ab"), EVENT_VALUES), min_size=1, max_size=12),
 )
 def test_many_filters_about_the_same_attributes_equal_brute_force(seed, hops, equality, events):
     """Of all operators and types, two of a kind on an attribute too; with and without an equality before."""
-    chance = random.Random(seed)
+    rng = random.Random(seed)
     index, pairs = Index(), set()
     first = [Constraint("kind", "=", ("k",))] if equality else []
     events = [{**event, "kind": "k"} for event in [*events, {"a": math.nan, "b": math.nan}]]
@@ -161,16 +164,16 @@ def test_many_filters_about_the_same_attributes_equal_brute_force(seed, hops, eq
 
     for _ in range(3):
         for _ in range(150):
-            names = chance.choice(["a", "ab", "ab", "aab", "abb"])
-            one = Filter([*first, *(some_constraint(chance, name) for name in names)])
-            pair = one, chance.randrange(hops)
+            names = rng.choice(["a", "ab", "ab", "aab", "abb"])
+            one = Filter([*first, *(some_constraint(rng, name) for name in names)])
+            pair = one, rng.randrange(hops)
             assert index.add(*pair) == (pair not in pairs)
             pairs.add(pair)
         check()
-        for pair in chance.sample(sorted(pairs, key=str), len(pairs) - chance.randrange(30)):
+        for pair in rng.sample(sorted(pairs, key=str), len(pairs) - rng.randrange(30)):
             assert index.remove(*pair)
             pairs.remove(pair)
-            if chance.random() < 0.02:
+            if rng.random() < 0.02:
                 check()
         check()
     for pair in pairs:
@@ -179,32 +182,32 @@ def test_many_filters_about_the_same_attributes_equal_brute_force(seed, hops, eq
 
 
 @pytest.mark.parametrize("type_of_bound", [float, str])
-def test_spans_come_and_go_and_each_event_finds_its_own(type_of_bound):
+def test_ranges_match_while_chunks_split_and_merge(type_of_bound):
     """Several pieces of bounds, split and joined; a bound that many share stands in several of them."""
-    chance = random.Random(5)
+    rng = random.Random(5)
     index, spans = Index(), {}
 
     def bound(number: int) -> float | str:
         return float(number) if type_of_bound is float else f"{number:06}"
 
     def check() -> None:
-        for number in [chance.randrange(1100) for _ in range(20)]:
+        for number in [rng.randrange(1100) for _ in range(20)]:
             value = bound(number)
-            wanted = {hop for hop, (low, high, _) in spans.items() if low < value <= high}
-            assert index.match({"x": value}) == wanted
+            expected = {hop for hop, (low, high, _) in spans.items() if low < value <= high}
+            assert index.match({"x": value}) == expected
 
     for _ in range(8):
-        for hop in range(10 * PIECE):
-            if hop not in spans and chance.random() < 0.7:
-                low = 500 if chance.random() < 0.4 else chance.randrange(1000)
-                low, high = bound(low), bound(low + chance.randrange(1, 50))
+        for hop in range(10 * CHUNK_SIZE):
+            if hop not in spans and rng.random() < 0.7:
+                low = 500 if rng.random() < 0.4 else rng.randrange(1000)
+                low, high = bound(low), bound(low + rng.randrange(1, 50))
                 one = Filter([Constraint("x", ">", (low,)), Constraint("x", "<=", (high,))])
                 spans[hop] = low, high, one
                 index.add(one, hop)
                 if hop % 50 == 0:
                     check()
         check()
-        for hop in chance.sample(sorted(spans), len(spans) * 14 // 15):
+        for hop in rng.sample(sorted(spans), len(spans) * 14 // 15):
             index.remove(spans.pop(hop)[2], hop)
             if hop % 50 == 0:
                 check()
@@ -212,12 +215,12 @@ def test_spans_come_and_go_and_each_event_finds_its_own(type_of_bound):
         ((block,),) = [group.blocks for groups in index._others.groups.values() for group in groups.values()]
         for _, _, kind in block._tests:
             sizes = [len(bounds) for bounds in kind._bounds]
-            assert sum(sizes) == len(block) and len(sizes) <= 1 + 8 * len(block) / PIECE
+            assert sum(sizes) == len(block) and len(sizes) <= 1 + 8 * len(block) / CHUNK_SIZE
             assert sorted(sum(kind._bounds, [])) == sum(kind._bounds, []) and min(sizes) > 0
 
 
-def test_of_few_hops_a_block_knows_what_each_wants_and_of_many_it_keeps_nothing():
-    index, filters = Index(), [parse(f"x > {number}") for number in range(MANY_HOPS + 10)]
+def test_a_block_keeps_bitmaps_only_for_few_hops():
+    index, filters = Index(), [parse(f"x > {number}") for number in range(MAX_HOP_BITMAPS + 10)]
     for number, one in enumerate(filters):
         index.add(one, "a")
         index.add(one, "b" if number == 40 else "a")
@@ -233,16 +236,16 @@ def test_of_few_hops_a_block_knows_what_each_wants_and_of_many_it_keeps_nothing(
 
 def test_more_filters_than_a_block_holds():
     index = Index()
-    for number in range(MOST + 100):
+    for number in range(BLOCK_SIZE + 100):
         index.add(parse(f"x > {number} and x < {number + 2}"), number)
-    for number in (0, 77, MOST - 1, MOST + 99):
+    for number in (0, 77, BLOCK_SIZE - 1, BLOCK_SIZE + 99):
         assert index.match({"x": number + 1}) == {number}
-    for number in range(MOST + 100):
+    for number in range(BLOCK_SIZE + 100):
         index.remove(parse(f"x > {number} and x < {number + 2}"), number)
     assert is_empty(index)
 
 
-def test_adding_and_removing_say_what_changed():
+def test_add_and_remove_report_changes():
     index, f = Index(), parse("x = 1")
     assert index.add(f, "a") and not index.add(f, "a") and index.add(f, "b")
     assert index.match({"x": 1}) == {"a", "b"}

@@ -78,7 +78,7 @@ any_constraint = st.one_of(
         ("kind EXISTS AND on = TRUE", True),
     ],
 )
-def test_what_matches(text, matches):
+def test_matching(text, matches):
     assert parse(text).matches(EVENT) is matches
 
 
@@ -146,14 +146,14 @@ def test_what_matches(text, matches):
         ("a = 9007199254740993", "column 1: found an integer out of range; expected -2**53 to 2**53"),
     ],
 )
-def test_errors_name_the_column_and_the_cure(text, error):
+def test_errors_give_the_column_and_a_hint(text, error):
     with pytest.raises(FilterError) as found:
         parse(text)
     assert str(found.value) == error
 
 
 @given(st.text(max_size=60))
-def test_any_text_is_a_filter_or_an_error_with_a_cure(text):
+def test_any_text_parses_or_gives_a_column(text):
     try:
         parse(text)
     except FilterError as error:
@@ -215,10 +215,10 @@ def test_every_name_has_a_text_form(name):
 
 
 @given(st.lists(constraints(), max_size=4), st.randoms(use_true_random=False), attributes())
-def test_order_and_repetition_do_not_matter(parts, chance, event):
+def test_order_and_repetition_do_not_matter(parts, rng, event):
     f = Filter(parts)
     again = [*parts, *parts[:2]]
-    chance.shuffle(again)
+    rng.shuffle(again)
     g = Filter(again)
     assert (f, f.hash, hash(f), str(f)) == (g, g.hash, hash(g), str(g))
     assert f.matches(event) == all(part.matches(event) for part in parts)
@@ -232,7 +232,7 @@ def test_numbers_are_numbers_and_booleans_are_not():
     assert len({parse("x = 1"), parse("x = 1.0"), parse("x = true")}) == 2
 
 
-def test_the_hash_is_eight_bytes_and_stays_what_it_is():
+def test_the_hash_is_stable():
     # Neighbors compare these, and so must two versions of this program.
     assert parse('kind = "temp" and value > 30').hash.hex() == "3e62789265e4dd142aa74e534a9e86b2"
     assert parse("*").hash.hex() == "b8afefdc6a3ec0dd7716193624623c8e"
@@ -293,7 +293,7 @@ def test_filters_and_constraints_do_not_change():
         [["x", "=", "\ud800"]],
     ],
 )
-def test_a_wire_form_that_is_not_ours_is_refused(wire):
+def test_an_invalid_wire_form_is_rejected(wire):
     with pytest.raises(FilterError):
         Filter.from_wire(wire)
 

@@ -19,21 +19,21 @@ def zone(*filters):
     return frozenset(map(parse, filters))
 
 
-def random_zone(chance, most):
+def random_zone(rng, max_filters):
     def one():
-        (left, right), (low, high) = (sorted(chance.sample(range(9), 2)) for _ in "xy")
-        kinds = ", ".join("true" if kind is True else TEXT[kind] for kind in chance.sample(KINDS, 3))
+        (left, right), (low, high) = (sorted(rng.sample(range(9), 2)) for _ in "xy")
+        kinds = ", ".join("true" if kind is True else TEXT[kind] for kind in rng.sample(KINDS, 3))
         return f"x >= {left} and x < {right} and y >= {low} and y < {high} and kind in [{kinds}]"
 
-    return zone(*(one() for _ in range(chance.randint(0, most))))
+    return zone(*(one() for _ in range(rng.randint(0, max_filters))))
 
 
 @pytest.mark.parametrize("seed", range(4))
 def test_a_size_is_the_number_of_cells_that_match(seed):
-    chance = random.Random(seed)
+    rng = random.Random(seed)
     cells = [{"x": x + 0.5, "y": y + 0.5, "kind": kind} for x, y, kind in itertools.product(range(8), range(8), KINDS)]
     for _ in range(25):
-        zones = random_zone(chance, 4), random_zone(chance, 6), random_zone(chance, 2)
+        zones = random_zone(rng, 4), random_zone(rng, 6), random_zone(rng, 2)
         inside = [[any(one.matches(cell) for one in filters) for filters in zones] for cell in cells]
         assert common(*zones) * AXIS**3 / POINT == pytest.approx(inside.count([True, True, False])), zones
 
@@ -54,7 +54,7 @@ def test_a_size_is_the_number_of_cells_that_match(seed):
         ('v prefix "ab"', 'v prefix "b"', 0),
     ],
 )
-def test_the_length_of_what_two_filters_share(x, y, length):
+def test_the_overlap_of_two_filters(x, y, length):
     assert common(zone(x), zone(y)) == common(zone(y), zone(x))
     assert common(zone(x), zone(y)) * AXIS == pytest.approx(length, rel=1e-9, abs=0)
 

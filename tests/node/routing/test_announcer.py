@@ -16,7 +16,7 @@ from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import digest_of
 from roamcast.node.util.workqueue import SLICE_INTERVAL, WorkQueue
 from tests.node.stabilizing import test_leases
-from tests.node.support import healing, histories
+from tests.node.support import histories, lease_oracle
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.tree_world import TreeWorld
 
@@ -25,28 +25,30 @@ EVENTS = [{"x": x, "y": y} for x in range(9) for y in (0, 1)] + [{"z": 1}]
 
 
 def history(seed, forwarding, ads, limit, snapshots=False):
-    """One broker between three links. After each message, the far ends must attract all that the others want."""
-    chance = Random(seed)
+    """Drive one broker with three links. After each message, each link must attract the other links' events."""
+    rng = Random(seed)
     strategy = AdvertisedForwarding if ads else SubscriptionForwarding
     world = TreeWorld(4, forwarding, edges=[(0, 1), (0, 2), (0, 3)], strategy=strategy)
     core, links, pool = world.cores[0], sorted(world.links.values()), [parse(text) for text in TEXTS]
     routing, held = core.routing, {link: {} for link in links}
 
-    def offers(link):
+    def advertisements(link):
         return list(routing.advertisements.table.filters_of(link).values()) if ads else [WILDCARD]
 
-    def wanted(link):
+    def needed_on(link):
         others = {one for hop in links if hop != link for one in routing.table.filters_of(hop).values()}
-        return {one for one in others if any(overlaps(one, offered) for offered in offers(link))}
+        return {one for one in others if any(overlaps(one, advertisement) for advertisement in advertisements(link))}
 
     def attracted(link, some):
-        possible = [(n, event) for n, event in enumerate(EVENTS) if any(one.matches(event) for one in offers(link))]
+        possible = [
+            (n, event) for n, event in enumerate(EVENTS) if any(one.matches(event) for one in advertisements(link))
+        ]
         return {n for n, event in possible if any(one.matches(event) for one in some)}
 
     def check():
         sent, core.sent = core.sent, []
         for link in links:
-            needed = attracted(link, wanted(link))
+            needed = attracted(link, needed_on(link))
             for message in (message for to, message in sent if link in to):
                 if type(message) is wire.Sub:
                     held[link] |= {one.hash: one for one in message.filters}
@@ -67,30 +69,30 @@ def history(seed, forwarding, ads, limit, snapshots=False):
         for number, one in enumerate(some):
             core.receive(link, kind(number, False, (one,)))
             check()
-            if core.timers and chance.random() < 0.3:
+            if core.timers and rng.random() < 0.3:
                 one_slice()
-        if chance.random() < 0.8:  # else whatever comes next voids it
+        if rng.random() < 0.8:  # else whatever comes next voids it
             core.receive(link, kind(len(some), True, ()))
             assert set(table.filters_of(link).values()) == set(some), seed
             assert table.digest(link) == digest_of(one.hash for one in some), seed
 
     for _ in range(40):
-        link, some = chance.choice(links), tuple(chance.sample(pool[chance.random() < 0.7 :], chance.randint(1, 4)))
+        link, some = rng.choice(links), tuple(rng.sample(pool[rng.random() < 0.7 :], rng.randint(1, 4)))
         keys = tuple(one.hash for one in some)
-        core.env.time += chance.choice([0, 0.001])
-        if chance.random() < 0.05:
+        core.env.time += rng.choice([0, 0.001])
+        if rng.random() < 0.05:
             routing.remove_link(link)
             assert not any(link in routing.table.match(event)[0] for event in EVENTS), seed
-            new = links[links.index(link)] = link._replace(link_token=link.link_token + chance.choice([0, 100]))
+            new = links[links.index(link)] = link._replace(link_token=link.link_token + rng.choice([0, 100]))
             held[new] = {}
             routing.add_link(new)
-        elif snapshots and chance.random() < 0.4:
-            snapshot(link, chance.sample(pool, chance.randint(0, 8)), ads and chance.random() < 0.5)
+        elif snapshots and rng.random() < 0.4:
+            snapshot(link, rng.sample(pool, rng.randint(0, 8)), ads and rng.random() < 0.5)
         else:
             messages = [wire.Sub(some, None), wire.Unsub(keys), wire.Adv(some[:1]), wire.Unadv(keys)]
-            core.receive(link, chance.choice(messages[: 4 if ads else 2]))
+            core.receive(link, rng.choice(messages[: 4 if ads else 2]))
         check()
-        while core.timers and chance.random() < 0.7:
+        while core.timers and rng.random() < 0.7:
             one_slice()
     for _ in range(2000):
         if core.timers:
@@ -98,11 +100,11 @@ def history(seed, forwarding, ads, limit, snapshots=False):
     assert not core.timers and set(routing.table.by_hop()) <= set(links), seed
     for link in links:
         assert len(held[link]) <= limit + 1, seed
-        right = wanted(link)
+        expected = needed_on(link)
         if forwarding != "identity":
-            right = {one for one in right if not any(dominates(other, one) for other in right)}
-        if len(right - {WILDCARD}) < limit:
-            assert set(held[link].values()) == (set(mergers(right)) if forwarding == "merging" else right), seed
+            expected = {one for one in expected if not any(dominates(other, one) for other in expected)}
+        if len(expected - {WILDCARD}) < limit:
+            assert set(held[link].values()) == (set(mergers(expected)) if forwarding == "merging" else expected), seed
 
 
 def restrict(monkeypatch, budget=None, **entries):
@@ -130,7 +132,7 @@ def test_reconcilers_end_at_the_oracle_with_a_small_budget(reconcile, monkeypatc
 
 
 @pytest.mark.parametrize("limit", ["LINK_FILTERS", "ANNOUNCED_FILTERS", "TABLE_FILTERS"])
-@pytest.mark.parametrize(("forwarding", "variant"), healing.ALGORITHMS[1:])
+@pytest.mark.parametrize(("forwarding", "variant"), lease_oracle.ALGORITHMS[1:])
 def test_leases_lose_no_event_at_a_limit(forwarding, variant, limit, monkeypatch):
     restrict(monkeypatch, 40, **{limit: 2})
     for seed in range(8):
@@ -190,7 +192,7 @@ def test_flush_follows_deferred_subscriptions_and_only_a_long_wait_needs_the_wil
 
 
 @pytest.mark.parametrize("strategy", ["subscription", "leased"])
-def test_changes_wait_for_room_in_the_channel_and_cancel_out_meanwhile(strategy, monkeypatch):
+def test_changes_wait_on_a_congested_channel_and_cancel_out(strategy, monkeypatch):
     monkeypatch.setattr(capacity, "CONTROL_HIGH_WATER", 200)
     world, _ = chain(strategy=strategy)
     broker = world.brokers[0]

@@ -1,4 +1,4 @@
-"""The duplicate windows against numbers far ahead, which anyone who passes events on can forge."""
+"""The duplicate filter: sliding windows, eviction, and recovery from forged sequence numbers."""
 
 from __future__ import annotations
 
@@ -13,7 +13,6 @@ from tests.node.support import memory
 
 @pytest.mark.parametrize("ahead", [WINDOW, 5000, 3 * WINDOW, 2**31, 2**32 - 1 - 200])
 def test_a_forged_sequence_number_silences_nobody(ahead):
-    """Whoever passes on events of a source may forge one far ahead; the source's own go on arriving, once."""
     seen = SeenEvents()
     assert all(seen.add_if_new(7, 1, sequence, 0.0) for sequence in range(1, 201))
     new = [seen.add_if_new(7, 1, 200 + ahead, 0.0)]
@@ -27,20 +26,20 @@ def test_a_forged_sequence_number_silences_nobody(ahead):
 
 @given(st.integers(0, 2**32 - 1), st.lists(st.one_of(st.integers(-5000, 5000), st.integers(1, 2**20)), max_size=60))
 def test_nothing_is_new_twice_after_one_jump(jump, steps):
-    seen, had, at = SeenEvents(), set(), 10_000
+    seen, accepted, at = SeenEvents(), set(), 10_000
     for number, step in enumerate(steps):
         at = min(2**32 - 1, max(1, at + (step if abs(step) <= 5000 else 1) + (jump if number == 20 else 0)))
         for sequence in (at, at - 3, at, at - 4095, at - 9000):
             if sequence > 0 and seen.add_if_new(1, 1, sequence, 0.0):
-                assert sequence not in had
-                had.add(sequence)
+                assert sequence not in accepted
+                accepted.add(sequence)
 
 
 NUMBERS = st.one_of(st.integers(1, 3 * WINDOW), st.integers(1, 2**32 - 1))
 
 
 @given(st.lists(st.tuples(NUMBERS, st.sampled_from([0.0, 5.0, 1e308, -1.0]), st.booleans()), max_size=30), NUMBERS)
-def test_whatever_was_forged_the_source_is_heard_again_and_once(forged, step):
+def test_delivery_recovers_from_any_forgery(forged, step):
     time = 0.0
     seen = SeenEvents(lambda: time)
     seen.add_if_new(7, 1, 1, 0.25)
@@ -64,12 +63,12 @@ def test_a_late_event_that_is_too_old_stays_too_old():
     )
 
 
-def test_two_events_of_one_id_do_not_chase_each_other():
+def test_conflicting_events_are_each_accepted_once():
     seen = SeenEvents()
     assert [seen.add_if_new(7, 1, 1, published) for published in (1.0, 2.0, 1.0, 2.0)] == [True, True, False, False]
 
 
-def test_the_numbers_between_events_take_no_marks():
+def test_gaps_take_no_checksums():
     seen, before = SeenEvents(), memory.in_use()
     for source in range(capacity.SEEN_SOURCES):
         for sequence in (1, 4000, 10**6, 10**6 + 4000):
@@ -77,7 +76,7 @@ def test_the_numbers_between_events_take_no_marks():
     assert memory.in_use() - before < 2000 * capacity.SEEN_SOURCES
 
 
-def test_the_marks_of_all_sources_are_bounded(monkeypatch):
+def test_the_total_of_checksums_is_bounded(monkeypatch):
     monkeypatch.setattr("roamcast.node.capacity.SEEN_EVENTS", 1000)
     seen = SeenEvents()
     for source in range(30):
@@ -87,11 +86,40 @@ def test_the_marks_of_all_sources_are_bounded(monkeypatch):
 
 
 @given(st.lists(st.integers(-WINDOW, WINDOW - 1) | st.integers(-3, 3), max_size=40))
-def test_each_event_keeps_its_own_mark_as_the_window_slides(steps):
-    seen, had = SeenEvents(), {10 * WINDOW}
+def test_checksums_follow_the_sliding_window(steps):
+    seen, accepted = SeenEvents(), {10 * WINDOW}
     seen.add_if_new(7, 1, 10 * WINDOW, 10.0 * WINDOW)
     for step in steps:
-        had.add(sequence := max(had) + max(step, 1 - WINDOW))
+        accepted.add(sequence := max(accepted) + max(step, 1 - WINDOW))
         seen.add_if_new(7, 1, sequence, float(sequence))
-        for one in (one for one in had if one > max(had) - WINDOW):
+        for one in (one for one in accepted if one > max(accepted) - WINDOW):
             assert seen.has(7, 1, one, float(one)) and not seen.has(7, 1, one, one + 1.0)
+
+
+def test_seen_events_remember_a_window_of_each_source():
+    seen = SeenEvents()
+    assert seen.add_if_new(1, 1, 10, 0.0) and not seen.add_if_new(1, 1, 10, 0.0)
+    assert seen.add_if_new(1, 2, 10, 0.0), "another epoch"
+    assert seen.add_if_new(1, 1, 8, 0.0) and not seen.add_if_new(1, 1, 8, 0.0) and seen.add_if_new(1, 1, 9, 0.0)
+    assert seen.add_if_new(1, 1, 10 + WINDOW, 0.0)
+    assert not seen.add_if_new(1, 1, 10, 0.0), "too old to tell"
+    assert seen.add_if_new(1, 1, 11, 0.0)
+    assert seen.add_if_new(1, 1, 2**32 - 1, 0.0) and not seen.add_if_new(1, 1, 10 + WINDOW, 0.0)
+
+
+def test_seen_events_forget_the_source_heard_of_least_recently():
+    seen = SeenEvents()
+    for source in range(capacity.SEEN_SOURCES):
+        seen.add_if_new(source, 1, 1, 0.0)
+    seen.add_if_new(0, 1, 2, 0.0)
+    seen.add_if_new(capacity.SEEN_SOURCES, 1, 1, 0.0)
+    assert not seen.add_if_new(0, 1, 1, 0.0)
+    assert seen.add_if_new(1, 1, 1, 0.0), "evicted"
+
+
+def test_an_event_that_slid_out_of_the_window_of_a_jump_is_not_new_again():
+    seen = SeenEvents()
+    jump = 10 + WINDOW
+    assert seen.add_if_new(1, 1, 10, 0.0) and seen.add_if_new(1, 1, jump, 0.0) and seen.add_if_new(1, 1, 100, 0.0)
+    assert seen.add_if_new(1, 1, jump + 200, 0.0)
+    assert seen.contains(1, 1, 100) and not seen.add_if_new(1, 1, 100, 0.0)

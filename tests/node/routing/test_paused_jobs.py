@@ -1,14 +1,13 @@
-"""Whatever a neighbor or a reconciler does while a link's jobs pause, the link is told all that is wanted.
+"""A link ends up with all needed filters, whatever neighbors and reconcilers do while its jobs are paused.
 
-The digest compares only what was told with what is held, so it heals none of these faults. Budgets and limits are tiny
-here, so that jobs pause at every step and links are often full.
+Digests cannot repair these faults, because both ends agree. Tiny budgets and limits make jobs pause at every step.
 """
 
 from __future__ import annotations
 
+import itertools
 import random
 from collections import defaultdict
-from itertools import count, product
 
 import pytest
 
@@ -18,12 +17,13 @@ from roamcast.node.reconcile import ALL_FILTERS
 from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.types import LinkId
 from tests.node.support.tree_world import TICK, TreeWorld
+from tests.support.examples import history_counts
 
-VICTIM, WIDE, FILLER = parse("x = 1"), parse("x in [0, 1, 2]"), parse("y = 1")
+NARROW, WIDE, FILLER = parse("x = 1"), parse("x in [0, 1, 2]"), parse("y = 1")
 OTHERS = [parse(text) for text in ("*", "x exists", "x in [0, 1]", "x = 2", "y = 1", "z = 1", "long = 1")]
-OFFERS = [parse(text) for text in ("x = 1", "x = 2", "y = 1 and x = 9")]
+ADVERTISEMENTS = [parse(text) for text in ("x = 1", "x = 2", "y = 1 and x = 9")]
 REST = 10_000  # slices
-RARE = ("relink", "let_go")
+RARE = ("relink", "withdraw_deferred")
 MOVES = {
     "timed": (),
     "informed": ("hold", "release"),
@@ -35,12 +35,17 @@ MOVES = {
 class History:
     """One broker with two links. Each move takes a link and a filter."""
 
-    def __init__(self, chance: random.Random, how: str, advertised: bool) -> None:
+    def __init__(self, rng: random.Random, forwarding: str, advertised: bool) -> None:
         more = {"strategy": AdvertisedForwarding, "advertisements": "on"} if advertised else {}
-        self.core = TreeWorld(1, how, **more).cores[0]
+        self.core = TreeWorld(1, forwarding, **more).cores[0]
         self.core.acknowledged_position = self.core.sent_position
-        self.routing, self.chance, self.advertised, self.link_tokens = self.core.routing, chance, advertised, count()
-        self.filters = [WIDE, VICTIM, *chance.sample(OTHERS, chance.choice((1, 1, 2, 3)))]
+        self.routing, self.rng, self.advertised, self.link_tokens = (
+            self.core.routing,
+            rng,
+            advertised,
+            itertools.count(),
+        )
+        self.filters = [WIDE, NARROW, *rng.sample(OTHERS, rng.choice((1, 1, 2, 3)))]
         self.held: dict[LinkId, dict[bytes, Filter]] = defaultdict(dict)  # by the far ends
         for far in 1, 2:
             self.routing.add_link(LinkId(0, far, next(self.link_tokens)))
@@ -51,7 +56,7 @@ class History:
         self.core.receive(link, wire.Unsub((one.hash,)) if there else wire.Sub((one,), None))
 
     def advertise(self, link: LinkId, _: Filter) -> None:
-        one = self.chance.choice(OFFERS)
+        one = self.rng.choice(ADVERTISEMENTS)
         there = one.hash in self.routing.advertisements.table.filters_of(link)
         self.core.receive(link, wire.Unadv((one.hash,)) if there else wire.Adv((one,)))
 
@@ -62,16 +67,16 @@ class History:
             self.routing.subscribe("c", one)
 
     def relink(self, link: LinkId, one: Filter, held=()) -> None:
-        self.routing.remove_link(link, keep=self.chance.random() < 0.5)
+        self.routing.remove_link(link, keep=self.rng.random() < 0.5)
         self.routing.add_link(link._replace(link_token=next(self.link_tokens)), held)
 
     def hold(self, link: LinkId, one: Filter) -> None:
-        self.relink(link, one, self.chance.choice((ALL_FILTERS, [one.hash], [WIDE.hash])))
+        self.relink(link, one, self.rng.choice((ALL_FILTERS, [one.hash], [WIDE.hash])))
 
     def release(self, link: LinkId, one: Filter) -> None:
         self.routing.release(link, [one.hash] * self.routing.overrides.holds_everything(link))
 
-    def let_go(self, *_: object) -> None:
+    def withdraw_deferred(self, *_: object) -> None:
         for lost in list(self.routing.overrides.deferred):
             self.routing.withdraw_deferred(lost)
 
@@ -112,45 +117,43 @@ class History:
         ]
 
 
-def play(seed: int, how: str, kind: str, patch) -> None:
-    chance = random.Random(seed)
-    sizes = len(WIDE.key), len(WIDE.key) + len(VICTIM.key), 999
-    patch(capacity, "LINK_FILTERS", capacity.FilterLimit(chance.choice((1, 2, 99, 99)), 99, chance.choice(sizes)))
-    patch(capacity, "PENDING_CHANGES", chance.choice((1, 256)))
-    history, story = History(chance, how, kind == "advertised"), []
-    history.core.work.budget = chance.choice((2, 10, 30, 100))
-    moves = [move for move in RARE + MOVES[kind] if chance.random() < 0.6] + ["sub", "subscribe"] * chance.choice(
-        (3, 9)
-    )
-    pauses = [0, 0, 1, 2, 4, 8] * chance.choice((0, 1, 2)) + [0, REST]
+def play(seed: int, forwarding: str, kind: str, patch) -> None:
+    rng = random.Random(seed)
+    sizes = len(WIDE.key), len(WIDE.key) + len(NARROW.key), 999
+    patch(capacity, "LINK_FILTERS", capacity.FilterLimit(rng.choice((1, 2, 99, 99)), 99, rng.choice(sizes)))
+    patch(capacity, "PENDING_CHANGES", rng.choice((1, 256)))
+    history, log = History(rng, forwarding, kind == "advertised"), []
+    history.core.work.budget = rng.choice((2, 10, 30, 100))
+    moves = [move for move in RARE + MOVES[kind] if rng.random() < 0.6] + ["sub", "subscribe"] * rng.choice((3, 9))
+    pauses = [0, 0, 1, 2, 4, 8] * rng.choice((0, 1, 2)) + [0, REST]
     for _ in range(100):
-        link, one = chance.choice(list(history.routing.links)), chance.choice(history.filters)
-        story.append((move := chance.choice(moves), link, one, slices := chance.choice(pauses)))
+        link, one = rng.choice(list(history.routing.links)), rng.choice(history.filters)
+        log.append((move := rng.choice(moves), link, one, slices := rng.choice(pauses)))
         getattr(history, move)(link, one)
         history.wait(slices)
         if slices == REST:
-            assert not history.core.timers, (seed, "never at rest", story)
-            assert not history.missing(), (seed, history.missing(), story)
+            assert not history.core.timers, (seed, "never at rest", log)
+            assert not history.missing(), (seed, history.missing(), log)
 
 
-CASES = [*product(("identity", "covering"), MOVES), ("merging", "timed"), ("merging", "advertised")]
+CASES = [*itertools.product(("identity", "covering"), MOVES), ("merging", "timed"), ("merging", "advertised")]
 
 
-@pytest.mark.parametrize("seeds", [30, pytest.param(2000, marks=pytest.mark.slow)])
-@pytest.mark.parametrize(("how", "kind"), CASES)
-def test_a_link_at_rest_was_told_all_that_is_wanted(how, kind, seeds, monkeypatch):
-    for seed in range(seeds):
-        play(seed, how, kind, monkeypatch.setattr)
+@history_counts(3, 30)
+@pytest.mark.parametrize(("forwarding", "kind"), CASES)
+def test_an_idle_link_has_all_needed_filters(forwarding, kind, count, monkeypatch):
+    for seed in range(count):
+        play(seed, forwarding, kind, monkeypatch.setattr)
 
 
 def full_link(monkeypatch, held=()) -> tuple[History, LinkId, LinkId]:
-    """The first link has no room for WIDE, which the second wants, and which stands for VICTIM."""
+    """Return a history, a link that is too full for WIDE, and a link that subscribes to WIDE and NARROW."""
     monkeypatch.setattr(capacity, "LINK_FILTERS", capacity.FilterLimit(99, 99, len(WIDE.key)))
     history = History(random.Random(0), "covering", False)
     history.core.work.budget = 2
     history.relink(next(iter(history.routing.links)), WIDE, held)
     other, full = history.routing.links
-    for one in FILLER, WIDE, VICTIM:
+    for one in FILLER, WIDE, NARROW:
         history.sub(other, one)
     for _ in "subscribe", "unsubscribe":  # a local client's filter is not held back
         history.subscribe(full, WIDE)

@@ -14,6 +14,7 @@ from tests.node.routing.test_transient import exchange
 from tests.node.support import histories
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.tree_world import TreeWorld
+from tests.support.examples import history_counts
 
 BOTH = pytest.mark.parametrize("forwarding", ["simple", "merging"])
 PROTOCOLS = pytest.mark.parametrize("protocol", ["strawman", "timed"])
@@ -37,10 +38,10 @@ def test_mergers(texts, merged):
 
 
 def test_mergers_are_perfect_and_independent_of_order():
-    chance = random.Random(1)
+    rng = random.Random(1)
     events = [{"kind": kind, "x": x} for kind in "abc" for x in (1, 2, 3, 4, 5, 9, 10, "text")]
     for _ in range(200):
-        filters = chance.sample(SIMILAR, chance.randrange(12))
+        filters = rng.sample(SIMILAR, rng.randrange(12))
         found = mergers(filters)
         assert found == mergers(reversed(filters))
         assert sorted(one.key for group in found.values() for one in group) == sorted(one.key for one in filters)
@@ -50,9 +51,9 @@ def test_mergers_are_perfect_and_independent_of_order():
 
 
 def test_long_overlapping_choices_merge_without_exceeding_the_limits_of_a_filter():
-    chance = random.Random(1)
+    rng = random.Random(1)
     for _ in range(30):
-        choices = [chance.sample(range(36), chance.randint(15, 32)) for _ in range(3)]
+        choices = [rng.sample(range(36), rng.randint(15, 32)) for _ in range(3)]
         found = mergers(parse(f"x in {one}") for one in choices)
         assert {x for one in found for x in one.constraints[0].values} == set().union(*choices)
     assert len(mergers(parse(f'x = "{letter * 1000}"') for letter in "abcdef")) == 2
@@ -70,7 +71,7 @@ def test_one_more_among_many_filters_changes_and_recomputes_only_its_own_merger(
 
 @BOTH
 @PROTOCOLS
-@pytest.mark.parametrize("count", [20, pytest.param(5000, marks=pytest.mark.slow)])
+@history_counts(4, 20)
 def test_tables_equal_those_from_scratch(protocol, forwarding, count, monkeypatch):
     pools = histories.FILTERS, SIMILAR
     for seed in range(count):
@@ -129,8 +130,8 @@ def test_the_digest_follows_mergers_that_leave_after_a_beacon():
     world = RadioWorld(2, forwarding="merging")
     world.link(0, 1)
     world.run(5)
-    [told], wanted = world.brokers[0].routing.links.values(), parse("x = 1")
-    told.tell(wanted.hash, wanted, 5.0, None)
-    assert told.digest == digest_of([])
-    told.take_subscriptions()
-    assert told.digest == digest_of([wanted.hash])
+    [announced], subscription = world.brokers[0].routing.links.values(), parse("x = 1")
+    announced.announce(subscription, 5.0, None)
+    assert announced.digest == digest_of([])
+    announced.take_subscriptions()
+    assert announced.digest == digest_of([subscription.hash])

@@ -18,6 +18,7 @@ from roamcast.node.routing.hierarchical import HierarchicalForwarding
 from tests.node.support import histories
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.tree_world import TreeWorld
+from tests.support.examples import examples
 
 BLACK, GRAY = parse('kind = "black"'), parse('kind = "gray"')
 # Figure 1 of the mobile environment paper in small: root 0; 1 and 2 below it, 3 and 4 below 1, 5 below 2
@@ -36,7 +37,7 @@ def world_of(strategy):
 
 
 def path_of(world, node, attributes):
-    """The links that an event of this node crosses, and who gets it."""
+    """Publish an event, and return the links that it crosses and the nodes that deliver it."""
     for core in world.cores:
         core.sent.clear()
         core.delivered.clear()
@@ -62,20 +63,20 @@ def test_event_forwarding_sends_events_everywhere_and_subscriptions_nowhere():
 
 def test_hierarchical_subscriptions_go_up_and_events_up_and_down():
     world = world_of(HierarchicalForwarding)
-    told = {
+    announcing = {
         (core.local.node, link.other_end(core.local.node))
         for core in world.cores
         for link, state in core.routing.links.items()
         if state.filters
     }
-    assert told == {(3, 1), (4, 1), (1, 0), (5, 2), (2, 0)}
+    assert announcing == {(3, 1), (4, 1), (1, 0), (5, 2), (2, 0)}
     assert path_of(world, 4, {"kind": "black"}) == ([(0, 2), (1, 0), (1, 3), (2, 5), (4, 1)], [3, 5])
     # up to the root for nothing
     assert path_of(world, 3, {"kind": "gray"}) == ([(1, 0), (1, 4), (3, 1)], [4])
     assert path_of(world, 0, {"kind": "none"}) == ([], [])
 
 
-def test_hierarchical_turns_round_when_the_root_is_another():
+def test_hierarchical_subscriptions_follow_a_new_root():
     world = TreeWorld(4, strategy=HierarchicalForwarding, edges=[(1, 2), (2, 3)])
     for core in world.cores:
         core.attach("c")
@@ -95,59 +96,59 @@ def test_hierarchical_turns_round_when_the_root_is_another():
 
 
 @pytest.mark.parametrize("forwarding", ["identity", "covering", "simple", "merging"])
-@settings(max_examples=60, deadline=None)
+@settings(max_examples=examples(60), deadline=None)
 @given(histories.wide)
 def test_hierarchical_tables_equal_those_from_scratch(forwarding, history):
-    class Below(histories.History):
-        """What a node tells: its parent all that is wanted below it, others nothing."""
+    class Subtrees(histories.History):
+        """A node announces its subtree's filters, and only to its parent."""
 
         def told(self, node, to, forwarding):
             if self.world.script.parent(node) != to:
                 return {}
-            wanted = dict(self.local(node))
+            needed = dict(self.local(node))
             for other in self.world.neighbors(node):
                 if other != to:
-                    wanted |= self.told(other, node, forwarding)
-            return histories.forwarded(wanted, forwarding)
+                    needed |= self.told(other, node, forwarding)
+            return histories.forwarded(needed, forwarding)
 
-    histories.run(history, Strawman, forwarding, make=Below, strategy=HierarchicalForwarding)
+    histories.run(history, Strawman, forwarding, make=Subtrees, strategy=HierarchicalForwarding)
 
 
-@settings(max_examples=40, deadline=None)
+@settings(max_examples=examples(40), deadline=None)
 @given(histories.wide)
 def test_event_forwarding_reaches_all_after_any_history(history):
-    class NothingTold(histories.History):
+    class NoSubscriptions(histories.History):
         def contested(self):
             return []
 
         def check_owed(self):
-            """Nobody asks, so nothing is replayed."""
+            """Event forwarding has no backfill."""
 
         def check_tables(self):
             for core in self.world.cores:
                 assert set(core.routing.links) == set(self.world.script.neighbors[core.local.node].values())
 
-    histories.run(history, Strawman, make=NothingTold, strategy=EventForwarding)
+    histories.run(history, Strawman, make=NoSubscriptions, strategy=EventForwarding)
 
 
 # ---- over the radio
 def radio(nodes, **config):
     world = RadioWorld(nodes, seed=4, **config)
     world.link(*range(nodes), 0)
-    got = {}
+    received = {}
     for node, broker in world.brokers.items():
-        got[node] = []
-        broker.attach("c", got[node].append)
+        received[node] = []
+        broker.attach("c", received[node].append)
         broker.subscribe("c", "x > 0" if node % 2 else "x > 5")
     world.run(10.0)
-    return world, got
+    return world, received
 
 
 @pytest.mark.parametrize(
     "config", [{"strategy": "hierarchical"}, {"strategy": "event"}, {"strategy": "flood", "tree": "none"}]
 )
 def test_over_the_radio_every_subscriber_gets_every_event_once(config):
-    world, got = radio(8, loss=0.05 if config["strategy"] != "flood" else 0.0, **config)
+    world, received = radio(8, loss=0.05 if config["strategy"] != "flood" else 0.0, **config)
     for node, broker in world.brokers.items():
         broker.publish("c", {"x": node})
         world.run(0.5)
@@ -155,13 +156,13 @@ def test_over_the_radio_every_subscriber_gets_every_event_once(config):
     world.run(12.0)
     world.brokers[0].publish("c", {"x": 9})
     world.run(2.0)
-    for node, events in got.items():
+    for node, events in received.items():
         expected = [x for x in (*range(8), 9) if x > (0 if node % 2 else 5)]
         assert sorted(event.attributes["x"] for event in events) == expected
 
 
-def test_flooding_is_one_broadcast_a_node_and_nothing_of_a_tree():
-    world, got = radio(8, strategy="flood", tree="none")
+def test_flooding_takes_one_broadcast_per_node():
+    world, received = radio(8, strategy="flood", tree="none")
     world.records.clear()
     world.brokers[0].publish("c", {"x": 6})
     world.run(1.0)
@@ -188,47 +189,47 @@ def test_messages_off_the_tree_travel_where_there_is_no_tree():
 
 
 def test_an_event_too_large_to_flood_is_recorded_and_stays_here():
-    world, got = radio(3, strategy="flood", tree="none")
+    world, received = radio(3, strategy="flood", tree="none")
     world.brokers[1].publish("c", {"x": 6}, b"." * flooding.MAX_EVENT_BYTES)
     world.run(1.0)
-    assert [len(events) for events in got.values()] == [0, 1, 0]
+    assert [len(events) for events in received.values()] == [0, 1, 0]
     assert [record["limit"] for record in world.of_kind("limit_reached")] == [flooding.MAX_EVENT_BYTES]
 
 
 @pytest.mark.parametrize(("left", "reached"), [(1, 1), (0, 0)])
 def test_a_flooded_event_is_repeated_until_its_hops_are_used_up(left, reached):
-    world, got = radio(2, strategy="flood", tree="none")
+    world, received = radio(2, strategy="flood", tree="none")
     event = wire.Event(9, 1, 1, 0.0, flooding.MAX_HOPS - left, {"x": 6}, b"")
     world.brokers[1].routing.hop_handlers[wire.Flood](world.brokers[0].local, wire.Flood(event))
     world.run(1.0)
-    assert (len(got[1]), len(got[0])) == (1, reached)
+    assert (len(received[1]), len(received[0])) == (1, reached)
 
 
-def test_hierarchical_forwarding_replays_to_a_new_parent_what_a_subtree_published_meanwhile():
-    """Nobody below wants the event, and subscriptions never come down: only the change of parent can bring it up."""
+def test_a_new_parent_gets_backfill():
+    """Subscriptions never travel down, so only the change of parent can trigger the backfill."""
     world = RadioWorld(3, strategy="hierarchical")
     world.link(1, 2)
-    got = []
-    world.brokers[0].attach("c", got.append)
+    received = []
+    world.brokers[0].attach("c", received.append)
     world.brokers[0].subscribe("c", parse("x = 6"))
     world.brokers[1].attach("c", lambda event: None)
     world.run(12.0)
     world.brokers[1].publish("c", {"x": 6})
     world.link(0, 2)  # 1 led, and now hangs below its former child
     world.run(5.0)
-    assert len(got) == 1
+    assert len(received) == 1
 
 
 @pytest.mark.parametrize(("config", "rebroadcast"), [({}, 600), ({"flood_rate": 10}, 20)])
 def test_flooding_has_a_rate_limit_only_if_one_is_set(config, rebroadcast):
-    world, got = radio(2, strategy="flood", tree="none", **config)
+    world, received = radio(2, strategy="flood", tree="none", **config)
     receive, sender = world.brokers[1].routing.hop_handlers[wire.Flood], world.brokers[0].local
     receive(sender, wire.Flood(wire.Unsub(())))
     for sequence in range(600):
         receive(sender, wire.Flood(wire.Event(9, 1, sequence, 0.0, 3, {"x": 6}, b"")))
         world.run(0.0001)
     world.run(1.0)
-    assert (len(got[1]), len(got[0])) == (600, rebroadcast)
+    assert (len(received[1]), len(received[0])) == (600, rebroadcast)
     assert [record["name"] for record in world.of_kind("limit_reached")] == list(config)
 
 
@@ -242,13 +243,13 @@ def test_flooding_has_a_rate_limit_only_if_one_is_set(config, rebroadcast):
         ({"strategy": "flood"}, "strategy"),
     ],
 )
-def test_parts_that_do_not_go_together_are_refused(config, key):
+def test_incompatible_components_are_rejected(config, key):
     assert next(NodeConfig(**config).mismatches())[0] == key
     with pytest.raises(ValueError, match=key):
         RadioWorld(1, **config)
 
 
-def test_every_part_goes_with_the_tree():
+def test_compatible_components_are_accepted():
     for reconcile in RECONCILERS:
         assert not list(NodeConfig(reconcile=reconcile).mismatches())
     # the default is one of them: who chooses a strategy need not choose a protocol

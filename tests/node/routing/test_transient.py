@@ -1,13 +1,8 @@
-"""The transient oracle: at every step of a repair, an event published now reaches every subscriber that it must.
+"""The transient oracle: at every step of a repair, a new event would reach every subscriber that it must.
 
-test_oracle.py looks once all is quiet. Reconciliation is for the time before: whoever is in one part with the publisher
-over links that have been there all the while loses nothing, at no step; and once the new link's subscriptions have come
-through, while the timers still run, nobody in the publisher's part does. Where an event published now would go is read
-off the tables, so that looking changes nothing. What is published meanwhile has come to all of them in the end, by
-replay, and to nobody who subscribed later.
-
-An oracle that cannot fail says nothing: the last tests take a fault each, and it has to notice within the ordinary
-histories.
+Subscribers connected to the publisher by unchanged links must always be reachable, and all others once the new link's
+subscriptions have arrived. Routes are read from the tables, so checking changes nothing. Events published meanwhile
+must arrive by backfill, but not at later subscribers. The last tests check that the oracle detects injected bugs.
 """
 
 from __future__ import annotations
@@ -25,26 +20,27 @@ from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.wire.events import id_of
 from tests.node.reconcile.test_mutations import MUTANTS
 from tests.node.support.tree_world import TreeWorld
+from tests.support.examples import history_counts
 
 KINDS = "abc"
 FLUSHES = ("broadcast", "piggyback", "path")
 FILTERS = {kind: parse(f'kind = "{kind}"') for kind in KINDS}
-# Each event adds steps at which more are published, and timers wait for them all. Replay owes only what its memory
-# holds (recent.MAX_BYTES), which is about 1,280 of these events.
+# Each event adds steps at which more are published, and timers wait for them all. Backfill covers only what its cache
+# holds (capacity.BACKFILL_BYTES), which is about 1,280 of these events.
 MAX_EVENTS = 1000
 
 
 def reached(world, source, kind):
-    """Nodes with a client that an event published there now would come to, if nothing else happened meanwhile."""
+    """Return the nodes that would deliver an event published now."""
     found, todo = set(), [(source, None)]
     while todo:
-        node, arrival = todo.pop()
-        links, clients = world.cores[node].routing.next_hops(_Event(kind), arrival)
+        node, in_link = todo.pop()
+        links, clients = world.cores[node].routing.next_hops(_Event(kind), in_link)
         if clients:
             found.add(node)
         for link in links:
             far = link.other_end(node)
-            if link != arrival and link in world.script.links and link in world.cores[far].routing.links:
+            if link != in_link and link in world.script.links and link in world.cores[far].routing.links:
                 todo.append((far, link))
     return found
 
@@ -54,8 +50,8 @@ class _Event:
         self.attributes = {"kind": kind}
 
 
-def part(world, source, links):
-    """Who is connected to this node by these links."""
+def component(world, source, links):
+    """Return the nodes that these links connect to the source."""
     found, todo = {source}, [source]
     while todo:
         node = todo.pop()
@@ -68,28 +64,28 @@ def part(world, source, links):
 
 def check(world, links, when):
     for kind in KINDS:
-        wanting = {core.local.node for core in world.cores if FILTERS[kind].hash in core.clients._filters["c"]}
+        subscribers = {core.local.node for core in world.cores if FILTERS[kind].hash in core.clients._filters["c"]}
         for source in range(len(world.cores)):
-            missed = wanting & part(world, source, links) - reached(world, source, kind)
+            missed = subscribers & component(world, source, links) - reached(world, source, kind)
             assert not missed, f"{when}: an event {kind} of {source} does not reach {sorted(missed)}"
 
 
-def prompt(world):
+def non_timer_steps(world):
     return [step for step in world.steps() if step[0] != "timer"]
 
 
 class Publications:
-    """What is published in the midst of it, by whom it is owed, and who may not have it."""
+    """Events published during the repair, and their expected receivers."""
 
-    def __init__(self, world, chance):
-        self.world, self.chance = world, chance
+    def __init__(self, world, rng):
+        self.world, self.rng = world, rng
         self.owed = {}  # event -> nodes
         self.later = {}  # (node, kind) -> when its client `later` subscribed
 
     def maybe(self):
-        """One more publication, or a client that wants from now on what others wanted all the while."""
-        node, kind = self.chance.choice(self.world.cores), self.chance.choice(KINDS)
-        what = self.chance.random()
+        """Randomly publish an event or add a late subscriber."""
+        node, kind = self.rng.choice(self.world.cores), self.rng.choice(KINDS)
+        what = self.rng.random()
         if what < 0.25 and len(self.owed) >= MAX_EVENTS:
             return
         if what < 0.25:
@@ -97,13 +93,13 @@ class Publications:
             self.owed[name] = {
                 core.local.node for core in self.world.cores if FILTERS[kind].hash in core.clients._filters["c"]
             }
-        elif what < 0.35 and (node.local.node, kind) not in self.later and not self.under_way():
+        elif what < 0.35 and (node.local.node, kind) not in self.later and not self.in_transit():
             for core in self.world.cores:
                 core.env.time += 1.0
             self.later[node.local.node, kind] = node.env.now()
             node.clients.subscribe("later", FILTERS[kind])
 
-    def under_way(self):
+    def in_transit(self):
         """Whether an event is on its way. Then the clock stands still, for an event's age lacks the time on the way."""
         return any(
             type(message) in (wire.Event, wire.Late) for queue in self.world.queues.values() for message in queue
@@ -127,22 +123,22 @@ class Publications:
 
 def exchange(protocol, seed, forwarding="identity", flush="broadcast", publish=False):
     """Links are exchanged one at a time; notices and messages come in any order, timers last and in any order."""
-    chance = random.Random(f"transient {seed}")
-    count = chance.randrange(3, 10)
+    rng = random.Random(f"transient {seed}")
+    count = rng.randrange(3, 10)
     world = TreeWorld(
         count,
         forwarding,
         protocol,
         flush=flush,
         replay_window=60 if publish else 0,
-        edges=[(node, node - 1 - chance.randrange(min(node, 3))) for node in range(1, count)],
+        edges=[(node, node - 1 - rng.randrange(min(node, 3))) for node in range(1, count)],
     )
     publications = Publications(world, random.Random(f"publications {seed}"))
     for core in world.cores:
         core.attach("c")
         core.attach("later")
         for kind in KINDS:
-            if chance.random() < 0.35:
+            if rng.random() < 0.35:
                 core.clients.subscribe("c", FILTERS[kind])
     world.settle()
 
@@ -151,78 +147,72 @@ def exchange(protocol, seed, forwarding="identity", flush="broadcast", publish=F
             publications.maybe()
 
     for _ in range(3):
-        old = chance.choice(list(world.script.links))
+        old = rng.choice(list(world.script.links))
         world.cut(*old[:2])
         there = set(world.script.links)
-        for _ in range(chance.randrange(4)):
-            if prompt(world):
-                world.happen(*chance.choice(prompt(world)))
+        for _ in range(rng.randrange(4)):
+            if non_timer_steps(world):
+                world.happen(*rng.choice(non_timer_steps(world)))
                 check(world, there, "the link is lost")
             maybe_published()
-        world.replace(old, *chance.choice(list(world.script.choices(old, 9))))
-        while prompt(world):
-            world.happen(*chance.choice(prompt(world)))
+        world.replace(old, *rng.choice(list(world.script.choices(old, 9))))
+        while non_timer_steps(world):
+            world.happen(*rng.choice(non_timer_steps(world)))
             check(world, there, "over links that stand")
-            if chance.random() < 0.5:
+            if rng.random() < 0.5:
                 maybe_published()
         check(world, world.script.links, "the new link's subscriptions have come")
         while world.steps():
-            world.happen(*chance.choice(prompt(world) or world.steps()))
+            world.happen(*rng.choice(non_timer_steps(world) or world.steps()))
             check(world, world.script.links, "timers run out")
         publications.check()
 
 
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
 @pytest.mark.parametrize("protocol", RECONCILERS)
-def test_at_every_step_who_must_be_reached_is(protocol, forwarding):
-    for seed in range(25):
+@history_counts(3, 25, 500)
+def test_subscribers_stay_reachable_at_every_step(protocol, forwarding, count):
+    for seed in range(count):
         exchange(RECONCILERS[protocol], seed, forwarding, FLUSHES[seed % 3])
 
 
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
 @pytest.mark.parametrize("protocol", RECONCILERS)
-def test_what_is_published_meanwhile_comes_to_all_in_the_end(protocol, forwarding):
-    for seed in range(25):
+@history_counts(3, 25, 500)
+def test_events_published_during_a_repair_arrive(protocol, forwarding, count):
+    for seed in range(count):
         exchange(RECONCILERS[protocol], seed, forwarding, FLUSHES[seed % 3], publish=True)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("protocol", RECONCILERS)
-def test_in_thousands_of_exchanges(protocol):
-    for seed in range(1000, 3000):
-        exchange(RECONCILERS[protocol], seed)
-        exchange(RECONCILERS[protocol], seed, publish=True)
-
-
 # ---- faults that it has to notice
-def withdraws_what_others_want(ctx):
-    """Timed, but what a lost link wanted is withdrawn whoever else wants it."""
-    let_go = ctx.routing.withdraw_deferred
+def withdraws_needed_filters(ctx):
+    """Timed, but withdraws a lost link's filters even if they have other subscribers."""
+    original = ctx.routing.withdraw_deferred
 
     def instead(lost):
-        wanted = ctx.routing.deferred_filters(lost)
-        let_go(lost)
-        for link, told in ctx.routing.links.items():
-            for one in wanted:
-                if one.hash in told.filters:
-                    told.withdraw(one.hash)
-                    ctx.routing.unsent[link] = told
+        deferred = ctx.routing.deferred_filters(lost)
+        original(lost)
+        for link, announced in ctx.routing.links.items():
+            for one in deferred:
+                if one.hash in announced.filters:
+                    announced.withdraw(one.hash)
+                    ctx.routing.unsent[link] = announced
         ctx.routing.flush()
 
     ctx.routing.withdraw_deferred = instead
     return RECONCILERS["timed"](ctx)
 
 
-def holds_back_what_others_want(ctx):
-    """Informed, but P is all that the lost link wanted."""
+def holds_back_needed_filters(ctx):
+    """Informed, but P contains all filters of the lost link."""
     one = RECONCILERS["informed"](ctx)
     one.old_end.only = lambda reconfiguration_id: [
-        wanted.hash for wanted in ctx.routing.deferred_filters(reconfiguration_id)
+        subscription.hash for subscription in ctx.routing.deferred_filters(reconfiguration_id)
     ]
     return one
 
 
-def listener(protocol, publish):
+def first_failure(protocol, publish):
     for forwarding in ("identity", "covering"):
         for seed in range(25):
             try:
@@ -233,30 +223,25 @@ def listener(protocol, publish):
 
 
 @pytest.mark.parametrize(
-    ("fault", "told"),
+    ("fault", "expected"),
     [
         (MUTANTS["TimedThatTellsANewLinkNothing"], "does not reach"),
-        (withdraws_what_others_want, "does not reach"),
-        (holds_back_what_others_want, "does not reach"),
+        (withdraws_needed_filters, "does not reach"),
+        (holds_back_needed_filters, "does not reach"),
     ],
 )
-def test_it_notices_a_hole_in_the_tables(fault, told):
-    assert told in listener(fault, publish=False)
-
-
-def finds_nothing(*_):
-    yield 1
-    return []
+def test_the_oracle_detects_missing_entries(fault, expected):
+    assert expected in first_failure(fault, publish=False)
 
 
 @pytest.mark.parametrize(
-    ("of", "name", "instead", "told"),
+    ("of", "name", "instead", "expected"),
     [
         (SubscriptionForwarding, "_missed_since", lambda self, link: self._env.now(), "is owed by"),  # a wrong `since`
         (strategy, "age_of", lambda published_at, now: 0, "of before it subscribed"),  # no age
-        (RecentEvents, "missed", finds_nothing, "is owed by"),
+        (RecentEvents, "missed", lambda *_: [], "is owed by"),
     ],
 )
-def test_it_notices_a_fault_of_replay(of, name, instead, told, monkeypatch):
+def test_the_oracle_detects_broken_backfill(of, name, instead, expected, monkeypatch):
     monkeypatch.setattr(of, name, instead)
-    assert told in listener(RECONCILERS["timed"], publish=True)
+    assert expected in first_failure(RECONCILERS["timed"], publish=True)

@@ -32,7 +32,7 @@ def up(world, node):
     return world.brokers[node].tree.new.parent
 
 
-# ---- healing ----------------------------------------------------------------------------------------
+# ---- healing
 def test_the_bound_is_that_of_the_thesis():
     assert bound(config(11, lease=5.0)) == pytest.approx(4 * 5 + 10 * (2 * LONGEST - SHORTEST))
 
@@ -84,13 +84,13 @@ def test_a_child_that_does_not_answer_blocks_no_place():
     assert sorted(link.high for link in world.root.tree.new.children) == [1, 2]
 
 
-# ---- joining ----------------------------------------------------------------------------------------
-@pytest.mark.parametrize("most", [1, 2, 4])
-def test_joins_keep_the_degree_and_no_timer_runs_out(most):
-    world = settled(12, config(12, max_children=most), most)
+# ---- joining
+@pytest.mark.parametrize("max_children", [1, 2, 4])
+def test_joins_keep_the_degree_and_no_timer_runs_out(max_children):
+    world = settled(12, config(12, max_children=max_children), max_children)
     world.run(3 * world.config.lease)
     assert world.flaw() is None and not world.lost and not world.dropped
-    assert max(len(broker.tree.new.children) for broker in world.brokers) == most
+    assert max(len(broker.tree.new.children) for broker in world.brokers) == max_children
 
 
 def test_no_broker_joins_below_the_stated_height():
@@ -132,7 +132,7 @@ def test_pointers_that_lead_in_a_circle_are_not_followed_forever():
     assert asked == [0, 1, 1]
 
 
-# ---- exchanges --------------------------------------------------------------------------------------
+# ---- exchanges
 def test_one_recolor_announces_an_exchange_and_the_next_activates_it():
     """Figure 4.19."""
     world, outcomes = chain(3), []
@@ -219,7 +219,7 @@ def test_a_subscription_that_meets_recolor_goes_on_in_its_color():
     assert all(table.inner.snapshot() for table in (world.root.routing.old, world.root.routing.current))
 
 
-# ---- bad input --------------------------------------------------------------------------------------
+# ---- bad input
 @pytest.mark.parametrize(
     ("cycle", "old", "outcome"),
     [
@@ -234,7 +234,7 @@ def test_a_subscription_that_meets_recolor_goes_on_in_its_color():
         ((1, 2, 0), 0, "refused"),
     ],
 )
-def test_a_cycle_that_is_none_changes_nothing(cycle, old, outcome):
+def test_an_invalid_cycle_changes_nothing(cycle, old, outcome):
     world, outcomes = chain(4), []
     before = world.parents(NEW)
     world.brokers[1].tree.exchange(cycle, old, outcomes.append)
@@ -309,7 +309,7 @@ COLORED = {"tree": "colored", "strategy": "colored", "diameter": 5, "lease": 2.0
 
 
 @pytest.mark.parametrize(
-    ("node", "others", "said"),
+    ("node", "others", "message"),
     [
         ({"tree": "maodv"}, {}, 'which has no colors; use node.tree = "colored"'),
         ({"strategy": "leased"}, {}, 'which does not route by color; use node.strategy = "colored"'),
@@ -322,21 +322,21 @@ COLORED = {"tree": "colored", "strategy": "colored", "diameter": 5, "lease": 2.0
         ({}, {"workload": {"roam": [3]}}, "a handoff needs one tree"),
     ],
 )
-def test_what_cannot_work_is_refused(node, others, said):
+def test_invalid_settings_are_rejected(node, others, message):
     scenario = {"hosts": {"count": 6}, "mobility": {"model": "random_waypoint", "area": [300, 300]}}
     scenario["run"] = {"duration": 60}
     topologies.build(scenario | {"node": COLORED})
     with pytest.raises(topologies.ScenarioError) as refused:
         topologies.build(scenario | {"node": COLORED | node} | others)
-    assert said in str(refused.value)
+    assert message in str(refused.value)
 
 
-def test_other_routing_is_not_told_to_use_the_colored_tree():
-    ((_, _, cure),) = NodeConfig(tree="none").mismatches()
-    assert "colored" not in cure
+def test_the_colored_tree_is_not_suggested_for_other_strategies():
+    ((_, _, remedy),) = NodeConfig(tree="none").mismatches()
+    assert "colored" not in remedy
 
 
-# ---- whole brokers over radio -----------------------------------------------------------------------
+# ---- whole brokers over radio
 class Ring(RadioWorld):
     """Six brokers in a ring, each subscribed to everything."""
 

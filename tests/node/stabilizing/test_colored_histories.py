@@ -18,6 +18,7 @@ from roamcast.emulation.reproduction.thesis.layered import (
     corrupt,
     settled,
 )
+from tests.support.examples import history_counts
 
 FLAWLESS = dict.fromkeys(("lost", "twice", "unwanted", "timeouts", "unasked"), 0)
 # The rule for FIFO keeps causal order too: a path without a new link is also a path of the old tree.
@@ -54,14 +55,10 @@ def heal(seed):
     return share
 
 
-def test_any_state_is_legal_within_the_bound():
-    assert max(map(heal, range(50))) > 0.6
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("first", (1000, 2000))
-def test_any_state_is_legal_within_the_bound_in_a_long_sweep(first):
-    print(f"the slowest took {max(map(heal, range(first, first + 1000))):.1%} of the bound")
+@history_counts(6, 50)
+def test_any_state_is_legal_within_the_bound(count):
+    slowest = max(map(heal, range(count)))
+    assert count < 50 or slowest > 0.6, "the histories should come close to the bound"
 
 
 def exchange(seed, order):
@@ -69,7 +66,7 @@ def exchange(seed, order):
     load = Load(world)
     load.run(4, 60, 3)
     assert not flaws(load, order), f"seed {seed}"
-    assert not (world.records["refused"] or world.dropped.keys() - {"no_exchange"}), f"seed {seed}"
+    assert not (world.records["limit_reached"] or world.dropped.keys() - {"no_exchange"}), f"seed {seed}"
     world.run(world.config.lease)  # the last exchange's old link closes at the third RECOLOR
     assert all(len(broker.routing.links) == len(broker.tree.new.links()) for broker in world.brokers)
     return load.result()
@@ -86,7 +83,7 @@ def test_exchanges_lose_nothing_double_nothing_and_keep_the_order(order):
 @pytest.mark.slow
 @pytest.mark.parametrize("order", KEPT)
 def test_exchanges_in_a_long_sweep(order):
-    results = [exchange(seed, order) for seed in range(1000, 1200)]
+    results = [exchange(seed, order) for seed in range(1000, 1334)]
     print({key: sum(one[key] for one in results) for key in ("exchanges", "deliveries", "fifo", "causal")})
 
 

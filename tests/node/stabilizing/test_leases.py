@@ -14,8 +14,9 @@ from roamcast.node.routing.damage import Damage
 from roamcast.node.schema import stabilization
 from roamcast.node.schema.stabilization import Timing
 from roamcast.node.stabilizing.renewals import Renewals
-from tests.node.support import healing
-from tests.node.support.healing import ALGORITHMS, EPSILON, FAST, REFRESH, SLOW, World
+from tests.node.support import lease_oracle
+from tests.node.support.lease_oracle import ALGORITHMS, EPSILON, FAST, REFRESH, SLOW, World
+from tests.support.examples import history_counts
 
 ONE, TWO, WIDE = parse("x = 1"), parse("x = 2"), parse("x > 0")
 TIMES = Timing(lease=100, refresh=30, diameter=4, hop_delay_min=0.5, hop_delay_max=2)
@@ -67,12 +68,12 @@ def test_table_3_1(refresh, lease, stated):
 
 
 def test_a_short_lease_is_refused_with_the_least_that_would_do():
-    def cures(lease, **more):
+    def remedies(lease, **more):
         config = NodeConfig(strategy="leased", **TIMES._replace(lease=lease)._asdict(), **more)
-        return [cure for _, _, cure in config.mismatches()]
+        return [remedy for _, _, remedy in config.mismatches()]
 
-    assert cures(36) == cures(30) == ["use at least 36.001"]
-    assert cures(36.001) == cures(30, forwarding="flooding") == []
+    assert remedies(36) == remedies(30) == ["use at least 36.001"]
+    assert remedies(36.001) == remedies(30, forwarding="flooding") == []
 
 
 @pytest.mark.parametrize("margin", [0.002, -0.002])
@@ -97,7 +98,7 @@ def test_no_bound_below_two_leases_and_a_crossing_would_hold(forwarding, variant
     world.run(2 * world.config.lease + (0 if forwarding == "flooding" else 3 * SLOW) - 0.001)
     assert any(len(core.routing.table) for core in world.cores)
     world.run(world.bound - world.time)
-    world.stays_right(1)
+    world.assert_correct_for(1)
 
 
 def test_a_table_full_of_wrong_entries_loses_no_event_and_heals(monkeypatch):
@@ -108,7 +109,7 @@ def test_a_table_full_of_wrong_entries_loses_no_event_and_heals(monkeypatch):
     assert len(far.routing.table) == 20 + 1 and [kind for kind, _ in far.records] == ["limit_reached"]
     near.subscribe("a", ONE, phase=0)
     assert not lost_events(world, 1, 2 * world.bound)  # the wrong entries expire, and then the wildcard
-    world.stays_right(3)
+    world.assert_correct_for(3)
 
 
 # ---- the rules
@@ -157,9 +158,9 @@ def test_renewals_per_refresh_period(forwarding, per_period):
 
 def test_the_rule_as_printed_loses_events_without_any_fault():
     class AsPrinted(Renewals):
-        def renewed(self, wanted, since):
+        def renewed(self, subscription, since):
             if sum((hop, key) not in self._leases.stale for hop, key in self._leases.entries()) == 1:  # i = 0
-                self._told.again[wanted.hash] = wanted
+                self._announced.to_repeat[subscription.hash] = subscription
 
     def lost(rule, seed):
         world = chain(2, seed)
@@ -176,7 +177,7 @@ def test_the_rule_as_printed_loses_events_without_any_fault():
 
 
 @pytest.mark.parametrize(("forwarding", "recent"), [("identity", ONE), ("covering", WIDE)])
-def test_replay_reaches_past_a_broker_that_has_just_subscribed_itself(forwarding, recent):
+def test_backfill_passes_a_broker_that_has_just_subscribed(forwarding, recent):
     world = chain(3, forwarding=forwarding, variant=2, replay_window=10.0)
     world.run(1)
     world.cut(2)
@@ -231,37 +232,35 @@ def test_a_wrong_cover_silences_an_intact_subscription_only_in_variant_2(forward
 
 def untouched_history(seed, faults, **config):
     """One subscription stays while others come and go. Faults spare only the entries that cover it, and clocks."""
-    world = healing.drawn(seed, **config)
-    chance = world.chance
-    chance.choice(world.cores).subscribe("steady", ONE)
+    world = lease_oracle.drawn(seed, **config)
+    rng = world.rng
+    rng.choice(world.cores).subscribe("steady", ONE)
     world.run(world.crossing + EPSILON)
 
     def damage_others(core):
         for hop, filters in list(core.routing.snapshot().items()):
             others = [key for key, one in filters.items() if not covers(one, ONE)]
             for key in others:
-                if chance.random() < 0.5:
+                if rng.random() < 0.5:
                     core.routing.leases.flip(hop, key)
-            kept = {key: one for key, one in filters.items() if key not in others or chance.random() < 0.5}
+            kept = {key: one for key, one in filters.items() if key not in others or rng.random() < 0.5}
             core.routing.restore(hop, kept)
 
     due = []
     for _ in range(40):
-        if chance.random() < 0.25:
+        if rng.random() < 0.25:
             world.happen([world.toggle_subscription, *([world.add_entry, damage_others] if faults else [])])
-        due += [one for one in world.publish(chance.randrange(len(world.cores)), 1) if one[2] == "steady"]
+        due += [one for one in world.publish(rng.randrange(len(world.cores)), 1) if one[2] == "steady"]
         world.run(0.15)
     world.run(world.crossing)
     assert [world.delivered[one] for one in due] == [1] * 40, seed
 
 
 # ---- random histories
-def histories(few, many):
-    return pytest.mark.parametrize("count", [few, pytest.param(many, marks=pytest.mark.slow)])
 
 
 @each_algorithm
-@histories(20, 1000)
+@history_counts(4, 20)
 def test_an_untouched_subscription_misses_nothing(forwarding, variant, count):
     """Variant 1 promises this during a repair, variant 2 only without faults."""
     for seed in range(count):
@@ -269,35 +268,35 @@ def test_an_untouched_subscription_misses_nothing(forwarding, variant, count):
 
 
 @each_algorithm
-@histories(20, 1000)
+@history_counts(4, 20)
 def test_without_faults_no_change_waits_for_a_lease(forwarding, variant, count):
     for seed in range(count):
-        world = healing.drawn(seed, forwarding=forwarding, variant=variant)
+        world = lease_oracle.drawn(seed, forwarding=forwarding, variant=variant)
         for _ in range(8):
             world.happen([world.toggle_subscription, world.toggle_subscription, world.exchange_link])
             world.run(world.crossing + EPSILON)
-            world.stays_right(2 * world.chance.random())
+            world.assert_correct_for(2 * world.rng.random())
 
 
 @each_algorithm
-@histories(100, 10_000)
+@history_counts(20, 100)
 def test_any_damage_heals_within_the_bound(forwarding, variant, count):
     for seed in range(count):
-        healing.history(seed, forwarding=forwarding, variant=variant)
+        lease_oracle.history(seed, forwarding=forwarding, variant=variant)
 
 
 @pytest.mark.parametrize(("field", "factor"), [("lease", 0.5), ("diameter", 0)])
 def test_the_oracle_notices_a_bound_that_lacks_a_term(field, factor):
-    class Hasty(World):
-        def __init__(self, parents, chance, **config):
-            super().__init__(parents, chance, **config)
+    class ShortBound(World):
+        def __init__(self, parents, rng, **config):
+            super().__init__(parents, rng, **config)
             times = Timing(self.config.lease, REFRESH, len(parents), FAST, SLOW)
             wrong = times._replace(**{field: getattr(times, field) * factor})
             self.bound = stabilization.leased_bound(wrong, "identity").seconds
 
     with pytest.raises(AssertionError):
         for seed in range(2000):
-            healing.history(seed, Hasty)
+            lease_oracle.history(seed, ShortBound)
 
 
 @pytest.mark.parametrize("wrong", [["x in [1, 2, 3, 4]"], ["x in [1, 2]", "x in [3, 4]"]])
@@ -310,8 +309,8 @@ def test_a_merger_outlives_the_wrong_entries_that_stood_in_for_its_constituents(
         for text in wrong:
             world.cores[1].inject("ghost", parse(text))
         world.run(world.bound + EPSILON)
-        world.stays_right(world.config.lease)
+        world.assert_correct_for(world.config.lease)
 
 
 def test_the_history_in_which_a_forged_entry_equals_a_merger():
-    healing.history(4354, forwarding="merging", variant=1)
+    lease_oracle.history(4354, forwarding="merging", variant=1)

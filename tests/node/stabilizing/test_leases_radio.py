@@ -8,7 +8,7 @@ import pytest
 
 from roamcast.node.routing.damage import Damage
 from tests.node.support import roaming_world
-from tests.node.support.healing import ALGORITHMS
+from tests.node.support.lease_oracle import ALGORITHMS
 from tests.node.support.radio_world import RadioWorld
 
 LEASED = {"strategy": "leased", "lease": 2.0, "refresh": 1.0}
@@ -51,7 +51,7 @@ def test_brokers_heal_after_damage_and_a_new_link(forwarding, variant):
 @pytest.mark.parametrize(
     "config", [{"forwarding": name} for name in ("simple", "identity", "merging")] + [{"hierarchical": True}]
 )
-def test_events_published_during_a_repair_are_replayed(config):
+def test_events_published_during_a_repair_are_backfilled(config):
     world, got = row(**config)
     world.link(0, 3)
     world.run(3)
@@ -77,15 +77,15 @@ def test_old_frames_do_not_bring_a_lease_back():
     world, _ = row()
     frames, transmit = [], world.transmit
     world.transmit = lambda *frame: frames.append(frame) or transmit(*frame)
-    wanted = world.brokers[0].subscribe("c", "y = 1")
+    subscription = world.brokers[0].subscribe("c", "y = 1")
     world.run(2)
-    assert world.brokers[1].routing.table.hops_of(wanted.hash)
+    assert world.brokers[1].routing.table.hops_of(subscription.hash)
     old = [datagram for sender, _, datagram in frames if sender == 0]
-    world.brokers[0].unsubscribe("c", wanted)
+    world.brokers[0].unsubscribe("c", subscription)
     world.run(1)
     for datagram in old:
         world.brokers[1].datagram_received(datagram)
-    assert not world.brokers[1].routing.table.hops_of(wanted.hash)
+    assert not world.brokers[1].routing.table.hops_of(subscription.hash)
     world.run(1)
     drops = [one for record in world.of_kind("traffic", 1) for one in record["dropped"] if one["reason"] == "stale"]
     assert sum(one["datagrams"] for one in drops) == len(old)

@@ -13,10 +13,11 @@ from roamcast.node.filters import parse
 from roamcast.node.interfaces import TreeStatus
 from roamcast.node.routing.damage import Damage
 from roamcast.node.schema import config, stabilization
-from tests.node.support import healing, rebuilding
-from tests.node.support.healing import FAST, REFRESH, SLOW, VALUES
+from tests.node.support import lease_oracle, wrapper_oracle
+from tests.node.support.lease_oracle import FAST, REFRESH, SLOW, VALUES
 from tests.node.support.radio_world import RadioWorld
-from tests.node.support.rebuilding import FORWARDINGS, SHAPES, World
+from tests.node.support.wrapper_oracle import FORWARDINGS, SHAPES, World
+from tests.support.examples import history_counts
 
 ONE, WIDE = parse("x = 1"), parse("x > 0")
 MS = 0.001
@@ -49,8 +50,8 @@ def arrives(world, node):
 def test_the_bound_and_the_least_lease(advertisements, bound, least):
     values = config.defaults() | {"strategy": "wrapped", "advertisements": advertisements, "diameter": 4}
     assert stabilization.bound(values, 5) == bound
-    ((key, found, cure),) = NodeConfig(**values | {"lease": least}).mismatches()
-    assert (key, cure) == ("lease", f"use at least {least}.001") and "before a table is rebuilt" in found
+    ((key, found, remedy),) = NodeConfig(**values | {"lease": least}).mismatches()
+    assert (key, remedy) == ("lease", f"use at least {least}.001") and "before a table is rebuilt" in found
     assert not list(NodeConfig(**values | {"lease": least + MS}).mismatches())
 
 
@@ -157,7 +158,7 @@ def test_a_new_root_switches_one_lease_after_the_last_switch():
     until(world, lease + world.crossing + MS)
     world.set_root(1)
     until(world, 2.9 * lease)
-    assert world.cores[1].routing.newer.begun == pytest.approx(2 * lease + SLOW)
+    assert world.cores[1].routing.newer.created_at == pytest.approx(2 * lease + SLOW)
 
 
 def test_an_orphan_that_is_looking_for_a_parent_does_not_switch():
@@ -167,12 +168,12 @@ def test_an_orphan_that_is_looking_for_a_parent_does_not_switch():
     assert not world.sent
 
 
-def test_early_switches_keep_what_clients_still_want():
+def test_early_switches_keep_current_subscriptions():
     world = chain(advertisements="on")
     core = world.cores[3]
-    for wanted in (ONE, WIDE):
-        core.subscribe("a", wanted)
-        core.routing.advertise(wanted)
+    for subscription in (ONE, WIDE):
+        core.subscribe("a", subscription)
+        core.routing.advertise(subscription)
     core.unsubscribe("a", WIDE)
     core.routing.unadvertise(WIDE.hash)
     for number in range(4):
@@ -214,42 +215,44 @@ def test_every_tree_heals_with_every_broker_as_the_root(forwarding, shape):
             core.subscribe("a", parse(f"x = {core.node}"))
             world.advertise(core, parse("x in [0, 1, 2, 3, 4]"))
         world.run(world.config.lease + MS)
-        assert [core.node for core in world.cores if core.routing.newer.begun > 0] == [root], "the root switches first"
+        assert [core.node for core in world.cores if core.routing.newer.created_at > 0] == [root], (
+            "the root switches first"
+        )
         for core in world.cores:
             core.inject("ghost", WIDE)
             for what in ("tables", "clients", "flags", "clocks"):
-                core.routing.corrupt(Damage(what, world.chance, 1.0))
+                core.routing.corrupt(Damage(what, world.rng, 1.0))
         world.run(world.bound + MS)
         due = [one for core in world.cores for x in VALUES for one in world.publish(core.node, x)]
-        world.stays_right(world.config.lease)
+        world.assert_correct_for(world.config.lease)
         assert len(due) == len(world.cores) ** 2 and world.delivered == Counter(due), (parents, root)
 
 
 # ---- random histories
 @pytest.mark.parametrize("forwarding", FORWARDINGS)
-@pytest.mark.parametrize("count", [30, pytest.param(10_000, marks=pytest.mark.slow)])
+@history_counts(6, 30)
 def test_any_corruption_heals_within_the_bound(forwarding, count):
     for seed in range(count):
-        rebuilding.history(seed, forwarding)
+        wrapper_oracle.history(seed, forwarding)
 
 
 @pytest.mark.parametrize("forwarding", FORWARDINGS)
-@pytest.mark.parametrize("count", [9, pytest.param(300, marks=pytest.mark.slow)])
+@history_counts(3, 9, 250)
 def test_an_untouched_subscription_gets_every_event_once_while_tables_switch(forwarding, count):
     """Other subscriptions and advertisements come and go all the time."""
     for seed in range(count):
-        world = healing.drawn(seed, World, forwarding=forwarding, **SHAPES[seed % len(SHAPES)])
-        chance, due = world.chance, []
-        publisher, subscriber = chance.sample(world.cores, 2)
-        subscriber.subscribe("untouched", wanted := chance.choice(healing.FILTERS))
+        world = lease_oracle.drawn(seed, World, forwarding=forwarding, **SHAPES[seed % len(SHAPES)])
+        rng, due = world.rng, []
+        publisher, subscriber = rng.sample(world.cores, 2)
+        subscriber.subscribe("untouched", subscription := rng.choice(lease_oracle.FILTERS))
         world.advertise(publisher, parse("x in [0, 1, 2, 3, 4]"))
         world.run(2 * world.crossing + MS)
         while world.time < 4 * world.config.lease:
-            if chance.random() < 0.3:
+            if rng.random() < 0.3:
                 world.happen([world.toggle_subscription])
-            x = chance.choice([x for x in VALUES if wanted.matches({"x": x})])
+            x = rng.choice([x for x in VALUES if subscription.matches({"x": x})])
             due += [one for one in world.publish(publisher.node, x) if one[2] == "untouched"]
-            world.run(chance.uniform(0, 2 * SLOW))
+            world.run(rng.uniform(0, 2 * SLOW))
         world.run(world.crossing + MS)
         assert due and set(due) <= world.delivered.keys() and set(world.delivered.values()) == {1}, seed
         crossings = Counter((to, one.sequence) for _, to, one in world.sent if type(one) is wire.Event)
@@ -297,7 +300,7 @@ def test_brokers_heal_after_corruption_and_the_loss_of_the_root(forwarding, shap
         assert [one for own in broker.routing.snapshot().values() for one in own.values()] == [WIDE]
 
 
-def test_events_published_during_a_repair_are_replayed():
+def test_events_published_during_a_repair_are_backfilled():
     world = Radio()
     world.link(0, 3)
     world.run(3)

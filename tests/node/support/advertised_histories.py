@@ -13,7 +13,7 @@ from roamcast.node.routing.advertisements import AdvertisedForwarding
 from tests.node.support import histories
 from tests.node.support.histories import CLIENTS, EVENTS, History, forwarded, in_words
 
-OFFERS = [
+ADVERTISEMENTS = [
     parse(text)
     for text in (
         'kind = "a"',
@@ -39,48 +39,55 @@ class AdvertisedHistory(History):
         nodes = range(len(self.world.cores))
         node = a % len(nodes)
         if what == "advertise":
-            self.do("advertise", node, CLIENTS[b % 2], c % len(OFFERS))
+            self.do("advertise", node, CLIENTS[b % 2], c % len(ADVERTISEMENTS))
         elif what == "unadvertise":
             own = [
-                (at, client, OFFERS.index(one)) for at in nodes for client in CLIENTS for one in self.offers(at, client)
+                (at, client, ADVERTISEMENTS.index(one))
+                for at in nodes
+                for client in CLIENTS
+                for one in self.advertisements(at, client)
             ]
             if own:
                 self.do("unadvertise", *own[(a + b) % len(own)])
         else:
             if what == "publish" and not self.may_publish(node, event := EVENTS[c % len(EVENTS)]):
                 # The event follows at once, before any subscription can have been pulled.
-                matching = [number for number, one in enumerate(OFFERS) if one.matches(event)]
+                matching = [number for number, one in enumerate(ADVERTISEMENTS) if one.matches(event)]
                 self.do("advertise", node, PUBLISHER, matching[b % len(matching)])
             super().operation(what, a, b, c)
 
     def _advertise(self, node, client, number):
-        self.lines[-1] += f"  # {OFFERS[number]}"
-        self.world.cores[node].clients.advertise(client, OFFERS[number])
+        self.lines[-1] += f"  # {ADVERTISEMENTS[number]}"
+        self.world.cores[node].clients.advertise(client, ADVERTISEMENTS[number])
 
     def _unadvertise(self, node, client, number):
         """Timers may run out at any step here, so lingering guarantees nothing for events that are still owed."""
-        self.lines[-1] += f"  # {OFFERS[number]}"
-        assert self.world.cores[node].clients.unadvertise(client, OFFERS[number])
+        self.lines[-1] += f"  # {ADVERTISEMENTS[number]}"
+        assert self.world.cores[node].clients.unadvertise(client, ADVERTISEMENTS[number])
         self.owed = {name: to for name, to in self.owed.items() if self.may_publish(name.source, self.published[name])}
 
     # ---- the model
-    def offers(self, node, client):
+    def advertisements(self, node, client):
         return self.world.cores[node].clients.advertising.of(client)
 
     def may_publish(self, node, event):
-        return any(one.matches(event) for one in self.offers(node, PUBLISHER))
+        return any(one.matches(event) for one in self.advertisements(node, PUBLISHER))
 
     def advertised(self, node, to, forwarding):
         """What `node` should have advertised to its tree neighbor `to`, by hash."""
-        own = {one.hash: one for client in CLIENTS for one in self.offers(node, client)}
+        own = {one.hash: one for client in CLIENTS for one in self.advertisements(node, client)}
         beyond = [self.advertised(other, node, forwarding) for other in self.world.neighbors(node) if other != to]
         return forwarded(reduce(dict.__or__, beyond, own), forwarding)
 
     def told(self, node, to, forwarding):
         beyond = [self.told(other, node, forwarding) for other in self.world.neighbors(node) if other != to]
-        offers = [one for far in self.world.side(to, node) for client in CLIENTS for one in self.offers(far, client)]
-        wanted = reduce(dict.__or__, beyond, self.local(node))
-        return forwarded({key: f for key, f in wanted.items() if any(overlaps(f, g) for g in offers)}, forwarding)
+        advertisements = [
+            one for far in self.world.side(to, node) for client in CLIENTS for one in self.advertisements(far, client)
+        ]
+        needed = reduce(dict.__or__, beyond, self.local(node))
+        return forwarded(
+            {key: f for key, f in needed.items() if any(overlaps(f, g) for g in advertisements)}, forwarding
+        )
 
     def check_tables(self):
         for core in self.world.cores:
@@ -108,13 +115,13 @@ class AdvertisedHistory(History):
 
 def drawn(seed):
     """A history of `histories.drawn`, with advertisements at its start and between its operations."""
-    chance = random.Random(seed)
-    *shape, operations = histories.drawn(chance)
+    rng = random.Random(seed)
+    *shape, operations = histories.drawn(rng)
 
     def operation(word):
-        a, b, c, *choices = (chance.randrange(41) for _ in range(chance.randint(3, 9)))
-        return word, a, b, c, (choices, chance.randrange(13))
+        a, b, c, *choices = (rng.randrange(41) for _ in range(rng.randint(3, 9)))
+        return word, a, b, c, (choices, rng.randrange(13))
 
-    for word in chance.choices(["advertise", "unadvertise"], k=chance.randrange(10)):
-        operations.insert(chance.randint(0, len(operations)), operation(word))
-    return *shape, [operation("advertise") for _ in range(chance.randrange(4))] + operations
+    for word in rng.choices(["advertise", "unadvertise"], k=rng.randrange(10)):
+        operations.insert(rng.randint(0, len(operations)), operation(word))
+    return *shape, [operation("advertise") for _ in range(rng.randrange(4))] + operations

@@ -1,4 +1,4 @@
-"""What a member can find about hashes loses no events: filters that agree in 8 bytes, and sets whose hashes cancel."""
+"""Filter hashes: partial collisions and sets with equal XOR lose no events, and long lists of hashes are split."""
 
 from __future__ import annotations
 
@@ -9,10 +9,8 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.filters import Filter, language, parse
 from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, batches
-from tests.node import test_combinations
 from tests.node.support.exchange_world import ExchangeWorld
 from tests.node.support.radio_world import send_on_link, tree_of
-from tests.node.test_combinations import TEXTS, Ring, combinations
 
 
 @pytest.fixture(params=[0, 1], ids=["first half", "second half"])
@@ -23,23 +21,11 @@ def half_broken(request, monkeypatch):
         return blake2s(b"" if ("person" in options) == request.param else key, **options)
 
     monkeypatch.setattr(language, "blake2s", weak)
-    monkeypatch.setattr(test_combinations, "FILTERS", [parse(text) for text in TEXTS])
-
-
-@pytest.mark.parametrize("chosen", list(combinations()))
-def test_random_filters_that_agree_in_half_their_hash_get_exactly_their_events(half_broken, chosen):
-    world = Ring(chosen)
-    world.link(4, 0)
-    world.unlink(1, 2)
-    world.run(1)
-    world.resubscribe()
-    world.run(7)
-    world.check_delivery()
 
 
 @pytest.mark.parametrize("strategy", ["subscription", "leased"])
 @pytest.mark.parametrize("forwarding", ["covering", "merging"])
-def test_a_members_filter_that_stands_for_an_honest_one_is_not_taken_for_another(half_broken, forwarding, strategy):
+def test_filters_that_share_half_a_hash_stay_distinct(half_broken, forwarding, strategy):
     world, got = tree_of((0, 1), (1, 2), forwarding=forwarding, strategy=strategy), []
     for broker in world.brokers.values():
         broker.attach("member", lambda event: None)
@@ -88,9 +74,9 @@ def test_the_hashes_of_a_full_link_cross_the_new_link_of_an_exchange(count, monk
     world.cores[0].routing.refresh(("program", parse(f"n = {n}")) for n in range(count))
     world.settle()
     routing, held = world.cores[0].routing, []
-    retell = routing.reannounce
+    reannounce = routing.reannounce
     monkeypatch.setattr(
-        routing, "reannounce", lambda link, keys, missed: (held.extend(keys), retell(link, keys, missed))
+        routing, "reannounce", lambda link, keys, missed: (held.extend(keys), reannounce(link, keys, missed))
     )
     outcome = world.exchange((0, 1, 2), 0)
     world.settle()

@@ -1,11 +1,10 @@
-"""Rules of the routing one by one, which histories reach too seldom, or whose breach they cannot see."""
+"""Held and assumed filters and backfill requests on new links: cases that random histories rarely reach."""
 
 from __future__ import annotations
 
 from roamcast.node import wire
 from roamcast.node.filters import parse
 from roamcast.node.routing.announced import AnnouncedFilters
-from roamcast.node.routing.duplicates import WINDOW, SeenEvents
 from roamcast.node.routing.overrides import Overrides
 from roamcast.node.routing.propagation import SINCE_UNIT
 from roamcast.node.routing.table import SubscriptionTable, digest_of
@@ -13,11 +12,11 @@ from roamcast.node.types import LinkId
 from tests.node.support.tree_world import TreeWorld
 
 A, B = parse('kind = "a"'), parse('kind = "b"')
-NEW, RID, OTHER = LinkId(0, 2, 9), LinkId(0, 3, 4), LinkId(0, 4, 4)
+NEW, RECONFIGURATION, OTHER = LinkId(0, 2, 9), LinkId(0, 3, 4), LinkId(0, 4, 4)
 
 
 def core_of_two():
-    """Node 0 of two that are linked, with a client; and the link."""
+    """Return one of two linked brokers, with a client, and the link."""
     world = TreeWorld(2, edges=[(0, 1)], replay_window=60)
     core = world.cores[0]
     core.env.time = 100.0
@@ -29,15 +28,7 @@ def sent(core, kind):
     return [message for _, message in core.sent if type(message) is kind]
 
 
-def test_an_event_that_slid_out_of_the_window_of_a_jump_is_not_new_again():
-    seen = SeenEvents()
-    jump = 10 + WINDOW
-    assert seen.add_if_new(1, 1, 10, 0.0) and seen.add_if_new(1, 1, jump, 0.0) and seen.add_if_new(1, 1, 100, 0.0)
-    assert seen.add_if_new(1, 1, jump + 200, 0.0)
-    assert seen.contains(1, 1, 100) and not seen.add_if_new(1, 1, 100, 0.0)
-
-
-def test_what_is_taken_back_and_wanted_anew_while_held_is_told_at_once():
+def test_resubscribing_releases_a_held_filter():
     core, link = core_of_two()
     core.routing.handle_sub(link, [A], None)
     core.routing.add_link(NEW, [A.hash])
@@ -47,7 +38,7 @@ def test_what_is_taken_back_and_wanted_anew_while_held_is_told_at_once():
     assert A.hash in core.routing.links[NEW].filters
 
 
-def test_what_is_held_back_is_told_as_soon_as_a_local_client_wants_it():
+def test_a_local_subscription_releases_a_held_filter():
     core, link = core_of_two()
     core.routing.handle_sub(link, [A], None)
     core.routing.add_link(NEW, [A.hash])
@@ -55,26 +46,26 @@ def test_what_is_held_back_is_told_as_soon_as_a_local_client_wants_it():
     assert A.hash in core.routing.links[NEW].filters
 
 
-def test_a_walk_that_is_acknowledged_leaves_what_another_assumed():
-    holding = Overrides(SubscriptionTable().quota)
-    holding.assume(NEW, [A.hash], RID)
-    holding.assume(NEW, [B.hash], OTHER)
-    holding.assured(NEW, RID)
-    assert holding.assumed_of(NEW) == {B.hash}
+def test_a_confirmation_leaves_other_reconfigurations_alone():
+    overrides = Overrides(SubscriptionTable().quota)
+    overrides.assume(NEW, [A.hash], RECONFIGURATION)
+    overrides.assume(NEW, [B.hash], OTHER)
+    overrides.confirm(NEW, RECONFIGURATION)
+    assert overrides.assumed_of(NEW) == {B.hash}
 
 
 def test_a_digest_that_crosses_rec_asks_for_nothing():
     core, link = core_of_two()
-    core.routing.assume_subscribed(link, [B], RID)
+    core.routing.assume_subscribed(link, [B], RECONFIGURATION)
     beacon = [(0, link.link_token, core.received_position(link), digest_of(()))]
     core.routing.digests_received(1, beacon)
     assert not sent(core, wire.Resync)
-    core.routing.confirm_assumed(link, RID)
+    core.routing.confirm_assumed(link, RECONFIGURATION)
     core.routing.digests_received(1, beacon)
     assert sent(core, wire.Resync)
 
 
-def test_who_has_just_begun_asks_for_nothing_of_before():
+def test_backfill_does_not_reach_before_the_start():
     core, _ = core_of_two()
     core.routing.start()
     core.env.time += 10.0
@@ -82,7 +73,7 @@ def test_who_has_just_begun_asks_for_nothing_of_before():
     assert core.routing.links[NEW].missed_since == 100.0
 
 
-def test_what_is_passed_on_asks_for_as_much():
+def test_a_forwarded_request_keeps_its_start_time():
     core, link = core_of_two()
     core.routing.add_link(NEW)
     core.routing.handle_sub(link, [A], 500)
@@ -100,10 +91,10 @@ def test_the_first_subscribers_link_is_asked_too():
     assert 500 <= sub.since <= 501
 
 
-def test_a_sub_that_asks_again_and_a_table_that_is_healed_bring_what_was_missed():
+def test_a_repeated_sub_and_a_snapshot_trigger_backfill():
     for ask in (
         lambda routing, link: (routing.handle_sub(link, [A], None), routing.handle_sub(link, [A], 500)),
-        lambda routing, link: routing.replace(link, [A]),
+        lambda routing, link: routing.replace_entries(link, [A]),
     ):
         core, link = core_of_two()
         core.clients.publish("c", {"kind": "a"})
@@ -111,7 +102,7 @@ def test_a_sub_that_asks_again_and_a_table_that_is_healed_bring_what_was_missed(
         assert len(core.env.of_kind("replayed")) == 1 and len(sent(core, wire.Late)) == 1
 
 
-def test_an_event_passed_on_late_is_as_old_as_it_came_and_older():
+def test_a_late_event_keeps_aging_in_the_cache():
     core, link = core_of_two()
     event = wire.Event(7, 1, 1, 0.0, 0, {"kind": "a"}, b"")
     core.routing._late_received(link, wire.Late(4000, event))
@@ -122,35 +113,17 @@ def test_an_event_passed_on_late_is_as_old_as_it_came_and_older():
     assert late.age >= 5000
 
 
-def test_an_event_has_an_end_of_hops():
-    core, link = core_of_two()
-    core.routing.add_link(NEW)
-    core.routing.handle_sub(NEW, [A], None)
-    core.routing._event_received(link, wire.Event(7, 1, 1, 0.0, 255, {"kind": "a"}, b""))
-    assert [fields["reason"] for fields in core.env.of_kind("event_dropped")] == ["hops"] and not sent(core, wire.Event)
+def test_a_cancelled_withdrawal_requests_backfill_from_the_earliest_time():
+    announced = AnnouncedFilters()
+    announced.announce(A, 10.0, None)
+    announced.take_subscriptions()
+    announced.withdraw(A.hash)
+    announced.announce(A, 20.0, 5.0)
+    announced.announce(B, 20.0, 3.0)
+    assert announced.take_subscriptions() == ({A.hash: A, B.hash: B}, 3.0)
 
 
-def test_a_filter_told_anew_in_one_instant_asks_and_the_earliest_time_counts():
-    told = AnnouncedFilters()
-    told.tell(A.hash, A, 10.0, None)
-    told.take_subscriptions()
-    told.withdraw(A.hash)
-    told.tell(A.hash, A, 20.0, 5.0)
-    told.tell(B.hash, B, 20.0, 3.0)
-    assert told.take_subscriptions() == ({A.hash: A, B.hash: B}, 3.0)
-
-
-def test_a_request_for_a_snapshot_that_a_later_sub_overtook_is_not_answered():
-    core, link = core_of_two()
-    position = core.routing.links[link].position
-    core.clients.subscribe("c", A)
-    core.receive(link, wire.Resync(position))
-    assert not sent(core, wire.Snapshot)
-    core.receive(link, wire.Resync(core.routing.links[link].position))
-    assert sent(core, wire.Snapshot)
-
-
-def test_a_filter_told_while_others_are_held_back_asks_for_what_the_link_missed():
+def test_a_filter_announced_beside_held_ones_requests_backfill():
     core, link = core_of_two()
     core.routing.handle_sub(link, [A], None)
     core.routing.add_link(NEW, [A.hash])

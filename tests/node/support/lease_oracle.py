@@ -4,16 +4,12 @@ Unlike histories.py, this world has a clock, because the promise is a time. Each
 the greatest hop delay, usually one of the two extremes, and the lease is barely long enough. A history is a function of
 its seed, and one that fails prints what happened in it.
 
-    python -m tests.node.support.healing [HISTORIES]     # of each algorithm and variant; 10,000 by default
-
 For another strategy, subclass `World` and override `lease`, `garble` and `forged`.
 """
 
 from __future__ import annotations
 
 import random
-import sys
-import time
 from collections import Counter, deque
 from functools import cache, cached_property, partial
 from heapq import heappop, heappush
@@ -54,14 +50,14 @@ EPSILON = 1e-6  # s
 
 
 class Core:
-    """One broker's strategy with all that surrounds it. Each client renews on a clock of its own."""
+    """One broker's strategy and its context. Each client renews on its own clock."""
 
     def __init__(self, world, node):
         self.world, self.node, self.local = world, node, Peer(node, 1)
-        self.config, self.env, self.random = world.config, self, world.chance
+        self.config, self.env, self.random = world.config, self, world.rng
         self.parent, self.depth = None, 0
         self.neighbors = {}  # node -> link
-        self.wants = {}  # client -> hash -> filter
+        self.subscriptions = {}  # client -> hash -> filter
         self.drops, self.records = [], []
         ctx = Context(self, self, self, self, SubscriptionTable(), SeenEvents(), None, quiet=True)
         self.routing = STRATEGIES[self.config.strategy](ctx)
@@ -108,27 +104,29 @@ class Core:
         if handler is not None:
             handler(link, message)
 
-    def subscribe(self, client, wanted, phase=None):
-        if client not in self.wants:
-            own = self.wants[client] = {}
+    def subscribe(self, client, subscription, phase=None):
+        if client not in self.subscriptions:
+            own = self.subscriptions[client] = {}
             renew = PeriodicTimer(self, REFRESH, lambda: self.routing.refresh([(client, one) for one in own.values()]))
             renew.set(self.random.random() if phase is None else phase)
-        self.wants[client][wanted.hash] = wanted
-        self.routing.subscribe(client, wanted)
+        self.subscriptions[client][subscription.hash] = subscription
+        self.routing.subscribe(client, subscription)
 
-    def unsubscribe(self, client, wanted):
-        del self.wants[client][wanted.hash]
-        self.routing.unsubscribe(client, wanted.hash)
+    def unsubscribe(self, client, subscription):
+        del self.subscriptions[client][subscription.hash]
+        self.routing.unsubscribe(client, subscription.hash)
 
-    def entry(self, client, wanted):
+    def entry(self, client, subscription):
         """A subscription as tables hold it."""
         return (
-            OwnerAdapter(self, self, {}).subscription(client, wanted) if self.config.forwarding == "simple" else wanted
+            OwnerAdapter(self, self, {}).subscription(client, subscription)
+            if self.config.forwarding == "simple"
+            else subscription
         )
 
-    def inject(self, hop, wanted):
+    def inject(self, hop, subscription):
         """Add an entry behind the strategy's back."""
-        self.routing.restore(hop, {**self.routing.snapshot().get(hop, {}), wanted.hash: wanted})
+        self.routing.restore(hop, {**self.routing.snapshot().get(hop, {}), subscription.hash: subscription})
 
 
 class World:
@@ -136,8 +134,8 @@ class World:
 
     strategy = "leased"
 
-    def __init__(self, parents, chance, **config):
-        self.chance, self.time, self.heap, self.order = chance, 0.0, [], count(1)
+    def __init__(self, parents, rng, **config):
+        self.rng, self.time, self.heap, self.order = rng, 0.0, [], count(1)
         brokers = len(parents) + 1
         timing = {"refresh": REFRESH, "hop_delay_min": FAST, "hop_delay_max": SLOW}
         values = schema.defaults() | {"strategy": self.strategy, "replay_window": 0.0, **timing, **config}
@@ -175,7 +173,7 @@ class World:
         self.time = until
 
     def delay(self):
-        return min(max(self.chance.uniform(2 * FAST - SLOW, 2 * SLOW - FAST), FAST), SLOW)
+        return min(max(self.rng.uniform(2 * FAST - SLOW, 2 * SLOW - FAST), FAST), SLOW)
 
     def transmit(self, link, receiver, message):
         end = link, receiver
@@ -195,17 +193,17 @@ class World:
         return {
             (event.sequence, core.node, client)
             for core in self.cores
-            for client, own in core.wants.items()
-            if any(wanted.matches(event.attributes) for wanted in own.values())
+            for client, own in core.subscriptions.items()
+            if any(subscription.matches(event.attributes) for subscription in own.values())
         }
 
-    def say(self, *words):
+    def note(self, *words):
         self.log.append((self.time, words))
 
     # ---- the tree
     def join(self, parent, child):
         """Hang the fragment that contains `child` below `parent`."""
-        self.say("link", parent, child)
+        self.note("link", parent, child)
         link = LinkId.between(parent, child, next(self.order))
         for node in (parent, child):
             self.queues[link, node] = deque()
@@ -218,7 +216,7 @@ class World:
 
     def cut(self, child):
         parent = self.cores[child].parent
-        self.say("cut", parent, child)
+        self.note("cut", parent, child)
         for node, other in ((parent, child), (child, parent)):
             link = self.cores[node].neighbors.pop(other)
             self.cores[node].routing.remove_link(link)
@@ -233,72 +231,72 @@ class World:
 
     # ---- the operations of a history, each at a broker
     def toggle_subscription(self, core):
-        client, wanted = self.chance.choice(CLIENTS), self.chance.choice(FILTERS)
-        if core.wants.get(client) and self.chance.random() < 0.4:
-            wanted = self.chance.choice(list(core.wants[client].values()))
-        action = core.unsubscribe if wanted.hash in core.wants.get(client, ()) else core.subscribe
-        self.say(action.__name__, client, wanted)
-        action(client, wanted)
+        client, subscription = self.rng.choice(CLIENTS), self.rng.choice(FILTERS)
+        if core.subscriptions.get(client) and self.rng.random() < 0.4:
+            subscription = self.rng.choice(list(core.subscriptions[client].values()))
+        action = core.unsubscribe if subscription.hash in core.subscriptions.get(client, ()) else core.subscribe
+        self.note(action.__name__, client, subscription)
+        action(client, subscription)
 
     def exchange_link(self, core):
         if core.parent is not None:
             fragment = [node for _, node in self.walk(core.parent, core.node)]
             self.cut(core.node)
-            self.join(self.chance.choice([node for _, node in self.walk(None, 0)]), self.chance.choice(fragment))
+            self.join(self.rng.choice([node for _, node in self.walk(None, 0)]), self.rng.choice(fragment))
 
     def corrupt(self, core):
         """Add, delete, move and copy entries, toggle flags, set clocks."""
-        for what in self.chance.sample(("tables", "clients", "flags", "clocks"), self.chance.randint(1, 4)):
-            self.say(what, core.routing.corrupt(Damage(what, self.chance, self.chance.choice((0.3, 1.0)))))
+        for what in self.rng.sample(("tables", "clients", "flags", "clocks"), self.rng.randint(1, 4)):
+            self.note(what, core.routing.corrupt(Damage(what, self.rng, self.rng.choice((0.3, 1.0)))))
 
     def add_entry(self, core):
         """One that may equal, cover or merge with real ones."""
-        hop, wanted = self.chance.choice([*core.neighbors.values(), "ghost"]), self.any_filter()
-        self.say(hop, wanted)
-        core.inject(hop, wanted)
+        hop, subscription = self.rng.choice([*core.neighbors.values(), "ghost"]), self.any_filter()
+        self.note(hop, subscription)
+        core.inject(hop, subscription)
 
     def garble(self, core):
         """The broker's memory of what it has sent."""
         for link, renewals in core.routing.renewals.items():
-            told = core.routing.links[link]
-            filters = [*told.filters.values(), self.any_filter()]
-            told.filters = {one.hash: one for one in filters if self.chance.random() < 0.6}
-            renewals.sent = {one.hash: self.chance.random() < 0.5 for one in filters if self.chance.random() < 0.6}
+            announced = core.routing.links[link]
+            filters = [*announced.filters.values(), self.any_filter()]
+            announced.filters = {one.hash: one for one in filters if self.rng.random() < 0.6}
+            renewals.sent = {one.hash: self.rng.random() < 0.5 for one in filters if self.rng.random() < 0.6}
 
     def tamper(self, core):
         """Lose, replace and reorder the messages on their way to the broker, and add a forged or an old one."""
         for link in core.neighbors.values():
             queue = self.queues[link, core.node]
             for place in range(len(queue)):
-                queue[place] = self.chance.choice((queue[place], None, self.forged()))
-            old = self.chance.choice(self.sent)[2] if self.sent else None
-            self.transmit(link, core.node, self.chance.choice((old, self.forged())))
-            self.chance.shuffle(queue)
+                queue[place] = self.rng.choice((queue[place], None, self.forged()))
+            old = self.rng.choice(self.sent)[2] if self.sent else None
+            self.transmit(link, core.node, self.rng.choice((old, self.forged())))
+            self.rng.shuffle(queue)
 
     def any_filter(self):
         """In simple routing its id is garbled: that of any client anywhere."""
-        return self.chance.choice(self.cores).entry(self.chance.choice(CLIENTS), self.chance.choice(FILTERS))
+        return self.rng.choice(self.cores).entry(self.rng.choice(CLIENTS), self.rng.choice(FILTERS))
 
     def forged(self):
-        wanted = self.any_filter()
-        if self.chance.random() < 0.4:
-            return wire.Unsub((wanted.hash,))
-        if isinstance(wanted, Subscription):
-            return wire.Owned((wanted.owner,), wire.Sub((Filter(wanted.constraints),), None))
-        return wire.Sub((wanted,), None)
+        subscription = self.any_filter()
+        if self.rng.random() < 0.4:
+            return wire.Unsub((subscription.hash,))
+        if isinstance(subscription, Subscription):
+            return wire.Owned((subscription.owner,), wire.Sub((Filter(subscription.constraints),), None))
+        return wire.Sub((subscription,), None)
 
     def happen(self, operations):
-        operation, core = self.chance.choice(operations), self.chance.choice(self.cores)
-        self.say(operation.__name__, "at", core.node)
+        operation, core = self.rng.choice(operations), self.rng.choice(self.cores)
+        self.note(operation.__name__, "at", core.node)
         operation(core)
 
     # ---- tables from scratch
     def forwarded(self, core, to):
-        """What the broker must have told this neighbor, by hash, and the hashes of all that it stands for."""
+        """Return the filters that this neighbor must hold, by hash, and the hashes of all that they represent."""
         forwarding = self.config.forwarding
         if forwarding == "flooding" or self.config.hierarchical and to != core.parent:
             return {}, set()
-        own = [core.entry(client, one) for client, filters in core.wants.items() for one in filters.values()]
+        own = [core.entry(client, one) for client, filters in core.subscriptions.items() for one in filters.values()]
         filters = {one.hash: one for one in own}
         behind = set(filters)
         for other in core.neighbors.keys() - {to}:
@@ -313,7 +311,7 @@ class World:
         """hop -> (the hashes that it must have, those that it may have). They differ only in variant 1 of leased
         covering and merging, which also forwards covered subscriptions from time to time."""
         table = {}
-        for client, filters in core.wants.items():
+        for client, filters in core.subscriptions.items():
             keys = {core.entry(client, one).hash for one in filters.values()}
             table[client] = keys, keys
         for other, link in core.neighbors.items():
@@ -322,7 +320,7 @@ class World:
             table[link] = set(filters), behind if redundant else set(filters)
         return {hop: limits for hop, limits in table.items() if limits[1]}
 
-    def stays_right(self, seconds):
+    def assert_correct_for(self, seconds):
         """Assert that every table is right now, and at every moment of the next `seconds`."""
         tables = [self.from_scratch(core) for core in self.cores]
 
@@ -346,12 +344,12 @@ def summarized(filters, forwarding):
 
 def drawn(seed, make=World, **config):
     """Two to six brokers, often in a chain, with a few subscriptions."""
-    chance = random.Random(seed)
-    parents = [chance.choice((node, chance.randint(0, node))) for node in range(chance.choice((1, 2, 2, 3, 3, 5)))]
+    rng = random.Random(seed)
+    parents = [rng.choice((node, rng.randint(0, node))) for node in range(rng.choice((1, 2, 2, 3, 3, 5)))]
     if make.strategy == "leased":
-        config.setdefault("hierarchical", chance.random() < 0.25)
-    world = make(parents, chance, **config)
-    for _ in range(chance.randint(1, 6)):
+        config.setdefault("hierarchical", rng.random() < 0.25)
+    world = make(parents, rng, **config)
+    for _ in range(rng.randint(1, 6)):
         world.happen([world.toggle_subscription])
     return world
 
@@ -362,24 +360,14 @@ def history(seed, make=World, **config):
     world = drawn(seed, make, **config)
     faults = [world.corrupt, world.corrupt, world.add_entry, world.garble, world.tamper]
     try:
-        for _ in range(world.chance.randint(1, 10)):
-            world.run(world.chance.choice((0, SLOW, REFRESH)) * world.chance.random())
+        for _ in range(world.rng.randint(1, 10)):
+            world.run(world.rng.choice((0, SLOW, REFRESH)) * world.rng.random())
             world.happen([*faults, world.toggle_subscription, world.exchange_link])
         world.run(world.bound + EPSILON)
-        due = [one for x in VALUES for one in world.publish(world.chance.randrange(len(world.cores)), x)]
-        world.stays_right(2 * world.config.lease)
+        due = [one for x in VALUES for one in world.publish(world.rng.randrange(len(world.cores)), x)]
+        world.assert_correct_for(2 * world.config.lease)
         assert world.delivered == Counter(due)
     except Exception as error:
         lines = (f"{when:.3f} {' '.join(map(str, words))}" for when, words in world.log)
         error.add_note("\n".join([f"history({seed!r}, **{config})", *lines]))
         raise
-
-
-if __name__ == "__main__":
-    histories = int(sys.argv[1]) if sys.argv[1:] else 10_000
-    for forwarding, variant in ALGORITHMS:
-        began = time.process_time()
-        for number in range(histories):
-            history(number, forwarding=forwarding, variant=variant)
-        spent = time.process_time() - began
-        print(f"{forwarding}, variant {variant}: {histories} histories, none wrong, {spent:.1f} s of processor time")

@@ -10,12 +10,13 @@ from roamcast.node.broker import RECONCILERS
 from roamcast.node.config import NodeConfig
 from tests.node.support import histories
 from tests.node.support.advertised_histories import AdvertisedHistory, drawn
+from tests.support.examples import history_counts
 
 FORWARDINGS = ("simple", "identity", "covering", "merging")
 
 
 def check(forwarding, count, events):
-    """The reconcilers that a node accepts take turns. The first history that fails is made smaller."""
+    """Run histories with each permitted reconciler in turn, and shrink the first that fails."""
     reconcilers = [
         made
         for name, made in RECONCILERS.items()
@@ -37,11 +38,6 @@ def check(forwarding, count, events):
 
 
 @pytest.mark.parametrize("forwarding", FORWARDINGS)
-def test_both_tables_equal_those_from_scratch(forwarding):
-    check(forwarding, 40, events=True)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("forwarding", FORWARDINGS)
-def test_ten_thousand_histories(forwarding):
-    check(forwarding, 10_000, events=False)
+@history_counts(8, 40)
+def test_both_tables_equal_those_from_scratch(forwarding, count):
+    check(forwarding, count, events=count < 1000)

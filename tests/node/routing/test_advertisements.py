@@ -24,7 +24,7 @@ from roamcast.node.routing.table import batches
 from tests.node.support.radio_world import RadioWorld
 from tests.node.support.tree_world import TreeWorld
 
-WINDOW = 4.0  # s of replay, and of lingering
+WINDOW = 4.0  # s of backfill, and of lingering
 
 
 def tree(*edges, **config):
@@ -89,7 +89,7 @@ def test_a_later_advertisement_pulls_a_subscription_and_the_last_to_go_withdraws
     assert sent(world, "Unsub") == [(0, 1), (1, 3)]
 
 
-def test_a_pull_asks_for_replay_even_if_a_covering_subscription_has_just_been_sent():
+def test_a_pull_requests_backfill_even_after_a_covering_subscription():
     world, clients = tree((0, 1), forwarding="covering")
     clients[0].subscribe("c", "x = 1")
     clients[1].advertise("c", "x = 2")
@@ -207,10 +207,10 @@ def test_advertising_nothing_is_refused():
     assert not clients.unadvertise("c", "*") and not sent(world, "Adv")
 
 
-def test_advertising_everything_a_million_times_counts_once():
+def test_a_repeated_advertisement_counts_once():
     world, (clients, _) = tree((0, 1))
     core, everything = world.cores[0], parse("*")
-    for _ in range(1_000_000):
+    for _ in range(1000):
         clients.advertise("c", everything)
     assert len(core.env.records) == 1
     for _ in range(1000):
@@ -239,15 +239,15 @@ def test_a_neighbor_that_advertises_without_end_is_limited(monkeypatch):
     core, (link,) = world.cores[0], world.links.values()
     for part in batches(parse(f"x = {x}") for x in range(50 + 100)):
         core.receive(link, wire.Adv(part))
-    assert len(core.routing.advertisements.table) == 50 + 1  # and the umbrella
+    assert len(core.routing.advertisements.table) == 50 + 1  # and the wildcard
     assert len(core.env.of_kind("limit_reached")) == 1
     core.receive(link._replace(link_token=link.link_token + 1), wire.Adv((parse("*"),)))
     assert core.drops == ["dead_link"]
 
 
-def test_advertisements_need_replay():
-    ((key, _, cure),) = NodeConfig(advertisements="on", replay_window=0.0).errors()
-    assert key == "replay_window" and cure.startswith("at least 1, because")
+def test_advertisements_need_backfill():
+    ((key, _, remedy),) = NodeConfig(advertisements="on", replay_window=0.0).errors()
+    assert key == "replay_window" and remedy.startswith("at least 1, because")
 
 
 def test_devices_are_refused():

@@ -1,0 +1,33 @@
+"""The subscription table's digests, and batches of filters."""
+
+from __future__ import annotations
+
+from roamcast.node.filters import parse
+from roamcast.node.routing.table import SubscriptionTable, batches
+
+
+def test_batches_fit_a_datagram_and_a_long_filter_goes_alone():
+    filters = [parse(f"x = {i}") for i in range(200)] + [parse('long = "' + "y" * 1000 + '"')]
+    cut = list(batches(filters))
+    assert [f for part in cut for f in part] == filters
+    assert cut[-1] == (filters[-1],)
+    assert all(len(part) <= 64 and sum(len(f.key) for f in part) <= 900 for part in cut[:-1])
+    assert list(batches([])) == []
+
+
+def test_table_digest_is_that_of_the_set():
+    table = SubscriptionTable()
+    filters = [parse(f"x = {i}") for i in range(5)]
+    for f in filters:
+        table.add("a", f)
+    for f in reversed(filters):
+        table.add("b", f)
+    assert table.digest("a") == table.digest("b") != table.digest("nobody")
+    table.remove("a", filters[2].hash)
+    assert table.digest("a") != table.digest("b")
+    table.add("a", filters[2])
+    assert not table.add("a", filters[2])
+    assert table.digest("a") == table.digest("b")
+    for f in filters:
+        table.remove("a", f.hash)
+    assert table.digest("a") == table.digest("nobody") and not table.filters_of("a") and len(table) == 5
