@@ -24,9 +24,11 @@ REAL = {name: one for name, one in INJECTIONS.items() if one.real}
 LIMITS = {"medium": 60, "nodes": 60, "positions": 60, "host": 60, "stall": 60, "dropped": 1}  # the machine may be busy
 
 
-def distrusting(host: int, use=Signatures.use):
+def distrusting(host: int, set_keys=Signatures.set_keys):
     """A scenario cannot give one host another roster."""
-    return lambda self, given: use(self, SigningKeys(given.private, {}) if self._station.local.node == host else given)
+    return lambda self, given: set_keys(
+        self, SigningKeys(given.private, {}) if self._endpoint.local.node == host else given
+    )
 
 
 def lost(
@@ -40,7 +42,7 @@ def lost(
     if injection.limit is not None:
         monkeypatch.setattr(strategy, "MAX_HOPS", injection.limit)
     if injection.distrusting is not None:
-        monkeypatch.setattr(Signatures, "use", distrusting(injection.distrusting))
+        monkeypatch.setattr(Signatures, "set_keys", distrusting(injection.distrusting))
     path = runner.run(topologies.build(tables), out)
     if injection.silence is not None:
         (path / "nodes" / f"{injection.silence}.jsonl").unlink()
