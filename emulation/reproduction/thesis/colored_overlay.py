@@ -137,7 +137,7 @@ class Broker:
     def unicast(self, to: NodeId, *messages: wire.Message) -> None:
         raise NotImplementedError("the overlay has no radio")
 
-    def answer(self, to: NodeId, message: wire.Message) -> bool:
+    def reply(self, to: NodeId, message: wire.Message) -> bool:
         raise NotImplementedError("the overlay has no radio")
 
 

@@ -110,7 +110,7 @@ def test_a_scenario_with_a_misspelt_table_does_not_start_a_node_without_its_secr
 
 def test_a_passphrase_is_stretched_and_a_short_one_is_doubted():
     right = hashlib.scrypt(b"abc", salt=b"roamcast group key", n=32768, r=8, p=1, maxmem=2**26, dklen=32)
-    assert Keyring.from_passphrase("abc").sender.secret == right
+    assert Keyring.from_passphrase("abc").sending_key.secret == right
     doubted = [bool(list(NodeConfig(secret=text).warnings())) for text in ("x" * 15, "x" * 16, "emulated", "")]
     assert doubted == [True, False, False, False]
 
@@ -118,7 +118,7 @@ def test_a_passphrase_is_stretched_and_a_short_one_is_doubted():
 def test_a_run_keeps_no_secret_and_replays_with_it(tmp_path):
     path = private(tmp_path / "s.toml", SCENARIO)
     run = runner.run(topologies.load(path), tmp_path / "run")
-    key = Keyring.from_passphrase(PASSPHRASE).sender.secret
+    key = Keyring.from_passphrase(PASSPHRASE).sending_key.secret
     stored = b"".join(file.read_bytes() for file in run.rglob("*") if file.is_file())
     assert not any(secret in stored for secret in (PASSPHRASE.encode(), key, key.hex().encode()))
     replay = "replay", "run/journals/0.journal", "--check", "run/nodes/0.jsonl"
@@ -165,7 +165,7 @@ def test_three_real_nodes_change_their_key_and_lose_no_event(three, tmp_path):  
                 assert subscriber.receive(field_hosts.PATIENCE).attributes == {"step": step}
     assert [len(host.kinds("node_started")) for host in three] == [1, 1, 1]
     three[0].end()
-    assert keyfile.read(path).sender.secret.hex() not in (tmp_path / "1.journal").read_text()
+    assert keyfile.read(path).sending_key.secret.hex() not in (tmp_path / "1.journal").read_text()
     path.write_text(both)
     done = here("replay", "1.journal", "--check", "1.jsonl", "--keys", "keys", cwd=tmp_path)
     assert "all the same" in done.stdout, done.stdout + done.stderr
