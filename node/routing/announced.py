@@ -86,6 +86,8 @@ class AnnouncedFilters:
 
     def exceeded_by(self, subscription: Filter, replaced: Iterable[Filter] = ()) -> tuple[str, int] | None:
         """Return the unit and value of a limit that the filter would exceed, or None. The wildcard always fits."""
+        if WILDCARD.hash in self.filters:  # a forwarded wildcard must not crowd out the filters that will replace it
+            replaced = (*replaced, WILDCARD)
         return None if subscription.hash == WILDCARD.hash else self._quota.exceeded_by(subscription, replaced)
 
     def overflow(self, now: float, since: float | None) -> None:

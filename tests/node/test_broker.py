@@ -145,6 +145,7 @@ def test_stopping_resets_all_links():
     assert world.tree_links() == {0: set(), 2: set()}
 
 
+@pytest.mark.extended
 def test_a_lossy_tree_link_does_not_flap():
     """30 % of the datagrams are lost in each direction, without MAC retries."""
     world = RadioWorld(2, seed=5, loss=0.3, tries=1)
@@ -153,7 +154,10 @@ def test_a_lossy_tree_link_does_not_flap():
     assert_one_tree(world)
     reasons = Counter(record["reason"] for record in world.of_kind("link_lost"))
     assert reasons.keys() <= {"channel", "left"} and reasons["channel"] <= 2, reasons
-    assert {record["reason"] for record in world.of_kind("neighbor_down")} <= {"channel"}
+    downs = world.of_kind("neighbor_down")
+    failures = [record["t"] for record in downs if record["reason"] == "channel"]
+    for record in downs:  # after a channel failure, the next beacon no longer lists the peer
+        assert record["reason"] in ("channel", "one_way") and any(0 <= record["t"] - at < 2 for at in failures)
 
 
 def test_a_link_that_vanishes_is_given_up_by_both_ends_within_a_beacon_and_a_probe():
@@ -216,6 +220,7 @@ def expected_filters(world, subscribed, node, to):
 
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
 @pytest.mark.parametrize("seed", range(3))
+@pytest.mark.extended_after(2)
 def test_tables_match_the_oracle_after_random_movement(seed, forwarding):
     """Ten hosts move, subscribe, unsubscribe and publish, with 10 % loss and no table digests."""
     world = RadioWorld(10, seed=seed, loss=0.1, forwarding=forwarding, digest=False)
@@ -335,6 +340,7 @@ class MessageFuzzer:
 
 
 @pytest.mark.parametrize("seed", range(4))
+@pytest.mark.extended_after(1)
 def test_a_hostile_tree_neighbor_neither_crashes_a_node_nor_keeps_it_from_healing(seed):
     world = RadioWorld(4, seed=seed)
     world.link(0, 1, 2, 3, 0)
