@@ -21,7 +21,7 @@ from roamcast.analysis.frames.layers import COOKED_OUT, TO_HOST
 from roamcast.node import schema
 
 BEACON, HEARD, SEQUENCE, ACK, CUMULATIVE_ACK = "HELLO", "heard", "sequence", "ACK", "cumulative_ack"
-INTERVAL, HEARING, SACK = "interval", "hearing", "sack"
+INTERVAL, HEARD_COUNT, SACK = "interval", "heard_count", "sack"
 BEACONS = (BEACON, "NEWS", "BEAT")  # the two last are short: what they leave out is as in the one before
 REPLY = "REPLY"  # to a challenge; a beacon behind it is the latest one again
 NO_CELL = "a mesh or an access point"  # for 802.11 frames outside any ad hoc cell
@@ -454,7 +454,9 @@ def _beacons(found: _Messages, numbers: np.ndarray, sender: np.ndarray) -> Itera
             sender=sender[frame],
             number=sequence,
             interval=[fields.get(INTERVAL) for fields in told],
-            hearing=[None if fields.get(HEARD) is None else fields.get(HEARING, len(fields[HEARD])) for fields in told],
+            hearing=[
+                None if fields.get(HEARD) is None else fields.get(HEARD_COUNT, len(fields[HEARD])) for fields in told
+            ],
         ),
     )
     node = _named()

@@ -47,7 +47,6 @@ MIN_BROADCAST_INTERVAL = 1.0  # s, while unicast challenges are rate-limited
 _MASK = (1 << REPLAY_WINDOW) - 1
 _HANDSHAKE = (wire.Challenge, wire.Reply)
 _BEACONS = (wire.Hello, wire.News, wire.Beat)
-_BODY = wire.MAX_DATAGRAM - wire.overhead(authenticated=True)
 _HANDSHAKE_BYTES = wire.encoded_size(wire.Reply(bytes(NONCE_BYTES)))  # of a challenge or a reply
 
 Messages = tuple[wire.Message, ...]
@@ -72,9 +71,8 @@ class _PeerState:
             return False
         if counter <= self.counter and source != self.source:
             return False  # a late datagram from the peer's former address would redirect our unicasts there
-        window = update_window(
-            self.counter, self.seen if now - self.heard_at < MAX_REORDERING else _MASK, counter, _MASK
-        )
+        seen = self.seen if now - self.heard_at < MAX_REORDERING else _MASK
+        window = update_window(self.counter, seen, counter, _MASK)
         if window is None:
             return False
         (self.counter, self.seen), self.source, self.heard_at = window, source, now
@@ -122,9 +120,7 @@ class Challenges:
         self._unicasts: BoundedDict[tuple[NodeId, bytes], _UnicastChallenge] = BoundedDict(MAX_PEERS)
         self._broadcast = _BroadcastChallenge(None, env.now())
         self._rate_limited = False  # a unicast challenge was suppressed since the last broadcast challenge
-        self._deferred_replies: BoundedDict[Peer, wire.Reply] = BoundedDict(
-            _BODY // _HANDSHAKE_BYTES
-        )  # for the next beacon
+        self._deferred_replies: BoundedDict[Peer, wire.Reply] = BoundedDict(wire.MAX_BODY // _HANDSHAKE_BYTES)
         self._beacon: wire.Message | None = None  # our latest; devices send none
 
     def rekey(self, key: Key) -> None:
@@ -145,7 +141,7 @@ class Challenges:
             extra = (wire.Challenge(nonce), *extra)
         if not extra:
             return ()
-        free_bytes = max(_BODY - 1 - sum(map(wire.encoded_size, messages)), 0)
+        free_bytes = max(wire.MAX_BODY - 1 - sum(map(wire.encoded_size, messages)), 0)
         return extra[: free_bytes // _HANDSHAKE_BYTES]
 
     def admit(self, datagram: wire.Datagram, source: bytes) -> Messages | None:
@@ -212,7 +208,7 @@ class Challenges:
         if not immediate:
             self._deferred_replies.put(sender, reply)
             return ()
-        if self._beacon is None or 2 * _HANDSHAKE_BYTES + wire.encoded_size(self._beacon) > _BODY:
+        if self._beacon is None or 2 * _HANDSHAKE_BYTES + wire.encoded_size(self._beacon) > wire.MAX_BODY:
             return (reply,)
         return reply, self._beacon  # the challenger had to drop that beacon
 

@@ -1,7 +1,6 @@
-"""The group keys of a node: several at once, so that a network can change its key without an outage.
+"""Group keys. A node holds several, so that a network can rotate keys without an outage (RFC 8967, section 3.1).
 
-RFC 8967, section 3.1. A node accepts datagrams under every key of its ring and sends under one of them. The header
-carries the key's number, so a receiver computes one tag however many keys it has.
+The header carries the key number, so a receiver computes only one MAC.
 """
 
 from __future__ import annotations
@@ -30,8 +29,7 @@ class Key:
 
 @dataclass(frozen=True, slots=True)
 class Keyring:
-    """The keys that a node accepts, and the number of the one that it sends with. Raises ValueError if two keys have
-    one number, or none has the number `sending`."""
+    """The accepted keys, and the number of the sending key. Raises ValueError for a duplicate or missing number."""
 
     keys: tuple[Key, ...]
     sending: int
@@ -41,12 +39,12 @@ class Keyring:
         if len(set(numbers)) < len(numbers):
             raise ValueError(f"found the key numbers {numbers}; give each key its own")
         if self.sending not in numbers:
-            raise ValueError(f"key {self.sending} is to send, but the keys have the numbers {numbers}")
+            raise ValueError(f"key {self.sending} is the sending key, but the keys have the numbers {numbers}")
 
     @classmethod
     def from_passphrase(cls, secret: str) -> Keyring | None:
-        """The ring of a configuration's `secret`, with one key of number 0; None for an empty text."""
-        return cls((Key(0, _stretched(secret)),), 0) if secret else None
+        """Return a keyring with key 0 derived from the passphrase, or None if the passphrase is empty."""
+        return cls((Key(0, _derive_key(secret)),), 0) if secret else None
 
     @property
     def numbers(self) -> list[int]:
@@ -54,7 +52,6 @@ class Keyring:
 
     @property
     def sending_key(self) -> Key:
-        """The key that sends."""
         return self.keys[self.numbers.index(self.sending)]
 
     def get(self, number: int) -> Key | None:
@@ -65,7 +62,9 @@ class Keyring:
 
 
 @lru_cache(maxsize=4)
-def _stretched(passphrase: str) -> bytes:
-    """RFC 7914, with 32 MiB: one captured datagram lets a stranger test guesses, so each must be expensive. The salt
-    is fixed, because nodes that have never met must derive the same key."""
+def _derive_key(passphrase: str) -> bytes:
+    """Apply scrypt (RFC 7914) with 32 MiB, because one captured datagram allows offline guessing.
+
+    The salt is fixed: nodes that have never met must derive the same key.
+    """
     return scrypt(passphrase.encode(), salt=b"roamcast group key", n=2**15, r=8, p=1, maxmem=2**26, dklen=KEY_BYTES)

@@ -131,8 +131,6 @@ def _entries(path: Path, text: str) -> Roster:
         if not (found := _ENTRY.fullmatch(line)) or int(found[1]) >= 2**32:
             raise KeyFileError(f"{path}:{number}: not a node's id and {2 * KEY_BYTES} hex digits; {_CURE} as a roster")
         node, key = int(found[1]), bytes.fromhex(found[2])
-        if not signing.is_public(key):
-            raise KeyFileError(f"{path}:{number}: not a public key; copy the line that `roamcast key sign` wrote")
         if owners.setdefault(key, node) != node:
             raise KeyFileError(f"{path}:{number}: node {node} has the key of node {owners[key]}; give each its own")
         roster[node] = tuple(dict.fromkeys((*roster.get(node, ()), key)))

@@ -9,70 +9,76 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from roamcast.node.interfaces import Radio
-from roamcast.node.link.neighbor import Neighbor
+from roamcast.node.link.neighbor import JITTER_MARGIN, Neighbor
 from roamcast.node.types import Epoch, NodeId
 
-STRANGE = 4  # datagrams of a superseded life that make a second living node of the same id
+CONFLICT_THRESHOLD = 4  # outdated datagrams that indicate a second node with the same id
 
 
 class Binding:
-    """It judges entries; their table is its owner's."""
+    """Decides which incarnation and address a node id belongs to."""
 
-    def __init__(self, endpoint: Radio, is_partner: Callable[[Neighbor], bool]) -> None:
-        """`is_partner(entry)` tells an established peer, which keeps its id through a longer silence."""
+    def __init__(self, endpoint: Radio, is_established: Callable[[Neighbor], bool]) -> None:
+        """An established peer keeps its id through a longer silence."""
         self._endpoint = endpoint
         self._env, self._config = endpoint.env, endpoint.config
-        self._is_partner = is_partner
+        self._is_established = is_established
+        self._echoes = 0
 
     def accept(self, entry: Neighbor, counter: int) -> bool:
-        """Note a datagram of this life from its source; False for a replay."""
-        now = self._env.now()
-        if not entry.accepts(counter):
+        """Register a datagram from the bound incarnation and address. Return False for a duplicate."""
+        if not entry.accept_counter(counter):
             if not self._endpoint.keyed and not self._yields_to_older(entry, entry.peer.epoch):
                 return False
-            entry.follow(counter)
-        entry.heard_at = now
-        if entry.rival is not None and now - entry.rival[1] > self._config.hello_interval:
-            # it has not moved there, so two senders use its id
-            self.conflict(entry.peer.node, entry.peer.epoch, entry.rival[0])
-            entry.rival = None
+            entry.reset_window(counter)
+        entry.heard_at = now = self._env.now()
+        if entry.claimant is not None and now - entry.claimant[1] > self._config.hello_interval:
+            # The peer has not moved to the claimant's address, so two hosts use its id.
+            self.record_conflict(entry.peer.node, entry.peer.epoch, entry.claimant[0])
+            entry.claimant = None
         return True
 
-    def takes_over(self, fresh: Neighbor, entry: Neighbor) -> bool:
-        """Return whether another incarnation or source address takes over the id of `entry`."""
+    def takes_over(self, new: Neighbor, old: Neighbor) -> bool:
+        """Return whether another incarnation or address takes over the id of `old`."""
         if self._endpoint.keyed:
             return True
         now = self._env.now()
-        if fresh.source != entry.source:
-            entry.rival = entry.rival or (fresh.peer.epoch, now)
-            shortest = (self._config.hello_losses + 0.25) * self._config.hello_interval
-            return now - entry.heard_at > (entry.timeout if self._is_partner(entry) else shortest)
-        if fresh.peer.epoch > entry.peer.epoch:
+        if new.source != old.source:
+            old.claimant = old.claimant or (new.peer.epoch, now)
+            min_timeout = (self._config.hello_losses + JITTER_MARGIN) * self._config.hello_interval
+            return now - old.heard_at > (old.timeout if self._is_established(old) else min_timeout)
+        if new.peer.epoch > old.peer.epoch:
             return True
-        entry.strange += (
-            now - entry.first_heard_at > 2 * entry.interval
-        )  # late datagrams are normal just after a restart
-        return entry.strange >= STRANGE and self._yields_to_older(entry, fresh.peer.epoch)
+        old.outdated += now - old.first_heard_at > 2 * old.interval  # late datagrams are normal just after a restart
+        return old.outdated >= CONFLICT_THRESHOLD and self._yields_to_older(old, new.peer.epoch)
 
     def is_stale_hello(self, entry: Neighbor, sequence: int) -> bool:
-        """Whether a HELLO with this number has been overtaken by a later beacon."""
-        entry.align(sequence)
+        """Return whether a later beacon has overtaken the HELLO with this sequence number."""
+        entry.align_sequence(sequence)
         if entry.sequence is not None and sequence <= entry.sequence:
-            if not entry.newest:
+            if not entry.in_order:
                 return True
-            # its datagrams go forward and its beacons back: two lives in one; the latest datagram counts
-            self.conflict(entry.peer.node, entry.peer.epoch, entry.peer.epoch)
+            # The packet counter rises but the beacon number falls, so there are two senders. Follow the latest.
+            self.record_conflict(entry.peer.node, entry.peer.epoch, entry.peer.epoch)
             entry.sequence = None
         return False
 
-    def conflict(self, node: NodeId, one: Epoch, other: Epoch) -> None:
-        """Record that two senders use one id, unless that was recorded lately."""
+    def own_id_heard(self, epoch: Epoch, counter: int) -> None:
+        """Register a datagram with our id. A few may be echoes, but a cloned host also has our epoch and counters."""
+        local = self._endpoint.local
+        self._echoes += 1
+        if epoch != local.epoch or counter > self._endpoint.counter or self._echoes >= CONFLICT_THRESHOLD:
+            self._echoes = 0
+            self.record_conflict(local.node, local.epoch, epoch)
+
+    def record_conflict(self, node: NodeId, *epochs: Epoch) -> None:
+        """Record that two senders use one id, at most once a minute."""
         if self._endpoint.limiter.should_log(("identity_conflict", node)):
-            self._env.record("identity_conflict", other=node, epochs=sorted((one, other)))
+            self._env.record("identity_conflict", other=node, epochs=sorted(epochs))
 
     def _yields_to_older(self, entry: Neighbor, epoch: Epoch) -> bool:
         """Return whether to accept an older epoch or counter, because the sender of the newer one has timed out."""
-        if entry.strange >= STRANGE:
-            entry.strange = 0
-            self.conflict(entry.peer.node, epoch, entry.peer.epoch)
+        if entry.outdated >= CONFLICT_THRESHOLD:
+            entry.outdated = 0
+            self.record_conflict(entry.peer.node, epoch, entry.peer.epoch)
         return self._env.now() - entry.heard_at > entry.timeout

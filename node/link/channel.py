@@ -1,9 +1,8 @@
-"""One end of a reliable FIFO channel: what is sent and unacknowledged, what has come and is out of order.
+"""The state of one end of a reliable FIFO channel. It does no I/O: `ChannelManager` passes in messages and the time.
 
-The papers assume reliable FIFO links (cugola-frey-murphy-picco-dynamic-topology, section II); this gives them
-over datagrams: sequence numbers, cumulative and selective acknowledgement, the timeout of RFC 6298 with
-Karn's rule, and retransmission as soon as something sent later has been acknowledged (the order of RFC 8985).
-It knows neither clock nor air: `links.Links` tells it the time and carries its messages.
+The papers assume reliable FIFO links (cugola-frey-murphy-picco-dynamic-topology, section II). We build them from
+datagrams as TCP does: sequence numbers, cumulative and selective acknowledgements, the retransmission timeout of
+RFC 6298, and fast retransmission once a later transmission has been acknowledged (RFC 8985). Times are in seconds.
 """
 
 from __future__ import annotations
@@ -11,358 +10,303 @@ from __future__ import annotations
 import math
 from collections import deque
 from contextlib import suppress
-from enum import auto
-from typing import TypeAlias
+from dataclasses import dataclass
 
 from roamcast.node import capacity, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import ChannelOwner, Feeder
 from roamcast.node.types import LinkId, NodeId
-from roamcast.node.util.fsm import State, Transitions, transition
 
-MAX_WINDOW = 64  # sequence numbers in flight at most: what `beyond` of an ACK can name
-MAX_SEGMENT_BYTES = 1024  # bytes of encoded message that one DATA or FRAGMENT carries at most
-SEQUENCES = 2**32  # a channel that has used them up fails; at a thousand a second that is 50 days
+MAX_WINDOW = 64  # sequence numbers in flight: the width of an ACK's `sack`
+MAX_SEGMENT_BYTES = 1024
+SEQUENCE_SPACE = 2**32  # numbers do not wrap; at 1,000 segments per second, the link fails after 50 days
 GRANULARITY = 0.001  # s, G of RFC 6298
-BAD_LUCK = 2e-4  # a link that is alive may be given up this often when a message needs several tries
+FALSE_FAILURE_PROBABILITY = 2e-4  # of giving up a working link, per segment
 MIN_TRIES, MAX_TRIES = 3, 10
 MAX_REORDERING = 10.0  # s by which an ACK can arrive after a later one
-ACK_THRESHOLD = 8  # arrivals that are acknowledged without waiting for company
+ACK_THRESHOLD = 8  # unacknowledged segments that trigger an immediate ACK
 
-
-Carrier: TypeAlias = "wire.Data | wire.Fragment"  # of a message, or of a piece of one
-
-
-class Phase(State):
-    OPEN = auto()
-    FAILED = auto()  # mute; it keeps what `Links.close` records
-    ENDED = auto()
-
-
-TRANSITIONS: Transitions[Phase] = {
-    Phase.OPEN: {Phase.FAILED, Phase.ENDED},
-    Phase.FAILED: {Phase.ENDED},
-    Phase.ENDED: set(),
-}
+DataMessage = wire.Data | wire.Fragment
 
 
 class RttEstimator:
-    """The retransmission timeout of RFC 6298, in seconds."""
-
-    __slots__ = ("_least", "_most", "smoothed", "timeout", "variation")
+    """Computes the retransmission timeout (RFC 6298, section 2)."""
 
     def __init__(self, config: NodeConfig) -> None:
-        self._least = config.rto_min
-        self._most = config.rto_max
+        self._min, self._max = config.rto_min, config.rto_max
         self.smoothed: float | None = None
         self.variation = 0.0
-        self.timeout = min(max(config.rto_initial, self._least), self._most)
+        self.timeout = min(max(config.rto_initial, self._min), self._max)
 
-    def sample(self, measured: float) -> None:
-        """A round trip of a message that was sent once (Karn's rule); it ends a backoff."""
+    def sample(self, rtt: float) -> None:
+        """Add a measured round-trip time. This ends a backoff."""
         if self.smoothed is None:
-            self.smoothed, self.variation = measured, measured / 2
+            self.smoothed, self.variation = rtt, rtt / 2
         else:
-            self.variation += (abs(self.smoothed - measured) - self.variation) / 4
-            self.smoothed += (measured - self.smoothed) / 8
+            self.variation += (abs(self.smoothed - rtt) - self.variation) / 4
+            self.smoothed += (rtt - self.smoothed) / 8
         timeout = self.smoothed + max(GRANULARITY, 4 * self.variation)
-        self.timeout = min(max(timeout, self._least), self._most)
+        self.timeout = min(max(timeout, self._min), self._max)
 
     def back_off(self) -> None:
-        """Double the timeout; it stays so until the next sample (RFC 6298, 5.5)."""
-        self.timeout = min(self.timeout * 2, self._most)
+        """Double the timeout until the next sample (RFC 6298, 5.5)."""
+        self.timeout = min(self.timeout * 2, self._max)
 
 
 class Segment:
-    """The content of one DATA or FRAGMENT. All channels that queue it share one object."""
+    """The content of one DATA or FRAGMENT. All channels that queue a segment share one object."""
 
-    __slots__ = ("droppable", "event", "last", "message", "piece", "size", "whole")
+    __slots__ = ("data", "droppable", "event_id", "is_fragment", "last", "message", "size")
 
     def __init__(
-        self, message: wire.Message | None, piece: bytes, last: bool, droppable: bool, event: str | None
+        self, message: wire.Message | None, data: bytes, last: bool, droppable: bool, event_id: str | None
     ) -> None:
-        """`message` is the decoded `piece`, or None for a fragment of a larger message."""
-        self.message = message  # cleared while the parcel waits: decoded, it can take 100 times the memory
-        self.whole = message is not None
-        self.piece = piece
+        """`message` is the decoded `data`, or None for a fragment of a larger message."""
+        self.message = message  # cleared while the segment waits: decoded, it can take 100 times the memory
+        self.is_fragment = message is None
+        self.data = data
         self.last = last
-        self.size = len(piece)
+        self.size = len(data)
         self.droppable = droppable
-        self.event = event  # the id of the event that it belongs to, for the records
+        self.event_id = event_id
 
-    def addressed(self, recipients: tuple[tuple[NodeId, int, int], ...]) -> wire.Message:
+    def to_message(self, recipients: tuple[tuple[NodeId, int, int], ...]) -> DataMessage:
         """Return the DATA or FRAGMENT for these (node, link token, sequence number) triples."""
-        if self.whole:
+        if not self.is_fragment:
             with suppress(wire.Malformed):  # then the peer rejects the fragment, and only the link fails
-                return wire.Data(recipients, self.message or wire.decode_message(self.piece))
-        return wire.Fragment(recipients, self.last, self.piece)
+                return wire.Data(recipients, self.message or wire.decode_message(self.data))
+        return wire.Fragment(recipients, self.last, self.data)
 
 
+@dataclass(slots=True, eq=False)
 class SentSegment:
-    """A parcel sent and not acknowledged."""
+    """A segment that awaits its acknowledgement on one channel."""
 
-    __slots__ = (
-        "broadcast",
-        "first_order",
-        "order",
-        "parcel",
-        "sent_at",
-        "sequence",
-        "tries",
-    )
-
-    def __init__(self, parcel: Segment, sequence: int) -> None:
-        self.parcel = parcel
-        self.sequence = sequence
-        self.sent_at = 0.0
-        self.order = 0  # counts the transmissions of the channel; of the latest one
-        self.first_order = 0
-        self.tries = 0
-        self.broadcast = False  # how it went out first
+    segment: Segment
+    sequence: int
+    sent_at: float = 0.0
+    tries: int = 0
+    first_transmission: int = 0  # a channel numbers all its transmissions
+    last_transmission: int = 0
+    broadcast: bool = False  # whether the first transmission was a broadcast
 
 
 class Channel:
-    """The state of one link incarnation at one of its ends."""
+    """The send queue and the reorder buffer of one link incarnation."""
 
-    def __init__(self, link: LinkId, far: NodeId, config: NodeConfig, owner: ChannelOwner) -> None:
-        self.owner = owner
+    def __init__(self, link: LinkId, peer: NodeId, config: NodeConfig, owner: ChannelOwner) -> None:
         self.link = link
-        self.far = far
-        self._phase = Phase.OPEN
-        self.closed = False  # it is open no more: nothing is sent or delivered
+        self.peer = peer
+        self.owner = owner
         self.feeder: Feeder | None = None
+        self.closed = False  # nothing is sent or delivered any more
         self._window = min(config.channel_window, MAX_WINDOW)
         self._give_up = config.channel_give_up
-        # sending
-        self.round_trip = RttEstimator(config)
+        # Sender
+        self.rtt = RttEstimator(config)
         self.queue: deque[Segment] = deque()
-        self.in_flight: dict[int, SentSegment] = {}  # by sequence number, ascending
-        self.lost: list[SentSegment] = []  # of the flights, those to send again
-        self._waiting: dict[int, str] = {}  # events that came there out of order, and are not delivered yet
+        self.in_flight: dict[int, SentSegment] = {}  # by ascending sequence number
+        self.lost: list[SentSegment] = []  # in flight, and due for retransmission
         self.next_sequence = 0
         self.queued_bytes = 0  # waiting and in flight
-        self.control_bytes = 0  # of those, the ones that may not be dropped
-        self.missing = 0.0  # share of broadcasts that did not reach the far end
-        self._answered = 0.6  # share of unicasts answered at the first try; a new link gets some credit
-        self._orders = 0  # transmissions
-        self._told_order = 0  # the latest transmission known to have come
-        self._since = 0.0  # the retransmission timer runs from here
-        self._progress_at = 0.0
-        self.timer: Timer | None = None
-        self.timer_at = 0.0
-        # receiving
-        self.expected = 0
-        self.held: dict[int, wire.Fragment] = {}  # out of order, at most MAX_WINDOW; encoded, to save memory
-        self.gap_timer: Timer | None = None
-        self.idle_timer: Timer | None = None
-        self.unacknowledged = 0  # arrivals that no ACK has told
+        self.control_bytes = 0  # the share of `queued_bytes` that is not droppable
+        self.transmissions = 0
+        self.broadcast_loss = 0.0  # moving average
+        self._unicast_success = 0.6  # moving average, of first tries
+        self._sacked_events: dict[int, str] = {}  # in the peer's reorder buffer, so not yet delivered
+        self._newest_acked = 0  # a transmission number
+        self._timer_started_at = self._progress_at = 0.0
+        self.retransmit_timer: Timer | None = None
+        self.retransmit_at = 0.0
+        # Receiver
+        self.next_expected = 0
+        self.reorder_buffer: dict[int, wire.Fragment] = {}  # encoded, to save memory
+        self._reassembly = bytearray()
+        self.unacknowledged = 0  # segments received since our last ACK
         self.ack_now = False
         self.ack_timer: Timer | None = None
-        self._pieces = bytearray()
+        self.gap_timer: Timer | None = None
+        self.idle_timer: Timer | None = None
 
-    # ---- sending ----------------------------------------------------------------------------
+    def close(self) -> None:
+        """Cancel the timers and free the buffers."""
+        self.closed = True
+        for timer in (self.retransmit_timer, self.ack_timer, self.gap_timer, self.idle_timer):
+            if timer is not None:
+                timer.cancel()
+        self.retransmit_timer = self.ack_timer = self.gap_timer = self.idle_timer = None
+        for buffer in (self.queue, self.in_flight, self.lost, self.reorder_buffer, self._reassembly):
+            buffer.clear()
+
+    # ---- sender -----------------------------------------------------------------------------
     @property
     def position(self) -> int:
-        """The sequence number that the next message queued will have."""
+        """The sequence number of the next segment to be queued."""
         return self.next_sequence + len(self.queue)
 
     @property
     def memory(self) -> int:
-        """The approximate bytes of memory that the send queue takes."""
+        """The approximate memory use of the send queue, in bytes."""
         return self.queued_bytes + capacity.SEGMENT_OVERHEAD * (len(self.queue) + len(self.in_flight))
 
-    def add(self, parcels: list[Segment], size: int) -> None:
-        """Queue the parcels of one message, `size` bytes in all."""
-        self.queue.extend(parcels)
-        self.queued_bytes += size
-        if not parcels[0].droppable:
-            self.control_bytes += size
-
-    def take(self) -> list[SentSegment]:
-        """Parcels that the window lets go now; `transmitted` is to be called for each."""
-        oldest = next(iter(self.in_flight)) if self.in_flight else self.next_sequence
-        taken = []
-        while self.queue and self.next_sequence - oldest < self._window:
-            flight = SentSegment(self.queue.popleft(), self.next_sequence)
-            self.in_flight[self.next_sequence] = flight
-            self.next_sequence += 1
-            taken.append(flight)
-        return taken
-
-    def transmitted(self, flight: SentSegment, now: float, broadcast: bool) -> None:
-        if flight.tries == 0 and flight.sequence == next(iter(self.in_flight)):  # nothing else is in flight
-            self._since = self._progress_at = now
-        self._orders += 1
-        flight.order = self._orders
-        if flight.tries == 0:
-            flight.first_order = self._orders
-            flight.broadcast = broadcast
-        flight.tries += 1
-        flight.sent_at = now
-
-    def transmissions(self) -> tuple[int, int]:
-        """All so far, and the repetitions among them."""
-        return self._orders, self._orders - self.next_sequence
-
-    def deadline(self) -> float | None:
-        """When to retransmit, or to give up, unless an acknowledgement comes first."""
-        if not self.in_flight:
-            return None
-        return self._since + self.round_trip.timeout
-
-    def _patience(self) -> int:
-        """Tries of one message, all unanswered, that tell a dead link from bad luck."""
-        unanswered = min(max(1 - self._answered, 1e-6), 0.5)
-        return min(max(math.ceil(math.log(BAD_LUCK) / math.log(unanswered)), MIN_TRIES), MAX_TRIES)
-
-    def acknowledged(self, expected: int, beyond: int, now: float) -> bool:
-        """Take an ACK in; False if it tells nothing new. Moves to `lost` what it shows to be lost."""
-        flights = self.in_flight
-        if expected > self.next_sequence:
-            return False
-        told = [s for s in flights if s < expected or (s > expected and beyond >> s - expected - 1 & 1)]
-        if not told:
-            return False
-        latest: SentSegment | None = None
-        for sequence in told:
-            flight = flights.pop(sequence)
-            self.queued_bytes -= flight.parcel.size
-            if not flight.parcel.droppable:
-                self.control_bytes -= flight.parcel.size
-            if sequence > expected and flight.parcel.event is not None:
-                self._waiting[sequence] = flight.parcel.event
-            if flight.broadcast:
-                self.missing += ((flight.tries > 1) - self.missing) / 16
-            else:
-                self._answered += ((flight.tries == 1) - self._answered) / 16
-            if flight.tries == 1:
-                if latest is None or flight.order > latest.order:
-                    latest = flight
-                self._told_order = max(self._told_order, flight.order)
-            else:  # which of its transmissions came is not known; the first, to be careful
-                self._told_order = max(self._told_order, flight.first_order)
-        if self._waiting:
-            self._waiting = {s: event for s, event in self._waiting.items() if s >= expected}
-        if latest is not None:
-            self.round_trip.sample(now - latest.sent_at)
-        self._since = self._progress_at = now
-        # what was sent before something that has come is lost: one hop keeps the order
-        self.lost = [f for f in flights.values() if f.order < self._told_order]
-        return True
-
-    def names_unsent(self, expected: int, beyond: int) -> bool:
-        """Whether this ACK has a number that was never sent."""
-        return expected + (beyond and beyond.bit_length() + 1) > self.next_sequence
-
-    def is_reneged(self, expected: int, now: float) -> bool:
-        """Return whether a cumulative ACK on an idle channel lacks segments that were acknowledged long ago."""
-        return expected < self.next_sequence and not self.in_flight and now - self._progress_at > MAX_REORDERING
-
-    def timed_out(self, now: float, room: int) -> bool:
-        """The deadline has passed: back off and put the oldest flights that fit into `room` bytes in `lost`.
-
-        False if it is time to give up.
-        """
-        oldest = next(iter(self.in_flight.values()))
-        if now - self._progress_at >= self._give_up - 1e-9 and oldest.tries >= self._patience():
-            return False
-        before = now - self.round_trip.timeout
-        self.round_trip.back_off()
-        self._since = now
-        self.lost = []
-        for flight in self.in_flight.values():
-            room -= flight.parcel.size
-            if self.lost and (room < 0 or flight.sent_at > before):
-                break
-            self.lost.append(flight)
-        return True
-
     def acknowledged_position(self) -> int:
-        """The sequence number below which everything has come there in order."""
+        """Return the lowest unacknowledged sequence number."""
         return next(iter(self.in_flight), self.next_sequence)
 
+    def enqueue(self, segments: list[Segment], size: int) -> None:
+        """Queue the segments of one message, `size` bytes in all."""
+        self.queue.extend(segments)
+        self.queued_bytes += size
+        if not segments[0].droppable:
+            self.control_bytes += size
+
+    def take_new(self) -> list[SentSegment]:
+        """Number and return the queued segments that fit the window. Call `on_sent` for each."""
+        oldest = self.acknowledged_position()
+        taken = []
+        while self.queue and self.next_sequence - oldest < self._window:
+            sent = self.in_flight[self.next_sequence] = SentSegment(self.queue.popleft(), self.next_sequence)
+            self.next_sequence += 1
+            taken.append(sent)
+        return taken
+
     def take_lost(self) -> list[SentSegment]:
+        """Return the segments to retransmit. Call `on_sent` for each."""
         lost, self.lost = self.lost, []
         return lost
 
+    def on_sent(self, sent: SentSegment, now: float, broadcast: bool) -> None:
+        self.transmissions += 1
+        if sent.tries == 0:
+            sent.first_transmission, sent.broadcast = self.transmissions, broadcast
+            if sent.sequence == next(iter(self.in_flight)):  # the channel was idle
+                self._timer_started_at = self._progress_at = now
+        sent.last_transmission, sent.sent_at = self.transmissions, now
+        sent.tries += 1
+
+    def on_ack(self, cumulative_ack: int, sack: int, now: float) -> bool:
+        """Process an ACK and detect losses. Return whether it acknowledged anything new."""
+        acked = [
+            n
+            for n in self.in_flight
+            if n < cumulative_ack or (n > cumulative_ack and sack >> (n - cumulative_ack - 1) & 1)
+        ]
+        if not acked:
+            return False
+        rtt = None
+        for sequence in acked:
+            sent = self.in_flight.pop(sequence)
+            segment = sent.segment
+            self.queued_bytes -= segment.size
+            if not segment.droppable:
+                self.control_bytes -= segment.size
+            if sequence > cumulative_ack and segment.event_id is not None:
+                self._sacked_events[sequence] = segment.event_id
+            if sent.broadcast:
+                self.broadcast_loss += ((sent.tries > 1) - self.broadcast_loss) / 16
+            else:
+                self._unicast_success += ((sent.tries == 1) - self._unicast_success) / 16
+            if sent.tries == 1:  # Karn's rule
+                rtt = now - sent.sent_at
+            # The ACK may be for any transmission of the segment, so assume the first.
+            self._newest_acked = max(self._newest_acked, sent.first_transmission)
+        if self._sacked_events:
+            self._sacked_events = {n: event for n, event in self._sacked_events.items() if n >= cumulative_ack}
+        if rtt is not None:
+            self.rtt.sample(rtt)
+        self._timer_started_at = self._progress_at = now
+        # A single hop does not reorder, so everything sent before an acknowledged transmission is lost.
+        self.lost = [sent for sent in self.in_flight.values() if sent.last_transmission < self._newest_acked]
+        return True
+
+    def is_out_of_sync(self, cumulative_ack: int, sack: int, now: float) -> bool:
+        """Return whether an ACK covers unsent segments, or lacks segments that were acknowledged long ago."""
+        if cumulative_ack + (sack and sack.bit_length() + 1) > self.next_sequence:
+            return True
+        return cumulative_ack < self.next_sequence and not self.in_flight and now - self._progress_at > MAX_REORDERING
+
+    def deadline(self) -> float | None:
+        """Return the time of the retransmission timeout, or None if nothing is in flight."""
+        return self._timer_started_at + self.rtt.timeout if self.in_flight else None
+
+    def on_timeout(self, now: float, max_bytes: int) -> bool:
+        """Back off, and mark the oldest segments as lost, up to `max_bytes`. Return False to give up the link."""
+        oldest = next(iter(self.in_flight.values()))
+        if now - self._progress_at >= self._give_up - 1e-9 and oldest.tries >= self._tries_before_failure():
+            return False
+        overdue_before = now - self.rtt.timeout
+        self.rtt.back_off()
+        self._timer_started_at = now
+        self.lost = []
+        for sent in self.in_flight.values():
+            max_bytes -= sent.segment.size
+            if self.lost and (max_bytes < 0 or sent.sent_at > overdue_before):
+                break
+            self.lost.append(sent)
+        return True
+
+    def _tries_before_failure(self) -> int:
+        """Return how many unanswered tries distinguish a dead link from random loss."""
+        loss = min(max(1 - self._unicast_success, 1e-6), 0.5)
+        return min(max(math.ceil(math.log(FALSE_FAILURE_PROBABILITY) / math.log(loss)), MIN_TRIES), MAX_TRIES)
+
     def undelivered_events(self) -> list[str]:
-        """Events that are not known to be delivered at the far end, each once, in order."""
-        sent = self._waiting | {s: f.parcel.event for s, f in self.in_flight.items()}
-        events = [sent[s] for s in sorted(sent)] + [p.event for p in self.queue]
+        """Return the ids of the events that the peer may not have delivered, in order and without duplicates."""
+        numbered = self._sacked_events | {n: sent.segment.event_id for n, sent in self.in_flight.items()}
+        events = [numbered[n] for n in sorted(numbered)] + [segment.event_id for segment in self.queue]
         return list(dict.fromkeys(event for event in events if event is not None))
 
-    # ---- receiving --------------------------------------------------------------------------
-    def arrived(self, sequence: int, content: Carrier) -> bool:
+    # ---- receiver ---------------------------------------------------------------------------
+    @property
+    def has_gap(self) -> bool:
+        """Whether buffered segments wait for a missing one."""
+        return bool(self.reorder_buffer) and self.next_expected not in self.reorder_buffer
+
+    def on_data(self, sequence: int, content: DataMessage) -> bool:
         """Accept a DATA or FRAGMENT. Return True if it is next in order; otherwise it is buffered or ignored."""
-        ahead = sequence - self.expected
+        ahead = sequence - self.next_expected
         self.unacknowledged += 1
-        in_order = not ahead and sequence not in self.held
+        in_order = not ahead and sequence not in self.reorder_buffer
         if in_order:
-            self.expected += 1
+            self.next_expected += 1
         elif 0 < ahead < MAX_WINDOW:
-            self.held[sequence] = (
-                wire.Fragment((), True, wire.encode_message(content.message))
-                if isinstance(content, wire.Data)
-                else content
-            )
-        # After a repetition our ACK was lost, and after a gap the peer can retransmit at once.
+            if isinstance(content, wire.Data):
+                content = wire.Fragment((), True, wire.encode_message(content.message))
+            self.reorder_buffer[sequence] = content
+        # A duplicate means that our ACK was lost. After a gap, an ACK lets the peer retransmit at once.
         if not in_order or self.unacknowledged >= ACK_THRESHOLD:
             self.ack_now = True
         return in_order
 
     def take_buffered(self) -> wire.Fragment | None:
         """Remove and return the buffered segment that is next in order, if any."""
-        fragment = self.held.pop(self.expected, None)
+        fragment = self.reorder_buffer.pop(self.next_expected, None)
         if fragment is not None:
-            self.expected += 1
+            self.next_expected += 1
             self.unacknowledged = max(self.unacknowledged, 1)
         return fragment
 
-    @property
-    def has_gap(self) -> bool:
-        """Whether messages wait for an earlier one."""
-        return bool(self.held) and self.expected not in self.held
-
-    def assemble(self, content: Carrier) -> wire.Message | None:
+    def reassemble(self, content: DataMessage) -> wire.Message | None:
         """Return the message that this segment completes, if any. Raises wire.Malformed."""
         if isinstance(content, wire.Data):
-            if self._pieces:
-                raise wire.Malformed("message", "between the fragments of another")
+            if self._reassembly:
+                raise wire.Malformed("message", "DATA between the fragments of another message")
             return content.message
-        if len(self._pieces) + len(content.data) > wire.MAX_MESSAGE:
+        if len(self._reassembly) + len(content.data) > wire.MAX_MESSAGE:
             raise wire.Malformed("oversize", f"more than {wire.MAX_MESSAGE} bytes")
-        self._pieces += content.data
+        self._reassembly += content.data
         if not content.last:
             return None
-        whole = bytes(self._pieces)
-        self._pieces.clear()
-        return wire.decode_message(whole)
+        encoded = bytes(self._reassembly)
+        self._reassembly.clear()
+        return wire.decode_message(encoded)
 
-    def acknowledgement(self) -> wire.Ack:
-        """The ACK that tells all that has come so far."""
-        self.unacknowledged = 0
-        self.ack_now = False
-        beyond = 0
-        for sequence in self.held:
-            if sequence > self.expected:
-                beyond |= 1 << sequence - self.expected - 1
-        return wire.Ack(self.far, self.link.link_token, self.expected, beyond)
-
-    def fail(self) -> None:
-        """Nothing is sent or delivered any more."""
-        self._phase, self.closed = transition(TRANSITIONS, self._phase, Phase.FAILED), True
-
-    def end(self) -> None:
-        """Likewise, and the memory is given back."""
-        self._phase, self.closed = transition(TRANSITIONS, self._phase, Phase.ENDED), True
-        for timer in (self.timer, self.ack_timer, self.gap_timer, self.idle_timer):
-            if timer is not None:
-                timer.cancel()
-        self.timer = self.ack_timer = self.gap_timer = self.idle_timer = None
-        self.queue.clear()
-        self.in_flight.clear()
-        self._waiting.clear()
-        self.held.clear()
-        self.lost = []
-        self._pieces.clear()
+    def take_ack(self) -> wire.Ack:
+        """Return an ACK for everything received so far. The caller must send it."""
+        self.unacknowledged, self.ack_now = 0, False
+        sack = 0
+        for sequence in self.reorder_buffer:
+            if sequence > self.next_expected:
+                sack |= 1 << (sequence - self.next_expected - 1)
+        return wire.Ack(self.peer, self.link.link_token, self.next_expected, sack)

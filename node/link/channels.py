@@ -1,19 +1,16 @@
-"""Reliable FIFO channels to the tree neighbors, over datagrams that may be lost, doubled or late.
+"""All reliable channels of a node: queueing, packing into datagrams, timers and delivery.
 
-The papers assume such links (cugola-frey-murphy-picco-dynamic-topology, section II). One channel per link
-incarnation: its link_token is in every DATA, FRAGMENT and ACK, so that nothing leaks from a dead incarnation into
-its successor; a message of a link token that nobody knows is answered by RESET and changes nothing.
+Each incarnation of a link has its own channel (channel.py). Every DATA, FRAGMENT and ACK carries the link token, so
+nothing leaks from a dead incarnation into the next. Data with an unknown token is answered with RESET.
 
-Everything queued in one instant leaves together at its end: what goes to the same neighbor shares
-datagrams, with the acknowledgements due to it; a message for several neighbors is broadcast where `airtime`
-finds that cheaper. Retransmissions are unicast. The state of one channel is in `channel`.
+Messages queued in the same instant leave together, and share datagrams with each other and with pending ACKs. A message
+for several neighbors is broadcast if that saves airtime. Retransmissions are unicast.
 
 Flow control: events are dropped when `channel_queue` is full. Control messages always wait, and the routing stops
 computing subscription changes while too many do (`accepts_control`).
 
 A forged DATA or ACK can leave the two ends with different sequence numbers. The link then fails as `out_of_sync`, and
-the tree replaces it: when a number is acknowledged that was never sent, or when the sender never fills a gap.
-An idle receiver repeats its ACK, so that the sender finds a difference before the next event depends on the link.
+the tree replaces it. An idle receiver repeats its ACK, so that this happens before the next event needs the link.
 """
 
 from __future__ import annotations
@@ -26,34 +23,40 @@ from typing import TypeVar
 from roamcast.node import capacity, wire
 from roamcast.node.interfaces import ChannelOwner, Feeder, HopHandlers, LinkListener, Neighborhood, Radio
 from roamcast.node.link.airtime import broadcast_is_cheaper
-from roamcast.node.link.channel import MAX_SEGMENT_BYTES, MAX_WINDOW, SEQUENCES, Carrier, Channel, Segment, SentSegment
+from roamcast.node.link.channel import (
+    MAX_SEGMENT_BYTES,
+    MAX_WINDOW,
+    SEQUENCE_SPACE,
+    Channel,
+    DataMessage,
+    Segment,
+    SentSegment,
+)
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.workqueue import Job, Lane
 from roamcast.node.wire.events import carried_event_id
 
-# bytes of messages in one datagram; more than 23 of them take two bytes to count
-BODY = wire.MAX_DATAGRAM - wire.overhead(authenticated=True) - 2
-ENVELOPE = 7  # bytes at most that a DATA or FRAGMENT adds to what it carries, without recipients
-ADDRESSEE = 16  # bytes at most of one addressee
-ACK = 27  # bytes at most of an ACK
-ADDRESSEES = 16  # of one DATA
-# What nobody may count on: it is dropped where the queue is full, and without retransmission sent once only.
+MAX_BATCH_BYTES = wire.MAX_BODY - 2  # more than 23 messages need a longer array header
+DATA_HEADER_BYTES, RECIPIENT_BYTES, ACK_BYTES = 7, 16, 27  # upper bounds of the encoded sizes
+MAX_RECIPIENTS = 16  # of one DATA
+# Messages whose loss leaves the routing state consistent.
 DROPPABLE = wire.EVENTS | {wire.Late, wire.Gray, wire.InColor, wire.PushGossip, wire.SubscriberPull}
-SHORT = 128  # segments in a queue that still `has_room`
+SHORT_QUEUE = 128  # segments
 STEPS_PER_BYTE = 4  # in the work queue, for decoding and handling a message
-MAX_RECENT_RESETS = 64  # RESETs remembered
-RESET_PAUSE = 0.2  # s between two RESETs for the same link
+MAX_RECENT_RESETS = 64
+RESET_INTERVAL = 0.2  # s between two RESETs for the same link
 IDLE_ACK_INTERVAL = 20.0  # s
-GAP_TIMEOUT = 20.0  # s beyond `channel_give_up` for which a missing message may block later ones
+GAP_TIMEOUT = 20.0  # s beyond `channel_give_up` for which a missing segment may block later ones
 
-Send = tuple[Channel, SentSegment]  # one transmission to one neighbor
-S = TypeVar("S", Send, tuple[Channel, None])  # or one that is sent once
-Item = tuple[wire.Message, int, list[Send]]  # a message on its way out, its size at most, what it carries
+T = TypeVar("T")
+Transmission = tuple[Channel, SentSegment]
+Outgoing = tuple[wire.Message, int, list[Transmission]]  # a message, a bound of its size, and the segments in it
+Outbox = dict[tuple[NodeId, ...], list[Outgoing]]  # by recipients; several mean a broadcast
 
 
 class ChannelManager:
-    """All channels of a node."""
+    """Runs the channels of a node. The position and count queries return 0 for a link that is not open."""
 
     def __init__(self, endpoint: Radio, neighbors: Neighborhood, listener: LinkListener) -> None:
         self._endpoint = endpoint
@@ -62,153 +65,139 @@ class ChannelManager:
         self._local = endpoint.local.node
         self._neighbors = neighbors
         self._listener = listener
-        self._channels: dict[tuple[NodeId, int], Channel] = {}  # by far end and link_token
         self._links: dict[LinkId, Channel] = {}
-        self._ready: dict[Channel, None] = {}  # with something to send at the end of this instant
-        self._failing: dict[Channel, str] = {}
+        self._by_token: dict[tuple[NodeId, int], Channel] = {}  # by peer and link token
         self._reordering = Lane(endpoint.work)  # delivers buffered segments once their gap is filled
-        self._decoded: list[Segment] = []  # queued in this instant
-        self._flush_set = False
-        self._once: dict[Segment, list[Channel]] = {}  # to be sent at the end of this instant, and that is all
-        self._once_bytes = 0
         self._resets: BoundedDict[tuple[NodeId, int], float] = BoundedDict(MAX_RECENT_RESETS)
+        # Work for the next flush. Dicts serve as ordered sets.
+        self._flush_scheduled = False
+        self._ready: dict[Channel, None] = {}
+        self._overflowed: dict[Channel, None] = {}
+        self._decoded: list[Segment] = []
+        self._unreliable: dict[Segment, list[Channel]] = {}
+        self._unreliable_bytes = 0
         self.hop_handlers: HopHandlers = {
-            wire.Data: self._data,
-            wire.Fragment: self._data,
-            wire.Ack: self._ack,
-            wire.Reset: self._reset,
-            wire.Once: self._once_received,
+            wire.Data: self._on_data,
+            wire.Fragment: self._on_data,
+            wire.Ack: self._on_ack,
+            wire.Reset: self._on_reset,
+            wire.Once: self._on_once,
         }
 
-    # ---- what others ask --------------------------------------------------------------
     def open(self, link: LinkId, feeder: Feeder | None = None, owner: ChannelOwner | None = None) -> None:
-        """Begin a channel at sequence number 0; harmless when it is open. A feeder never shares one, and gives way."""
-        if (held := self._links.get(link)) is not None and held.feeder not in (None, feeder):
-            self._fail(held, "superseded")  # the far end chooses the link token, and may reuse that of a session
+        """Open a channel unless it is open. Its messages and its failure go to `owner`, by default the listener."""
+        if (existing := self._links.get(link)) is not None and existing.feeder not in (None, feeder):
+            self._fail(existing, "superseded")  # the peer chooses the link token, and may reuse that of a session
         if link in self._links:
             return
-        far = link.other_end(self._local)
-        channel = Channel(link, far, self._config, owner or self._listener)
+        channel = Channel(link, link.other_end(self._local), self._config, owner or self._listener)
         channel.feeder = feeder
-        self._links[link] = self._channels[far, link.link_token] = channel
-        self._watch_idle(channel)
+        self._links[link] = self._by_token[channel.peer, link.link_token] = channel
+        self._set_idle_timer(channel)
 
     def close(self, link: LinkId) -> None:
-        """End a channel; events not acknowledged are recorded as dropped. Harmless when it is closed."""
+        """Close a channel if it is open, and record its undelivered events as dropped."""
         channel = self._links.pop(link, None)
         if channel is None:
             return
-        del self._channels[channel.far, link.link_token]
-        self._ready.pop(channel, None)
-        self._failing.pop(channel, None)
+        del self._by_token[channel.peer, link.link_token]
         self._reordering.cancel(channel)
-        for event in channel.undelivered_events():
-            self._record_lost(link, event)
-        channel.end()
-
-    def _record_lost(self, link: LinkId, event: str) -> None:
-        self._env.record("event_dropped", event=event, link=str(link), reason="link_lost")
+        for event_id in channel.undelivered_events():
+            self._record_drop(link, event_id, "link_lost")
+        channel.close()
 
     def send(self, links: Sequence[LinkId], message: wire.Message) -> None:
-        """Queue a message in the channels of these links. What finds no room is recorded.
+        """Queue a message on these links. Raises ValueError for a field that is out of bounds.
 
-        What is DROPPABLE is then dropped on that link. Anything else fails the link, because neither end may go on
-        as if the other had been told. Without `retransmission` what is DROPPABLE and fits a datagram is sent once, beside
-        the channels. A message that is too long finds no room anywhere. ValueError for a field out of bounds.
+        If a queue is full or the message too long, a DROPPABLE message is dropped, and any other fails the link.
+        With `retransmission = false`, a DROPPABLE message that fits a datagram bypasses the channel, in a ONCE.
         """
         try:
-            parcels = self._parcels(message)
+            segments = _split(message)
         except wire.TooLong:
             for link in links:
                 if link in self._links:
-                    self._overflow(self._links[link], message, carried_event_id(message))
+                    self._overflow(self._links[link], message)
             return
-        size, event, droppable = sum(p.size for p in parcels), parcels[0].event, parcels[0].droppable
-        once = droppable and not self._config.retransmission and parcels[0].whole
+        first, size = segments[0], sum(segment.size for segment in segments)
+        unreliable = first.droppable and not self._config.retransmission and not first.is_fragment
         for link in links:
             channel = self._links.get(link)
             if channel is None or channel.closed:
-                if event is not None:
-                    self._record_lost(link, event)
+                self._record_drop(link, first.event_id, "link_lost")
                 continue
-            if droppable:
-                queued = self._once_bytes if once else channel.queued_bytes - channel.control_bytes
+            if first.droppable:
+                queued = self._unreliable_bytes if unreliable else channel.queued_bytes - channel.control_bytes
                 full = queued + size > self._config.channel_queue
             else:
                 full = channel.control_bytes + size > max(capacity.CONTROL_BYTES, self._config.channel_queue)
-            if full or channel.position + len(parcels) > SEQUENCES - MAX_WINDOW:
-                self._overflow(channel, message, event)
+            if full or channel.position + len(segments) > SEQUENCE_SPACE - MAX_WINDOW:
+                self._overflow(channel, message)
                 continue
-            if once:
-                self._once.setdefault(parcels[0], []).append(channel)
-                self._once_bytes += size
+            if unreliable:
+                self._unreliable.setdefault(first, []).append(channel)
+                self._unreliable_bytes += size
             else:
-                channel.add(parcels, size)
-                self._decoded.append(parcels[0])
-            self._wake(channel)
+                channel.enqueue(segments, size)
+                self._decoded.append(first)
+            self._schedule_flush(channel)
 
     def accepts_control(self, link: LinkId) -> bool:
-        """Return whether the channel has room for subscription changes. If not, record that they must wait."""
+        """Return whether the channel can take subscription changes. If not, record that they must wait."""
         channel = self._links.get(link)
         if channel is None or channel.control_bytes < capacity.CONTROL_HIGH_WATER:
             return True
         self._endpoint.limiter.limit_reached("channel_flow_control", capacity.CONTROL_HIGH_WATER, f"link {link}")
         return False
 
+    def has_room(self, link: LinkId) -> bool:
+        """Return whether the queue is short and at most half full, so that an optional message does no harm."""
+        channel = self._links.get(link)
+        if channel is None:
+            return False
+        return len(channel.queue) < SHORT_QUEUE and 2 * channel.queued_bytes <= self._config.channel_queue
+
     def is_open(self, link: LinkId) -> bool:
         return link in self._links
 
     def serves_tree(self, link: LinkId) -> bool:
+        """Return whether the channel is open and does not belong to a device's session."""
         return link in self._links and self._links[link].feeder is None
 
     def sent_position(self, link: LinkId) -> int:
-        """How many sequence numbers all that was queued so far takes; 0 if the link is not open."""
-        channel = self._links.get(link)
-        return channel.position if channel is not None else 0
+        """Return the number of segments queued so far."""
+        return channel.position if (channel := self._links.get(link)) else 0
 
     def received_position(self, link: LinkId) -> int:
-        """How many sequence numbers were delivered, the message being delivered included."""
-        channel = self._links.get(link)
-        return channel.expected if channel is not None else 0
+        """Return the number of segments delivered so far, including the message being delivered."""
+        return channel.next_expected if (channel := self._links.get(link)) else 0
 
     def acknowledged_position(self, link: LinkId) -> int:
-        """How many sequence numbers, from the first on, have come to the far end; 0 if the link is not open."""
-        channel = self._links.get(link)
-        return channel.acknowledged_position() if channel is not None else 0
+        """Return the number of segments that the peer has received without a gap."""
+        return channel.acknowledged_position() if (channel := self._links.get(link)) else 0
 
     def transmissions(self, link: LinkId) -> tuple[int, int]:
-        """How many transmissions the channel has made, and how many were repetitions; 0 if the link is not open."""
+        """Return the number of transmissions so far, and of the retransmissions among them."""
         channel = self._links.get(link)
-        return channel.transmissions() if channel is not None else (0, 0)
+        return (channel.transmissions, channel.transmissions - channel.next_sequence) if channel else (0, 0)
 
-    def has_room(self, link: LinkId) -> bool:
-        """Whether the queue is short and at most half full: for messages that may be lost, and must not fail the link
-        or hold up its events."""
-        channel = self._links.get(link)
-        if channel is None:
-            return False
-        return len(channel.queue) < SHORT and 2 * channel.queued_bytes <= self._config.channel_queue
+    # ---- failures ---------------------------------------------------------------------------
+    def _fail(self, channel: Channel, reason: str) -> None:
+        """Silence the channel and notify its owner, which then calls `close`."""
+        if not channel.closed:
+            channel.closed = True
+            channel.owner.link_failed(channel.link, reason)
 
-    # ---- queueing ---------------------------------------------------------------------------
-    @staticmethod
-    def _parcels(message: wire.Message) -> list[Segment]:
-        event, encoded = carried_event_id(message), wire.encode_message(message)
-        size, droppable = len(encoded), type(message) in DROPPABLE
-        if size <= MAX_SEGMENT_BYTES:
-            return [Segment(message, encoded, True, droppable, event)]
-        return [
-            Segment(None, encoded[i : i + MAX_SEGMENT_BYTES], i + MAX_SEGMENT_BYTES >= size, droppable, event)
-            for i in range(0, size, MAX_SEGMENT_BYTES)
-        ]
+    def _record_drop(self, link: LinkId, event_id: str | None, reason: str) -> None:
+        if event_id is not None:
+            self._env.record("event_dropped", event=event_id, link=str(link), reason=reason)
 
-    def _overflow(self, channel: Channel, message: wire.Message, event: str | None) -> None:
-        link = str(channel.link)
-        self._env.record("queue_overflow", link=link, message=message.name)
-        if event is not None:
-            self._env.record("event_dropped", event=event, link=link, reason="overflow")
-        if type(message) not in DROPPABLE or channel.position > SEQUENCES - 2 * MAX_WINDOW:
-            self._failing[channel] = "overflow"
-            self._wake(channel)
+    def _overflow(self, channel: Channel, message: wire.Message) -> None:
+        self._env.record("queue_overflow", link=str(channel.link), message=message.name)
+        self._record_drop(channel.link, carried_event_id(message), "overflow")
+        if type(message) not in DROPPABLE or channel.position > SEQUENCE_SPACE - 2 * MAX_WINDOW:
+            self._overflowed[channel] = None  # fails later: the caller of `send` may be iterating over its links
+            self._schedule_flush(channel)
 
     def _limit_total_memory(self) -> None:
         """Fail the link with the longest queue if all queues together exceed their capacity."""
@@ -218,204 +207,156 @@ class ChannelManager:
             self._endpoint.limiter.limit_reached("queued_bytes", limit, f"link {longest.link}")
             self._fail(longest, "overflow")
 
-    def _wake(self, channel: Channel) -> None:
+    # ---- sending ----------------------------------------------------------------------------
+    def _schedule_flush(self, channel: Channel) -> None:
         self._ready[channel] = None
-        if not self._flush_set:
-            self._flush_set = True
+        if not self._flush_scheduled:
+            self._flush_scheduled = True
             self._env.call_later(0.0, self._flush)
 
-    # ---- sending ----------------------------------------------------------------------------
     def _flush(self) -> None:
-        self._flush_set = False
-        failing, self._failing = self._failing, {}
-        for channel, reason in failing.items():
-            self._fail(channel, reason)
-        ready, self._ready = self._ready, {}
-        now = self._env.now()
-        fresh: dict[Segment, list[Send]] = {}
-        outgoing: dict[tuple[NodeId, ...], list[Item]] = {}  # by recipients; several: a broadcast
+        self._flush_scheduled = False
+        overflowed, self._overflowed = self._overflowed, {}
+        for channel in overflowed:
+            self._fail(channel, "overflow")
+        ready, self._ready = [channel for channel in self._ready if not channel.closed], {}
+        outbox: Outbox = {}
+        self._collect_segments(outbox, ready)
+        if self._unreliable:
+            self._collect_unreliable(outbox)
+        _collect_acks(outbox, ready)
+        for recipients, outgoing in outbox.items():
+            self._transmit(recipients, outgoing)
         for channel in ready:
-            if channel.closed:
-                continue
-            if channel.lost:
-                for flight in channel.take_lost():
-                    self._put(outgoing, [(channel, flight)])
-            if channel.queue:
-                for flight in channel.take():
-                    fresh.setdefault(flight.parcel, []).append((channel, flight))
-        for parcel, sends in fresh.items():
-            for group in self._groups(parcel, sends):
-                self._put(outgoing, group)
-        once, self._once, self._once_bytes = self._once, {}, 0
-        for parcel, channels in once.items():
-            for alike in self._groups(parcel, [(channel, None) for channel in channels if not channel.closed]):
-                self._put_once(outgoing, parcel, [channel for channel, _ in alike])
-        self._add_acknowledgements(outgoing, ready)
-        for recipients, items in outgoing.items():
-            self._transmit(recipients, items, now)
-        for channel in ready:
-            self._set_timer(channel)
+            self._set_retransmit_timer(channel)
         while self._decoded:
             self._decoded.pop().message = None
         if any(channel.queue for channel in ready):
             self._limit_total_memory()
 
-    def _groups(self, parcel: Segment, sends: list[S]) -> list[list[S]]:
-        """Who of its recipients share a transmission: all (by broadcast), or nobody."""
-        if len(sends) > 1 and self._config.multicast:
-            missing = [channel.missing for channel, _ in sends]
-            bystanders = max(len(self._neighbors.two_way) - len(sends), 0)
-            if broadcast_is_cheaper(
-                parcel.size + ENVELOPE + ADDRESSEE * len(sends),
-                missing,
-                bystanders,
-                self._config.base_rate,
-                self._config.data_rate,
-            ):
-                most = min(ADDRESSEES, (BODY - ENVELOPE - parcel.size) // ADDRESSEE)
-                return [sends[i : i + most] for i in range(0, len(sends), most)]
-        return [[send] for send in sends]
-
-    @staticmethod
-    def _put(outgoing: dict[tuple[NodeId, ...], list[Item]], group: list[Send]) -> None:
-        parcel = group[0][1].parcel
-        message = parcel.addressed(tuple((c.far, c.link.link_token, f.sequence) for c, f in group))
-        size = parcel.size + ENVELOPE + ADDRESSEE * len(group)
-        outgoing.setdefault(tuple(c.far for c, _ in group), []).append((message, size, group))
-
-    @staticmethod
-    def _put_once(outgoing: dict[tuple[NodeId, ...], list[Item]], parcel: Segment, to: list[Channel]) -> None:
-        assert parcel.message is not None, "what is sent once is whole"
-        message = wire.Once(tuple((channel.far, channel.link.link_token) for channel in to), parcel.message)
-        size = parcel.size + ENVELOPE + ADDRESSEE * len(to)
-        outgoing.setdefault(tuple(channel.far for channel in to), []).append((message, size, []))
-
-    def _add_acknowledgements(self, outgoing: dict[tuple[NodeId, ...], list[Item]], ready: Iterable[Channel]) -> None:
-        """An ACK rides with whatever goes to its addressee; alone only if it can wait no longer."""
+    def _collect_segments(self, outbox: Outbox, ready: Iterable[Channel]) -> None:
+        """Add the retransmissions, and then the new segments."""
+        new: dict[Segment, list[Transmission]] = {}
         for channel in ready:
-            if not channel.unacknowledged or channel.closed:
-                continue
-            company = next((a for a in outgoing if channel.far in a), None) if outgoing else None
-            if company is not None:
-                outgoing[company].append((channel.acknowledgement(), ACK, []))
-            elif channel.ack_now:
-                outgoing[channel.far,] = [(channel.acknowledgement(), ACK, [])]
+            if channel.lost:
+                for sent in channel.take_lost():
+                    _add_segment(outbox, sent.segment, [(channel, sent)])
+            if channel.queue:
+                for sent in channel.take_new():
+                    new.setdefault(sent.segment, []).append((channel, sent))
+        for segment, transmissions in new.items():
+            for group in self._group_recipients(segment, transmissions):
+                _add_segment(outbox, segment, group)
 
-    def _transmit(self, recipients: tuple[NodeId, ...], items: list[Item], now: float) -> None:
-        """Fill datagrams with the items, in order, and hand them to the radio."""
+    def _collect_unreliable(self, outbox: Outbox) -> None:
+        for segment, channels in self._unreliable.items():
+            assert segment.message is not None
+            targets = [(channel, channel.link.link_token) for channel in channels if not channel.closed]
+            for group in self._group_recipients(segment, targets):
+                message = wire.Once(tuple((channel.peer, token) for channel, token in group), segment.message)
+                peers = tuple(channel.peer for channel, _ in group)
+                outbox.setdefault(peers, []).append((message, _max_size(segment, len(group)), []))
+        self._unreliable, self._unreliable_bytes = {}, 0
+
+    def _group_recipients(self, segment: Segment, targets: list[tuple[Channel, T]]) -> list[list[tuple[Channel, T]]]:
+        """Return one group per transmission: a few broadcasts, or a unicast to each recipient."""
+        config, count = self._config, len(targets)
+        if count > 1 and config.multicast:
+            losses = [channel.broadcast_loss for channel, _ in targets]
+            bystanders = max(len(self._neighbors.two_way) - count, 0)
+            if broadcast_is_cheaper(_max_size(segment, count), losses, bystanders, config.base_rate, config.data_rate):
+                group_size = min(MAX_RECIPIENTS, (MAX_BATCH_BYTES - _max_size(segment, 0)) // RECIPIENT_BYTES)
+                return [targets[i : i + group_size] for i in range(0, count, group_size)]
+        return [[target] for target in targets]
+
+    def _transmit(self, recipients: tuple[NodeId, ...], outgoing: list[Outgoing]) -> None:
+        """Pack the messages into datagrams, in order, and send them."""
+        broadcast, now = len(recipients) > 1, self._env.now()
+        send = self._endpoint.broadcast if broadcast else partial(self._endpoint.unicast, recipients[0])
         batch: list[wire.Message] = []
-        room = BODY
-        for message, size, group in items:
-            if size > room:
-                self._hand_over(recipients, batch)
-                batch, room = [], BODY
+        free_bytes = MAX_BATCH_BYTES
+        for message, size, transmissions in outgoing:
+            if size > free_bytes:
+                send(*batch)
+                batch, free_bytes = [], MAX_BATCH_BYTES
             batch.append(message)
-            room -= size
-            for channel, flight in group:
-                channel.transmitted(flight, now, len(group) > 1)
-        self._hand_over(recipients, batch)
-
-    def _hand_over(self, recipients: tuple[NodeId, ...], batch: list[wire.Message]) -> None:
-        if len(recipients) > 1:
-            self._endpoint.broadcast(*batch)
-        else:
-            self._endpoint.unicast(recipients[0], *batch)
-
-    # ---- time -------------------------------------------------------------------------------
-    def _set_timer(self, channel: Channel) -> None:
-        """Have the timer run no later than the deadline; it is not moved back at each ACK, it looks again."""
-        deadline = channel.deadline()
-        if channel.closed or deadline is None:
-            return
-        if channel.timer is not None:
-            if channel.timer_at <= deadline:
-                return
-            channel.timer.cancel()
-        channel.timer_at = deadline
-        delay = max(deadline - self._env.now(), 0.0)
-        channel.timer = self._env.call_later(delay, lambda: self._timer_ran(channel))
-
-    def _timer_ran(self, channel: Channel) -> None:
-        channel.timer = None
-        deadline = channel.deadline()
-        if deadline is None or channel.closed:
-            return
-        now = self._env.now()
-        if now < deadline - 1e-9:
-            self._set_timer(channel)
-        elif channel.timed_out(now, BODY - ENVELOPE - ADDRESSEE):
-            channel.owner.link_unanswered(channel.link, next(iter(channel.in_flight.values())).sent_at)
-            self._wake(channel)
-        else:
-            self._fail(channel, "channel")
-
-    def _ack_timer_ran(self, channel: Channel) -> None:
-        channel.ack_timer = None
-        if channel.unacknowledged and not channel.closed:
-            channel.ack_now = True
-            self._wake(channel)
-
-    def _fail(self, channel: Channel, reason: str) -> None:
-        """Say so once; the tree closes the link. The channel is mute, and keeps what close() records."""
-        if channel.closed:
-            return
-        channel.fail()
-        channel.owner.link_failed(channel.link, reason)
+            free_bytes -= size
+            for channel, sent in transmissions:
+                channel.on_sent(sent, now, broadcast)
+        send(*batch)
 
     # ---- receiving --------------------------------------------------------------------------
-    def _data(self, sender: Peer, message: wire.Data | wire.Fragment) -> None:
+    def _on_data(self, sender: Peer, message: DataMessage) -> None:
         for node, link_token, sequence in message.recipients:
             if node == self._local:
-                channel = self._channels.get((sender.node, link_token)) or self._unknown(sender, link_token)
-                if channel is not None and not channel.closed:
+                if channel := self._incoming_channel(sender.node, link_token):
                     self._receive(channel, sequence, message)
-                elif channel is not None:
-                    self._endpoint.dropped("dead_link")  # it has failed just now
                 return
 
-    def _once_received(self, sender: Peer, message: wire.Once) -> None:
+    def _on_once(self, sender: Peer, message: wire.Once) -> None:
         for node, link_token in message.recipients:
             if node == self._local:
-                channel = self._channels.get((sender.node, link_token)) or self._unknown(sender, link_token)
                 if type(message.message) not in DROPPABLE:
-                    self._endpoint.dropped("misplaced")  # beside the channel nothing else keeps its order
-                elif channel is not None and channel.closed:
-                    self._endpoint.dropped("dead_link")
-                elif channel is not None:
+                    self._endpoint.dropped("misplaced")
+                elif channel := self._incoming_channel(sender.node, link_token):
                     channel.owner.link_message(channel.link, message.message)
                 return
 
-    def _unknown(self, sender: Peer, link_token: int) -> Channel | None:
-        """A message of a link that is not open: it may be just about to open, else it is dead."""
-        link = LinkId.between(self._local, sender.node, link_token)
-        if self._listener.link_pending(link):
-            self._listener.link_heard(link)
-            return self._links.get(link)  # still none: the far end sends it again
-        self._endpoint.dropped("dead_link")
+    def _on_ack(self, sender: Peer, ack: wire.Ack) -> None:
+        if ack.recipient != self._local:
+            return  # piggybacked on a broadcast
+        channel = self._by_token.get((sender.node, ack.link_token))
+        if channel is None or channel.closed:
+            return
         now = self._env.now()
-        key = (sender.node, link_token)
-        if now - self._resets.get(key, -math.inf) >= RESET_PAUSE:
-            self._resets.put(key, now)
-            self._endpoint.reply(sender.node, wire.Reset(link_token))
+        if channel.is_out_of_sync(ack.cumulative_ack, ack.sack, now):
+            self._fail(channel, "out_of_sync")
+        elif channel.on_ack(ack.cumulative_ack, ack.sack, now):
+            if channel.lost or channel.queue:
+                self._schedule_flush(channel)
+            else:
+                self._set_retransmit_timer(channel)
+            if channel.feeder is not None:
+                channel.feeder.acknowledged()
+
+    def _on_reset(self, sender: Peer, message: wire.Reset) -> None:
+        if channel := self._by_token.get((sender.node, message.link_token)):
+            self._fail(channel, "reset")
+
+    def _incoming_channel(self, peer: NodeId, link_token: int) -> Channel | None:
+        """Return the working channel for received data, if any. Opens a pending link, and resets an unknown one."""
+        key = peer, link_token
+        channel = self._by_token.get(key)
+        if channel is None:
+            link, now = LinkId.between(self._local, peer, link_token), self._env.now()
+            if self._listener.link_pending(link):
+                self._listener.link_heard(link)
+                return self._links.get(link)  # if it is still not open, the peer retransmits
+            if now - self._resets.get(key, -math.inf) >= RESET_INTERVAL:
+                self._resets.put(key, now)
+                self._endpoint.reply(peer, wire.Reset(link_token))
+        elif not channel.closed:
+            return channel
+        self._endpoint.dropped("dead_link")
         return None
 
-    def _receive(self, channel: Channel, sequence: int, content: Carrier) -> None:
-        if channel.arrived(sequence, content):
+    def _receive(self, channel: Channel, sequence: int, content: DataMessage) -> None:
+        if channel.on_data(sequence, content):
             self._deliver(channel, content)
-            if channel.expected in channel.held:
+            if channel.next_expected in channel.reorder_buffer:
                 self._reordering.submit(self._deliver_buffered(channel), channel)
-        self._acknowledge(channel)
+        self._schedule_ack(channel)
 
     def _deliver_buffered(self, channel: Channel) -> Job:
         """Deliver the segments behind a filled gap, which can hold a whole table of filters."""
         while not channel.closed and (fragment := channel.take_buffered()) is not None:
             self._deliver(channel, fragment)
             yield STEPS_PER_BYTE * len(fragment.data)
-        self._acknowledge(channel)
+        self._schedule_ack(channel)
 
-    def _deliver(self, channel: Channel, content: Carrier) -> None:
+    def _deliver(self, channel: Channel, content: DataMessage) -> None:
         try:
-            message = channel.assemble(content)
+            message = channel.reassemble(content)
         except wire.Malformed:
             self._endpoint.dropped("malformed")
             self._fail(channel, "malformed")
@@ -423,66 +364,99 @@ class ChannelManager:
         if message is not None:
             channel.owner.link_message(channel.link, message)
 
-    def _acknowledge(self, channel: Channel) -> None:
+    # ---- timers -----------------------------------------------------------------------------
+    def _set_retransmit_timer(self, channel: Channel) -> None:
+        """Make the timer fire by the deadline. A timer that fires early is cheaper than moving it at every ACK."""
+        deadline = channel.deadline()
+        if channel.closed or deadline is None:
+            return
+        if channel.retransmit_timer is not None:
+            if channel.retransmit_at <= deadline:
+                return
+            channel.retransmit_timer.cancel()
+        channel.retransmit_at = deadline
+        delay = max(deadline - self._env.now(), 0.0)
+        channel.retransmit_timer = self._env.call_later(delay, lambda: self._on_retransmit_timer(channel))
+
+    def _on_retransmit_timer(self, channel: Channel) -> None:
+        channel.retransmit_timer = None
+        deadline, now = channel.deadline(), self._env.now()
+        if deadline is None or channel.closed:
+            return
+        if now < deadline - 1e-9:
+            self._set_retransmit_timer(channel)
+        elif channel.on_timeout(now, MAX_BATCH_BYTES - DATA_HEADER_BYTES - RECIPIENT_BYTES):
+            channel.owner.link_unanswered(channel.link, channel.lost[0].sent_at)
+            self._schedule_flush(channel)
+        else:
+            self._fail(channel, "channel")
+
+    def _schedule_ack(self, channel: Channel) -> None:
         if channel.closed:
             return
         if channel.has_gap:
             channel.ack_now = True
-            self._watch_gap(channel)
+            self._set_gap_timer(channel)
         if channel.ack_now:
-            self._wake(channel)
-        else:
-            self._acknowledge_later(channel)
-
-    def _acknowledge_later(self, channel: Channel) -> None:
-        if channel.ack_timer is None:
-            # jittered: neighbors that heard one broadcast are often hidden from each other, and would collide
+            self._schedule_flush(channel)
+        elif channel.ack_timer is None:
+            # Jitter: the receivers of a broadcast are often hidden from each other, so their ACKs would collide.
             delay = self._config.ack_delay * self._env.random.uniform(0.5, 1.0)
-            channel.ack_timer = self._env.call_later(delay, lambda: self._ack_timer_ran(channel))
+            channel.ack_timer = self._env.call_later(delay, lambda: self._on_ack_timer(channel))
 
-    def _watch_gap(self, channel: Channel) -> None:
+    def _on_ack_timer(self, channel: Channel) -> None:
+        channel.ack_timer = None
+        if channel.unacknowledged and not channel.closed:
+            channel.ack_now = True
+            self._schedule_flush(channel)
+
+    def _set_gap_timer(self, channel: Channel) -> None:
         if channel.gap_timer is None and channel.has_gap:
-            timeout = self._config.channel_give_up + GAP_TIMEOUT
-            channel.gap_timer = self._env.call_later(timeout, partial(self._gap_timed_out, channel, channel.expected))
+            callback = partial(self._on_gap_timer, channel, channel.next_expected)
+            channel.gap_timer = self._env.call_later(self._config.channel_give_up + GAP_TIMEOUT, callback)
 
-    def _gap_timed_out(self, channel: Channel, missing: int) -> None:
+    def _on_gap_timer(self, channel: Channel, missing: int) -> None:
         channel.gap_timer = None
-        if channel.has_gap and channel.expected == missing:
+        if channel.has_gap and channel.next_expected == missing:
             self._fail(channel, "out_of_sync")
         else:
-            self._watch_gap(channel)
+            self._set_gap_timer(channel)
 
-    def _watch_idle(self, channel: Channel) -> None:
-        channel.idle_timer = self._env.call_later(
-            IDLE_ACK_INTERVAL, partial(self._check_idle, channel, channel.expected)
-        )
+    def _set_idle_timer(self, channel: Channel) -> None:
+        callback = partial(self._on_idle_timer, channel, channel.next_expected)
+        channel.idle_timer = self._env.call_later(IDLE_ACK_INTERVAL, callback)
 
-    def _check_idle(self, channel: Channel, expected_before: int) -> None:
-        if channel.expected == expected_before and not channel.held and not channel.closed:
-            self._endpoint.unicast(channel.far, channel.acknowledgement())
-        self._watch_idle(channel)
+    def _on_idle_timer(self, channel: Channel, expected_before: int) -> None:
+        if channel.next_expected == expected_before and not channel.reorder_buffer and not channel.closed:
+            self._endpoint.unicast(channel.peer, channel.take_ack())
+        self._set_idle_timer(channel)
 
-    def _ack(self, sender: Peer, message: wire.Ack) -> None:
-        if message.recipient != self._local:
-            return  # rides in a broadcast, for another
-        channel = self._channels.get((sender.node, message.link_token))
-        if channel is None or channel.closed:
-            return
-        now = self._env.now()
-        if channel.names_unsent(message.cumulative_ack, message.sack) or channel.is_reneged(
-            message.cumulative_ack, now
-        ):
-            self._fail(channel, "out_of_sync")
-        elif channel.acknowledged(message.cumulative_ack, message.sack, now):
-            if channel.lost or channel.queue:
-                self._wake(channel)
-            else:
-                self._set_timer(channel)
-            if channel.feeder is not None:
-                channel.feeder.acknowledged()
 
-    def _reset(self, sender: Peer, message: wire.Reset) -> None:
-        """Counts only from the far end: the key is the sender's own id, whoever else knows the link token."""
-        channel = self._channels.get((sender.node, message.link_token))
-        if channel is not None:
-            self._fail(channel, "reset")
+def _split(message: wire.Message) -> list[Segment]:
+    event_id, encoded = carried_event_id(message), wire.encode_message(message)
+    size, droppable = len(encoded), type(message) in DROPPABLE
+    if size <= MAX_SEGMENT_BYTES:
+        return [Segment(message, encoded, True, droppable, event_id)]
+    return [
+        Segment(None, encoded[i : i + MAX_SEGMENT_BYTES], i + MAX_SEGMENT_BYTES >= size, droppable, event_id)
+        for i in range(0, size, MAX_SEGMENT_BYTES)
+    ]
+
+
+def _max_size(segment: Segment, recipients: int) -> int:
+    return segment.size + DATA_HEADER_BYTES + RECIPIENT_BYTES * recipients
+
+
+def _add_segment(outbox: Outbox, segment: Segment, group: list[Transmission]) -> None:
+    recipients = tuple([(channel.peer, channel.link.link_token, sent.sequence) for channel, sent in group])
+    peers = tuple([channel.peer for channel, _ in group])
+    outbox.setdefault(peers, []).append((segment.to_message(recipients), _max_size(segment, len(group)), group))
+
+
+def _collect_acks(outbox: Outbox, ready: Iterable[Channel]) -> None:
+    """Piggyback pending ACKs on other messages to their peers. An ACK goes alone only if it is due."""
+    for channel in ready:
+        if channel.unacknowledged:
+            shared = next((peers for peers in outbox if channel.peer in peers), None) if outbox else None
+            if shared or channel.ack_now:
+                outbox.setdefault(shared or (channel.peer,), []).append((channel.take_ack(), ACK_BYTES, []))

@@ -1,8 +1,4 @@
-"""What lies beneath a broker and a device alike: one life of one node on the air.
-
-Its identity, the counter of its datagrams and its limit, encoding and decoding, the group keys, and what is
-counted as traffic.
-"""
+"""The datagram endpoint of a broker or device: identity, packet counter, encoding, authentication and statistics."""
 
 from __future__ import annotations
 
@@ -19,15 +15,15 @@ from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
 
 COUNTER_LIMIT = "datagram_counter"  # name of the limit in `limit_reached`
-MAC_ERRORS = wire.REASONS  # what `mac_error` may return
-MAX_DATAGRAMS = 2**32 - 1  # that a life may send: the header's counter; 500 days at a hundred a second
+MAC_ERRORS = wire.REASONS  # the results of `mac_error`
+MAX_DATAGRAMS = 2**32 - 1  # per incarnation: the packet counter lasts 500 days at 100 datagrams per second
 
 Decode = Callable[[bytes, bool], wire.Datagram]
-Heard = Callable[[Peer, int, bytes], bool]
+AcceptSender = Callable[[Peer, int, bytes], bool]  # (sender, packet counter, source address)
 
 
 class Endpoint:
-    """Sends while it is `running`; who is silent for another reason says so in the records."""
+    """Sends and receives the datagrams of one incarnation of a node, between `start` and `stop`."""
 
     def __init__(
         self,
@@ -39,29 +35,25 @@ class Endpoint:
         keys: Keyring | None = None,
         is_established: Callable[[NodeId], bool] = lambda node: False,
     ) -> None:
-        """`keys`: by default the key of the configuration's `secret`, if it has one. With keys, the world must never
-        give two lives of a node the same epoch. `is_established(node)`: whether that node is a partner, such as a two-way
-        neighbor."""
+        """`keys` defaults to the key derived from `config.secret`. With keys, a node must never reuse an epoch.
+
+        `is_established(node)` returns whether replies to that node are exempt from the rate limit.
+        """
         self.local = Peer(node, epoch)
         self.config = config
         self.env = env
         self.limiter = RateLimiter(env)
         self.work = WorkQueue(env, self.limiter)
         self.traffic = Traffic(config, env)
-        self.counter = 0  # of the datagrams sent in this life
+        self.counter = 0  # datagrams sent by this incarnation
         self.running = False
-        self._decode = decode  # a world of many nodes brings one that remembers
-        self._keys = keys or Keyring.from_passphrase(config.secret)
-        self.keyed = self._keys is not None
-        self._challenges = None if self._keys is None else Challenges(self, self._keys.sending_key)
+        self._decode = decode  # the simulator passes a caching decoder
+        self.keys = keys or Keyring.from_passphrase(config.secret)
+        self.keyed = self.keys is not None
+        self._challenges = None if self.keys is None else Challenges(self, self.keys.sending_key)
         self._is_established = is_established
 
-    @property
-    def keys(self) -> Keyring | None:
-        return self._keys
-
     def start(self) -> None:
-        """Begin this life."""
         self.running = True
         self.env.record("node_started", epoch=self.local.epoch, version=__version__)
 
@@ -71,85 +63,84 @@ class Endpoint:
         self.running = False
 
     def flush_records(self) -> None:
-        """The world ends here, in the midst of this life: record what was counted since the last record."""
+        """Record the pending traffic counts, for a run that ends without stopping the node."""
         if self.running:
             self.traffic.report()
 
     def rekey(self, keys: Keyring) -> None:
-        """Use these keys from now on; neighbors and links stay. ValueError for a life that began without a key."""
+        """Switch to these keys, keeping neighbors and links. Raises ValueError if the node started without a key."""
         if self._challenges is None:
             raise ValueError("this node started without a key; start it again to give it one")
-        self._keys = keys
+        self.keys = keys
         self._challenges.rekey(keys.sending_key)
 
-    # ---- what comes ---------------------------------------------------------------------------
-    def received(self, datagram: bytes, source: bytes, heard: Heard) -> wire.Datagram | None:
-        """What the radio heard; None for what is nothing to this node, which is counted and changes nothing else.
-        `heard(sender, counter, source)` says whether the datagram is new, and its sender's."""
+    # ---- receiving ---------------------------------------------------------------------------
+    def received(self, datagram: bytes, source: bytes, accept: AcceptSender) -> wire.Datagram | None:
+        """Authenticate and decode a datagram. If it is invalid or `accept` rejects it, count a drop and return None."""
         if not self.running:
             return None
         try:
-            if self._keys is not None:
-                wire.verify(datagram, self._keys, source, self.local.node)
-            opened = self._decode(datagram, self.keyed)
+            if self.keys is not None:
+                wire.verify(datagram, self.keys, source, self.local.node)
+            decoded = self._decode(datagram, self.keyed)
         except wire.Malformed as error:
             self.dropped(error.reason)
             return None
-        sender, counter, messages = opened
+        sender, counter, messages = decoded
         if self._challenges is not None:
-            admitted = self._challenges.admit(opened, source)
+            admitted = self._challenges.admit(decoded, source)
             if admitted is None:
                 return None
-            opened = wire.Datagram(sender, counter, admitted)
-        if not heard(sender, counter, source):
+            decoded = wire.Datagram(sender, counter, admitted)
+        if not accept(sender, counter, source):
             self.dropped("own" if sender.node == self.local.node else "stale")
             return None
         self.traffic.received(messages, len(datagram))
-        return opened
+        return decoded
 
     def mac_error(self, datagram: bytes, source: bytes) -> str | None:
         """Return the drop reason if the datagram fails the MAC check, or else None. Changes no state."""
-        if self._keys is not None and self.running:
+        if self.keys is not None and self.running:
             try:
-                wire.verify(datagram, self._keys, source, self.local.node)
+                wire.verify(datagram, self.keys, source, self.local.node)
             except wire.Malformed as error:
                 return error.reason
         return None
 
     def dropped(self, reason: str) -> None:
-        """Count something received that was turned away."""
+        """Count a dropped datagram or message."""
         self.traffic.dropped(reason)
 
-    # ---- what goes out --------------------------------------------------------------------------
+    # ---- sending --------------------------------------------------------------------------
     def broadcast(self, *messages: wire.Message) -> None:
-        """One datagram with these messages to all in radio range."""
+        """Send these messages in one datagram to all hosts in range."""
         if self.running and self._challenges is not None:
             messages += self._challenges.piggyback(messages)
-        if datagram := self._datagram(messages, None):
+        if datagram := self._encode(messages, None):
             self.env.broadcast(datagram)
 
-    def unicast(self, to: NodeId, *messages: wire.Message) -> None:
+    def unicast(self, destination: NodeId, *messages: wire.Message) -> None:
         """Send these messages in one datagram to one radio neighbor."""
-        if datagram := self._datagram(messages, to):
-            self.env.unicast(to, datagram)
+        if datagram := self._encode(messages, destination):
+            self.env.unicast(destination, datagram)
 
-    def reply(self, to: NodeId, message: wire.Message) -> bool:
+    def reply(self, destination: NodeId, message: wire.Message) -> bool:
         """Unicast a reply, rate-limited unless the recipient is an established peer. Return whether it was sent."""
-        allowed = self._is_established(to) or self.limiter.allow("unknown_sender_replies")
+        allowed = self._is_established(destination) or self.limiter.allow("unknown_sender_replies")
         if allowed:
-            self.unicast(to, message)
+            self.unicast(destination, message)
         return allowed
 
-    def _datagram(self, messages: tuple[wire.Message, ...], to: NodeId | None) -> bytes | None:
+    def _encode(self, messages: tuple[wire.Message, ...], destination: NodeId | None) -> bytes | None:
         """Encode and count a datagram. Return None if it is too long, or if this node no longer sends."""
         if not self.running:
             return None
         if self.counter >= MAX_DATAGRAMS:
             self.limiter.limit_reached(COUNTER_LIMIT, MAX_DATAGRAMS)
             return None
-        seal = None if self._keys is None else wire.MacContext(self._keys.sending_key, self.env.source(), to)
+        mac = None if self.keys is None else wire.MacContext(self.keys.sending_key, self.env.source(), destination)
         try:
-            datagram = wire.encode(self.local, self.counter + 1, messages, seal)
+            datagram = wire.encode(self.local, self.counter + 1, messages, mac)
         except wire.TooLong:  # a neighbor's message can grow when it is forwarded
             self.dropped("oversize")
             return None

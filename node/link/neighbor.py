@@ -1,17 +1,8 @@
-"""What is known of one life of one node in radio range: its datagrams, its beacons, and how long it may be silent.
+"""An entry of the neighbor table: its replay window, its beacon history, and the timeouts derived from that.
 
-cugola-murphy-picco-mobile-environment, section 5.1.1. A neighbor goes down when nothing at all was heard of it for as
-long as `patience` beacons take. On a link that loses 30 % three beacons in a row are missed every minute or two, so a
-fixed count would flap; the count follows the loss that the gaps in the beacons' sequence numbers show, between
-`hello_losses` and MAX_MISSED_BEACONS, such that a run of that length is rarer than FALSE_TIMEOUT_PROBABILITY a beacon.
-tests/node/link/test_neighbors.py holds what follows from that: a link that loses nothing is missed 2.4 to 3.1 beacons after
-it vanished in the mean, a lossy one after MAX_MISSED_BEACONS + 1 at most, and at 2, 10 and 30 % of loss an end flaps no more
-than 15 times in 360,000 beacons.
-
-A tree cannot wait for that long. After fewer beacons, `suspicion` of them, the neighbor is suspected, and the tree asks
-over its link (node/overlay/maodv/tree.py). One missed beacon suffices where few get lost; on a lossy link more are waited for,
-so that no answer is as rare there as silence. The question is repeated two to five times, by the same measure: fewer
-tries where few datagrams get lost.
+Silence means that a neighbor is gone (cugola-murphy-picco-mobile-environment, section 5.1.1). With a fixed timeout of
+three beacons, a link with 30 % loss would flap every minute or two, so our timeout grows with the measured loss.
+The tree cannot wait that long: after a shorter silence the neighbor is *suspected*, and the tree probes it.
 """
 
 from __future__ import annotations
@@ -24,180 +15,131 @@ from roamcast.node.link.relay import ACK_TIMEOUTS
 from roamcast.node.types import Epoch, Peer
 from roamcast.node.util.containers import update_window
 
-REPLAY_WINDOW = 64  # counters behind the newest that are still told apart
-BEACON_HISTORY = 16  # beacons remembered a neighbor
-LONGEST_STATED = 0xFFFF  # ms: the longest interval that a beacon can state
-
-PROBES_LEAST, MAX_PROBES = 2, len(ACK_TIMEOUTS)  # tries of the question whether a silent neighbor is there
-FALSE_TIMEOUT_PROBABILITY = 2e-5  # probability a beacon of a run of losses that ends a living neighbor
-MAX_MISSED_BEACONS = 10  # beacons
-# A neighbor must send a beacon, and an attached device an ALIVE, within so many of our intervals. Any host sends other
-# datagrams, so they would keep it for good in a role that a forger has given it.
+REPLAY_WINDOW = 64  # packet counters
+BEACON_HISTORY = 16  # beacons
+MAX_INTERVAL_MS = 0xFFFF  # in a HELLO, this stands for all longer intervals too
+JITTER_MARGIN = 0.25  # intervals after which a beacon is overdue
+FALSE_TIMEOUT_PROBABILITY = 2e-5  # per beacon, of declaring a present neighbor gone
+MAX_MISSED_BEACONS = 10
+MIN_PROBES, MAX_PROBES = 2, len(ACK_TIMEOUTS)
+# A broker must send a beacon, and a device an ALIVE, within this many intervals, whatever else it sends. Otherwise a
+# forged message could make a device pass for a broker permanently, or the reverse.
 MAX_KEEPALIVE_INTERVALS = 4 * MAX_MISSED_BEACONS + 1
-PRIOR_LOSS, PRIOR_BEACONS = 0.3, 2  # what is assumed of a link before its first beacon, and how firmly
-LOSS_MEMORY = 64  # beacons over which the loss is averaged
+PRIOR_LOSS, PRIOR_SAMPLES = 0.3, 2  # the loss assumed for a new link, and the weight of that assumption
+MAX_LOSS_SAMPLES = 64  # beacons in the moving average
 
-REPLAY_MASK = (1 << REPLAY_WINDOW) - 1
-BEACON_MASK = (1 << BEACON_HISTORY) - 1
+_REPLAY_MASK = (1 << REPLAY_WINDOW) - 1
+_BEACON_MASK = (1 << BEACON_HISTORY) - 1
 
 
 def probe_schedule(loss: float) -> tuple[int, int]:
-    """Beacons in a row to miss before a neighbor whose beacons get lost with probability `loss` is asked whether it is
-    there, and how often it is asked: the fewest of both, beacons first, after which a living one is called gone no more
-    often than by `patience`.
-
-    A question and its answer are lost together if all of its tries fail, each of them two datagrams.
-    """
-    unanswered = 1 - (1 - loss) ** 2
+    """Return the fewest missed beacons before probing, and then the fewest probes, for FALSE_TIMEOUT_PROBABILITY."""
+    probe_loss = 1 - (1 - loss) ** 2  # of the probe or its reply
     missed = 1
-    while missed < MAX_MISSED_BEACONS and loss**missed * unanswered**MAX_PROBES > FALSE_TIMEOUT_PROBABILITY:
+    while missed < MAX_MISSED_BEACONS and loss**missed * probe_loss**MAX_PROBES > FALSE_TIMEOUT_PROBABILITY:
         missed += 1
-    tries = PROBES_LEAST
-    while tries < MAX_PROBES and loss**missed * unanswered**tries > FALSE_TIMEOUT_PROBABILITY:
-        tries += 1
-    return missed, tries
+    probes = MIN_PROBES
+    while probes < MAX_PROBES and loss**missed * probe_loss**probes > FALSE_TIMEOUT_PROBABILITY:
+        probes += 1
+    return missed, probes
 
 
-def beacons_until_timeout(loss: float, least: int) -> int:
-    """Beacons in a row to miss before a neighbor whose beacons get lost with probability `loss` is gone.
-
-    The smallest n with loss**n <= FALSE_TIMEOUT_PROBABILITY, between `least` and MAX_MISSED_BEACONS (or `least` if that is more).
-    """
+def beacons_until_timeout(loss: float, minimum: int) -> int:
+    """Return the smallest n with loss**n <= FALSE_TIMEOUT_PROBABILITY, from `minimum` to MAX_MISSED_BEACONS."""
     if loss <= 0.0:
-        return least
+        return minimum
     if loss >= 1.0:
-        return max(least, MAX_MISSED_BEACONS)
-    return max(least, min(MAX_MISSED_BEACONS, math.ceil(math.log(FALSE_TIMEOUT_PROBABILITY) / math.log(loss))))
+        return max(minimum, MAX_MISSED_BEACONS)
+    return max(minimum, min(MAX_MISSED_BEACONS, math.ceil(math.log(FALSE_TIMEOUT_PROBABILITY) / math.log(loss))))
 
 
-def clamp_interval(stated: int, own: float) -> float:
-    """The interval (s) of a neighbor whose beacon states so many ms: near our own, whatever it claims."""
-    least = own if stated == LONGEST_STATED else own / 4  # that one stands for all longer intervals
-    return min(max(stated / 1000, least), own * 4)
+def clamp_interval(announced_ms: int, own: float) -> float:
+    """Return a neighbor's beacon interval in seconds, limited to within a factor of 4 of our `own` (s)."""
+    minimum = own if announced_ms == MAX_INTERVAL_MS else own / 4
+    return min(max(announced_ms / 1000, minimum), own * 4)
 
 
 class Neighbor:
-    """What is known of one life of one node in range."""
-
-    __slots__ = (
-        "beacon_at",
-        "beacons",
-        "counter",
-        "exact",
-        "guessed",
-        "heard_at",
-        "interval",
-        "known",
-        "lasting",
-        "loss",
-        "newest",
-        "timeout",
-        "peer",
-        "rival",
-        "round",
-        "samples",
-        "seen",
-        "sequence",
-        "first_heard_at",
-        "source",
-        "strange",
-        "suspected_at",
-        "suspicion",
-        "timer",
-        "tries",
-        "two_way",
-        "unknown",
-        "unlisted",
-    )
+    """One incarnation of a node in radio range. Times are in seconds."""
 
     def __init__(self, peer: Peer, counter: int, now: float, interval: float, source: bytes = b"") -> None:
         self.peer = peer
-        self.source = source  # of its first datagram
-        self.rival: tuple[Epoch, float] | None = None  # of a datagram in its name that was refused, and when
-        self.first_heard_at = now
-        self.counter = counter  # the highest of its datagrams
-        self.seen = 1  # bit i: the datagram `counter - i` has come
-        self.newest = True  # the datagram being handled is the highest so far
-        self.heard_at = now
-        self.strange = 0  # datagrams of another life under the same id, or far behind the counter
+        self.source = source  # the address of its first datagram
         self.interval = interval
         self.two_way = False
+        self.first_heard_at = self.heard_at = self.beacon_at = now
+        self.probed_silence = now  # the `heard_at` of the last silence that was reported as suspect
         self.timer: Timer | None = None
-        self.suspected_at = now  # when it had last been heard, at the last probe_schedule
-        self.beacon_at = now  # when its latest beacon came
-        self.known = BeaconDecoder()  # what it says
-        self.forget_beacons()
+        self.decoder = BeaconDecoder()
+        # Evidence of a duplicate id (binding.py)
+        self.claimant: tuple[Epoch, float] | None = None  # epoch and time of a datagram from another address
+        self.outdated = 0  # datagrams with an older epoch, or a counter below the window
+        self.reset_window(counter)
+        self.reset_beacons()
 
-    def forget_beacons(self) -> None:
-        """Begin anew, as if no beacon had ever come."""
-        self.sequence: int | None = None  # of the latest beacon
-        self.exact = False  # `sequence` is right; if not, modulo SEQUENCE_MODULUS only
-        self.guessed = False  # a turn was added to `sequence` after a silence, perhaps wrongly
-        self.unknown = 0  # latest beacons in a row that did not fit what is known
-        self.beacons = 0  # bit i: beacon `sequence - i` has come
-        self.loss = PRIOR_LOSS
-        self.samples = PRIOR_BEACONS
-        self.unlisted = 0  # latest beacons in a row that do not list us
-        self.round = 0  # how many of them make the link one-way
-        self.timeout = MAX_MISSED_BEACONS * self.interval  # s of silence until it is gone
-        self.suspicion = self.timeout  # s of silence until it is asked
-        self.tries = MAX_PROBES  # of the question
-        self.lasting = False  # few of its datagrams get lost: one without an answer is a reason to ask
+    def reset_window(self, counter: int) -> None:
+        """Start the replay window at this packet counter."""
+        self.counter = counter  # the highest received
+        self.seen = 1  # bit i: `counter - i` was received
+        self.in_order = True  # the current datagram has the highest counter
 
-    def count_beacon(self, sequence: int, interval: float, least: int) -> None:
-        """Count a beacon, and the ones missed before it."""
-        gap = 1 if self.sequence is None else min(sequence - self.sequence, BEACON_HISTORY)
-        for missed in range(gap - 1, -1, -1):
-            self.samples = min(self.samples + 1, LOSS_MEMORY)
-            self.loss += ((1.0 if missed else 0.0) - self.loss) / self.samples
-        self.beacons = (self.beacons << gap | 1) & BEACON_MASK
-        self.sequence = sequence
-        self.interval = interval
-        # a quarter more, because the beacons jitter
-        self.timeout = (beacons_until_timeout(self.loss, least) + 0.25) * interval
-        missed, self.tries = probe_schedule(self.loss)
-        self.suspicion = (missed + 0.25) * interval
-        self.lasting = missed == 1
-
-    def expand_sequence(self, number: int, now: float) -> int | None:
-        """The sequence number of a beacon that is numbered modulo SEQUENCE_MODULUS; None for one that is merely late."""
-        latest = self.sequence
-        if latest is None:
-            self.exact = False
-            return number % SEQUENCE_MODULUS
-        ahead = (number - latest) % SEQUENCE_MODULUS
-        if not self.newest and not 0 < ahead <= SEQUENCE_MODULUS // 2:
-            return None
-        silent = (
-            now - self.beacon_at > 0.75 * SEQUENCE_MODULUS * self.interval
-        )  # more than one turn may have been missed
-        self.guessed |= silent
-        return latest + (ahead + SEQUENCE_MODULUS if silent or not ahead else ahead)
-
-    def align(self, sequence: int) -> None:
-        """A HELLO says the whole number of a beacon: what was known of it modulo SEQUENCE_MODULUS is known for good."""
-        if self.sequence is not None and (not self.exact or self.guessed and sequence <= self.sequence):
-            self.sequence = sequence - ((sequence - self.sequence) % SEQUENCE_MODULUS or SEQUENCE_MODULUS)
-        self.exact, self.guessed = True, False
-
-    def follow(self, counter: int) -> None:
-        """Begin the window again at this counter."""
-        self.counter, self.seen, self.newest = counter, 1, True
-
-    def accepts(self, counter: int) -> bool:
-        """Slide the window over this life's datagrams; False for one that has come before."""
+    def accept_counter(self, counter: int) -> bool:
+        """Slide the replay window over a datagram. Return False if the datagram is a duplicate or too old."""
         ahead = counter - self.counter
-        if 0 < ahead < REPLAY_WINDOW:  # what `slid` would do; this runs for every datagram heard
-            self.seen = (self.seen << ahead | 1) & REPLAY_MASK
-            self.counter = counter
-            self.newest = True
+        self.in_order = ahead > 0
+        if 0 < ahead < REPLAY_WINDOW:  # the usual case of `update_window`, inlined for speed
+            self.counter, self.seen = counter, (self.seen << ahead | 1) & _REPLAY_MASK
             return True
-        self.newest = ahead > 0
         if ahead <= -REPLAY_WINDOW:
-            self.strange += 1
+            self.outdated += 1
             return False
-        window = update_window(self.counter, self.seen, counter, REPLAY_MASK)
+        window = update_window(self.counter, self.seen, counter, _REPLAY_MASK)
         if window is None:
             return False
         self.counter, self.seen = window
         return True
+
+    def reset_beacons(self) -> None:
+        """Forget the beacon history."""
+        self.sequence: int | None = None  # of the latest beacon
+        self._aligned = False  # if False, `sequence` is right only modulo SEQUENCE_MODULUS
+        self._wrap_assumed = False  # SEQUENCE_MODULUS was added after a silence, perhaps wrongly
+        self.beacons = 0  # bit i: beacon `sequence - i` was received
+        self.loss, self._samples = PRIOR_LOSS, PRIOR_SAMPLES
+        self.undecoded = 0  # consecutive beacons with a checksum mismatch
+        self.unlisted = 0  # consecutive beacons that do not list us
+        self.max_unlisted = 0  # at this count, the link is one-way
+        self.timeout = self.probe_after = MAX_MISSED_BEACONS * self.interval  # of silence
+        self.probes = MAX_PROBES
+        self.low_loss = False  # a single missing beacon or ACK justifies a probe
+
+    def count_beacon(self, sequence: int, interval: float, min_missed: int) -> None:
+        """Count a beacon and the ones missed before it, and update the loss and the timeouts."""
+        gap = 1 if self.sequence is None else min(sequence - self.sequence, BEACON_HISTORY)
+        for age in range(gap - 1, -1, -1):
+            self._samples = min(self._samples + 1, MAX_LOSS_SAMPLES)
+            self.loss += ((1.0 if age else 0.0) - self.loss) / self._samples
+        self.beacons = (self.beacons << gap | 1) & _BEACON_MASK
+        self.sequence, self.interval = sequence, interval
+        self.timeout = (beacons_until_timeout(self.loss, min_missed) + JITTER_MARGIN) * interval
+        missed, self.probes = probe_schedule(self.loss)
+        self.probe_after = (missed + JITTER_MARGIN) * interval
+        self.low_loss = missed == 1
+
+    def expand_sequence(self, truncated: int, now: float) -> int | None:
+        """Return the full sequence number of a NEWS or BEAT, or None if a later beacon has overtaken it."""
+        if self.sequence is None:
+            self._aligned = False
+            return truncated % SEQUENCE_MODULUS
+        ahead = (truncated - self.sequence) % SEQUENCE_MODULUS
+        if not self.in_order and not 0 < ahead <= SEQUENCE_MODULUS // 2:
+            return None
+        may_have_wrapped = now - self.beacon_at > 0.75 * SEQUENCE_MODULUS * self.interval
+        self._wrap_assumed |= may_have_wrapped
+        return self.sequence + ahead + (SEQUENCE_MODULUS if may_have_wrapped or not ahead else 0)
+
+    def align_sequence(self, full: int) -> None:
+        """Correct the latest sequence number, given the full number of the HELLO that follows it."""
+        if self.sequence is not None and (not self._aligned or self._wrap_assumed and full <= self.sequence):
+            self.sequence = full - ((full - self.sequence) % SEQUENCE_MODULUS or SEQUENCE_MODULUS)
+        self._aligned, self._wrap_assumed = True, False

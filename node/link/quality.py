@@ -1,9 +1,8 @@
-"""How good the radio link to a neighbor will be shortly: signal, beacon loss and retries, each with its trend.
+"""Link quality prediction from signal strength, beacon loss and retries. The papers only react to broken links.
 
-The papers notice a link only when it is gone. Here each of the three measures is extrapolated a little and put on
-one scale, where 1 is flawless and 0 is weak: the link still works, but should be exchanged. A link's quality is the
-worst of the three. Signal warns first, because the radio's own retries hide the loss of unicasts until the link is
-nearly gone. A radio that reports no signal leaves the other two.
+Each measure is extrapolated and scaled so that 1 is perfect and 0 is weak: the link still works, but should be
+replaced. The quality is the worst of the three. Signal strength, if the radio reports it, warns first, because 802.11
+retries hide unicast losses until the link is nearly gone.
 """
 
 from __future__ import annotations
@@ -17,48 +16,47 @@ from roamcast.node.link.neighbors import Neighbors
 from roamcast.node.types import LinkId, NodeId
 from roamcast.node.util.containers import BoundedDict
 
-SIGNAL_AHEAD, LOSS_AHEAD = 3.0, 0.5  # s that a trend is followed; a few collisions look like a trend of losses
-SIGNAL_MEMORY, LOSS_MEMORY = 2.0, 4.0  # s in which a sample's weight falls to 1/e
-STRONG = 10.0  # dB above `weak_signal` from which a signal is flawless
-WEAK_LOSS, WEAK_RETRIES = 0.45, 0.5  # share of beacons missed, and of transmissions that are repetitions
-FEW_MESSAGES = 4.0  # assumed to have arrived at the first try, so that one retry on an idle link proves nothing
-SIGNALS = range(-127, 31)  # dBm that a radio can report
-PEERS = 256  # neighbors whose signal and retries are remembered
+SIGNAL_HORIZON, LOSS_HORIZON = 3.0, 0.5  # s of extrapolation; short for loss, where a few collisions look like a trend
+SIGNAL_TIME_CONSTANT, LOSS_TIME_CONSTANT = 2.0, 4.0  # s in which a sample's weight falls to 1/e
+STRONG_MARGIN = 10.0  # dB above `weak_signal` from which a signal is perfect
+WEAK_LOSS, WEAK_RETRIES = 0.45, 0.5  # share of beacons missed, and of transmissions that are retries
+PRIOR_SUCCESSES = 4.0  # so that a single retry on an idle link has little weight
+VALID_SIGNALS = range(-127, 31)  # dBm that a radio can report
+MAX_PEERS = 256
 
 
 class Trend:
-    """A straight line through samples that count less as they age (weighted least squares)."""
+    """Exponentially weighted linear regression. A sample's weight falls to 1/e in `time_constant` seconds."""
 
-    __slots__ = ("_at", "_memory", "_t", "_tt", "_ty", "_y", "weight")
+    __slots__ = ("_sampled_at", "_time_constant", "_t", "_tt", "_ty", "_y", "weight")
 
-    def __init__(self, memory: float) -> None:
-        """`memory`: s in which a sample's weight falls to 1/e."""
-        self._memory = memory
-        self._at = -math.inf
-        self.weight = self._t = self._tt = self._y = self._ty = 0.0  # sums, with time counted from `_at`
+    def __init__(self, time_constant: float) -> None:
+        self._time_constant = time_constant
+        self._sampled_at = -math.inf
+        self.weight = self._t = self._tt = self._y = self._ty = 0.0  # sums, with time counted from `_sampled_at`
 
     def add(self, now: float, value: float, weight: float = 1.0) -> None:
-        """Take a sample at `now` (s), which must not be before the last one."""
+        """Add a sample at `now` (s), which must not be earlier than the previous one."""
         if self.weight:
-            passed = now - self._at
-            kept = math.exp(-passed / self._memory)
-            self._tt = kept * (self._tt - 2 * passed * self._t + passed * passed * self.weight)
-            self._t = kept * (self._t - passed * self.weight)
-            self._ty = kept * (self._ty - passed * self._y)
-            self._y *= kept
-            self.weight *= kept
-        self._at = now
+            elapsed = now - self._sampled_at
+            decay = math.exp(-elapsed / self._time_constant)
+            self._tt = decay * (self._tt - 2 * elapsed * self._t + elapsed * elapsed * self.weight)
+            self._t = decay * (self._t - elapsed * self.weight)
+            self._ty = decay * (self._ty - elapsed * self._y)
+            self._y *= decay
+            self.weight *= decay
+        self._sampled_at = now
         self.weight += weight
         self._y += weight * value
 
-    def ahead(self, seconds: float) -> float:
-        """The value that the line has so long after the last sample; 0 without samples."""
+    def predict(self, seconds: float) -> float:
+        """Return the fitted value `seconds` after the last sample, or 0 without samples."""
         if self.weight < 1e-9:
             return 0.0
         t, y = self._t / self.weight, self._y / self.weight
-        spread = self._tt / self.weight - t * t
-        # samples that lie close together in time say little about the slope, and must not make it steep
-        slope = (self._ty / self.weight - t * y) / (spread + self._memory**2 / 8)
+        variance = self._tt / self.weight - t * t
+        # Ridge term: samples that are close in time must not give a steep slope.
+        slope = (self._ty / self.weight - t * y) / (variance + self._time_constant**2 / 8)
         return y + slope * (seconds - t)
 
 
@@ -69,53 +67,54 @@ class Quality(NamedTuple):
 
 class _Retries(NamedTuple):
     trend: Trend
-    sent: int  # transmissions at the last look
-    repeated: int
+    sent: int  # transmissions at the last sample
+    resent: int
 
 
 class QualityEstimator:
-    """The quality of the links to all neighbors."""
+    """Estimates the quality of the links to all neighbors."""
 
-    def __init__(self, host: LocalNode, neighbors: Neighbors, channels: ChannelManager) -> None:
-        self._host, self._neighbors, self._channels = host, neighbors, channels
-        self._env = host.env
-        self._signals: BoundedDict[NodeId, Trend] = BoundedDict(PEERS)
-        self._retries: BoundedDict[LinkId, _Retries] = BoundedDict(PEERS)
+    def __init__(self, endpoint: LocalNode, neighbors: Neighbors, channels: ChannelManager) -> None:
+        self._endpoint, self._neighbors, self._channels = endpoint, neighbors, channels
+        self._env = endpoint.env
+        self._signals: BoundedDict[NodeId, Trend] = BoundedDict(MAX_PEERS)
+        self._retries: BoundedDict[LinkId, _Retries] = BoundedDict(MAX_PEERS)
 
     def heard(self, node: NodeId, signal: int) -> None:
-        """A datagram of this node arrived with `signal` (dBm)."""
-        if signal not in SIGNALS:
-            self._host.dropped("bad_signal")
+        """Add the signal strength (dBm) of a datagram from this node."""
+        if signal not in VALID_SIGNALS:
+            self._endpoint.dropped("bad_signal")
             return
-        trend = self._signals.get(node) or Trend(SIGNAL_MEMORY)
+        trend = self._signals.get(node) or Trend(SIGNAL_TIME_CONSTANT)
         self._signals.put(node, trend)
         trend.add(self._env.now(), signal)
 
     def of_neighbor(self, node: NodeId) -> Quality:
-        """The quality by signal and beacons, which every neighbor has."""
-        found = Quality(min(1.0 - self._beacon_loss(node) / WEAK_LOSS, 1.0), "beacons")
+        """Return the quality by signal strength and beacon loss."""
+        quality = Quality(min(1.0 - self._beacon_loss(node) / WEAK_LOSS, 1.0), "beacons")
         if (signal := self._signals.get(node)) is not None:
-            margin = signal.ahead(SIGNAL_AHEAD) - self._host.config.weak_signal
-            found = min(found, Quality(margin / STRONG, "signal"))
-        return found
+            margin = signal.predict(SIGNAL_HORIZON) - self._endpoint.config.weak_signal
+            quality = min(quality, Quality(margin / STRONG_MARGIN, "signal"))
+        return quality
 
     def of_link(self, link: LinkId) -> Quality:
-        """The quality of a tree link, with its retries. Call it regularly: it samples the channel's counts."""
-        sent, repeated = self._channels.transmissions(link)
-        trend, sent_before, repeated_before = self._retries.get(link) or _Retries(Trend(LOSS_MEMORY), 0, 0)
-        self._retries.put(link, _Retries(trend, sent, repeated))
+        """Return the quality of a tree link, including retries. Call this regularly: it samples the counters."""
+        sent, resent = self._channels.transmissions(link)
+        trend, sent_before, resent_before = self._retries.get(link) or _Retries(Trend(LOSS_TIME_CONSTANT), 0, 0)
+        self._retries.put(link, _Retries(trend, sent, resent))
         new = max(sent - sent_before, 0)
-        trend.add(self._env.now(), (repeated - repeated_before) / max(new, 1), new)
-        retries = trend.ahead(LOSS_AHEAD) * trend.weight / (trend.weight + FEW_MESSAGES)
+        trend.add(self._env.now(), (resent - resent_before) / max(new, 1), new)
+        retries = trend.predict(LOSS_HORIZON) * trend.weight / (trend.weight + PRIOR_SUCCESSES)
         return min(
-            self.of_neighbor(link.other_end(self._host.local.node)), Quality(1.0 - retries / WEAK_RETRIES, "retries")
+            self.of_neighbor(link.other_end(self._endpoint.local.node)),
+            Quality(1.0 - retries / WEAK_RETRIES, "retries"),
         )
 
     def _beacon_loss(self, node: NodeId) -> float:
-        came = self._neighbors.beacons(node)
-        if all(came):
-            return 0.0 if came else 1.0
-        trend = Trend(LOSS_MEMORY)
-        for number, arrived in enumerate(came):
-            trend.add(number * self._host.config.hello_interval, not arrived)
-        return trend.ahead(LOSS_AHEAD)
+        received = self._neighbors.beacons(node)
+        if all(received):
+            return 0.0 if received else 1.0
+        trend = Trend(LOSS_TIME_CONSTANT)
+        for number, arrived in enumerate(received):
+            trend.add(number * self._endpoint.config.hello_interval, not arrived)
+        return trend.predict(LOSS_HORIZON)

@@ -1,16 +1,13 @@
-"""Messages that travel hop by hop off the tree's channels, each hop acknowledged by itself.
+"""Acknowledged delivery over one radio hop, for the messages that the papers send "out of band".
 
-The papers send them "out of band": the design's relay service. A message carries its own route (an explicit
-list of ids, or the reverse of the hops it has made); this part only takes it over the next hop, over a radio
-that loses frames, within tens of milliseconds: the reliable channels would be too slow for a repair, because
-these messages would wait there behind events and their round-trip estimate. No order is promised.
-
-Everything is bounded: messages in flight, tries, and what is remembered of each neighbor to tell repetitions.
+Repairs cannot use the reliable channels: they cross hops that are not tree links, and must not wait behind events.
+Each message carries its own route. The relay retries at short intervals and suppresses duplicates, but may reorder.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from roamcast.node import wire
 from roamcast.node.environment import Timer
@@ -18,143 +15,124 @@ from roamcast.node.interfaces import HopHandlers, Neighborhood, Radio
 from roamcast.node.types import Epoch, NodeId, Peer
 from roamcast.node.util.containers import BoundedDict, ExpiringSet
 
-Misplaced = Callable[[Peer, wire.Message], None]
+ACK_TIMEOUTS = (0.035, 0.05, 0.07, 0.1, 0.15)  # s, for each try
+MAX_IN_FLIGHT = 128  # messages
+DUPLICATE_WINDOW = 64  # message numbers per neighbor
+MAX_PEERS = 256
+UNRESPONSIVE_AFTER = 10  # consecutive timeouts; further tries are rate-limited, because each one blocks the radio
 
-ACK_TIMEOUTS = (0.035, 0.05, 0.07, 0.1, 0.15)  # s for the acknowledgement of each try; a lost frame costs the first
-MAX_IN_FLIGHT = 128  # messages that wait for an acknowledgement
-WINDOW = 64  # numbers of each neighbor that are remembered
-MAX_PEERS = 256  # neighbors of whom numbers are remembered
-# Unacknowledged tries in a row after which further ones are rate-limited: the radio retries each while all else waits.
-UNRESPONSIVE_AFTER = 10
-
-Failed = Callable[[], None]
+Handler = Callable[[Peer, wire.Message], None]
 
 
-class _Flight:
-    """A message on its way over one hop."""
-
-    __slots__ = ("failed", "relay", "timer", "to", "tries", "waits")
-
-    def __init__(self, to: NodeId, relay: wire.Relay, failed: Failed | None, waits: tuple[float, ...]) -> None:
-        self.to = to
-        self.relay = relay
-        self.tries = 0
-        self.waits = waits
-        self.timer: Timer | None = None
-        self.failed = failed
+@dataclass(slots=True)
+class _SentMessage:
+    destination: NodeId
+    envelope: wire.Relay
+    failed: Callable[[], None] | None
+    timeouts: tuple[float, ...]
+    tries: int = 0
+    timer: Timer | None = None
 
 
 class Relay:
-    """One hop of multi-hop messages: repeated until acknowledged, handed on once."""
+    """Sends and receives RELAY messages."""
 
     def __init__(self, endpoint: Radio, neighbors: Neighborhood) -> None:
         self._endpoint = endpoint
         self._env = endpoint.env
         self._neighbors = neighbors
         self._handlers: HopHandlers = {}
-        self._misplaced: Misplaced | None = None
+        self._on_unhandled: Handler | None = None
         self._number = 0
-        self._in_flight: dict[int, _Flight] = {}
+        self._in_flight: dict[int, _SentMessage] = {}
         self._seen: BoundedDict[NodeId, ExpiringSet[tuple[Epoch, int]]] = BoundedDict(MAX_PEERS)
-        self._unanswered: BoundedDict[NodeId, int] = BoundedDict(
-            MAX_PEERS
-        )  # tries since the neighbor's latest acknowledgement
-        self.hop_handlers: HopHandlers = {wire.Relay: self._relay, wire.RelayAck: self._ack}
+        self._timeouts: BoundedDict[NodeId, int] = BoundedDict(MAX_PEERS)  # since the neighbor's last ACK
+        self.hop_handlers: HopHandlers = {wire.Relay: self._on_relay, wire.RelayAck: self._on_ack}
 
-    def start(self, handlers: HopHandlers, misplaced: Misplaced | None = None) -> None:
-        """To be called once, before anything is sent: who handles what comes in from two-way neighbors, and who
-        learns of the rest. The count begins anywhere, so that a past life's acknowledgements do not fit."""
-        self._handlers, self._misplaced = handlers, misplaced
-        self._number = self._env.random.getrandbits(16)
+    def start(self, handlers: HopHandlers, on_unhandled: Handler | None = None) -> None:
+        """Register the handlers for relayed messages. Call this once, before `send`."""
+        self._handlers, self._on_unhandled = handlers, on_unhandled
+        self._number = self._env.random.getrandbits(16)  # so that ACKs for a previous incarnation do not match
 
     def send(
         self,
-        to: NodeId,
+        destination: NodeId,
         message: wire.Message,
-        failed: Failed | None = None,
+        failed: Callable[[], None] | None = None,
         force: bool = False,
         tries: int = len(ACK_TIMEOUTS),
     ) -> None:
-        """Take a message to a two-way neighbor; `failed()` is called later, once, if it does not answer to so many
-        tries.
+        """Send a message to a two-way neighbor or, with `force`, to any node that may still hear us.
 
-        A last word goes to a neighbor that was given up already: it may still hear us. A message that has grown too
-        long, or finds no room, is counted and dropped. That is not the neighbor's fault, so `failed` is not called: it
-        can cost a link, and any other neighbor can use up the room.
+        `failed` is called later if the destination is unreachable. It is not called for a message that is dropped as
+        too long or beyond MAX_IN_FLIGHT, because the caller might then close a working link.
         """
         self._number = (self._number + 1) & 0xFFFFFFFF
-        flight = _Flight(to, wire.Relay(self._number, message), failed, ACK_TIMEOUTS[:tries])
-        if not wire.fits(flight.relay):
+        sent = _SentMessage(destination, wire.Relay(self._number, message), failed, ACK_TIMEOUTS[:tries])
+        if not wire.fits(sent.envelope):
             self._endpoint.dropped("oversize")
-            return
-        if to not in self._neighbors.two_way and not force:
-            if failed is not None:
-                self._env.call_later(0.0, failed)
-            return
-        if len(self._in_flight) >= MAX_IN_FLIGHT:
+        elif destination not in self._neighbors.two_way and not force:
+            self._fail(sent)
+        elif len(self._in_flight) >= MAX_IN_FLIGHT:
             self._endpoint.limiter.limit_reached("relay_in_flight", MAX_IN_FLIGHT)
             self._endpoint.dropped("not_relayed")
-            return
-        self._in_flight[self._number] = flight
-        self._try(flight)
+        else:
+            self._in_flight[self._number] = sent
+            self._transmit(sent)
 
-    def has_in_flight(self, to: NodeId) -> bool:
-        """Whether a message to this neighbor is in flight."""
-        return any(flight.to == to for flight in self._in_flight.values())
+    def has_in_flight(self, neighbor: NodeId) -> bool:
+        """Return whether a message to this neighbor awaits its acknowledgement."""
+        return any(sent.destination == neighbor for sent in self._in_flight.values())
 
-    def neighbor_down(self, to: NodeId) -> None:
-        """The neighbor is gone: whatever was on its way to it has failed."""
-        for flight in [f for f in self._in_flight.values() if f.to == to]:
-            self._give_up(flight)
-        self._unanswered.pop(to, None)
+    def neighbor_down(self, neighbor: NodeId) -> None:
+        """Fail all messages in flight to this neighbor."""
+        for sent in [sent for sent in self._in_flight.values() if sent.destination == neighbor]:
+            self._fail(sent)
+        self._timeouts.pop(neighbor, None)
 
-    def _try(self, flight: _Flight) -> None:
-        if flight.tries:
-            self._unanswered.put(flight.to, self._unanswered.get(flight.to, 0) + 1)
-        if flight.tries == len(flight.waits):
-            self._give_up(flight)
-            return
-        # jitter, or two neighbors that collided once collide again
-        wait = flight.waits[flight.tries] * self._env.random.uniform(0.85, 1.15)
-        flight.tries += 1
-        flight.timer = self._env.call_later(wait, lambda: self._try(flight))
-        responsive = self._unanswered.get(flight.to, 0) <= UNRESPONSIVE_AFTER
-        if responsive or self._endpoint.limiter.allow("relay_retries", flight.to):
-            self._endpoint.unicast(flight.to, flight.relay)
+    def _transmit(self, sent: _SentMessage) -> None:
+        timeout = sent.timeouts[sent.tries] * self._env.random.uniform(0.85, 1.15)  # jitter avoids repeated collisions
+        sent.tries += 1
+        sent.timer = self._env.call_later(timeout, lambda: self._on_timeout(sent))
+        responsive = self._timeouts.get(sent.destination, 0) <= UNRESPONSIVE_AFTER
+        if responsive or self._endpoint.limiter.allow("relay_retries", sent.destination):
+            self._endpoint.unicast(sent.destination, sent.envelope)
 
-    def _give_up(self, flight: _Flight) -> None:
-        if self._in_flight.pop(flight.relay.number, None) is None:
-            return
-        if flight.timer is not None:
-            flight.timer.cancel()
-        if flight.failed is not None:
-            self._env.call_later(0.0, flight.failed)
+    def _on_timeout(self, sent: _SentMessage) -> None:
+        self._timeouts.put(sent.destination, self._timeouts.get(sent.destination, 0) + 1)
+        if sent.tries < len(sent.timeouts):
+            self._transmit(sent)
+        else:
+            self._fail(sent)
 
-    def _ack(self, sender: Peer, message: wire.RelayAck) -> None:
-        flight = self._in_flight.get(message.number)
-        if flight is None or flight.to != sender.node:
-            return  # of a repetition, mostly
-        del self._in_flight[message.number]
-        self._unanswered.pop(sender.node, None)
-        if flight.timer is not None:
-            flight.timer.cancel()
+    def _remove(self, sent: _SentMessage) -> None:
+        self._in_flight.pop(sent.envelope.number, None)
+        if sent.timer is not None:
+            sent.timer.cancel()
 
-    def _relay(self, sender: Peer, message: wire.Relay) -> None:
+    def _fail(self, sent: _SentMessage) -> None:
+        self._remove(sent)
+        if sent.failed is not None:
+            self._env.call_later(0.0, sent.failed)
+
+    def _on_ack(self, sender: Peer, ack: wire.RelayAck) -> None:
+        sent = self._in_flight.get(ack.number)
+        if sent is not None and sent.destination == sender.node:
+            self._remove(sent)
+            self._timeouts.pop(sender.node, None)
+
+    def _on_relay(self, sender: Peer, envelope: wire.Relay) -> None:
         if sender.node not in self._neighbors.two_way:
-            self._endpoint.dropped("not_neighbor")  # no acknowledgement: it may find us two-way at the next try
+            self._endpoint.dropped("not_neighbor")  # no ACK: the link may be two-way by the next try
             return
-        handler = self._handlers.get(type(message.message))
+        handler = self._handlers.get(type(envelope.message))
         if handler is None:
             self._endpoint.dropped("misplaced")
-            if self._misplaced is not None:
-                self._misplaced(sender, message.message)
+            if self._on_unhandled is not None:
+                self._on_unhandled(sender, envelope.message)
             return
-        self._endpoint.unicast(sender.node, wire.RelayAck(message.number))
-        if self._first(sender, message.number):
-            handler(sender, message.message)
-
-    def _first(self, sender: Peer, number: int) -> bool:
-        """Whether this number of the sender's life has not come lately."""
-        seen = self._seen.get(sender.node) or ExpiringSet(WINDOW)
+        self._endpoint.unicast(sender.node, wire.RelayAck(envelope.number))
+        seen = self._seen.get(sender.node) or ExpiringSet(DUPLICATE_WINDOW)
         self._seen.put(sender.node, seen)
-        return seen.add_if_new((sender.epoch, number), self._env.now())
+        if seen.add_if_new((sender.epoch, envelope.number), self._env.now()):
+            handler(sender, envelope.message)

@@ -1,10 +1,7 @@
-"""Messages off the tree, along a list of ids: the papers' "out-of-band" messages of reconciliation.
+"""Source routing outside the tree, for the papers' "out-of-band" messages.
 
-Each broker of the list hands the message to the next by node/link/relay.py, which repeats it until it is
-acknowledged; nobody repeats it end to end, so it may get lost, and whoever waits for it has a timer.
-
-The parts of a long message leave only as fast as the first hop acknowledges them. Sent at once, they would wait in the
-radio's queue for longer than the relay waits for an answer, and their repetitions would fill the air.
+Each hop is acknowledged (relay.py), but there is no end-to-end retransmission. Fragments leave one at a time, as the
+first hop acknowledges them. Sent together, they would time out in the radio's queue and cause needless retries.
 """
 
 from __future__ import annotations
@@ -19,72 +16,76 @@ from roamcast.node.link.fragments import Fragmenter
 from roamcast.node.link.relay import Relay
 from roamcast.node.types import NodeId, Peer, Route, route_index
 
-PACE = 0.002  # s between two looks at whether a part may leave
-MAX_QUEUED_FRAGMENTS = 512  # parts for all neighbors together
+POLL_INTERVAL = 0.002  # s between checks whether the next fragment may be sent
+MAX_QUEUED_FRAGMENTS = 512  # for all neighbors together
 
 
 class SourceRouter:
+    """Sends, forwards and receives ROUTED messages."""
+
     def __init__(self, endpoint: LocalNode, relay: Relay, listener: SourceRouteListener) -> None:
         self._endpoint = endpoint
         self._local = endpoint.local.node
         self._relay = relay
         self._listener = listener
-        self._parts = Fragmenter(endpoint.env.now, lambda: endpoint.dropped("incomplete"))
-        self._waiting: dict[NodeId, deque[deque[wire.Routed]]] = {}  # by first hop: what is left of each message
-        self.last_fragment_at = -math.inf  # s, the latest of a long message for this node
-        self.relay_handlers: HopHandlers = {wire.Routed: self._routed}
+        self._fragmenter = Fragmenter(endpoint.env.now, lambda: endpoint.dropped("incomplete"))
+        self._waiting: dict[NodeId, deque[deque[wire.Routed]]] = {}  # by first hop: unsent fragments of each message
+        self.last_fragment_at = -math.inf  # s; when a fragment for this node last arrived
+        self.relay_handlers: HopHandlers = {wire.Routed: self._on_routed}
 
     def send(self, route: Route, message: wire.Message) -> None:
-        """From this node, the first of the route, to the last."""
+        """Send a message along `route`, which starts with this node. The message may be lost."""
         try:
-            parts = [wire.Routed(route, part) for part in self._parts.cut(message)]
+            fragments = [wire.Routed(route, fragment) for fragment in self._fragmenter.split(message)]
         except wire.TooLong:
             self._endpoint.dropped("oversize")
             return
-        if len(parts) == 1:
-            self._pass_on(1, parts[0])
-        elif len(parts) + sum(len(rest) for queue in self._waiting.values() for rest in queue) > MAX_QUEUED_FRAGMENTS:
+        if len(fragments) == 1:
+            self._forward(1, fragments[0])
+        elif (
+            len(fragments) + sum(len(remaining) for queue in self._waiting.values() for remaining in queue)
+            > MAX_QUEUED_FRAGMENTS
+        ):
             self._endpoint.limiter.limit_reached("source_route_queue", MAX_QUEUED_FRAGMENTS)
             self._endpoint.dropped("not_relayed")
         else:
             if not self._waiting:
-                self._endpoint.env.call_later(0.0, self._send_parts)
-            self._waiting.setdefault(route[1], deque()).append(deque(parts))
+                self._endpoint.env.call_later(0.0, self._send_fragments)
+            self._waiting.setdefault(route[1], deque()).append(deque(fragments))
 
-    def _send_parts(self) -> None:
-        for to, queue in list(self._waiting.items()):
+    def _send_fragments(self) -> None:
+        for neighbor, queue in list(self._waiting.items()):
             while queue and not queue[0]:
                 queue.popleft()
             if not queue:
-                del self._waiting[to]
-            elif not self._relay.has_in_flight(to):
-                self._relay.send(to, queue[0].popleft(), partial(self._part_failed, queue[0]))
+                del self._waiting[neighbor]
+            elif not self._relay.has_in_flight(neighbor):
+                self._relay.send(neighbor, queue[0].popleft(), partial(self._on_fragment_failed, queue[0]))
         if self._waiting:
-            self._endpoint.env.call_later(PACE, self._send_parts)
+            self._endpoint.env.call_later(POLL_INTERVAL, self._send_fragments)
 
-    def _part_failed(self, rest: deque[wire.Routed]) -> None:
-        """The message cannot become whole any more."""
-        rest.clear()
+    def _on_fragment_failed(self, remaining: deque[wire.Routed]) -> None:
+        remaining.clear()
         self._endpoint.dropped("not_relayed")
 
-    def _pass_on(self, at: int, message: wire.Routed) -> None:
-        self._relay.send(message.route[at], message, lambda: self._endpoint.dropped("not_relayed"))
+    def _forward(self, index: int, message: wire.Routed) -> None:
+        self._relay.send(message.route[index], message, lambda: self._endpoint.dropped("not_relayed"))
 
-    def _routed(self, sender: Peer, message: wire.Routed) -> None:
+    def _on_routed(self, sender: Peer, message: wire.Routed) -> None:
         route = message.route
-        at = route_index(route, self._local, sender.node)
-        if not at:
+        index = route_index(route, self._local, sender.node)
+        if not index:
             self._endpoint.dropped("bad_route")
-        elif at + 1 < len(route):
-            self._pass_on(at + 1, message)
+        elif index + 1 < len(route):
+            self._forward(index + 1, message)
         elif type(message.message) is wire.Part:
             self.last_fragment_at = self._endpoint.env.now()
             try:
-                whole = self._parts.put(route[0], message.message)
+                reassembled = self._fragmenter.put(route[0], message.message)
             except wire.Malformed as error:
                 self._endpoint.dropped(error.reason)
                 return
-            if whole is not None:
-                self._listener.routed_message(route, whole)
+            if reassembled is not None:
+                self._listener.routed_message(route, reassembled)
         else:
             self._listener.routed_message(route, message.message)

@@ -1,9 +1,7 @@
-"""What a node sends and receives, counted per message type, and the `traffic` records.
+"""Traffic counters per message type, for the overhead metric (cugola-frey-murphy-picco-dynamic-topology, section V).
 
-For the overhead tables (cugola-frey-murphy-picco-dynamic-topology, section V, per message). A DATA, ONCE,
-RELAY or another envelope counts as the type of the message it carries, envelope and retransmissions included; the
-datagram's header, framing and tag count to its first message. So the bytes of all types add up to the
-bytes handed to UDP.
+An envelope such as DATA or RELAY counts as the message that it carries. A datagram's header and MAC count towards its
+first message, so the bytes of all types add up to the UDP payload.
 """
 
 from __future__ import annotations
@@ -16,32 +14,24 @@ from roamcast.node.util.timers import DriftFreeSchedule
 Counters = dict[type[wire.Message], list[int]]  # type -> [messages, bytes], and filters for those of _FILTERS
 
 _ENVELOPES = (wire.Data, wire.Once, wire.Relay, wire.Routed, wire.Owned, wire.ForTable, wire.Gray, wire.InColor)
-# Messages that carry filters or their hashes, and the fields that do: the papers weigh them by their number.
-_FILTERS = {
-    wire.Sub: ("filters",),
-    wire.Unsub: ("filters",),
-    wire.SubFlush: ("filters",),
-    wire.Snapshot: ("filters",),
-    wire.Adv: ("filters",),
-    wire.Unadv: ("filters",),
-    wire.AdvSnapshot: ("filters",),
-    wire.InformedActivate: ("filters",),
+# The fields that hold filters or their hashes. The papers weigh a message by its number of filters.
+_FILTERS: dict[type[wire.Message], tuple[str, ...]] = {
+    **dict.fromkeys((wire.Sub, wire.Unsub, wire.SubFlush, wire.Snapshot, wire.InformedActivate), ("filters",)),
+    **dict.fromkeys((wire.Adv, wire.Unadv, wire.AdvSnapshot), ("filters",)),
+    **dict.fromkeys((wire.Want, wire.Unwant, wire.Zone, wire.Patterns), ("filters",)),
     wire.Rec: ("add", "remove"),
-    wire.Want: ("filters",),
-    wire.Unwant: ("filters",),
-    wire.Zone: ("filters",),
     wire.Dreq: ("zone", "known"),
     wire.Prep: ("zone",),
 }
 
 
 class Traffic:
-    """Counters since the last record."""
+    """Counts datagrams, and writes a `traffic` record every `traffic_interval`."""
 
     def __init__(self, config: NodeConfig, env: Runtime) -> None:
         self._interval = config.traffic_interval
         self._env = env
-        self._rhythm = DriftFreeSchedule(env)
+        self._schedule = DriftFreeSchedule(env)
         self._reset()
 
     def _reset(self) -> None:
@@ -52,14 +42,14 @@ class Traffic:
         self._datagrams_received = 0
 
     def start(self) -> None:
-        self._env.call_later(self._rhythm.first_delay(self._interval), self._tick)
+        self._env.call_later(self._schedule.first_delay(self._interval), self._tick)
 
     def _tick(self) -> None:
         self.report()
-        self._env.call_later(self._rhythm.next_delay(self._interval), self._tick)
+        self._env.call_later(self._schedule.next_delay(self._interval), self._tick)
 
     def report(self) -> None:
-        """Write the record, if anything happened, and begin again from zero."""
+        """Write a record unless all counters are zero, and reset them."""
         if not (self._datagrams_sent or self._datagrams_received or self._dropped):
             return
         self._env.record(
@@ -80,8 +70,8 @@ class Traffic:
         self._datagrams_received += 1
         _count(self._received, messages, size)
 
-    def dropped(self, reason: str, many: int = 1) -> None:
-        self._dropped[reason] = self._dropped.get(reason, 0) + many
+    def dropped(self, reason: str, count: int = 1) -> None:
+        self._dropped[reason] = self._dropped.get(reason, 0) + count
 
 
 def _count(counters: Counters, messages: tuple[wire.Message, ...], size: int) -> None:

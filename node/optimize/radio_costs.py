@@ -17,7 +17,7 @@ class RadioCosts:
         self._neighbors, self._qualities = neighbors, qualities
         config = endpoint.config
         self._avoids_weak = config.make_before_break == "on"  # which would remove a weak link again
-        self._processing = airtime.RECEPTION / airtime.unicast_cost(TYPICAL, config.base_rate, config.data_rate)
+        self._processing = airtime.BYSTANDER_COST / airtime.unicast_cost(TYPICAL, config.base_rate, config.data_rate)
 
     def link_cost(self, other: NodeId) -> float | None:
         """The expected number of tries until a frame and its acknowledgement both arrive; None unless `other` is a

@@ -1,13 +1,8 @@
-"""The usual messages, straight between values and bytes: one reader and one writer made for each message type.
+"""The fast path of codec.py: a generated reader and writer for each message type without filters.
 
-`wire` has the rules and judges everything by them, with general CBOR in between; that takes most of a node's
-time. What is made here knows from the schema which byte may come next. A reader takes a message only if it is
-in canonical form and every field within its bounds, and a writer writes no other; for anything else, filters
-included, they raise Unusual (or what Python raises at bytes that end early, a value of another type and so on:
-UNUSUAL), and wire does it the long way and names the fault. tests/node/wire/test_fastcodec.py holds both ways together.
-
-The functions are written as source text, as `namedtuple` does it: a call for each field would take longer than
-the fields.
+Generic CBOR with validation would take most of a node's CPU time. These functions know from the schema which byte must
+come next. They handle only valid, canonical messages. On anything else they raise one of FALLBACK_ERRORS, and codec.py
+takes over. They are compiled from source text, because a call per field would cost more than the field itself.
 """
 
 from __future__ import annotations
@@ -23,85 +18,82 @@ import cbor2
 from roamcast.node import schema
 from roamcast.node.filters.language import MAX_ATTRIBUTES, Attributes, FilterError, check_attributes
 
-# reads one message from its place in the bytes, given the items of its array; gives it and the place behind it
+# (data, position of the first field, array length) -> (message, position after it)
 Reader = Callable[[bytes, int, int], tuple[Any, int]]
 Writer = Callable[[bytearray, Any], None]
 
-_ARRAY, _BYTES, _TEXT, _MAP = 0x80, 0x40, 0x60, 0xA0  # first byte of an empty one (RFC 8949, section 3)
+_ARRAY, _BYTES, _TEXT, _MAP = 0x80, 0x40, 0x60, 0xA0  # major types (RFC 8949, section 3.1)
 _NULL, _DOUBLE = 0xF6, 0xFB
 _BOOLS = {0xF4: False, 0xF5: True}
-_FORMS = {
+_ARGUMENTS = {  # additional information -> (format, smallest canonical value)
     24: (struct.Struct(">B"), 24),
-    25: (struct.Struct(">H"), 2**8),  # and the least number of each
+    25: (struct.Struct(">H"), 2**8),
     26: (struct.Struct(">I"), 2**16),
     27: (struct.Struct(">Q"), 2**32),
 }
 _HEAD_8, _HEAD_16, _HEAD_32, _HEAD_64 = map(struct.Struct, (">BB", ">BH", ">BI", ">BQ"))
 _FLOAT = struct.Struct(">d")
-_TAGGED = struct.Struct(">Bd")
+_HEAD_FLOAT = struct.Struct(">Bd")
 _SMALL = [cbor2.dumps(number) for number in range(256)]
 
 
-class Unusual(Exception):
-    """Not for the quick way."""
+class Fallback(Exception):
+    """The generic codec must handle this input."""
 
 
-UNUSUAL = (Unusual, IndexError, KeyError, ValueError, TypeError, AttributeError, struct.error, FilterError)
+FALLBACK_ERRORS = (Fallback, IndexError, KeyError, ValueError, TypeError, AttributeError, struct.error, FilterError)
 
 
-def reader(cls: type[tuple[Any, ...]], table: schema.MessageSchema, inside: Mapping[int, Reader]) -> Reader | None:
-    """Reads the fields of a message behind its code. None for a message that takes the long way always.
-    `inside`: by code what fields of type `message` may hold."""
+def reader(cls: type[tuple[Any, ...]], table: schema.MessageSchema, inside: Mapping[int, Reader]) -> Reader:
+    """Compile a function that reads a message's fields. `inside` holds the readers of nested messages, by code."""
     types, last = [field.type for field in table.fields], f"v{len(table.fields) - 1}"
-    whole = f"if items != {len(types) + 1}: raise Unusual"
-    before, after = [whole], [f"return make(cls, ({_names(types)})), at"]
+    check_count = f"if items != {len(types) + 1}: raise Fallback"
+    before, after = [check_count], [f"return make(cls, ({_names(types)})), pos"]
     if table.may_end_early:
-        present = [whole, *_reading(types.pop(), last), f"if not {last}: raise Unusual"]
+        present = [check_count, *_read_lines(types.pop(), last), f"if not {last}: raise Fallback"]
         before, after = [], [f'if items == {len(types) + 1}: {last} = b""', "else:", *_indented(present), *after]
-    return _function(
-        "read(data, at, items)", types, _reading, before, after, cls=cls, make=tuple.__new__, inside=inside
+    return _compile(
+        "read(data, pos, items)", types, _read_lines, before, after, cls=cls, make=tuple.__new__, inside=inside
     )
 
 
-def writer(table: schema.MessageSchema, inside: Mapping[type, Writer]) -> Writer | None:
-    """Appends a message with its code to bytes; None as for `reader`."""
+def writer(table: schema.MessageSchema, inside: Mapping[type, Writer]) -> Writer:
+    """Compile a function that appends a message to a buffer. `inside` holds the writers of nested messages."""
     types, last = [field.type for field in table.fields], f"v{len(table.fields) - 1}"
     short, head = (bytes([_ARRAY + len(types) + more]) + cbor2.dumps(table.code) for more in (0, 1))
     before, after = [f"{_names(types)} = message", f"out += {head!r}"], []
     if table.may_end_early:
         before[-1] += f' if {last} != b"" else {short!r}'
-        after = [f'if {last} != b"":', *_indented(_writing(types.pop(), last))]
-    return _function("write(out, message)", types, _writing, before, after, inside=inside)
+        after = [f'if {last} != b"":', *_indented(_write_lines(types.pop(), last))]
+    return _compile("write(out, message)", types, _write_lines, before, after, inside=inside)
 
 
-def read_code(data: bytes, at: int) -> tuple[int, int, int]:
-    """The array that every message is: how many items, the code as the first of them, the place behind it."""
-    count, code = data[at] - _ARRAY, data[at + 1]
-    at += 2
+def read_code(data: bytes, pos: int) -> tuple[int, int, int]:
+    """Read the start of a message. Return its array length, its code, and the position of its first field."""
+    count, code = data[pos] - _ARRAY, data[pos + 1]
+    pos += 2
     if code > 23:
-        code, at = _long(data, at, code)
-    return count, code, at
+        code, pos = _read_argument(data, pos, code)
+    return count, code, pos
 
 
-def _function(
+def _compile(
     head: str,
     types: list[schema.Type],
     body: Callable[[schema.Type, str], list[str]],
     before: list[str],
     after: list[str],
     **names: object,
-) -> Callable[..., Any] | None:
-    if not types or any(kind.contains("filter") for kind in types):
-        return None
+) -> Callable[..., Any]:
     lines = [*before, *(line for i, kind in enumerate(types) for line in body(kind, f"v{i}")), *after]
     scope: dict[str, Any] = globals() | names
     exec("\n    ".join([f"def {head}:", *lines]), scope)
-    made: Callable[..., Any] = scope[head.partition("(")[0]]
-    return made
+    function: Callable[..., Any] = scope[head.partition("(")[0]]
+    return function
 
 
-def _names(types: list[schema.Type] | tuple[schema.Type, ...], of: str = "v") -> str:
-    return "".join(f"{of}{i}, " for i in range(len(types)))
+def _names(types: list[schema.Type] | tuple[schema.Type, ...], prefix: str = "v") -> str:
+    return "".join(f"{prefix}{i}, " for i in range(len(types)))
 
 
 def _indented(lines: list[str]) -> list[str]:
@@ -111,192 +103,192 @@ def _indented(lines: list[str]) -> list[str]:
 # ---- reading ----------------------------------------------------------------------------------------
 
 
-def _reading(kind: schema.Type, into: str) -> list[str]:
-    """Lines that read a value at `at` into a variable."""
+def _read_lines(kind: schema.Type, target: str) -> list[str]:
+    """Return source lines that read a value at `pos` into the variable `target`."""
     if kind.kind in schema.UNSIGNED:
-        least, bits = kind.kind == "epoch", schema.UNSIGNED[kind.kind]
+        minimum, bits = kind.kind == "epoch", schema.UNSIGNED[kind.kind]
         return [
-            f"{into} = data[at]",
-            "at += 1",
-            f"if {into} > 23: {into}, at = _long(data, at, {into}, {2**bits - 1})",
-            *([f"if not {into}: raise Unusual"] if least else []),
+            f"{target} = data[pos]",
+            "pos += 1",
+            f"if {target} > 23: {target}, pos = _read_argument(data, pos, {target}, {2**bits - 1})",
+            *([f"if not {target}: raise Fallback"] if minimum else []),
         ]
     if kind.kind == "list":
         return [
-            f"{into}_n = data[at] - {_ARRAY}",
-            "at += 1",
-            f"if {into}_n > 23: {into}_n, at = _long(data, at, {into}_n)",
-            f"if not 0 <= {into}_n <= {kind.bound}: raise Unusual",
-            f"{into} = []",
-            f"for _ in range({into}_n):",
-            *_indented(_reading(kind.items[0], into + "_")),
-            f"    {into}.append({into}_)",
-            f"{into} = tuple({into})",
+            f"{target}_n = data[pos] - {_ARRAY}",
+            "pos += 1",
+            f"if {target}_n > 23: {target}_n, pos = _read_argument(data, pos, {target}_n)",
+            f"if not 0 <= {target}_n <= {kind.bound}: raise Fallback",
+            f"{target} = []",
+            f"for _ in range({target}_n):",
+            *_indented(_read_lines(kind.items[0], target + "_")),
+            f"    {target}.append({target}_)",
+            f"{target} = tuple({target})",
         ]
     if kind.kind == "tuple":
         return [
-            f"if data[at] != {_ARRAY + len(kind.items)}: raise Unusual",
-            "at += 1",
-            *(line for i, item in enumerate(kind.items) for line in _reading(item, f"{into}{i}")),
-            f"{into} = ({_names(kind.items, into)})",
+            f"if data[pos] != {_ARRAY + len(kind.items)}: raise Fallback",
+            "pos += 1",
+            *(line for i, item in enumerate(kind.items) for line in _read_lines(item, f"{target}{i}")),
+            f"{target} = ({_names(kind.items, target)})",
         ]
     if kind.kind == "optional":
         return [
-            f"if data[at] == {_NULL}:",
-            f"    {into} = None",
-            "    at += 1",
+            f"if data[pos] == {_NULL}:",
+            f"    {target} = None",
+            "    pos += 1",
             "else:",
-            *_indented(_reading(kind.items[0], into)),
+            *_indented(_read_lines(kind.items[0], target)),
         ]
     if kind.kind == "bool":
-        return [f"{into} = _BOOLS[data[at]]", "at += 1"]
+        return [f"{target} = _BOOLS[data[pos]]", "pos += 1"]
     if kind.kind == "message":
         return [
-            "count, code, at = read_code(data, at)",
-            f"{into}, at = inside[code](data, at, count)",
+            "count, code, pos = read_code(data, pos)",
+            f"{target}, pos = inside[code](data, pos, count)",
         ]
     bound = f", {kind.bound}" if kind.bound else ""
-    return [f"{into}, at = _read_{kind.kind}(data, at{bound})"]
+    return [f"{target}, pos = _read_{kind.kind}(data, pos{bound})"]
 
 
-def _long(data: bytes, at: int, form: int, most: int = 2**64 - 1) -> tuple[int, int]:
-    """A number that does not fit into the first byte, whose lower bits are `form`."""
-    packed, least = _FORMS[form]
-    (number,) = packed.unpack_from(data, at)
-    if not least <= number <= most:
-        raise Unusual
-    return number, at + packed.size
+def _read_argument(data: bytes, pos: int, info: int, maximum: int = 2**64 - 1) -> tuple[int, int]:
+    """Read the integer that follows an initial byte with this additional information (RFC 8949, section 3)."""
+    packed, minimum = _ARGUMENTS[info]
+    (number,) = packed.unpack_from(data, pos)
+    if not minimum <= number <= maximum:
+        raise Fallback
+    return number, pos + packed.size
 
 
-def _read_bytes(data: bytes, at: int, bound: int, empty: int = _BYTES) -> tuple[bytes, int]:
-    size = data[at] - empty
-    at += 1
+def _read_bytes(data: bytes, pos: int, bound: int, major: int = _BYTES) -> tuple[bytes, int]:
+    size = data[pos] - major
+    pos += 1
     if size > 23:
-        size, at = _long(data, at, size)
-    end = at + size
+        size, pos = _read_argument(data, pos, size)
+    end = pos + size
     if not 0 <= size <= bound or end > len(data):
-        raise Unusual
-    return data[at:end], end
+        raise Fallback
+    return data[pos:end], end
 
 
-def _read_text(data: bytes, at: int, bound: int) -> tuple[str, int]:
-    text, at = _read_bytes(data, at, bound, _TEXT)
-    return text.decode(), at
+def _read_text(data: bytes, pos: int, bound: int) -> tuple[str, int]:
+    text, pos = _read_bytes(data, pos, bound, _TEXT)
+    return text.decode(), pos
 
 
-def _read_f64(data: bytes, at: int) -> tuple[float, int]:
-    if data[at] != _DOUBLE:
-        raise Unusual
-    (value,) = _FLOAT.unpack_from(data, at + 1)
+def _read_f64(data: bytes, pos: int) -> tuple[float, int]:
+    if data[pos] != _DOUBLE:
+        raise Fallback
+    (value,) = _FLOAT.unpack_from(data, pos + 1)
     if not math.isfinite(value):
-        raise Unusual
-    return value, at + 9
+        raise Fallback
+    return value, pos + 9
 
 
-def _read_attributes(data: bytes, at: int) -> tuple[Attributes, int]:
-    count = data[at] - _MAP
-    at += 1
+def _read_attributes(data: bytes, pos: int) -> tuple[Attributes, int]:
+    count = data[pos] - _MAP
+    pos += 1
     if count > 23:
-        count, at = _long(data, at, count)
+        count, pos = _read_argument(data, pos, count)
     if not 0 <= count <= MAX_ATTRIBUTES:
-        raise Unusual
-    found = {}
+        raise Fallback
+    attributes = {}
     for _ in range(count):
-        name, at = _read_text(data, at, len(data))
-        found[name], at = _read_value(data, at)
-    if len(found) != count:
-        raise Unusual  # a name twice
-    check_attributes(found)
-    return MappingProxyType(found), at
+        name, pos = _read_text(data, pos, len(data))
+        attributes[name], pos = _read_value(data, pos)
+    if len(attributes) != count:
+        raise Fallback  # duplicate name
+    check_attributes(attributes)
+    return MappingProxyType(attributes), pos
 
 
-def _read_value(data: bytes, at: int) -> tuple[Any, int]:
-    first = data[at]
-    if first < _BYTES:  # an integer, from 0x20 on a negative one
+def _read_value(data: bytes, pos: int) -> tuple[Any, int]:
+    first = data[pos]
+    if first < _BYTES:  # an integer; negative from 0x20 on
         number = first & 0x1F
-        at += 1
+        pos += 1
         if number > 23:
-            number, at = _long(data, at, number)
-        return number if first < 0x20 else -1 - number, at
+            number, pos = _read_argument(data, pos, number)
+        return number if first < 0x20 else -1 - number, pos
     if first < _TEXT:
-        return _read_bytes(data, at, len(data))
+        return _read_bytes(data, pos, len(data))
     if first < _ARRAY:
-        return _read_text(data, at, len(data))
+        return _read_text(data, pos, len(data))
     if first == _DOUBLE:
-        return _read_f64(data, at)
-    return _BOOLS[first], at + 1
+        return _read_f64(data, pos)
+    return _BOOLS[first], pos + 1
 
 
 # ---- writing ----------------------------------------------------------------------------------------
 
 
-def _writing(kind: schema.Type, value: str) -> list[str]:
-    """Lines that append the value of a variable to `out`."""
+def _write_lines(kind: schema.Type, value: str) -> list[str]:
+    """Return source lines that append the variable `value` to `out`."""
     if kind.kind in schema.UNSIGNED:
-        least, bits = int(kind.kind == "epoch"), schema.UNSIGNED[kind.kind]
+        minimum, bits = int(kind.kind == "epoch"), schema.UNSIGNED[kind.kind]
         return [
-            f"if type({value}) is not int or not {least} <= {value} <= {2**bits - 1}: raise Unusual",
+            f"if type({value}) is not int or not {minimum} <= {value} <= {2**bits - 1}: raise Fallback",
             f"out += _SMALL[{value}] if {value} < 256 else _head(0, {value})",
         ]
     if kind.kind == "list":
         return [
-            f"if not isinstance({value}, (tuple, list)) or len({value}) > {kind.bound}: raise Unusual",
+            f"if not isinstance({value}, (tuple, list)) or len({value}) > {kind.bound}: raise Fallback",
             f"out.append({_ARRAY} + len({value}))" if kind.bound < 24 else f"out += _head({_ARRAY}, len({value}))",
             f"for {value}_ in {value}:",
-            *_indented(_writing(kind.items[0], value + "_")),
+            *_indented(_write_lines(kind.items[0], value + "_")),
         ]
     if kind.kind == "tuple":
         return [
-            f"if not isinstance({value}, (tuple, list)): raise Unusual",
+            f"if not isinstance({value}, (tuple, list)): raise Fallback",
             f"{_names(kind.items, value)} = {value}",
             f"out.append({_ARRAY + len(kind.items)})",
-            *(line for i, item in enumerate(kind.items) for line in _writing(item, f"{value}{i}")),
+            *(line for i, item in enumerate(kind.items) for line in _write_lines(item, f"{value}{i}")),
         ]
     if kind.kind == "optional":
-        return [f"if {value} is None: out.append({_NULL})", "else:", *_indented(_writing(kind.items[0], value))]
+        return [f"if {value} is None: out.append({_NULL})", "else:", *_indented(_write_lines(kind.items[0], value))]
     if kind.kind == "bool":
-        return [f"if type({value}) is not bool: raise Unusual", f"out.append({value} + {0xF4})"]
+        return [f"if type({value}) is not bool: raise Fallback", f"out.append({value} + {0xF4})"]
     if kind.kind == "message":
         return [f"inside[type({value})](out, {value})"]
     bound = f", {kind.bound}" if kind.bound else ""
     return [f"_write_{kind.kind}(out, {value}{bound})"]
 
 
-def _head(empty: int, number: int) -> bytes:
+def _head(major: int, number: int) -> bytes:
     if number < 24:
-        return bytes((empty + number,))
+        return bytes((major + number,))
     if number < 2**16:
-        return _HEAD_8.pack(empty + 24, number) if number < 2**8 else _HEAD_16.pack(empty + 25, number)
-    return _HEAD_32.pack(empty + 26, number) if number < 2**32 else _HEAD_64.pack(empty + 27, number)
+        return _HEAD_8.pack(major + 24, number) if number < 2**8 else _HEAD_16.pack(major + 25, number)
+    return _HEAD_32.pack(major + 26, number) if number < 2**32 else _HEAD_64.pack(major + 27, number)
 
 
 def _write_bytes(out: bytearray, value: Any, bound: int) -> None:
     if type(value) is not bytes or len(value) > bound:
-        raise Unusual
+        raise Fallback
     out += _head(_BYTES, len(value))
     out += value
 
 
 def _write_text(out: bytearray, value: Any, bound: int) -> None:
     if type(value) is not str:
-        raise Unusual
+        raise Fallback
     encoded = value.encode()
     if len(encoded) > bound:
-        raise Unusual
+        raise Fallback
     out += _head(_TEXT, len(encoded))
     out += encoded
 
 
 def _write_f64(out: bytearray, value: Any) -> None:
     if type(value) is not float or not math.isfinite(value):
-        raise Unusual
-    out += _TAGGED.pack(_DOUBLE, value)
+        raise Fallback
+    out += _HEAD_FLOAT.pack(_DOUBLE, value)
 
 
 def _write_attributes(out: bytearray, value: Any) -> None:
     if type(value) is MappingProxyType:
         value = dict(value)
     elif type(value) is not dict:
-        raise Unusual
+        raise Fallback
     check_attributes(value)
     out += cbor2.dumps(value)

@@ -1,8 +1,7 @@
-"""The classes of the messages, one for each table of schema/messages.toml and made from it.
+"""The message classes, built from schema/messages.toml at import.
 
-A class is a NamedTuple of the table's fields and a Message; its name is the table's in camel case (RELAY_ACK:
-RelayAck). messages.pyi writes the same classes out with their types, for readers, editors and type checkers;
-`python -m roamcast.node.schema.generate` writes that file again. Who sends or receives messages takes the classes from `wire`.
+Each is a named tuple whose name is the message's in camel case (RELAY_ACK becomes RelayAck). messages.pyi declares
+them with types; regenerate it with `python -m roamcast.node.schema.generate`.
 """
 
 from __future__ import annotations
@@ -14,7 +13,7 @@ from roamcast.node import schema
 
 
 class Message:
-    """What all messages have in common."""
+    """The base class of all messages."""
 
     __slots__ = ()
     code: ClassVar[int]

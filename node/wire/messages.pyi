@@ -125,7 +125,7 @@ class _Hello(NamedTuple):
     sequence: int  # increases by one per beacon
     interval: int  # ms: time to the next beacon, before jitter
     heard: tuple[tuple[NodeId, Epoch], ...]  # neighbors heard, with their epochs
-    hearing: int  # total number of neighbors heard; if they do not all fit, the list rotates from beacon to beacon
+    heard_count: int  # total number of neighbors heard; if they do not all fit, the list rotates from beacon to beacon
     leader: NodeId  # leader of the sender's tree; an orphan fragment names its root
     depth: int  # hops from the leader along the tree
     seeking: bool  # the fragment has no leader at present
@@ -143,20 +143,20 @@ class Data(_Data, Message):
 
 class _Fragment(NamedTuple):
     recipients: tuple[tuple[NodeId, int, int], ...]  # as in DATA
-    last: bool  # the message is complete with this piece
-    data: bytes  # a piece of the encoded message
+    last: bool  # the message is complete with this fragment
+    data: bytes  # a slice of the encoded message
 
 class Fragment(_Fragment, Message):
-    """A piece of a message too large for one datagram; each piece has its own sequence number."""
+    """A fragment of a message too large for one datagram; each fragment has its own sequence number."""
 
 class _Ack(NamedTuple):
-    recipient: NodeId  # far end of the link
+    recipient: NodeId  # the peer of the channel
     link_token: int  # token of the link
     cumulative_ack: int  # next sequence number expected; all lower ones have arrived
-    sack: int  # bit i: expected + 1 + i has also arrived (a sender keeps at most 64 in flight)
+    sack: int  # bit i: cumulative_ack + 1 + i has also arrived (a sender keeps at most 64 in flight)
 
 class Ack(_Ack, Message):
-    """Cumulative and selective acknowledgement for one channel. It names its addressee because it may be piggybacked on a broadcast."""
+    """Cumulative and selective acknowledgement for one channel. It names its recipient because it may be piggybacked on a broadcast."""
 
 class _Reset(NamedTuple):
     link_token: int  # token of the dead link
@@ -166,7 +166,7 @@ class Reset(_Reset, Message):
 
 class _Beat(NamedTuple):
     sequence: int  # beacon sequence number, modulo 16
-    check: int  # first two bytes of the BLAKE2s hash of the equivalent HELLO with sequence 0
+    checksum: int  # first two bytes of the BLAKE2s hash of the equivalent HELLO with sequence 0
 
 class Beat(_Beat, Message):
     """A beacon that reports no change since the previous one."""
@@ -176,7 +176,7 @@ class _News(NamedTuple):
     heard: tuple[tuple[NodeId, Epoch], ...] | None  # as in HELLO; the complete list
     tree_state: tuple[NodeId, int, bool] | None  # leader, depth and seeking, as in HELLO
     digests: tuple[tuple[NodeId, int, int, bytes], ...] | None  # as in HELLO
-    check: int  # as in BEAT
+    checksum: int  # as in BEAT
 
 class News(_News, Message):
     """A beacon that carries only changes; a null field is unchanged since the previous beacon."""
@@ -188,20 +188,20 @@ class Missed(_Missed, Message):
     """Piggybacked on a beacon: the sender missed updates from these neighbors, so their next beacon is a HELLO."""
 
 class _Challenge(NamedTuple):
-    nonce: bytes  # new, and unpredictable without the key
+    nonce: bytes  # fresh, and unpredictable without the key
 
 class Challenge(_Challenge, Message):
-    """With a group key: asks a life to prove that it is here now. Nothing of it is believed before. In a broadcast it asks all in range."""
+    """With a group key: asks a peer to show that its datagrams are fresh. In a broadcast, it challenges all nodes in range."""
 
 class _Reply(NamedTuple):
-    nonce: bytes  # that of the CHALLENGE
+    nonce: bytes  # nonce of the CHALLENGE
 
 class Reply(_Reply, Message):
-    """The answer to a CHALLENGE. The sender's latest beacon follows it, because the challenger had to drop that. The answer to a CHALLENGE behind a beacon goes behind a beacon, too."""
+    """The answer to a CHALLENGE. The sender's latest beacon follows it, because the challenger had to drop that beacon. A CHALLENGE piggybacked on a beacon is answered on a beacon."""
 
 class _Sub(NamedTuple):
     filters: tuple[Filter, ...]  # the new filters
-    since: int | None  # 10 ms: how far back to replay matching events that may have been missed; null: future events only
+    since: int | None  # 10 ms: how far back to backfill matching events that may have been missed; null: future events only
 
 class Sub(_Sub, Message):
     """Subscribes, over this link, to events that match these filters."""
@@ -230,7 +230,7 @@ class _Late(NamedTuple):
     event: Message  # EVENT or TAGGED_EVENT
 
 class Late(_Late, Message):
-    """An earlier event, replayed for subscribers that may have missed it while the tree changed."""
+    """Backfill: an earlier event, sent again for subscribers that may have missed it while the tree changed."""
 
 class _Resync(NamedTuple):
     position: int  # channel position of the comparison; the request is void if filters were sent after it, unless it is 2^32 - 1
@@ -288,10 +288,10 @@ class AskPlace(_AskPlace, Message):
 
 class _Pointer(NamedTuple):
     link_token: int  # as in ASK_PLACE
-    child: NodeId | None  # whom to ask next; null if the sender is too deep, or not in the tree
+    child: NodeId | None  # the node to ask next; null if the sender is too deep, or not in the tree
 
 class Pointer(_Pointer, Message):
-    """The sender has no room for another child."""
+    """The sender has reached its maximum number of children."""
 
 class _Placed(NamedTuple):
     color: int  # of the new tree
@@ -385,22 +385,22 @@ class Leader(_Leader, Message):
 
 class _Rreq(NamedTuple):
     reconfiguration_id: tuple[NodeId, NodeId, int] | None  # the lost link: lower id, higher id, token
-    request: int  # request number at the seeker, which is first in `route`
+    request: int  # request number at the requester, which is first in `route`
     attempt: int  # attempt number within this repair, from 1; the depth rule applies to the first
-    depth: int  # depth of the seeker before the loss
-    former: tuple[NodeId, ...]  # root path of the seeker before the loss, itself first, then the far old end
-    route: tuple[NodeId, ...]  # nodes visited so far, the seeker first and the sender last
+    depth: int  # depth of the requester before the loss
+    former: tuple[NodeId, ...]  # root path of the requester before the loss, itself first, then the far old end
+    route: tuple[NodeId, ...]  # nodes visited so far, the requester first and the sender last
     crossing: int | None  # index in `route` of the node after the non-tree link
 
 class Rreq(_Rreq, Message):
     """An orphan's route request: broadcast within its fragment and once across a non-tree link, then relayed up the tree."""
 
 class _Rrep(NamedTuple):
-    request: int  # request number at the seeker, which is first in `route`
+    request: int  # request number at the requester, which is first in `route`
     route: tuple[NodeId, ...]  # hops of the request, up to the replier
     crossing: int  # index in `route` of the node after the non-tree link
     depth: int  # depth of the replier
-    path: tuple[NodeId, ...]  # root path of the replier, itself first, up to where it meets the seeker's former one
+    path: tuple[NodeId, ...]  # root path of the replier, itself first, up to where it meets the requester's former one
     seeking: bool  # the replier's fragment has no leader either
 
 class Rrep(_Rrep, Message):
@@ -477,7 +477,7 @@ class _Turn(NamedTuple):
     link_token: int  # token of the new link
 
 class Turn(_Turn, Message):
-    """In a planned exchange, the sender has made the receiver its parent. The receiver turns too when it commits."""
+    """In a planned exchange, the sender has made the receiver its parent. The receiver reverses its own parent pointer when it commits."""
 
 class _Scout(NamedTuple):
     request: int  # search number at the child end
@@ -510,7 +510,7 @@ class _Fading(NamedTuple):
     flaw: int  # flaw of the link, as the parent sees it
 
 class Fading(_Fading, Message):
-    """A parent tells its child that their link loses beacons or needs retries."""
+    """A parent reports to its child that their link loses beacons or needs retries."""
 
 class _Flush(NamedTuple):
     reconfiguration_id: tuple[NodeId, NodeId, int]  # the lost link
@@ -561,7 +561,7 @@ class Reserved(_Reserved, Message):
 class _Rec(NamedTuple):
     reconfiguration_id: tuple[NodeId, NodeId, int]  # the lost link
     add: tuple[Filter, ...]  # filters that the sender now routes to the receiver
-    remove: tuple[bytes, ...]  # hashes of filters that the sender no longer wants
+    remove: tuple[bytes, ...]  # hashes of filters that the sender no longer subscribes to
 
 class Rec(_Rec, Message):
     """One step of a reconfiguration along its path; the receiver treats `add` as already sent to the sender."""
@@ -666,10 +666,10 @@ class _Part(NamedTuple):
     number: int  # message number, assigned by the first node on the route
     index: int  # type: ignore[assignment]  # counts from 0
     count: int  # type: ignore[assignment]  # total number of parts
-    data: bytes  # piece of the encoded message
+    data: bytes  # a slice of the encoded message
 
 class Part(_Part, Message):
-    """One part of an off-tree message that is too large for a datagram; carried in ROUTED."""
+    """One fragment of an off-tree message that is too large for a datagram; carried in ROUTED."""
 
 class _Once(NamedTuple):
     recipients: tuple[tuple[NodeId, int], ...]  # neighbor, token of the link
@@ -681,9 +681,9 @@ class Once(_Once, Message):
 class _Attach(NamedTuple):
     link_token: int  # token of the channel to open between the two
     attach_sequence: int  # increases by one per attachment of (device, epoch)
-    token: bytes  # session token: random, kept across restarts, and no secret; tells two devices with the same id apart
+    token: bytes  # session token: random, kept across restarts, and not secret; distinguishes two devices with the same id
     previous_brokers: tuple[tuple[NodeId, int, int], ...]  # brokers that may hold events for the device, earliest first: id, session, serial of the last event received from that broker
-    paths: tuple[tuple[NodeId, ...], ...]  # the last path that each holder reported; empty: none
+    paths: tuple[tuple[NodeId, ...], ...]  # the last path that each previous broker reported; empty: none
 
 class Attach(_Attach, Message):
     """A device (a host without a broker) asks this broker to serve it, which starts moveIn. Repeated until ATTACHED arrives."""
@@ -740,26 +740,26 @@ class _Denied(NamedTuple):
     filters: tuple[bytes, ...]  # their hashes
 
 class Denied(_Denied, Message):
-    """The broker has no room for these filters of a WANT. The device tells its programs, and asks again when it next attaches."""
+    """The broker lacks the capacity for these filters of a WANT. The device notifies its programs, and asks again when it next attaches."""
 
 class _MoveIn(NamedTuple):
     filters: int  # how many the device has
 
 class MoveIn(_MoveIn, Message):
-    """The device has sent all its filters: the new broker may stop the former brokers and fetch their events."""
+    """The device has sent all its filters: the new broker may stop the previous brokers and fetch their events."""
 
 class _Ready(NamedTuple):
-    waited: bool  # a former broker did not hand over in time; its events arrive later, if at all
+    waited: bool  # a previous broker did not hand over in time; its events arrive later, if at all
 
 class Ready(_Ready, Message):
     """The handoff has finished or timed out: the device may publish."""
 
 class _Settled(NamedTuple):
-    broker: NodeId  # one of the holders listed in ATTACH
-    session: int  # that holder's session, as listed in ATTACH
+    broker: NodeId  # one of the previous brokers listed in ATTACH
+    session: int  # that broker's session, as listed in ATTACH
 
 class Settled(_Settled, Message):
-    """No more events will come from this holder, so the device forgets it."""
+    """No more events will come from this previous broker, so the device forgets it."""
 
 class _HandOut(NamedTuple):
     serial: int  # counts the events of the session
@@ -778,15 +778,15 @@ class Publish(_Publish, Message):
 class _Stop(NamedTuple):
     device: NodeId  # the device
     epoch: Epoch  # its boot epoch
-    attach_sequence: int  # turn of its ATTACH
+    attach_sequence: int  # as in ATTACH
     request: int  # identifies this request; each retry has a new number
     token: bytes  # session token of the ATTACH
-    previous_brokers: tuple[tuple[NodeId, int, int], ...]  # holders of the ATTACH
+    previous_brokers: tuple[tuple[NodeId, int, int], ...]  # as in ATTACH
     route: tuple[NodeId, ...]  # brokers so far, the new one first
-    tree_path: tuple[NodeId, ...]  # the tree path from the new broker to a former one; empty: the whole tree
+    tree_path: tuple[NodeId, ...]  # the tree path from the new broker to a previous one; empty: the whole tree
 
 class Stop(_Stop, Message):
-    """A device has moved in. Follows the device's subscriptions along the tree to a former broker, or through the whole tree. Former brokers drop the device's subscriptions and hand over its events."""
+    """A device has moved in. Follows the device's subscriptions along the tree to a previous broker, or through the whole tree. Previous brokers drop the device's subscriptions and hand over its events."""
 
 class _Handed(NamedTuple):
     device: NodeId  # the device
@@ -795,20 +795,20 @@ class _Handed(NamedTuple):
     serial: int  # buffer position of the first of these events
     last: bool  # no more events follow
     events: tuple[Message, ...]  # each an EVENT or a LATE
-    route: tuple[NodeId, ...]  # the former broker first, the new one last
+    route: tuple[NodeId, ...]  # the previous broker first, the new one last
 
 class Handed(_Handed, Message):
-    """A former broker's reply to STOP and FETCH: a batch of buffered events, sent back along the route."""
+    """A previous broker's reply to STOP and FETCH: a batch of buffered events, sent back along the route."""
 
 class _Fetch(NamedTuple):
     device: NodeId  # the device
-    attach_sequence: int  # turn of the STOP
+    attach_sequence: int  # as in STOP
     request: int  # request number of the STOP
     serial: int  # buffer position of the next event
-    route: tuple[NodeId, ...]  # the new broker first, the former one last
+    route: tuple[NodeId, ...]  # the new broker first, the previous one last
 
 class Fetch(_Fetch, Message):
-    """The new broker has all events below `serial` and requests the rest. A `serial` past the last event completes the handoff, and the former broker forgets the device."""
+    """The new broker has all events below `serial` and requests the rest. A `serial` past the last event completes the handoff, and the previous broker forgets the device."""
 
 class _CostBroadcast(NamedTuple):
     path: tuple[NodeId, ...]  # the brokers so far, the origin first
@@ -844,7 +844,7 @@ class Begin(_Begin, Message):
 
 class _Relayed(NamedTuple):
     link_token: int  # as in LOCK
-    message: Message  # SUB, UNSUB, SNAPSHOT, OWNED, or the side's first SEPARATOR. A SUB without filters and with since 0 has the new end ask for a replay
+    message: Message  # SUB, UNSUB, SNAPSHOT, OWNED, or the side's first SEPARATOR. A SUB without filters and with since 0 has the new end request a backfill
 
 class Relayed(_Relayed, Message):
     """From an end of the old link to the end of the new link on its side, which handles it as if it had come over the new link."""

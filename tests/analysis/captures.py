@@ -35,7 +35,7 @@ def datagram(sender: int, counter: int, *messages: list, epoch: int = 1) -> byte
 
 
 def hello(sender: int, counter: int, heard: tuple[int, ...] = (), sequence: int | None = None) -> bytes:
-    fields = {"interval": 1000, "heard": [[h, 1] for h in heard], "hearing": len(heard)}
+    fields = {"interval": 1000, "heard": [[h, 1] for h in heard], "heard_count": len(heard)}
     return datagram(sender, counter, message("HELLO", sequence=counter if sequence is None else sequence, **fields))
 
 

@@ -12,7 +12,7 @@ from tests.analysis import captures as made
 
 
 def hello(sender: int, number: int, heard=(), hearing: int | None = None, counter: int | None = None) -> bytes:
-    listed = {"heard": [[node, 1] for node in heard], "hearing": hearing or len(heard)}
+    listed = {"heard": [[node, 1] for node in heard], "heard_count": hearing or len(heard)}
     beacon = made.message("HELLO", sequence=number, interval=1000, **listed)
     return made.radiotap(sender, made.datagram(sender, counter or number, beacon))
 

@@ -13,20 +13,20 @@ from roamcast.node import wire
 from roamcast.node.types import Peer
 from tests.analysis import captures as made
 from tests.analysis.test_sniffed import ASKED, told
-from tests.node.support.sealed import SEAL
+from tests.node.support.mac import MAC_CONTEXT
 
 
 @pytest.mark.parametrize("to", [None, 5])
 def test_a_keyed_datagram_is_read(to):
-    seal = SEAL._replace(to=to)
-    payload = wire.encode(Peer(17, 3), 12, [wire.Challenge(bytes(8)), wire.Reply(b"n" * 8)], seal)
+    mac = MAC_CONTEXT._replace(destination=to)
+    payload = wire.encode(Peer(17, 3), 12, [wire.Challenge(bytes(8)), wire.Reply(b"n" * 8)], mac)
     found = datagrams.read(payload)
     assert found[:4] == (17, 3, 12, True) and [one.type for one in found.messages] == ["CHALLENGE", "REPLY"]
     assert sum(one.bytes for one in found.messages) == len(payload)
 
 
 def keyed(counter: int, messages: list, to: int | None = None) -> bytes:
-    payload = wire.encode(Peer(1, 1), counter, messages, SEAL._replace(to=to))
+    payload = wire.encode(Peer(1, 1), counter, messages, MAC_CONTEXT._replace(destination=to))
     return made.radiotap(1, payload, to)
 
 
@@ -47,7 +47,7 @@ def test_a_beacon_that_a_reply_repeats_is_neither_heard_nor_missed(tmp_path):
 
 def test_in_version_5_a_unicast_and_its_copy_are_two_transmissions_and_no_merge(tmp_path):
     data = wire.Data(((5, 9, 0),), wire.Event(1, 1, 1, 0.0, 0, {}, b""))
-    payload = wire.encode(Peer(1, 1), 1, [data], SEAL)
+    payload = wire.encode(Peer(1, 1), 1, [data], MAC_CONTEXT)
     unicast, copy = (b"Rc\x05" + bytes([payload[3] | flag]) + payload[4:] for flag in (0, 4))
     found = told(tmp_path, made.pcap([made.radiotap(1, unicast, 5), made.radiotap(1, copy, None)], 127))
     tables = walk.walk(found, ASKED)

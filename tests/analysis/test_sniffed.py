@@ -19,7 +19,7 @@ from roamcast.node import schema, wire
 from roamcast.node.link import traffic
 from roamcast.node.types import Peer
 from tests.analysis import captures as made
-from tests.node.support.sealed import SEAL
+from tests.node.support.mac import MAC_CONTEXT
 
 ASKED = Asked(("a",), (None,), False, (6e6, 24e6), 0)
 HELLO = made.hello(1, 1)
@@ -259,7 +259,8 @@ def test_the_third_address_names_a_cell_only_without_an_access_point(tmp_path):
 def test_nodes_with_and_without_a_key_are_no_hidden_terminals(tmp_path, keyed, hidden):
     plain = [made.hello(k, 1) for k in range(3)]
     sent = [
-        wire.encode(Peer(k, 1), 1, wire.decode(plain[k]).messages, SEAL) if k in keyed else plain[k] for k in range(3)
+        wire.encode(Peer(k, 1), 1, wire.decode(plain[k]).messages, MAC_CONTEXT) if k in keyed else plain[k]
+        for k in range(3)
     ]
     found = told(tmp_path, made.pcap([made.radiotap(k, one) for k, one in enumerate(sent)], 127))
     assert len(walk.walk(found, ASKED).hidden) == hidden

@@ -66,7 +66,7 @@ FOLDERS = {
     "roaming": "node/roaming/",
     "recovery": "node/recovery/",
     "channel": ("node/link/channels.py", "node/link/channel.py"),
-    "key": ("node/auth/challenge.py", "node/wire/__init__.py", "node/host/udp.py"),
+    "key": ("node/auth/challenge.py", "node/wire/datagram.py", "node/host/udp.py"),
 }
 # The tests of each group, quick ones first: they run until one fails.
 TESTS = {

@@ -32,10 +32,10 @@ TURN_MUTANTS = listed(
 )
 MUTANTS = listed(
     {
-        "quality": [
+        "link/quality": [
             ("no trend", "return y + slope * (seconds - t)", "return y"),
-            ("the signal is not extrapolated", "signal.ahead(SIGNAL_AHEAD)", "signal.ahead(0)"),
-            ("any signal is believed", "if signal not in SIGNALS:", "if False:"),
+            ("the signal is not extrapolated", "signal.predict(SIGNAL_HORIZON)", "signal.predict(0)"),
+            ("any signal is believed", "if signal not in VALID_SIGNALS:", "if False:"),
             ("lost beacons are ignored", "self._beacon_loss(node) / WEAK_LOSS", "0"),
             ("retries are ignored", "retries / WEAK_RETRIES", "0"),
             ("one retry is a warning", "trend.weight + FEW_MESSAGES", "trend.weight + 1e-9"),

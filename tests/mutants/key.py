@@ -6,11 +6,11 @@ from tests.mutants import listed
 
 MUTANTS = listed(
     {
-        "wire": [
-            ("the source is not under the tag", "bytes((len(source),)) + source + ", ""),
-            ("the addressee is not under the tag", '(to or 0).to_bytes(4, "big") + ', ""),
+        "wire/datagram": [
+            ("the source is not covered by the MAC", "bytes((len(source),)) + source + ", ""),
+            ("the destination is not covered by the MAC", '(destination or 0).to_bytes(4, "big") + ', ""),
         ],
-        "challenge": [
+        "auth/challenge": [
             ("any nonce will do", "unicast.nonce in nonces and ", ""),
             ("a nonce counts twice", "unicast.nonce = None", "pass"),
             ("a nonce never expires", " and unicast.created_at >= oldest", ""),
@@ -27,6 +27,6 @@ MUTANTS = listed(
             ("a broadcast nonce never expires", " and broadcast.created_at >= oldest", ""),
             ("deferred replies are lost", "tuple(self._deferred_replies.values())", "()"),
         ],
-        "shell/radio": [("an address is learned from anything", "        if accepted:\n", "        if True:\n")],
+        "host/udp": [("an address is learned from anything", "        if accepted:\n", "        if True:\n")],
     }
 )

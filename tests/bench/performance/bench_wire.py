@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 from roamcast.node import filters, wire
 from roamcast.node.types import Peer
-from tests.node.support.sealed import SEAL, opened
+from tests.node.support.mac import MAC_CONTEXT, verify_and_decode
 
 ME = Peer(17, 1764288000)
 ATTRIBUTES = {
@@ -58,10 +58,10 @@ def microseconds(action: Callable, *arguments: object, number: int = 4000) -> fl
 def main() -> None:
     print(f"{'us of CPU, best of 7':32} {'bytes':>6} {'encode':>8} {'decode':>8} {'both':>8} {'with a tag':>12}")
     for name, message in samples().items():
-        datagram, tagged = wire.encode(ME, 1, [message]), wire.encode(ME, 1, [message], SEAL)
-        assert opened(tagged).messages == (message,)
+        datagram, tagged = wire.encode(ME, 1, [message]), wire.encode(ME, 1, [message], MAC_CONTEXT)
+        assert verify_and_decode(tagged).messages == (message,)
         encode, decode = microseconds(wire.encode, ME, 1, [message]), microseconds(wire.decode, datagram)
-        both = microseconds(wire.encode, ME, 1, [message], SEAL) + microseconds(opened, tagged)
+        both = microseconds(wire.encode, ME, 1, [message], MAC_CONTEXT) + microseconds(verify_and_decode, tagged)
         print(f"{name:32} {len(datagram):6} {encode:8.1f} {decode:8.1f} {encode + decode:8.1f} {both:12.1f}")
 
 

@@ -18,7 +18,7 @@ from roamcast.emulation.capture.pcap import ETHERNET, file_header
 from roamcast.node import filters, schema, wire
 from roamcast.node.types import Peer
 from tests.analysis import captures
-from tests.node.support.sealed import SEAL
+from tests.node.support.mac import MAC_CONTEXT
 
 PAGE = Path(__file__).resolve().parents[3] / "docs/how-to/captures.md"
 VERSION = schema.header().version
@@ -30,7 +30,7 @@ HELLO = wire.Hello(
     sequence=7,
     interval=1000,
     heard=((18, 1), (19, 2)),
-    hearing=2,
+    heard_count=2,
     leader=17,
     depth=0,
     seeking=False,
@@ -109,12 +109,12 @@ def tshark(files, *arguments: str) -> str:
 # ---- scapy -----------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("seal", [None, SEAL])
-def test_scapy_reads_a_capture(capture, seal):
-    datagram = wire.encode(ME, 12, MESSAGES, seal)
+@pytest.mark.parametrize("mac", [None, MAC_CONTEXT])
+def test_scapy_reads_a_capture(capture, mac):
+    datagram = wire.encode(ME, 12, MESSAGES, mac)
     [packet] = rdpcap(str(capture(datagram)[0]))
     layer = packet[dissect.Roamcast]
-    assert (layer.sender, layer.epoch, layer.counter, int(layer.flags)) == (17, 3, 12, 0xB3 if seal else 0)
+    assert (layer.sender, layer.epoch, layer.counter, int(layer.flags)) == (17, 3, 12, 0xB3 if mac else 0)
     assert [message.name for message in layer.messages] == ["HELLO", "DATA", "ACK", "DATA"]
     hello, data, ack, _ = layer.messages
     assert (hello.sequence, hello.heard, hello.seeking) == (7, [[18, 1], [19, 2]], False)
@@ -124,7 +124,7 @@ def test_scapy_reads_a_capture(capture, seal):
         b"payload",
     )
     assert ack.sack == 2**64 - 1
-    assert layer.tag == datagram[-8:] if seal else layer.tag is None
+    assert layer.tag == datagram[-8:] if mac else layer.tag is None
     assert packet.summary() == "Ether / IP / UDP / Roamcast 17.3 #12 HELLO, DATA(EVENT), ACK, DATA(SUB)"
     shown = packet.show(dump=True)
     assert "interval  = 1000 ms" in shown and "###[ EVENT ]###" in shown and "published = 12.5 s" in shown
@@ -226,7 +226,7 @@ def test_scapy_makes_datagrams_too():
 def test_scapy_makes_the_same_bytes_of_what_it_read():
     for datagram in [
         *every_message(),
-        wire.encode(ME, 12, MESSAGES, SEAL),
+        wire.encode(ME, 12, MESSAGES, MAC_CONTEXT),
         wire.encode(ME, 1, [wire.Reset(1)] * 300),
     ]:
         layer = dissect.Roamcast(datagram)
@@ -256,9 +256,9 @@ def test_scapy_leaves_what_it_cannot_read(payload):
 
 
 @pytest.mark.needs("tshark")
-@pytest.mark.parametrize("seal", [None, SEAL])
-def test_tshark_shows_messages_and_fields(capture, seal):
-    files = capture(wire.encode(ME, 12, MESSAGES, seal))
+@pytest.mark.parametrize("mac", [None, MAC_CONTEXT])
+def test_tshark_shows_messages_and_fields(capture, mac):
+    files = capture(wire.encode(ME, 12, MESSAGES, mac))
     assert " Roamcast " in tshark(files)
     assert "17.3 #12 HELLO, DATA(EVENT), ACK, DATA(SUB)" in tshark(files)
     shown = [line.strip() for line in tshark(files, "-O", "roamcast").splitlines()]
@@ -279,7 +279,7 @@ def test_tshark_shows_messages_and_fields(capture, seal):
         'kind = "temp" and x in [1, 0x00, true] and z exists',
     ):
         assert line in shown
-    assert any(line.startswith("tag: ") for line in shown) == bool(seal)
+    assert any(line.startswith("tag: ") for line in shown) == bool(mac)
 
 
 @pytest.mark.needs("tshark")

@@ -1,4 +1,4 @@
-"""The group key on the air: replays, lives that went back, rotation, and the limits on challenges."""
+"""Networks with a group key: replay attacks, restarts, key rotation and the limits on challenges."""
 
 from __future__ import annotations
 
@@ -32,12 +32,14 @@ ELSEWHERE = b"attacker"
 HOSTS = range(5)
 
 
-class Walk(World):
-    """Four brokers in a row and a device, all with a key, and a stranger who tapes the air. Host 3 publishes; host 0
-    and the device subscribe. Every life has a lower epoch than the one before, as random epochs may."""
+class KeyedWorld(World):
+    """Four brokers in a row and a device, with a group key. An attacker captures all datagrams.
+
+    Host 3 publishes; host 0 and the device subscribe. Each restart lowers the epoch, as random epochs may.
+    """
 
     def __init__(self, seed: int = 1, **more) -> None:
-        self.tape: list[tuple[int, bytes]] = []  # sender, datagram
+        self.capture: list[tuple[int, bytes]] = []  # sender, datagram
         self.journals = {host: io.StringIO() for host in HOSTS}
         self.journaled = more.pop("journaled", ())
         self.seed = seed
@@ -47,11 +49,11 @@ class Walk(World):
         self.hear(DEVICE, [0])
         self.run(10.0)
 
-    def _make(self, host, life, config, env, decode):
+    def _make(self, host, incarnation, config, env, decode):
         broadcast, unicast = env.broadcast, env.unicast
-        env.broadcast = lambda datagram: (self.tape.append((host, datagram)), broadcast(datagram))
-        env.unicast = lambda to, datagram: (self.tape.append((host, datagram)), unicast(to, datagram))
-        epoch = 1_000_000 * self.seed - 1000 * life + host
+        env.broadcast = lambda datagram: (self.capture.append((host, datagram)), broadcast(datagram))
+        env.unicast = lambda to, datagram: (self.capture.append((host, datagram)), unicast(to, datagram))
+        epoch = 1_000_000 * self.seed - 1000 * incarnation + host
         if host == DEVICE:
             return Device(host, epoch, config, env, decode, device_key(1, host), KEYS)
         if host in self.journaled:
@@ -63,20 +65,20 @@ class Walk(World):
             self.crash(host)
             self.start(host)
 
-    def play(self, tape, to=HOSTS, came_from: bytes | None = None, pause: float = 0.005) -> int:
-        """Play a tape to these hosts, from its senders' addresses by default. Returns how much was accepted. Time
+    def play(self, capture, to=HOSTS, origin: bytes | None = None, pause: float = 0.005) -> int:
+        """Play a capture to these hosts, from its senders' addresses by default. Returns how much was accepted. Time
         passes, so that the challenges that it causes are answered."""
         accepted = 0
-        for sender, datagram in list(tape):
+        for sender, datagram in list(capture):
             for host in to:
                 node = self.sim.brokers[host]
-                accepted += node.datagram_received(datagram, None, came_from or self.sim.sources[sender])
+                accepted += node.datagram_received(datagram, None, origin or self.sim.sources[sender])
             self.run(pause)
         return accepted
 
     def sent(self, host: int, kind: type, since: int = 0, unicast: bool | None = None) -> list:
-        """The messages of a kind that a host has sent, from a place on the tape."""
-        own = (one for sender, one in self.tape[since:] if sender == host and unicast in (None, bool(one[3] & 2)))
+        """The messages of a kind that a host has sent, from a place on the capture."""
+        own = (one for sender, one in self.capture[since:] if sender == host and unicast in (None, bool(one[3] & 2)))
         datagrams = (wire.decode(one, True) for one in own)
         return [one for datagram in datagrams for one in datagram.messages if type(one) is kind]
 
@@ -85,128 +87,130 @@ class Walk(World):
         self.run(1.0)
         return self.got(0)[-3:] == self.got(DEVICE)[-3:] == events
 
-    def news(self, since: float) -> Counter:
+    def state_changes(self, since: float) -> Counter:
         """The kinds of records since then that show a change of state."""
         return Counter(kind for t, host, kind, _ in self.records if t > since and host >= 0 and kind != "traffic")
 
 
-def forge(world: Walk, sender: Peer, counter: int, *messages, key: Key | None = OLD, at: bytes = ELSEWHERE) -> bool:
+def forge(
+    world: KeyedWorld, sender: Peer, counter: int, *messages, key: Key | None = OLD, at: bytes = ELSEWHERE
+) -> bool:
     """Whether host 0 accepts a datagram made with this key."""
     datagram = wire.encode(sender, counter, messages, key and wire.MacContext(key, at, 0))
     return world.sim.brokers[0].datagram_received(datagram, None, at)
 
 
 # ---- replays ---------------------------------------------------------------------------------------
-@pytest.mark.parametrize("came_from", [None, ELSEWHERE], ids=["original address", "another address"])
+@pytest.mark.parametrize("origin", [None, ELSEWHERE], ids=["original address", "another address"])
 @pytest.mark.parametrize("when", ["at once", "after restarts", "after 600 s", "on the next day"])
-def test_no_recorded_datagram_is_accepted_by_anybody(when, came_from):
-    world = Walk()
+def test_replayed_datagrams_are_rejected(when, origin):
+    world = KeyedWorld()
     assert world.delivers()
-    tape = list(world.tape)
-    assert len(tape) > 100 and all(world.sent(host, wire.Reply) for host in HOSTS)
+    capture = list(world.capture)
+    assert len(capture) > 100 and all(world.sent(host, wire.Reply) for host in HOSTS)
     if when == "after restarts":
         world.restart(*HOSTS)
-        assert world.play(tape, came_from=came_from, pause=0.0) == 0  # while nobody knows anybody
+        assert world.play(capture, origin=origin, pause=0.0) == 0  # while nobody knows anybody
         world.run(10.0)
     elif when == "after 600 s":
         world.run(600.0)
     elif when == "on the next day":
-        world = Walk(seed=2)
+        world = KeyedWorld(seed=2)
     world.run(2.0)
     began = world.clock.now()
-    assert world.play(tape, came_from=came_from) == 0
-    assert not world.news(began)
+    assert world.play(capture, origin=origin) == 0
+    assert not world.state_changes(began)
     assert world.delivers()
 
 
-def test_a_node_that_left_does_not_return_as_a_ghost():
+def test_replayed_beacons_do_not_revive_a_neighbor():
     """Its beacons list us, and they are all new to a node that has forgotten it."""
-    world = Walk()
+    world = KeyedWorld()
     world.run(40.0)
-    beacons = [one for one in world.tape if one[0] == 3]
+    beacons = [one for one in world.capture if one[0] == 3]
     world.crash(3)
     world.run(700.0)
     began = world.clock.now()
     assert world.play(beacons, to=[2], pause=0.5) == 0
-    assert not world.news(began) and 3 not in world.sim.brokers[2].neighbors.two_way
+    assert not world.state_changes(began) and 3 not in world.sim.brokers[2].neighbors.two_way
 
 
-def test_what_a_node_did_not_hear_cannot_be_brought_to_it_for_long():
-    def unheard(seconds: float) -> tuple[Walk, list]:
-        world = Walk()
+def test_delayed_datagrams_expire():
+    def unheard(seconds: float) -> tuple[KeyedWorld, list]:
+        world = KeyedWorld()
         world.cut((2, 3))
-        mark = len(world.tape)
+        mark = len(world.capture)
         world.run(seconds)
-        return world, [one for one in world.tape[mark:] if one[0] == 3 and not one[1][3] & 2]  # its broadcasts
+        return world, [one for one in world.capture[mark:] if one[0] == 3 and not one[1][3] & 2]  # its broadcasts
 
     quiet = challenge.IDLE_INTERVALS * NodeConfig().hello_interval
-    world, tape = unheard(quiet + 1)
-    assert world.play(tape, to=[2]) == 0
-    world, tape = unheard(quiet - 3)  # a trickle keeps the silence from being long enough
-    assert world.play(tape[:1], to=[2], came_from=ELSEWHERE) == 0
-    assert 0 < world.play(tape * 2, to=[2], pause=0.0) == len(tape)
+    world, capture = unheard(quiet + 1)
+    assert world.play(capture, to=[2]) == 0
+    world, capture = unheard(quiet - 3)  # a trickle keeps the silence from being long enough
+    assert world.play(capture[:1], to=[2], origin=ELSEWHERE) == 0
+    assert 0 < world.play(capture * 2, to=[2], pause=0.0) == len(capture)
     accepted = []
     for _ in range(30):
-        last = next(one for one in reversed(world.tape) if one[0] == 3 and not one[1][3] & 2)
+        last = next(one for one in reversed(world.capture) if one[0] == 3 and not one[1][3] & 2)
         world.run(1.0)
         accepted.append((world.clock.now(), world.play([last], to=[2], pause=0.0)))
-    assert 28 < max(t for t, taken in accepted if taken) <= 32  # the last proof is from the first 2 s
+    assert 28 < max(t for t, taken in accepted if taken) <= 32  # the last verification is from the first 2 s
 
 
 def test_a_neighbor_that_left_seems_to_stay_for_less_than_35_s(monkeypatch):
-    """A stranger brings node 2 those broadcasts of node 3 that do not give away that it has left."""
+    """An attacker brings node 2 those broadcasts of node 3 that do not give away that it has left."""
     monkeypatch.setattr(
         "roamcast.node.link.neighbors.MAX_KEEPALIVE_INTERVALS", 1000
-    )  # so that the proof's end alone decides
-    world = Walk()
+    )  # so that the verification's end alone decides
+    world = KeyedWorld()
     world.run(7.0)  # just after a renewal
     neighbors, left = world.sim.brokers[2].neighbors, world.clock.now()
     world.cut((2, 3))
     while 3 in neighbors.two_way and world.clock.now() < left + 60:
         world.sim.brokers[3].endpoint.broadcast(wire.Reset(1))
-        world.play(world.tape[-1:], to=[2], pause=1.0)
+        world.play(world.capture[-1:], to=[2], pause=1.0)
     assert 25 < world.clock.now() - left < 35
 
 
-def test_a_reply_shuts_out_what_was_sent_before_it():
-    world = Walk()
+def test_reply_invalidates_earlier_datagrams():
+    world = KeyedWorld()
     world.cut((2, 3))
-    mark = len(world.tape)
+    mark = len(world.capture)
     world.run(25.0)
-    missed = [one for one in world.tape[mark:] if one[0] == 3]
+    missed = [one for one in world.capture[mark:] if one[0] == 3]
     world.restore((2, 3))
     world.run(2.0)
     assert world.play(missed, to=[2]) == 0
 
 
-def test_a_unicast_is_good_for_its_addressee_only():
-    """Both neighbors of host 1 know its life, and the counters of its unicasts to the other are new to them."""
-    world = Walk()
-    mark = len(world.tape)
+def test_unicast_is_valid_only_for_its_destination():
+    """Both neighbors of host 1 know its incarnation, and the counters of its unicasts to the other are new to them."""
+    world = KeyedWorld()
+    mark = len(world.capture)
     assert world.delivers()
-    unicasts = [one for one in world.tape[mark:] if one[0] == 1 and one[1][3] & 2]
+    unicasts = [one for one in world.capture[mark:] if one[0] == 1 and one[1][3] & 2]
     before = world.drops()
     assert unicasts and world.play(unicasts, to=[0, 2]) == 0
     assert world.drops() - before == {"forged": len(unicasts), "stale": len(unicasts)}
 
 
-def test_a_flood_of_replays_keeps_no_returning_node_out():
-    world = Walk()
+def test_replay_flood_does_not_block_a_restarted_node():
+    world = KeyedWorld()
     for _ in range(3):
         world.restart(3)
         world.run(3.0)
-    tape = [one for one in world.tape if one[0] in (2, 3)]
+    capture = [one for one in world.capture if one[0] in (2, 3)]
     world.crash(3)
-    world.play(tape, to=[2], pause=5 / len(tape))
+    world.play(capture, to=[2], pause=5 / len(capture))
     world.start(3)
     for _ in range(10):
-        assert world.play([one for one in tape if one[0] == 3], to=[2, 3], pause=0.01) == 0
+        assert world.play([one for one in capture if one[0] == 3], to=[2, 3], pause=0.01) == 0
     assert world.clock.now() < 35 and world.delivers() and not world.kinds("identity_conflict")
 
 
-# ---- strangers -------------------------------------------------------------------------------------
+# ---- outsiders -------------------------------------------------------------------------------------
 def test_forged_counters_epochs_and_acknowledgements_do_nothing():
-    world = Walk()
+    world = KeyedWorld()
     victim, began = world.sim.brokers[1].local, world.clock.now()
     (link,) = world.sim.brokers[0].routing.links
     for key in (None, NEW, Key(OLD.number, NEW.secret)):
@@ -214,7 +218,7 @@ def test_forged_counters_epochs_and_acknowledgements_do_nothing():
             for message in (wire.Reset(link.link_token), wire.Ack(0, link.link_token, 1000, 0)):
                 assert not forge(world, sender, 2**32 - 1, message, key=key, at=world.sim.sources[1])
     world.run(2.0)
-    assert not world.news(began) and world.delivers()
+    assert not world.state_changes(began) and world.delivers()
     assert [world.drops()[reason] for reason in ("unauthenticated", "key", "forged")] == [4, 4, 4]
 
 
@@ -224,7 +228,7 @@ def test_address_and_both_ports_make_the_source(address):
     assert len(sources) == 6 and source("fe80::1%wlan0", 1, 1) == source("fe80::1", 1, 1)
 
 
-def test_the_radio_learns_an_address_only_from_what_the_core_accepts():
+def test_transport_learns_addresses_only_from_accepted_datagrams():
     with socket.socket(type=socket.SOCK_DGRAM) as free:
         free.bind(("", 0))
         port = free.getsockname()[1]
@@ -239,8 +243,8 @@ def test_the_radio_learns_an_address_only_from_what_the_core_accepts():
             far.sendto(wire.encode(Peer(7, 1), 1, [wire.Reset(1)]), ("127.0.0.1", port))
             expected = source(address, far.getsockname()[1], port)
 
-        def received(datagram, signal, came_from):
-            assert came_from == expected
+        def received(datagram, signal, origin):
+            assert origin == expected
             radio.unicast(7, b"")
             return accepted
 
@@ -288,10 +292,10 @@ async def _waited(radio):
         await radio.wait()
 
 
-# ---- lives -----------------------------------------------------------------------------------------
+# ---- restarts -----------------------------------------------------------------------------------------
 @pytest.mark.parametrize("host", [3, 0, DEVICE], ids=["publisher", "broker of the device", "device"])
-def test_a_life_with_a_lower_epoch_is_back_within_ten_seconds(host):
-    world = Walk()
+def test_restart_with_a_lower_epoch_recovers_within_ten_seconds(host):
+    world = KeyedWorld()
     assert world.delivers()
     world.restart(host)
     world.run(8.5)
@@ -302,7 +306,7 @@ def test_a_life_with_a_lower_epoch_is_back_within_ten_seconds(host):
 
 
 def test_a_device_that_returns_elsewhere_with_a_lower_epoch_ends_its_old_session():
-    world = Walk()
+    world = KeyedWorld()
     world.hear(DEVICE, [2])
     world.restart(DEVICE)
     world.run(8.0)
@@ -310,7 +314,7 @@ def test_a_device_that_returns_elsewhere_with_a_lower_epoch_ends_its_old_session
 
 
 def test_a_device_roams_without_loss():
-    world = Walk()
+    world = KeyedWorld()
     world.hear(DEVICE, [2])
     events = published(world, 30, 0.5)
     assert broker_of(world) == 2 and world.got(DEVICE) == events
@@ -320,52 +324,54 @@ def test_a_key_does_not_delay_new_neighbors():
     """The first beacon is dropped, but the reply repeats it."""
     unkeyed = World(4, delay=0.002)
     unkeyed.run(10.0)
-    worlds = (Walk(), unkeyed)
+    worlds = (KeyedWorld(), unkeyed)
     with_key, without = (sum(t for t, *_ in world.kinds("neighbor_up")) / 6 for world in worlds)
     assert [len(world.kinds("neighbor_up")) for world in worlds] == [6, 6] and with_key < without + 0.3
 
 
-def test_proofs_are_renewed_without_a_gap_and_between_brokers_without_a_datagram():
-    world = Walk()
-    before, began, mark = world.drops(), world.clock.now(), len(world.tape)
+def test_verification_is_renewed_on_beacons_without_a_gap():
+    world = KeyedWorld()
+    before, began, mark = world.drops(), world.clock.now(), len(world.capture)
     world.run(4 * challenge.BROADCAST_INTERVAL)
-    assert world.drops() == before and not world.news(began)
+    assert world.drops() == before and not world.state_changes(began)
     assert len(world.sent(3, wire.Challenge, mark)) == len(world.sent(3, wire.Reply, mark)) == 4
-    firsts = {type(wire.decode(datagram, True).messages[0]) for sender, datagram in world.tape[mark:] if sender == 3}
+    firsts = {type(wire.decode(datagram, True).messages[0]) for sender, datagram in world.capture[mark:] if sender == 3}
     assert not firsts & {wire.Challenge, wire.Reply}
 
 
 @pytest.mark.parametrize("more", [{"loss": 0.3}, {"hello_interval": 4.0}, {"hello_interval": 40.0}], ids=str)
-def test_proofs_hold_on_lossy_links_and_with_slow_beacons(more):
-    world, interval = Walk(**more), more.get("hello_interval", 0.5)
+def test_verification_survives_loss_and_slow_beacons(more):
+    world, interval = KeyedWorld(**more), more.get("hello_interval", 0.5)
     world.run(10 * interval)
     before = world.drops()["unproven"]
     world.run(min(600 * interval, 1200.0))
     assert world.drops()["unproven"] == before and len(world.sim.brokers[1].neighbors.two_way) == 2
 
 
-def prove(world: Walk, sender: Peer, counter: int, at: bytes, delay: float = 0.0, back: bytes | None = None) -> bool:
+def handshake(
+    world: KeyedWorld, sender: Peer, counter: int, at: bytes, delay: float = 0.0, back: bytes | None = None
+) -> bool:
     """A member speaks to host 0 and answers its challenge after `delay` s, from `back`. Whether that is accepted."""
-    mark = len(world.tape)
+    mark = len(world.capture)
     assert not forge(world, sender, counter, wire.Reset(1), at=at)
     (asked,) = world.sent(0, wire.Challenge, mark)
     world.run(delay)
     return forge(world, sender, counter + 1, wire.Reply(asked.nonce), at=back or at)
 
 
-def test_a_reply_counts_if_it_comes_soon_from_where_the_challenge_went():
-    world = Walk()
-    assert not prove(world, Peer(7, 1), 1, b"a", delay=challenge.NONCE_LIFETIME + 0.1)
-    assert not prove(world, Peer(8, 1), 1, b"a", back=b"b")
+def test_reply_must_be_timely_and_from_the_challenged_address():
+    world = KeyedWorld()
+    assert not handshake(world, Peer(7, 1), 1, b"a", delay=challenge.NONCE_LIFETIME + 0.1)
+    assert not handshake(world, Peer(8, 1), 1, b"a", back=b"b")
     assert not forge(world, Peer(8, 1), 3, wire.Reply(bytes(8)), at=b"a")
-    assert prove(world, Peer(9, 1), 1, b"a", delay=1.0)
+    assert handshake(world, Peer(9, 1), 1, b"a", delay=1.0)
     assert not forge(world, Peer(9, 2), 1, wire.Reply(world.sent(0, wire.Challenge)[-1].nonce), at=b"a")
 
 
-def test_a_reply_that_was_held_back_until_the_proof_ended_does_not_reopen_the_window():
-    world, member = Walk(), Peer(7, 1)
-    assert prove(world, member, 1, b"a")
-    for counter in range(3, 3 + int(challenge.VERIFIED_LIFETIME) // 10):  # a stranger jams its replies meanwhile
+def test_delayed_reply_does_not_reopen_the_window():
+    world, member = KeyedWorld(), Peer(7, 1)
+    assert handshake(world, member, 1, b"a")
+    for counter in range(3, 3 + int(challenge.VERIFIED_LIFETIME) // 10):  # an attacker jams its replies meanwhile
         world.run(9.95)
         assert forge(world, member, counter, wire.Reset(1), at=b"a")
     held = wire.Reply(world.sent(0, wire.Challenge)[-1].nonce)
@@ -377,27 +383,27 @@ def test_a_reply_that_was_held_back_until_the_proof_ended_does_not_reopen_the_wi
     assert admit(later, b"a") is None and admit(later._replace(counter=102), b"a")
 
 
-def test_a_node_that_changes_its_address_is_not_led_back():
-    world, mover = Walk(), Peer(7, 1)
-    assert prove(world, mover, 1, b"old") and forge(world, mover, 9, wire.Reset(1), at=b"new")
+def test_late_datagram_from_a_former_address_is_rejected():
+    world, mover = KeyedWorld(), Peer(7, 1)
+    assert handshake(world, mover, 1, b"old") and forge(world, mover, 9, wire.Reset(1), at=b"new")
     assert not forge(world, mover, 7, wire.Reset(1), at=b"old") and forge(world, mover, 8, wire.Reset(1), at=b"new")
 
 
-def test_twins_are_recorded_and_do_not_take_turns():
-    world = Walk()
-    assert prove(world, Peer(7, 5), 1, b"a") and prove(world, Peer(7, 6), 1, b"b")
+def test_duplicate_ids_are_recorded_without_flapping():
+    world = KeyedWorld()
+    assert handshake(world, Peer(7, 5), 1, b"a") and handshake(world, Peer(7, 6), 1, b"b")
     world.run(1.0)
-    assert not prove(world, Peer(7, 5), 3, b"a") and forge(world, Peer(7, 6), 3, wire.Reset(1), at=b"b")
-    assert not prove(world, Peer(0, 5), 1, b"c")
+    assert not handshake(world, Peer(7, 5), 3, b"a") and forge(world, Peer(7, 6), 3, wire.Reset(1), at=b"b")
+    assert not handshake(world, Peer(0, 5), 1, b"c")
     found = [(fields["other"], fields["epochs"]) for *_, fields in world.kinds("identity_conflict")]
     assert found == [(7, [5, 6]), (0, [5, world.sim.brokers[0].local.epoch])]
 
 
 # ---- limits ----------------------------------------------------------------------------------------
 def test_one_sender_gets_few_challenges_and_replies():
-    world = Walk()
-    world.run(6.0)  # between two calls
-    mark = len(world.tape)
+    world = KeyedWorld()
+    world.run(6.0)  # between two broadcast challenges
+    mark = len(world.capture)
     for counter in range(1, 1001):
         forge(world, Peer(7, 1), counter, wire.Challenge(bytes(8)))
         world.run(0.01)
@@ -407,37 +413,37 @@ def test_one_sender_gets_few_challenges_and_replies():
 
 
 def test_all_senders_together_get_a_bounded_rate_and_bounded_tables():
-    world = Walk()
-    mark, challenges = len(world.tape), world.sim.brokers[0].endpoint._challenges
+    world = KeyedWorld()
+    mark, challenges = len(world.capture), world.sim.brokers[0].endpoint._challenges
     for node in range(100, 3100):
         forge(world, Peer(node, 1), 1, wire.Challenge(bytes(8)))
         world.run(0.004)
-    at_once, a_second = LIMITS["challenges"].total
+    burst, per_second = LIMITS["challenges"].total
     for kind in (wire.Challenge, wire.Reply):
-        assert 12 * a_second <= len(world.sent(0, kind, mark, unicast=True)) <= 12 * a_second + at_once
+        assert 12 * per_second <= len(world.sent(0, kind, mark, unicast=True)) <= 12 * per_second + burst
     assert len(world.sent(0, wire.Challenge, mark, unicast=False)) <= 13
     assert len(challenges._unicasts) <= challenge.MAX_PEERS and len(challenges._deferred_replies) < 110
     assert sorted(fields["name"] for *_, fields in world.kinds("limit_reached")) == ["challenge_replies", "challenges"]
 
 
-def recordings(world: Walk, to: list[int], message: wire.Message, rate: int) -> None:
+def start_replay_flood(world: KeyedWorld, to: list[int], message: wire.Message, rate: int) -> None:
     """From now on these hosts hear `rate` old datagrams a second, of 2,000 senders that never answer."""
-    seals = (wire.MacContext(OLD, b"%d" % node, None) for node in range(100, 2100))
-    tape = cycle([(wire.encode(Peer(int(one.source), 1), 1, [message], one), one.source) for one in seals])
+    contexts = (wire.MacContext(OLD, b"%d" % node, None) for node in range(100, 2100))
+    capture = cycle([(wire.encode(Peer(int(one.source), 1), 1, [message], one), one.source) for one in contexts])
 
     def play() -> None:
-        datagram, came_from = next(tape)
+        datagram, origin = next(capture)
         for host in to:
-            world.sim.brokers[host].datagram_received(datagram, None, came_from)
+            world.sim.brokers[host].datagram_received(datagram, None, origin)
 
     world.every(1 / rate, play, until=2000.0)
 
 
 def test_beyond_the_rate_limits_neighbors_verify_each_other_on_their_beacons():
-    world = Walk()
+    world = KeyedWorld()
     world.restart(3)
     world.cut((2, 3))
-    recordings(world, [2, 3], wire.Challenge(bytes(8)), 150)
+    start_replay_flood(world, [2, 3], wire.Challenge(bytes(8)), 150)
     world.run(1.0)
     world.restore((2, 3))
     world.run(5.0)
@@ -445,7 +451,7 @@ def test_beyond_the_rate_limits_neighbors_verify_each_other_on_their_beacons():
 
 
 def test_a_node_recovers_from_a_high_counter_forged_by_a_key_holder():
-    world = Walk()
+    world = KeyedWorld()
     assert forge(world, world.sim.brokers[1].local, 2**32 - 1, wire.Reset(1), at=world.sim.sources[1])
     assert not world.delivers()
     world.run(20.0)
@@ -459,12 +465,12 @@ def test_an_overtaken_datagram_is_accepted_only_briefly():
     assert not state.accept(106, b"here", 1.7)
 
 
-def test_a_call_counts_once_for_each_id_and_not_for_long():
-    world = Walk()
-    mark = len(world.tape)
-    while not (calls := world.sent(0, wire.Challenge, mark)):
+def test_broadcast_nonce_is_valid_once_per_id_and_expires():
+    world = KeyedWorld()
+    mark = len(world.capture)
+    while not (challenges := world.sent(0, wire.Challenge, mark)):
         world.run(0.5)
-    reply = wire.Reply(calls[0].nonce)
+    reply = wire.Reply(challenges[0].nonce)
     assert forge(world, Peer(7, 1), 1, reply) and forge(world, Peer(8, 1), 1, reply)
     assert not forge(world, Peer(7, 2), 1, reply)
     world.run(challenge.NONCE_LIFETIME + 0.1)
@@ -472,17 +478,17 @@ def test_a_call_counts_once_for_each_id_and_not_for_long():
 
 
 def test_a_full_beacon_takes_only_the_replies_that_fit():
-    world = Walk()
-    endpoint, mark = world.sim.brokers[0].endpoint, len(world.tape)
+    world = KeyedWorld()
+    endpoint, mark = world.sim.brokers[0].endpoint, len(world.capture)
     for node in range(100, 220):
         endpoint._challenges._deferred_replies.put(Peer(node, 1), wire.Reply(bytes(8)))
     endpoint.broadcast(wire.Hello(1, 500, ((2**32 - 1, 2**32 - 1),) * 64, 64, 0, 0, False, ()))
-    assert wire.MAX_DATAGRAM - 13 < len(world.tape[mark][1]) <= wire.MAX_DATAGRAM
+    assert wire.MAX_DATAGRAM - 13 < len(world.capture[mark][1]) <= wire.MAX_DATAGRAM
 
 
 def test_nonces_never_repeat_and_follow_from_the_seed():
     def nonces(seed: int) -> list[bytes]:
-        world = Walk(seed)
+        world = KeyedWorld(seed)
         world.restart(1)
         world.run(3.0)
         return [one.nonce for host in HOSTS for one in world.sent(host, wire.Challenge)]
@@ -496,14 +502,14 @@ ROTATION = (Keyring((OLD, NEW), 3), Keyring((OLD, NEW), 4), Keyring((NEW,), 4))
 
 
 def test_keys_rotate_without_loss():
-    world = Walk()
+    world = KeyedWorld()
     before, began, events = world.drops(), world.clock.now(), []
     for keys in ROTATION:
         for host in HOSTS:
             world.sim.brokers[host].rekey(keys)
             events += published(world, 4, 0.3)
     assert world.got(0) == world.got(DEVICE) == events and world.drops() == before
-    assert not {"neighbor_down", "link_lost"} & set(world.news(began))
+    assert not {"neighbor_down", "link_lost"} & set(world.state_changes(began))
     assert not forge(world, world.sim.brokers[1].local, 10**6, wire.Reset(1)) and world.drops() - before == {"key": 1}
 
 
@@ -511,10 +517,10 @@ def test_nonces_after_a_change_of_key_depend_on_the_new_key():
     """A former member knows the old key, and can work out a node's random stream from the numbers on the air."""
 
     def nonces(new: Key, host: int) -> set[bytes]:
-        world = Walk()
+        world = KeyedWorld()
         for node in HOSTS:
             world.sim.brokers[node].rekey(Keyring((OLD, new), new.number))
-        since = len(world.tape)
+        since = len(world.capture)
         world.run(40.0)
         return {one.nonce for one in world.sent(host, wire.Challenge, since)}
 
@@ -523,7 +529,7 @@ def test_nonces_after_a_change_of_key_depend_on_the_new_key():
 
 
 def test_a_journal_replays_exactly_with_the_keys_and_does_not_hold_them(tmp_path):
-    world = Walk(journaled=[1])
+    world = KeyedWorld(journaled=[1])
     for keys in ROTATION:
         for host in HOSTS:
             world.sim.brokers[host].rekey(keys)
@@ -543,11 +549,11 @@ def test_a_journal_replays_exactly_with_the_keys_and_does_not_hold_them(tmp_path
     "make",
     [lambda: Key(16, bytes(32)), lambda: Key(0, b"short"), lambda: Keyring((OLD, OLD), 3), lambda: Keyring((OLD,), 4)],
 )
-def test_keys_that_cannot_be_are_refused(make):
+def test_invalid_keys_are_refused(make):
     with pytest.raises(ValueError, match="key"):
         make()
 
 
-def test_nothing_from_before_a_first_proof_is_new():
-    life = challenge._PeerState(1, None, b"here", counter=100, verified_at=0.0, heard_at=0.0)
-    assert [counter for counter in range(103) if life.accept(counter, b"here", 0.0)] == [101, 102]
+def test_counters_before_verification_are_rejected():
+    state = challenge._PeerState(1, None, b"here", counter=100, verified_at=0.0, heard_at=0.0)
+    assert [counter for counter in range(103) if state.accept(counter, b"here", 0.0)] == [101, 102]

@@ -1,4 +1,4 @@
-"""Key files and passphrases: how they are made, read and changed, and that they show up nowhere else."""
+"""Key files and passphrases: creation, parsing and rotation. Secrets appear in no other output."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def test_a_new_key_keeps_the_comments_of_its_file(tmp_path):
     assert keyfile.read(path) == keys
 
 
-def test_numbers_go_round_and_run_out(tmp_path):
+def test_key_numbers_wrap_and_run_out(tmp_path):
     path = private(tmp_path / "keys", f'send = 14\n[keys]\n14 = "{DIGITS}"\n')
     assert [keyfile.add(path)[0] for _ in range(15)] == [15, *range(14)]
     with pytest.raises(keyfile.KeyFileError, match="found 16 keys"):
@@ -96,7 +96,7 @@ def test_a_wrong_file_is_refused_without_being_quoted_or_overwritten(tmp_path, t
         ("[node]\nsecret = 5959\n", 0o600, "node.secret: found another type"),
     ],
 )
-def test_a_node_does_not_start_with_a_key_that_protects_nothing(tmp_path, text, mode, says):
+def test_node_refuses_an_unsafe_key(tmp_path, text, mode, says):
     private(tmp_path / "keys", f'send = 0\n[keys]\n0 = "{DIGITS}"\n').chmod(mode)
     private(tmp_path / "node.toml", f'id = 1\ninterface = "none"\n{text}')
     done = here("node", "--config", "node.toml", cwd=tmp_path)
@@ -108,7 +108,7 @@ def test_a_scenario_with_a_misspelt_table_does_not_start_a_node_without_its_secr
     assert "nodes: no such table" in here("node", "--config", "s.toml", cwd=tmp_path).stderr
 
 
-def test_a_passphrase_is_stretched_and_a_short_one_is_doubted():
+def test_passphrase_uses_scrypt_and_a_short_one_gives_a_warning():
     right = hashlib.scrypt(b"abc", salt=b"roamcast group key", n=32768, r=8, p=1, maxmem=2**26, dklen=32)
     assert Keyring.from_passphrase("abc").sending_key.secret == right
     doubted = [bool(list(NodeConfig(secret=text).warnings())) for text in ("x" * 15, "x" * 16, "emulated", "")]
@@ -173,7 +173,7 @@ def test_three_real_nodes_change_their_key_and_lose_no_event(three, tmp_path):  
 
 @as_root
 @pytest.mark.real_time
-def test_a_node_without_a_key_says_so(three, tmp_path):  # noqa: F811
+def test_node_without_a_key_warns(three, tmp_path):  # noqa: F811
     (tmp_path / "quick.toml").write_text("")
     three[0].start()
     assert "node 1" in three[0].process.stderr.readline() and "no group key" in three[0].process.stderr.readline()

@@ -1,7 +1,4 @@
-"""Signed events against a hostile member: it has the group key, a signing key of its own, and a place in the tree.
-
-Most attacks run twice. Without signatures they succeed, which shows that the test has found the way in.
-"""
+"""Signed events, against an attacker with the group key, its own signing key and a tree link."""
 
 from __future__ import annotations
 
@@ -47,13 +44,13 @@ class Group(RadioWorld):
         broker.subscribe("app", "n >= 0")
 
     def publish(self, node=PUBLISHER):
-        self.brokers[node].publish("app", {"n": 1}, b"true")
+        self.brokers[node].publish("app", {"n": 1}, b"genuine")
         self.run(1)
         return self.got[node][-1]
 
     def next_event(self, node=PUBLISHER, **changes):
         """What the node will publish next, as it signs it."""
-        event = wire.Event(node, self.epochs[node], 1, 8.0, 0, {"n": 1}, b"true")._replace(**changes)
+        event = wire.Event(node, self.epochs[node], 1, 8.0, 0, {"n": 1}, b"genuine")._replace(**changes)
         return self.signed_by(node, event)
 
     def signed_by(self, node, event):
@@ -94,7 +91,7 @@ def from_cache(group, event):
 
 FLOODING = {"tree": "none", "strategy": "flood"}
 COLORED = {"tree": "colored", "strategy": "colored", "diameter": 3, "refresh": 4.0, "lease": 12.0}
-WAYS = {
+PATHS = {
     "tree": ({}, Group.send),
     "without retransmission": ({"retransmission": False}, Group.send),
     "replay": ({}, lambda group, event: group.send(wire.Late(5, event))),
@@ -110,9 +107,9 @@ WAYS = {
 
 
 @pytest.mark.parametrize("on", [False, True])
-@pytest.mark.parametrize("way", WAYS)
-def test_a_member_cannot_publish_in_anothers_name_or_take_the_place_of_its_event(way, on):
-    config, send = WAYS[way]
+@pytest.mark.parametrize("path", PATHS)
+def test_key_holder_cannot_forge_or_suppress_an_event(path, on):
+    config, send = PATHS[path]
     group = Group(on, **config)
     send(group, group.forged(group.next_event(payload=b"false")))
     group.run(6)
@@ -124,19 +121,19 @@ def test_a_member_cannot_publish_in_anothers_name_or_take_the_place_of_its_event
     assert not victim.routing._seen.contains(PUBLISHER, 1, 1)
     assert victim.recovery is None or not victim.recovery.has_received((PUBLISHER, 1, 1))
     group.publish()
-    assert group.payloads(VICTIM) == group.payloads(BEHIND) == [b"true"]
+    assert group.payloads(VICTIM) == group.payloads(BEHIND) == [b"genuine"]
 
 
-@pytest.mark.parametrize("way", ["replay", "pull", "recovery"])
-def test_a_true_event_keeps_its_signature_on_the_indirect_ways(way):
-    config, send = WAYS[way]
+@pytest.mark.parametrize("path", ["replay", "pull", "recovery"])
+def test_signature_survives_backfill_and_recovery(path):
+    config, send = PATHS[path]
     group = Group(**config)
     send(group, group.next_event())
     group.run(10)
-    assert group.payloads(VICTIM) == [b"true"] and not group.rejected()
+    assert group.payloads(VICTIM) == [b"genuine"] and not group.rejected()
 
 
-def test_only_a_handoff_carries_messages_where_the_check_does_not_look():
+def test_only_handoff_nests_a_list_of_messages():
     def hidden(table):
         kinds = [field.type for field in table.fields if field.type.contains("message")]
         return len(kinds) > 1 or any(kind.kind != "message" for kind in kinds)
@@ -144,9 +141,9 @@ def test_only_a_handoff_carries_messages_where_the_check_does_not_look():
     assert [name for name, table in schema.messages().items() if hidden(table)] == ["HANDED"]
 
 
-def test_every_field_but_the_hops_is_signed():
+def test_every_field_but_the_hop_count_is_signed():
     group = Group()
-    true = group.next_event()
+    genuine = group.next_event()
     changes = {
         "source": (4, "unknown_signer"),
         "epoch": (2, "bad_signature"),
@@ -156,9 +153,9 @@ def test_every_field_but_the_hops_is_signed():
         "payload": (b"", "bad_signature"),
         "signature": (b"", "unsigned"),
     }
-    assert {*changes, "hop_count"} == set(true._fields)
+    assert {*changes, "hop_count"} == set(genuine._fields)
     for name, (value, reason) in changes.items():
-        group.send(true._replace(**{name: value}))
+        group.send(genuine._replace(**{name: value}))
         group.run(0.2)
         assert group.of_kind("event_rejected")[-1]["reason"] == reason
     assert len(group.of_kind("event_rejected")) == len(changes) and not group.got[VICTIM]
@@ -174,7 +171,7 @@ def test_every_field_but_the_hops_is_signed():
     ids=["hops", "hops of a flood", "age"],
 )
 @pytest.mark.parametrize("on", [False, True])
-def test_what_no_signature_covers_does_not_stop_a_true_event(config, send, on):
+def test_altered_unsigned_fields_do_not_suppress_an_event(config, send, on):
     group = Group(on, **config)
     group.run(group.config.replay_window)
     send(group, group.next_event())
@@ -182,7 +179,7 @@ def test_what_no_signature_covers_does_not_stop_a_true_event(config, send, on):
     assert bool(group.got[BEHIND]) == on
 
 
-def test_every_bad_signature_is_counted_and_their_records_have_a_rate(monkeypatch):
+def test_bad_signatures_are_counted_and_their_records_rate_limited(monkeypatch):
     group, checks, holds = Group(), [], signing.holds
     monkeypatch.setattr(signing, "holds", lambda *given: checks.append(given) or holds(*given))
     junk, began = group.forged(group.next_event(payload=b"false")), group.time
@@ -197,7 +194,7 @@ def test_every_bad_signature_is_counted_and_their_records_have_a_rate(monkeypatc
     assert [event.source for event in group.got[BEHIND]] == [PUBLISHER, MEMBER]
 
 
-def test_a_new_roster_shuts_a_publisher_out_and_a_neighbor_is_not_blamed_for_an_older_one():
+def test_roster_change_revokes_a_publisher():
     group = Group()
     event = group.publish(MEMBER)
     group.brokers[BEHIND].change_signing(
@@ -215,7 +212,7 @@ def test_a_new_roster_shuts_a_publisher_out_and_a_neighbor_is_not_blamed_for_an_
     ("keys", "reason"),
     [((OLD, NEW), None), ((NEW,), "signed_elsewhere"), ((Key(0, b"x" * 32), NEW), "bad_signature")],
 )
-def test_a_recorded_event_is_worthless_once_its_group_key_is_gone(keys, reason):
+def test_removing_a_group_key_invalidates_its_events(keys, reason):
     group = Group()
     recorded = group.next_event(epoch=77)
     for broker in group.brokers.values():
@@ -258,7 +255,7 @@ def rejected(world):
 
 
 def altered(world, source):
-    event, node = wire.Event(source, 1, 50, 8.0, 0, {"n": 1}, b"true"), world.sim.brokers[source]
+    event, node = wire.Event(source, 1, 50, 8.0, 0, {"n": 1}, b"genuine"), world.sim.brokers[source]
     return (node.signatures.sign(event) if node.signatures else event)._replace(payload=b"false")
 
 
@@ -269,23 +266,23 @@ def test_devices_sign_and_check_like_brokers(on):
     broker.sessions.by_device[DEVICE].deliver(altered(world, 1))
     device.links.send(list(broker.sessions.links), wire.Publish(altered(world, DEVICE)))
     world.run(1)
-    true = [world.publish(host, n=1) for host in (DEVICE, 1)]
+    genuine = [world.publish(host, n=1) for host in (DEVICE, 1)]
     world.run(1)
     for host in (1, DEVICE):
-        assert set(true) <= set(world.got(host)) and len(world.got(host)) == (2 if on else 3)
+        assert set(genuine) <= set(world.got(host)) and len(world.got(host)) == (2 if on else 3)
     assert sorted(rejected(world)) == ([(0, DEVICE, "bad_signature"), (DEVICE, 0, "bad_signature")] if on else [])
 
 
 @pytest.mark.parametrize("on", [False, True])
-def test_a_former_broker_hands_over_only_true_events(on):
+def test_handoff_verifies_each_event(on):
     world = roaming(on)
     world.hear(DEVICE, [])
     world.run(0.5)
     world.sim.brokers[0].sessions.by_device[DEVICE].deliver(altered(world, 1))
-    true = [world.publish(0, n=number) for number in range(70)]  # more than one part
+    genuine = [world.publish(0, n=number) for number in range(70)]  # more than one part
     world.hear(DEVICE, [1])
     world.run(15)
-    assert [event for event in world.got(DEVICE) if event.source == 0] == true
+    assert [event for event in world.got(DEVICE) if event.source == 0] == genuine
     assert len(world.got(DEVICE)) == 70 + (not on)
     assert rejected(world) == ([(1, 0, "bad_signature")] if on else [])
 

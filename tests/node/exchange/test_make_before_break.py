@@ -87,7 +87,7 @@ def test_a_trend_is_the_weighted_least_squares_line(seed):
     weights = counts * np.exp(ages / memory)
     rows = np.vstack([np.c_[np.ones(40), ages] * np.sqrt(weights)[:, None], [0, memory * np.sqrt(weights.sum() / 8)]])
     level, slope = np.linalg.lstsq(rows, [*(values * np.sqrt(weights)), 0], rcond=None)[0]
-    assert trend.ahead(1.5) == pytest.approx(level + 1.5 * slope)
+    assert trend.predict(1.5) == pytest.approx(level + 1.5 * slope)
 
 
 @pytest.mark.parametrize(("slope", "weak"), [(-2, True), (0, False), (0.3, False)])

@@ -27,7 +27,6 @@ from tests.node.support.field_hosts import as_root, hosts, joined, three  # noqa
 from tests.support.command import ENVIRONMENT, here
 
 A, B, C = (signing.public_key(signing.emulated_key(node)).hex() for node in range(3))
-OF_ORDER_8 = "26e8958fc2b227b045c3f489f2ef98f0d5dfac05d3c63339b13802886d53fc05"
 FILES = 'keys = "keys"\nsigning_key = "1.key"\nroster = "roster"\n'
 ON = "[node]\nsignatures = true\n"
 SCENARIO = """
@@ -82,10 +81,6 @@ def test_keys_are_random_and_private_and_the_roster_keeps_its_comments(tmp_path)
         (FILES + ON, "roster", f"1 {A}", "no line for node 1"),
         (FILES + ON, "roster", f"\nprivate {A}", "roster:2: not a node's id"),
         (FILES + ON, "roster", f"{2**32} {A}", "roster:1: not a node's id"),
-        *(
-            (FILES + ON, "roster", f"2 {key}", "roster:1: not a public key")
-            for key in ("00" * 32, "01" + "00" * 31, "02" + "00" * 31, "ff" * 32, OF_ORDER_8)
-        ),
         (FILES + ON, "roster", f"1 {A}\n1 {B}\n1 {C}", "roster:3: a third key"),
         (FILES + ON, "roster", f"2 {A} # Ada\r3 {A}\r", "roster:2: node 3 has the key of node 2"),
         (FILES + ON, "roster", f"# 2 {A} # 3 {B}\n4 {C} # was 4 {A}", "no line for node 1"),
@@ -116,10 +111,6 @@ def test_two_keys_of_a_node_never_begin_alike(tmp_path, monkeypatch):
     (tmp_path / "roster").write_text(f"1 {B}\n1 {signing.public_key(alike).hex()}\n")
     with pytest.raises(keyfile.KeyFileError, match="roster:2: both keys of node 1 begin with"):
         roster.read(1, tmp_path / "1.key", tmp_path / "roster")
-
-
-def test_every_public_key_passes_for_one():
-    assert all(signing.is_public(signing.public_key(signing.emulated_key(node))) for node in range(100))
 
 
 def test_a_real_device_never_signs_with_the_stand_in():

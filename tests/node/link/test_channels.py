@@ -1,4 +1,4 @@
-"""Real channels over bad air: each message once and in order, or the link fails."""
+"""Channels over a lossy medium: each message arrives once and in order, or the link fails."""
 
 from __future__ import annotations
 
@@ -7,13 +7,12 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from roamcast.node import capacity, wire
-from roamcast.node.link.airtime import RECEPTION, broadcast_cost, broadcast_is_cheaper, unicast_cost
+from roamcast.node.link.airtime import BYSTANDER_COST, broadcast_cost, broadcast_is_cheaper, unicast_cost
 from roamcast.node.link.channel import MAX_WINDOW
 from roamcast.node.link.channels import GAP_TIMEOUT, MAX_RECENT_RESETS
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.lossy_air import Air, Host, event, linked
-
-SLOW = {"deadline": None}
+from tests.support.examples import examples
 
 
 def pair(air: Air, **config) -> tuple[Host, Host, LinkId]:
@@ -31,12 +30,12 @@ def datagrams_with(host: Host, kind: type) -> list:
     return [(t, to, m) for t, to, messages in host.sent for m in messages if type(m) is kind]
 
 
-# ---- the promise ------------------------------------------------------------------------------
+# ---- reliable delivery ------------------------------------------------------------------------------
 
 COUNT = 120  # events of each end
 
 
-@settings(max_examples=60, **SLOW)
+@settings(max_examples=examples(60), deadline=None)
 @given(
     seed=st.integers(0, 10**6),
     loss=st.floats(0, 0.6),
@@ -53,7 +52,7 @@ def test_everything_once_in_order_or_the_link_fails(seed, loss, duplication, slo
         if not a.failed and not b.failed:
             assert len(got) == COUNT
             assert all(len(m.payload) == large for m in receiver.received[link][3::17])
-        else:  # whatever did not come is on record
+        else:  # every missing event has a record
             dropped = {r["event"] for r in sender.recorded("event_dropped")}
             missing = {f"{sender.local.node}.1.{n}" for n in range(len(got), COUNT)}
             assert missing <= dropped or link in open_links(sender)
@@ -106,7 +105,7 @@ def open_links(host: Host) -> set[LinkId]:
     return set(host.links._links)
 
 
-@settings(max_examples=40, **SLOW)
+@settings(max_examples=examples(40), deadline=None)
 @given(seed=st.integers(0, 10**6), size=st.integers(0, 32768), loss=st.sampled_from([0.0, 0.2]))
 @example(seed=204, size=9997, loss=0.2)
 def test_large_messages_round_trip(seed, size, loss):
@@ -121,14 +120,14 @@ def test_large_messages_round_trip(seed, size, loss):
     assert b.links.received_position(link) == a.links.sent_position(link)
 
 
-def test_a_message_beyond_the_bound_is_refused_at_once():
+def test_oversize_field_raises():
     air = Air()
     a, _, link = pair(air)
     with pytest.raises(ValueError, match="at most"):
         a.links.send([link], event(0, b"x" * 70000))
 
 
-@settings(max_examples=60, **SLOW)
+@settings(max_examples=examples(60), deadline=None)
 @given(
     seed=st.integers(0, 10**6),
     loss=st.floats(0, 0.5),
@@ -163,7 +162,7 @@ def test_nothing_leaks_into_the_next_incarnation(seed, loss, slowest, first, sec
     assert all(failure[1] == old or failure[2] == "channel" for failure in a.failed + b.failed)
 
 
-# ---- the dead, the pending, the forged --------------------------------------------------------
+# ---- unknown links and forged messages --------------------------------------------------------
 
 
 def test_unknown_link_is_reset_and_pending_link_is_not():
@@ -181,7 +180,7 @@ def test_unknown_link_is_reset_and_pending_link_is_not():
     assert b.drops["dead_link"] == 1
 
 
-def test_what_comes_for_a_link_that_has_failed_and_is_not_closed_yet_is_counted():
+def test_data_for_a_failed_link_is_counted_as_dropped():
     air = Air()
     a, b, link = pair(air)
     b.link_failed = lambda failed, reason: None
@@ -191,7 +190,7 @@ def test_what_comes_for_a_link_that_has_failed_and_is_not_closed_yet_is_counted(
     assert b.drops["dead_link"] >= 1 and link not in b.received
 
 
-def test_a_link_that_fails_for_two_reasons_says_so_once():
+def test_failure_is_reported_once():
     air = Air(loss=1.0)
     a, _, link = pair(air, channel_queue=1000)
     a.link_failed = lambda failed, reason: a.failed.append((air.time, failed, reason))  # and does not close it yet
@@ -219,7 +218,7 @@ def test_a_third_party_changes_nothing():
     assert busy(a, link) and numbers(b, link) == [0]
 
 
-def test_resets_are_rate_limited_and_remembered_in_bounds():
+def test_resets_are_rate_limited_with_bounded_state():
     air = Air()
     a, b = Host(air, 1), Host(air, 2)
     for n in range(5000):
@@ -242,7 +241,7 @@ def test_a_hostile_peer_cannot_grow_memory_or_crash():
         b.unicast(1, wire.Fragment(((1, 7, draw.randrange(2**32)),), False, b"z" * 1000))
     air.run(1.0)
     state = a.links._links[link]
-    assert len(state.held) < MAX_WINDOW and a.received == {} and not a.failed
+    assert len(state.reorder_buffer) < MAX_WINDOW and a.received == {} and not a.failed
     for _ in range(100):
         b.unicast(1, wire.Ack(1, 7, draw.randrange(2**32), draw.randrange(2**64)))
     air.run(2.0)
@@ -265,7 +264,7 @@ def test_a_hostile_peer_cannot_grow_memory_or_crash():
         [wire.Fragment(((1, 7, 0),), True, b"")],
     ],
 )
-def test_what_cannot_be_put_together_fails_the_link(messages):
+def test_reassembly_error_fails_the_link(messages):
     air = Air()
     a, b, link = pair(air)
     b.unicast(1, *messages)
@@ -273,7 +272,7 @@ def test_what_cannot_be_put_together_fails_the_link(messages):
     assert [reason for _, _, reason in a.failed] == ["malformed"] and a.received == {}
 
 
-def test_close_in_the_midst_of_delivery_stops_it():
+def test_close_during_delivery_stops_delivery():
     air = Air()
     a, b, link = pair(air)
     b.on_message = lambda link, message: b.links.close(link) if message.sequence == 2 else None
@@ -286,28 +285,28 @@ def test_close_in_the_midst_of_delivery_stops_it():
 # ---- time -------------------------------------------------------------------------------------
 
 
-def test_timeout_adapts_to_the_air_and_stops_repeating():
+def test_timeout_adapts_to_the_delay():
     air = Air(delay=(0.002, 0.003))
     a, _, link = pair(air, rto_min=0.05, rto_max=2.0, ack_delay=0.02)
     for n in range(400):
         air.call_at(n * 0.1, lambda n=n: a.links.send([link], event(n)))
     state = a.links._links[link]
     air.run(15.0)
-    quick = state.round_trip.timeout
+    quick = state.rtt.timeout
     assert quick == pytest.approx(a.config.rto_min, abs=0.01)
     air.delay = (0.2, 0.25)  # beyond the timeout: repeated at first, until a round trip can be measured
     air.run(25.0)
     sent_before = len(datagrams_with(a, wire.Data))
     air.run(35.0)
-    slow = state.round_trip.timeout
+    slow = state.rtt.timeout
     assert 0.4 < slow < 1.0
     assert len(datagrams_with(a, wire.Data)) - sent_before <= 102  # of 100 messages
     air.delay = (0.002, 0.003)
     air.run(60.0)
-    assert state.round_trip.timeout < 0.1 and a.failed == []
+    assert state.rtt.timeout < 0.1 and a.failed == []
 
 
-def test_a_single_loss_is_repaired_by_what_follows_not_by_the_timeout():
+def test_single_loss_is_repaired_before_the_timeout():
     air = Air(loss=lambda f, to: 1.0 if f == 1 and 0.49 < air.time < 0.51 else 0.0)
     a, b, link = pair(air, rto_min=0.4)
     times = []
@@ -320,7 +319,7 @@ def test_a_single_loss_is_repaired_by_what_follows_not_by_the_timeout():
     assert times[25] - 0.5 < 0.04  # sent at 0.5; the next shows the loss at 0.52
 
 
-def test_gives_up_channel_give_up_after_the_last_progress_and_says_so_once():
+def test_link_fails_channel_give_up_after_the_last_progress():
     air = Air(loss=lambda f, to: 1.0 if air.time >= 2.0 else 0.0)
     a, b, link = pair(air)
     for n in range(100):
@@ -348,7 +347,7 @@ def test_an_idle_link_sends_only_an_ack_every_20_s():
 # ---- queue ------------------------------------------------------------------------------------
 
 
-def test_a_full_queue_drops_events_on_record_and_nothing_else():
+def test_full_queue_drops_and_records_events():
     air = Air(loss=lambda f, to: 1.0 if air.time < 1.0 else 0.0)
     a, b, link = pair(air, channel_queue=5000)
     for n in range(200):
@@ -364,7 +363,7 @@ def test_a_full_queue_drops_events_on_record_and_nothing_else():
     assert numbers(b, link)[-1] == 500
 
 
-def test_where_events_find_no_room_a_subscription_does():
+def test_control_message_passes_a_full_event_queue():
     air = Air()
     a, b, link = pair(air, channel_queue=1000)
     for n in range(20):
@@ -384,7 +383,7 @@ def test_control_messages_wait_beyond_the_event_queue_until_their_own_limit_fail
         air.run(0.1)
         for _ in range(50):
             a.links.send([link], wire.Unsub((bytes(8),) * 200))
-    assert a.failed == []  # not while the caller is in the midst of its own work
+    assert a.failed == []  # never from within `send`
     air.run(0.2)
     assert [reason for _, _, reason in a.failed] == ["overflow"]
     assert a.recorded("queue_overflow")[0]["message"] == "UNSUB"
@@ -401,7 +400,7 @@ def test_buffered_messages_keep_their_order_with_a_small_work_budget():
     assert b.received[link] == sent and not a.failed and not b.failed and b.recorded("limit_reached")
 
 
-def test_what_is_queued_in_one_instant_shares_datagrams_and_acknowledgements_ride():
+def test_messages_and_acks_share_datagrams():
     air = Air()
     a, b, link = pair(air)
     b.on_message = lambda link, message: b.links.send([link], event(message.sequence, source=2))
@@ -416,7 +415,7 @@ def test_what_is_queued_in_one_instant_shares_datagrams_and_acknowledgements_rid
 # ---- one broadcast for several ---------------------------------------------------------------
 
 
-def test_one_broadcast_for_several_and_repetitions_only_to_whom_they_concern():
+def test_broadcast_is_retransmitted_by_unicast():
     air = Air(5, loss=lambda f, to: 0.3 if (f, to) == (1, 3) else 0.0)
     a, *others = hosts = [Host(air, n) for n in (1, 2, 3, 4, 5)]
     links = linked(*hosts)
@@ -433,7 +432,7 @@ def test_one_broadcast_for_several_and_repetitions_only_to_whom_they_concern():
     assert bystander.sent == [] and bystander.received == {}
 
 
-def test_a_broadcast_carries_acknowledgements_that_others_do_not_take_for_theirs():
+def test_piggybacked_ack_applies_only_to_its_recipient():
     air = Air(delay=(0.001, 0.001), loss=lambda f, to: 1.0 if (f, to) == (4, 1) and air.time < 0.02 else 0.0)
     a, *others = hosts = [Host(air, n) for n in (1, 2, 3, 4)]
     links = linked(*hosts)  # one link_token for all, the worst case
@@ -449,7 +448,7 @@ def test_a_broadcast_carries_acknowledgements_that_others_do_not_take_for_theirs
         assert numbers(other, link) == [0] and numbers(a, link) == [0]
 
 
-def test_without_multicast_each_gets_its_own():
+def test_multicast_off_sends_unicasts():
     air = Air()
     a, *others = hosts = [Host(air, n, multicast=False) for n in (1, 2, 3, 4, 5)]
     links = linked(*hosts)
@@ -470,13 +469,13 @@ def test_large_messages_to_many_neighbors_stay_below_the_datagram_bound():
     assert any(to is None and type(m) is wire.Fragment for _, to, m in datagrams_with(a, wire.Fragment))
 
 
-def test_the_rule_counts_air_bystanders_and_losses():
+def test_broadcast_choice_counts_airtime_bystanders_and_losses():
     base, data = 6e6, 24e6
     # by hand, 200 bytes: 101.5 + 20 + 88 us of data, 16 + 20 + 18.7 us of acknowledgement;
     # and 101.5 + 20 + 352 us
     assert unicast_cost(200, base, data) == pytest.approx(264.2e-6, abs=1e-6)
     assert broadcast_cost(200, base) == pytest.approx(473.5e-6, abs=1e-6)
-    assert RECEPTION == pytest.approx(100e-6)
+    assert BYSTANDER_COST == pytest.approx(100e-6)
 
     def cheaper(size, recipients, bystanders, missing=0.0, base=base, data=data):
         return broadcast_is_cheaper(size, [missing] * recipients, bystanders, base, data)

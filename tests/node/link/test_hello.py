@@ -1,4 +1,4 @@
-"""Beacons that leave out what was said before: whatever of them gets lost, nobody believes what is not so."""
+"""Delta compression of beacons: losses never leave a receiver with wrong state."""
 
 from __future__ import annotations
 
@@ -18,13 +18,14 @@ from roamcast.node.link.neighbor import BEACON_HISTORY, Neighbor
 from roamcast.node.link.neighbors import ENTRY_LIFETIME, MAX_MISSED
 from roamcast.node.types import Peer
 from tests.node.support.lossy_air import Air, Host
+from tests.support.examples import examples
 
-LIVES = st.tuples(st.integers(0, 5), st.integers(1, 2))
+PEERS = st.tuples(st.integers(0, 5), st.integers(1, 2))
 STATES = st.builds(
-    lambda heard, more, standing, digests: wire.Hello(
-        0, 500, tuple(heard), len(heard) + more, *standing, tuple(digests)
+    lambda heard, more, tree_state, digests: wire.Hello(
+        0, 500, tuple(heard), len(heard) + more, *tree_state, tuple(digests)
     ),
-    st.lists(LIVES, max_size=4, unique_by=lambda life: life[0]),
+    st.lists(PEERS, max_size=4, unique_by=lambda peer: peer[0]),
     st.sampled_from((0, 0, 0, 3)),
     st.tuples(st.integers(0, 2), st.integers(0, 2), st.booleans()),
     st.lists(st.tuples(st.integers(0, 3), st.just(7), st.integers(0, 2), st.just(bytes(8))), max_size=2),
@@ -42,78 +43,78 @@ def beacons(host: Host) -> list[wire.Message]:
     return [messages[0] for _, to, messages in host.sent if to is None]
 
 
-def received(known: BeaconDecoder, beacon: wire.Message) -> None:
-    known.whole(beacon) if type(beacon) is wire.Hello else known.learn(beacon)
+def received(decoder: BeaconDecoder, beacon: wire.Message) -> None:
+    decoder.reset(beacon) if type(beacon) is wire.Hello else decoder.apply(beacon)
 
 
-# ---- what is said and what is understood ---------------------------------------------------------
+# ---- encoding and decoding ---------------------------------------------------------
 
 
 @given(
     st.lists(st.tuples(STATES, st.integers(1, 4), st.booleans()), min_size=1, max_size=12),
     st.randoms(use_true_random=False),
 )
-def test_whoever_thinks_to_know_is_right_whatever_was_lost_and_knows_all_after_one_question(states, chance):
-    said, known, number = BeaconEncoder(), BeaconDecoder(), 0
+def test_decoded_state_is_right_or_absent_and_one_hello_restores_it(states, rng):
+    encoder, decoder, number = BeaconEncoder(), BeaconDecoder(), 0
     for state, times, lossy in states:
         for _ in range(times):
             number += 1
-            beacon = said.form(state._replace(sequence=number))
-            if lossy and chance.random() < 0.5:
+            beacon = encoder.encode(state._replace(sequence=number))
+            if lossy and rng.random() < 0.5:
                 continue
-            received(known, beacon)
-            assert known.hello is None or known.hello[1:] == state[1:]
-    said.asked = True
-    received(known, said.form(state._replace(sequence=number + 1)))
-    assert known.hello is not None and known.hello[1:] == state[1:]
+            received(decoder, beacon)
+            assert decoder.hello is None or decoder.hello[1:] == state[1:]
+    encoder.full_requested = True
+    received(decoder, encoder.encode(state._replace(sequence=number + 1)))
+    assert decoder.hello is not None and decoder.hello[1:] == state[1:]
 
 
-def test_each_form_says_what_it_has_to():
-    said, number = BeaconEncoder(), 0
+def test_encoder_chooses_the_shortest_form():
+    encoder, number = BeaconEncoder(), 0
 
-    def form(**changes) -> wire.Message:
+    def encode(**changes) -> wire.Message:
         nonlocal state, number
         number += 1
         state = state._replace(sequence=number, **changes)
-        return said.form(state)
+        return encoder.encode(state)
 
     state = wire.Hello(0, 500, ((2, 1), (3, 1)), 2, 1, 0, False, ((2, 7, 4, bytes(8)),))
-    assert form() == state
-    assert form() == wire.Beat(2, checksum(state))
-    assert form(depth=1) == wire.News(3, None, (1, 1, False), None, checksum(state))
-    assert form(digests=()) == wire.News(4, None, None, (), checksum(state))
-    for _ in range(REMOVAL_REPEATS):  # who left the list hears no question, and may miss one beacon or two
-        assert form(heard=((2, 1),), hearing=1) == wire.News(
+    assert encode() == state
+    assert encode() == wire.Beat(2, checksum(state))
+    assert encode(depth=1) == wire.News(3, None, (1, 1, False), None, checksum(state))
+    assert encode(digests=()) == wire.News(4, None, None, (), checksum(state))
+    for _ in range(REMOVAL_REPEATS):  # the removed neighbor may miss some
+        assert encode(heard=((2, 1),), heard_count=1) == wire.News(
             number % SEQUENCE_MODULUS, ((2, 1),), None, None, checksum(state)
         )
-    assert type(form()) is wire.Beat
-    assert form(heard=((2, 1), (4, 1)), hearing=2) == state  # who is new knows nothing
-    assert form(heard=((2, 5), (4, 1))) == state  # nor does a new life
-    assert form(hearing=3) == form(hearing=3)._replace(sequence=number - 1)  # a list that rotates
-    assert form(hearing=2) == state
-    assert [type(form()) for _ in range(FULL_HELLO_PERIOD)].count(wire.Hello) == 1
-    said.asked = True
-    assert form() == state and type(form()) is wire.Beat
+    assert type(encode()) is wire.Beat
+    assert encode(heard=((2, 1), (4, 1)), heard_count=2) == state  # a new neighbor needs the full state
+    assert encode(heard=((2, 5), (4, 1))) == state  # so does a new incarnation
+    assert encode(heard_count=3) == encode(heard_count=3)._replace(sequence=number - 1)  # a list that rotates
+    assert encode(heard_count=2) == state
+    assert [type(encode()) for _ in range(FULL_HELLO_PERIOD)].count(wire.Hello) == 1
+    encoder.full_requested = True
+    assert encode() == state and type(encode()) is wire.Beat
 
 
 @given(st.integers(1, 10**6), st.lists(st.integers(1, SEQUENCE_MODULUS), min_size=1, max_size=20))
-def test_short_numbers_are_those_of_the_beacons(first, gaps):
+def test_truncated_sequence_numbers_are_expanded(first, gaps):
     entry = Neighbor(Peer(2, 1), 1, 0.0, 1.0)
     entry.count_beacon(
         entry.expand_sequence(first % SEQUENCE_MODULUS, 0.0), 1.0, 3
     )  # the first that is heard may be a short one
-    entry.align(first + SEQUENCE_MODULUS * 5 + 1)
-    assert entry.exact and entry.sequence % SEQUENCE_MODULUS == first % SEQUENCE_MODULUS
+    entry.align_sequence(first + SEQUENCE_MODULUS * 5 + 1)
+    assert entry._aligned and entry.sequence % SEQUENCE_MODULUS == first % SEQUENCE_MODULUS
     entry.count_beacon(first + SEQUENCE_MODULUS * 5 + 1, 1.0, 3)
     sequence, now = entry.sequence, 0.0
     for gap in gaps:
         sequence += gap
         now += gap * 0.7
-        entry.newest = True
+        entry.in_order = True
         assert entry.expand_sequence(sequence % SEQUENCE_MODULUS, now) in (sequence, sequence + SEQUENCE_MODULUS)
         entry.count_beacon(sequence, 1.0, 3)
         entry.beacon_at = now
-        entry.newest = False
+        entry.in_order = False
         assert entry.expand_sequence(sequence % SEQUENCE_MODULUS, now) is None
         assert entry.expand_sequence((sequence - 3) % SEQUENCE_MODULUS, now) is None
 
@@ -121,40 +122,40 @@ def test_short_numbers_are_those_of_the_beacons(first, gaps):
 # ---- neighbors -------------------------------------------------------------------------------------
 
 
-@settings(deadline=None, max_examples=25)
+@settings(deadline=None, max_examples=examples(25))
 @given(st.integers(0, 10**6), st.floats(0.0, 0.4), st.sampled_from(((0.001, 0.002), (0.001, 0.8))), st.booleans())
 def test_lossy_beacons_in_any_order_lead_to_the_right_neighbors(seed, loss, delay, restarts):
     """Lists and digests change while beacons get lost; once the air is good again, all know all."""
     air = Air(seed, loss=lambda f, to: loss if air.time < 60 else 0.0, delay=delay)
-    crowd = hosts(air, 1, 2, 3, secret="of all")
+    cell = hosts(air, 1, 2, 3, secret="of all")
     for at in range(5, 60, 5):
         air.run(float(at))
-        crowd[at % 3].told = [(node, 7, at, bytes(8)) for node in range(1, at % 4)]
+        cell[at % 3].beacon_digests = [(node, 7, at, bytes(8)) for node in range(1, at % 4)]
         if restarts and at == 30:
-            crowd[2].running = False
-            (crowd[2],) = hosts(air, 3, epoch=5, secret="of all")
+            cell[2].running = False
+            (cell[2],) = hosts(air, 3, epoch=5, secret="of all")
     air.run(110.0)
-    for host in crowd:
-        assert host.two_way() == {other.local.node: other.local for other in crowd if other is not host}
-        for other in crowd:
+    for host in cell:
+        assert host.two_way() == {other.local.node: other.local for other in cell if other is not host}
+        for other in cell:
             if other is not host:
-                known = host.neighbors._table[other.local.node].known.hello
-                assert known is not None and known.digests == tuple(other.told)
+                hello = host.neighbors._table[other.local.node].decoder.hello
+                assert hello is not None and hello.digests == tuple(other.beacon_digests)
         assert host.recorded("identity_conflict") == []
 
 
-def test_who_missed_the_whole_asks_in_its_next_beacon():
+def test_missed_update_is_requested_in_the_next_beacon():
     air = Air(loss=lambda f, to: 1.0 if (f, to) == (2, 1) and 20.0 < air.time < 22.5 else 0.0)
     a, b = hosts(air, 1, 2)
     air.run(21.0)
-    b.told = [(1, 7, 1, bytes(8))]
+    b.beacon_digests = [(1, 7, 1, bytes(8))]
     air.run(26.0)
     assert [m for m in a.sent if m[2][1:]] != [] and all(m[2][1:] in ((), (wire.Missed((2,)),)) for m in a.sent)
-    assert a.neighbors._table[2].known.hello.digests == tuple(b.told)
+    assert a.neighbors._table[2].decoder.hello.digests == tuple(b.beacon_digests)
     assert [c[1] for c in a.changes] == ["up"]
 
 
-def test_a_link_that_went_deaf_is_found_in_two_beacons_though_one_of_them_is_lost():
+def test_one_way_link_is_detected_despite_a_lost_beacon():
     """2 hears 1 no more and says so; 1 misses the first time."""
     found = []
     for lost in (False, True):
@@ -177,7 +178,7 @@ def test_a_link_that_went_deaf_is_found_in_two_beacons_though_one_of_them_is_los
     assert found == [2, 3]
 
 
-def test_one_that_is_never_understood_lists_us_no_more_in_the_end():
+def test_undecodable_beacons_make_the_link_one_way():
     air = Air()
     a, b = hosts(air, 1, 2)
     air.run(10.0)
@@ -190,16 +191,16 @@ def test_one_that_is_never_understood_lists_us_no_more_in_the_end():
     assert [why for *_, why in a.changes] == ["", "one_way"]
 
 
-# ---- hostile air --------------------------------------------------------------------------------------
+# ---- hostile input --------------------------------------------------------------------------------------
 
 
-def test_short_beacons_of_strangers_make_nobody_a_neighbor_and_no_datagram():
+def test_deltas_from_unknown_senders_cause_no_extra_datagrams():
     air = Air()
     (a,) = hosts(air, 1)
     for node in range(2, 200):
         for n in range(1, 6):
             assert a.neighbors.heard(Peer(node, 1), n)
-            a.neighbors._short(Peer(node, 1), wire.Beat(n, 0))
+            a.neighbors._on_delta(Peer(node, 1), wire.Beat(n, 0))
     assert a.sent == [] and a.two_way() == {}
     assert len(a.neighbors._missed) == MAX_MISSED
     air.run(10.0)  # Air.carry asserts the bound of a datagram
@@ -208,7 +209,7 @@ def test_short_beacons_of_strangers_make_nobody_a_neighbor_and_no_datagram():
     assert a.neighbors._table == {}
 
 
-def test_questions_without_end_cost_no_more_than_beacons_that_say_all():
+def test_missed_messages_cause_no_extra_datagrams():
     air = Air()
     a, b = hosts(air, 1, 2)
     air.run(10.0)

@@ -1,4 +1,4 @@
-"""Who counts as a neighbor: both ways only, without flapping, restarted at once, one identity once."""
+"""Neighbor discovery: two-way links, timeouts under loss, restarts and duplicate ids."""
 
 from __future__ import annotations
 
@@ -11,11 +11,12 @@ from hypothesis import strategies as st
 from roamcast.node import wire
 from roamcast.node.link.hello import SEQUENCE_MODULUS
 from roamcast.node.link.neighbor import MAX_MISSED_BEACONS, Neighbor, beacons_until_timeout, probe_schedule
-from roamcast.node.link.neighbors import ENTRY_LIFETIME, MAX_NEIGHBORS, Neighbors
+from roamcast.node.link.neighbors import ENTRY_LIFETIME, MAX_NEIGHBORS
 from roamcast.node.types import Peer
 from tests.node.support.intruder import Intruder
 from tests.node.support.lossy_air import Air, Host, event, linked
 from tests.node.support.radio_world import RadioWorld
+from tests.support.examples import examples
 
 
 def hosts(air: Air, *nodes: int, **config) -> list[Host]:
@@ -40,7 +41,7 @@ def hello(sequence: int = 1, heard: tuple = (), interval: int = 1000) -> wire.He
 # ---- up and down ------------------------------------------------------------------------------
 
 
-def test_both_ways_up_within_a_few_beacons():
+def test_neighbors_come_up_within_a_few_beacons():
     air = Air()
     a, b = hosts(air, 1, 2)
     air.run(5.0)
@@ -74,8 +75,7 @@ def test_thirty_percent_loss_does_not_flap():
 
 @pytest.mark.parametrize("loss", [0.02, 0.1, 0.3])
 def test_flap_rate(loss):
-    """A hundred hours of beacons every second: how often a run of losses outlasts the patience of one end, or
-    a question whether the other is there gets lost at every try, both ways."""
+    """Count false timeouts and failed probes in 100 hours of beacons."""
     draw, missed, silent, unanswered = random.Random(1), 0, 0, 0
     entry = Neighbor(Peer(2, 1), 1, 0.0, 1.0)
     for sequence in range(360_000):
@@ -84,14 +84,14 @@ def test_flap_rate(loss):
             entry.count_beacon(sequence, 1.0, 3)
             continue
         missed += 1
-        if missed == int(entry.suspicion) and all(
-            draw.random() < loss or draw.random() < loss for _ in range(entry.tries)
+        if missed == int(entry.probe_after) and all(
+            draw.random() < loss or draw.random() < loss for _ in range(entry.probes)
         ):
             unanswered += 1
         elif missed + 1 > entry.timeout:
             silent += 1
             missed = 0
-            entry.forget_beacons()
+            entry.reset_beacons()
     assert silent <= 15 and unanswered <= 15, f"{silent} and {unanswered} flaps in 100 hours"
 
 
@@ -107,7 +107,7 @@ def test_silence_is_suspected_once_after_a_beacon_and_a_quarter():
         assert changes(host)[-1][0] == "down" and host.changes[-1][0] > when + 1.5
 
 
-def test_each_silence_is_suspected_anew():
+def test_each_silence_is_suspected():
     air = Air(loss=lambda f, to: 1.0 if int(air.time) % 20 in (10, 11) else 0.0)
     a, b = hosts(air, 1, 2)
     air.run(100.0)
@@ -115,11 +115,11 @@ def test_each_silence_is_suspected_anew():
     assert [c for c in changes(a) if c[0] == "down"] == []
 
 
-def test_a_young_link_that_lost_nothing_is_suspected_as_soon_as_an_old_one():
+def test_new_lossless_link_is_probed_after_one_beacon():
     entry = Neighbor(Peer(2, 1), 1, 0.0, 1.0)
     for sequence in range(6):
         entry.count_beacon(sequence, 1.0, 3)
-    assert entry.suspicion == 1.25 and entry.timeout > 4
+    assert entry.probe_after == 1.25 and entry.timeout > 4
 
 
 def test_a_lossy_link_that_vanishes_is_noticed_within_the_bound():
@@ -145,7 +145,7 @@ def test_any_datagram_keeps_a_neighbor():
     assert changes(a)[-1] == ("down", 2, "silent") and a.changes[-1][0] < 94.0
 
 
-def test_a_channel_that_gave_up_ends_the_neighbor_until_it_is_heard_again():
+def test_channel_failure_takes_the_neighbor_down_temporarily():
     air = Air()
     a, b = hosts(air, 1, 2)
     air.run(10.0)
@@ -177,20 +177,20 @@ def test_a_link_that_becomes_one_way_goes_down_at_both_ends():
     assert b.changes[-1][0] < 107.0
 
 
-def test_more_neighbors_than_a_beacon_names_still_count():
+def test_partial_lists_keep_all_neighbors_up():
     air = Air()
-    crowd = hosts(air, *range(68))
+    cell = hosts(air, *range(68))
     air.run(15.0)
-    assert all(len(h.two_way()) == 67 for h in crowd)
-    for host in crowd:
+    assert all(len(h.two_way()) == 67 for h in cell)
+    for host in cell:
         assert [c for c in changes(host) if c[0] == "down"] == []
-    listed = [m for _, _, messages in crowd[0].sent for m in messages]
-    assert {(len(m.heard), m.hearing) for m in listed[-5:]} == {(64, 67)}
+    listed = [m for _, _, messages in cell[0].sent for m in messages]
+    assert {(len(m.heard), m.heard_count) for m in listed[-5:]} == {(64, 67)}
 
 
 @pytest.mark.parametrize(("step", "ends"), [(1, True), (2, False)])
-def test_a_lost_beacon_of_a_rotating_list_may_have_named_us(step, ends):
-    """Each beacon names half of the crowd, so whoever loses every second one may never hear its name."""
+def test_lost_beacon_of_a_partial_list_does_not_count_as_unlisted(step, ends):
+    """Each beacon names half of the cell, so whoever loses every second one may never hear its name."""
     world = RadioWorld(1)
     intruder, others = Intruder(world, 0), tuple((node, 1) for node in range(100, 164))
     intruder.meet(7)
@@ -200,7 +200,7 @@ def test_a_lost_beacon_of_a_rotating_list_may_have_named_us(step, ends):
     assert [one["reason"] for one in world.of_kind("neighbor_down")] == ["one_way"] * ends
 
 
-# ---- lives ------------------------------------------------------------------------------------
+# ---- restarts and duplicate ids ------------------------------------------------------------------------------------
 
 
 def test_a_restart_replaces_the_old_session_at_once():
@@ -222,7 +222,7 @@ def test_a_restart_replaces_the_old_session_at_once():
     assert a.recorded("identity_conflict") == []
 
 
-def test_a_restart_is_known_by_any_datagram_before_it_is_handled():
+def test_any_datagram_reveals_a_restart():
     air = Air()
     a, b = hosts(air, 1, 2)
     air.run(10.0)
@@ -232,7 +232,7 @@ def test_a_restart_is_known_by_any_datagram_before_it_is_handled():
     assert a.neighbors.heard(Peer(2, 2), 2)
 
 
-def test_two_living_nodes_of_one_id_are_named_and_nothing_flaps():
+def test_duplicate_id_is_recorded_without_flapping():
     air = Air()
     a, one = hosts(air, 1, 2)
     air.run(10.0)
@@ -245,12 +245,12 @@ def test_two_living_nodes_of_one_id_are_named_and_nothing_flaps():
     assert [c for c in changes(a) if c[0] == "down"] == [("down", 2, "restarted")]
     assert a.two_way() == {2: Peer(2, 3)}  # from the same address, a higher epoch is a restart
     # and the two of them know it themselves: from hearing each other, or from whom others hear
-    for twin in (one, other):
-        assert twin.recorded("identity_conflict")[0]["epochs"] == [1, 3]
+    for clone in (one, other):
+        assert clone.recorded("identity_conflict")[0]["epochs"] == [1, 3]
     assert len(table(a)) == 1
 
 
-def test_a_twin_of_the_same_epoch_is_named_too():
+def test_duplicate_id_with_equal_epoch_is_recorded():
     air = Air()
     a, one = hosts(air, 1, 2)
     air.run(200.0)
@@ -263,7 +263,7 @@ def test_a_twin_of_the_same_epoch_is_named_too():
     assert downs == []
 
 
-def test_no_run_of_missed_beacons_is_mistaken_for_a_twin():
+def test_missed_beacons_are_not_an_identity_conflict():
     for gap in range(1, 3 * SEQUENCE_MODULUS):
         air, sender = Air(), Peer(2, 1)
         (a,) = hosts(air, 1)
@@ -278,16 +278,16 @@ def test_no_run_of_missed_beacons_is_mistaken_for_a_twin():
         assert not a.recorded("identity_conflict"), gap
 
 
-def test_a_stranger_with_our_own_id_out_of_earshot_is_known_from_the_lists_of_others():
+def test_own_id_in_a_neighbors_list_is_a_conflict():
     air = Air()
     a, b = hosts(air, 1, 2)
     air.run(5.0)
     a.neighbors.heard(Peer(3, 1), 1)
-    a.neighbors._hello(Peer(3, 1), hello(1, ((1, 9),)))
+    a.neighbors._on_hello(Peer(3, 1), hello(1, ((1, 9),)))
     (conflict,) = a.recorded("identity_conflict")
     assert conflict["other"] == 1 and conflict["epochs"] == [1, 9]
     a.neighbors.heard(Peer(3, 1), 2)
-    a.neighbors._hello(Peer(3, 1), hello(2, ((1, 9),)))
+    a.neighbors._on_hello(Peer(3, 1), hello(2, ((1, 9),)))
     assert len(a.recorded("identity_conflict")) == 1
 
 
@@ -311,7 +311,7 @@ def test_a_neighbor_returns_after_a_forged_counter_or_epoch(epoch, counter):
     assert a.two_way() == {2: b.local}
 
 
-def test_our_own_echo_is_dropped_in_silence():
+def test_own_echo_is_not_a_conflict():
     air = Air()
     a, b = hosts(air, 1, 2)
     air.run(10.0)
@@ -321,31 +321,31 @@ def test_our_own_echo_is_dropped_in_silence():
     assert a.recorded("identity_conflict")[0]["other"] == 1
 
 
-# ---- hostile air ------------------------------------------------------------------------------
+# ---- hostile input ------------------------------------------------------------------------------
 
 
 @given(st.lists(st.integers(0, 300), max_size=200))
-def test_replay_window_is_that_of_a_set(counters):
+def test_replay_window_matches_a_set(counters):
     entry = Neighbor(Peer(1, 1), 100, 0.0, 1.0)
     seen, highest = {100}, 100
     for counter in counters:
         fresh = counter not in seen and counter > highest - 64
-        assert entry.accepts(counter) == fresh
+        assert entry.accept_counter(counter) == fresh
         seen.add(counter)
         highest = max(highest, counter)
         assert entry.seen < 2**64
 
 
-@settings(deadline=None, max_examples=30)
+@settings(deadline=None, max_examples=examples(30))
 @given(st.integers(0, 10**6))
-def test_strangers_without_end_do_not_displace_neighbors_nor_grow_memory(seed):
+def test_unknown_senders_neither_displace_neighbors_nor_grow_the_table(seed):
     air = Air(seed)
     a, b = hosts(air, 1, 2)
     air.run(10.0)
     for n in range(2000):
         sender = Peer(air.random.randrange(3, 2**32), air.random.randrange(1, 2**32))
         if a.neighbors.heard(sender, air.random.randrange(2**32)):
-            a.neighbors._hello(sender, hello(air.random.randrange(2**32), interval=0xFFFF))
+            a.neighbors._on_hello(sender, hello(air.random.randrange(2**32), interval=0xFFFF))
     assert len(table(a)) == MAX_NEIGHBORS and a.two_way() == {2: b.local}
     assert [r["name"] for r in a.recorded("limit_reached")] == ["neighbors"]
     air.run(20.0)
@@ -353,20 +353,20 @@ def test_strangers_without_end_do_not_displace_neighbors_nor_grow_memory(seed):
     assert a.neighbors.heard(Peer(1000, 1), 1) or air.run(60.0) or a.neighbors.heard(Peer(1000, 1), 1)
 
 
-def test_a_forger_cannot_stretch_patience():
+def test_announced_interval_is_clamped():
     air = Air()
     (a,) = hosts(air, 1)
     sender = Peer(2, 1)
     for n in range(1, 5):
         air.run(n * 1.0)
         a.neighbors.heard(sender, n)
-        a.neighbors._hello(sender, hello(n, ((1, 1),), interval=0xFFFF))
+        a.neighbors._on_hello(sender, hello(n, ((1, 1),), interval=0xFFFF))
     assert changes(a) == [("up", 2, "")]
     air.run(4.0 + 4 * (MAX_MISSED_BEACONS + 1))
     assert changes(a)[-1] == ("down", 2, "silent")
 
 
-def test_the_silent_are_forgotten_in_the_end():
+def test_silent_entries_expire():
     air = Air(loss=lambda f, to: 1.0 if air.time > 10 else 0.0)
     a, b = hosts(air, 1, 2)
     air.run(ENTRY_LIFETIME)
@@ -389,16 +389,16 @@ def test_stop_ends_beacons_and_upcalls():
 # ---- beacons ----------------------------------------------------------------------------------
 
 
-def test_beacons_are_jittered_and_say_what_the_core_tells():
+def test_beacons_are_jittered_and_carry_the_digests():
     air = Air()
     a, b = hosts(air, 1, 2, hello_interval=0.5)
-    a.told = [(2, 7, 100 + n, bytes(16)) for n in range(40)]
+    a.beacon_digests = [(2, 7, 100 + n, bytes(16)) for n in range(40)]
     air.run(100.0)
     times = [t for t, to, messages in a.sent if to is None]
     gaps = [late - early for early, late in zip(times, times[1:])]
     assert 0.45 <= min(gaps) < 0.46 and 0.54 < max(gaps) <= 0.55
     last = [m for _, m in b.hellos][-1]
-    assert last.digests == tuple(a.told[:16]) and last.interval == 500
+    assert last.digests == tuple(a.beacon_digests[:16]) and last.interval == 500
     assert last.heard == ((2, 1),)
     assert type(a.sent[-1][2][0]) is wire.Beat
 
@@ -407,18 +407,18 @@ def test_the_longest_beacon_fits():
     air = Air()
     high = 2**32 - 1
     (a,) = hosts(air, high)
-    a.told = [(high - n, high, high, bytes(16)) for n in range(16)]
+    a.beacon_digests = [(high - n, high, high, bytes(16)) for n in range(16)]
     for n in range(1, 120):
         sender = Peer(high - n, high)
         a.neighbors.heard(sender, 1)
-        a.neighbors._hello(sender, hello(high))
+        a.neighbors._on_hello(sender, hello(high))
     air.run(0.99)  # Air.carry asserts the bound
-    a.neighbors._beacon()
+    a.neighbors._send_beacon()
     beacon = a.sent[-1][2][0]
-    assert beacon.hearing == 119 and 50 < len(beacon.heard) <= 64
+    assert beacon.heard_count == 119 and 50 < len(beacon.heard) <= 64
 
 
-def test_patience_grows_with_loss_in_bounds():
+def test_timeout_grows_with_loss():
     assert [beacons_until_timeout(p, 3) for p in (0.0, 0.02, 0.1, 0.3, 0.5, 1.0)] == [3, 3, 5, 9, 10, 10]
     assert beacons_until_timeout(0.9, 12) == 12
     for p in range(101):
@@ -436,16 +436,15 @@ def test_patience_grows_with_loss_in_bounds():
     assert all(probe_schedule(p / 100)[0] <= beacons_until_timeout(p / 100, 3) for p in range(101))
 
 
-def test_late_beacons_are_no_conflict():
+def test_late_beacons_are_not_a_conflict():
     air = Air(5, delay=(0.001, 3.0))
     a, b = hosts(air, 1, 2)
     air.run(300.0)
     assert a.two_way() == {2: b.local}
     assert a.recorded("identity_conflict") == [] == b.recorded("identity_conflict")
-    assert isinstance(a.neighbors, Neighbors)
 
 
-def test_a_forged_sequence_number_does_not_silence_a_node_for_good():
+def test_neighbor_recovers_from_a_forged_sequence_number():
     air = Air()
     a, b = hosts(air, 1, 2)
     air.run(10.0)

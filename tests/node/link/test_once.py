@@ -1,4 +1,4 @@
-"""`retransmission = false`: events and gossip go over tree links once, all else as reliably as ever."""
+"""With `retransmission = false`, events and gossip are sent once, and control messages stay reliable."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def carried(world, kind):
     return [message for _, message in world.sent if type(message) is kind]
 
 
-def test_events_go_once_and_arrive_where_nothing_is_lost():
+def test_events_are_sent_once_without_acks():
     world = chain()
     for k in range(10):
         world.brokers[0].publish("c", {"x": k})
@@ -49,7 +49,7 @@ def test_events_go_once_and_arrive_where_nothing_is_lost():
 
 
 @pytest.mark.parametrize("retransmission", [True, False])
-def test_an_event_that_a_frame_loses_is_lost_without_retransmission_only(retransmission):
+def test_lost_frame_loses_the_event_only_without_retransmission(retransmission):
     lost = []
 
     def first_frame(message):
@@ -88,7 +88,7 @@ def test_subscriptions_stay_reliable():
     assert len(world.got[2]) == 1
 
 
-def test_what_is_larger_than_a_datagram_goes_by_the_channel():
+def test_fragmented_event_uses_the_channel():
     world = chain()
     world.brokers[0].publish("c", {"x": 1}, bytes(5000))
     world.run(3.0)
@@ -96,7 +96,7 @@ def test_what_is_larger_than_a_datagram_goes_by_the_channel():
     assert not carried(world, wire.Once) and carried(world, wire.Fragment)
 
 
-def test_only_what_nobody_counts_on_may_come_beside_the_channel():
+def test_once_accepts_only_droppable_messages():
     world = chain()
     broker = world.brokers[1]
     link = next(link for link in broker.routing.links if 0 in link[:2])
@@ -120,7 +120,7 @@ def test_only_what_nobody_counts_on_may_come_beside_the_channel():
     assert wire.EVENTS < DROPPABLE
 
 
-def test_what_is_sent_in_one_instant_is_bounded():
+def test_unreliable_queue_is_bounded():
     world = chain(channel_queue=4096)
     for k in range(200):
         world.brokers[0].publish("c", {"x": k}, bytes(100))

@@ -1,4 +1,4 @@
-"""Messages along a list of ids: on to the next of the list, and nowhere if the list cannot be."""
+"""Source routing: forwarding, invalid routes, and the pacing of fragments."""
 
 from __future__ import annotations
 
@@ -12,40 +12,54 @@ from roamcast.node.link.source_route import MAX_QUEUED_FRAGMENTS, SourceRouter
 from roamcast.node.types import Peer
 from tests.node.support.radio_world import RadioWorld
 
-ME = 2
+LOCAL = 2
 MESSAGE = wire.Reset(7)
 
 
 @pytest.fixture
 def core():
-    """What a courier calls, written down."""
-    made = SimpleNamespace(local=Peer(ME, 1), env=SimpleNamespace(now=lambda: 0.0), relayed=[], drops=[], arrived=[])
-    made.send = lambda node, message, failed: made.relayed.append((node, message, failed))
-    made.dropped = made.drops.append
-    made.routed_message = lambda route, message: made.arrived.append((route, message))
-    made.source_router = SourceRouter(made, made, made)
-    return made
+    """A source router whose outputs are collected in lists."""
+    node_stub = SimpleNamespace(
+        local=Peer(LOCAL, 1), env=SimpleNamespace(now=lambda: 0.0), relayed=[], drops=[], arrived=[]
+    )
+    node_stub.send = lambda node, message, failed: node_stub.relayed.append((node, message, failed))
+    node_stub.dropped = node_stub.drops.append
+    node_stub.routed_message = lambda route, message: node_stub.arrived.append((route, message))
+    node_stub.source_router = SourceRouter(node_stub, node_stub, node_stub)
+    return node_stub
 
 
-def comes(core, sender: int, route: tuple[int, ...]) -> None:
+def receive(core, sender: int, route: tuple[int, ...]) -> None:
     core.source_router.relay_handlers[wire.Routed](Peer(sender, 1), wire.Routed(route, MESSAGE))
 
 
-def test_it_goes_on_to_the_next_and_arrives_at_the_last(core):
-    comes(core, 1, (5, 1, ME, 9, 8))
-    comes(core, 1, (5, 1, ME))
-    assert [(node, message.route) for node, message, _ in core.relayed] == [(9, (5, 1, ME, 9, 8))]
-    assert core.arrived == [((5, 1, ME), MESSAGE)] and not core.drops
+def test_message_is_forwarded_or_delivered(core):
+    receive(core, 1, (5, 1, LOCAL, 9, 8))
+    receive(core, 1, (5, 1, LOCAL))
+    assert [(node, message.route) for node, message, _ in core.relayed] == [(9, (5, 1, LOCAL, 9, 8))]
+    assert core.arrived == [((5, 1, LOCAL), MESSAGE)] and not core.drops
     core.relayed[0][2]()
     assert core.drops == ["not_relayed"]
 
 
 @pytest.mark.parametrize(
     "route",
-    [(1, ME, 1, ME), (1, ME, 9, ME), (1, ME, 9, 9), (1, 1, ME), (ME, 1, ME), (3, ME), (ME,), (1,), (), (1, 3), (ME, 1)],
+    [
+        (1, LOCAL, 1, LOCAL),
+        (1, LOCAL, 9, LOCAL),
+        (1, LOCAL, 9, 9),
+        (1, 1, LOCAL),
+        (LOCAL, 1, LOCAL),
+        (3, LOCAL),
+        (LOCAL,),
+        (1,),
+        (),
+        (1, 3),
+        (LOCAL, 1),
+    ],
 )
-def test_a_route_with_a_loop_or_without_us_or_its_sender_goes_nowhere(core, route):
-    comes(core, 1, route)
+def test_invalid_route_is_dropped(core, route):
+    receive(core, 1, route)
     assert core.drops == ["bad_route"] and not core.relayed and not core.arrived
 
 
@@ -63,12 +77,12 @@ def star() -> tuple[RadioWorld, list[wire.Message]]:
     return world, arrived
 
 
-def test_a_silent_neighbor_gets_one_part_and_holds_up_nobody():
+def test_silent_neighbor_gets_one_fragment_and_blocks_no_other():
     world, arrived = star()
     world.crash(1)
-    parts, send = set(), world.brokers[0].relay.send
+    fragments, send = set(), world.brokers[0].relay.send
     world.brokers[0].relay.send = lambda to, message, *rest, **more: (
-        to == 1 and type(message) is wire.Routed and parts.add(message),
+        to == 1 and type(message) is wire.Routed and fragments.add(message),
         send(to, message, *rest, **more),
     )
     for to in (1, 2):
@@ -76,10 +90,10 @@ def test_a_silent_neighbor_gets_one_part_and_holds_up_nobody():
     world.run(0.35)
     assert arrived == [LONG]
     world.run(5.0)
-    assert len(parts) == 1 and not world.brokers[0].source_router._waiting
+    assert len(fragments) == 1 and not world.brokers[0].source_router._waiting
 
 
-def test_only_so_many_parts_wait():
+def test_fragment_queue_is_bounded():
     world, arrived = star()
     for _ in range(20):
         world.brokers[0].source_router.send((0, 2), LONG)

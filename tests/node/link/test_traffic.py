@@ -1,4 +1,4 @@
-"""What the traffic records count of messages that carry filters."""
+"""The filter counts in `traffic` records."""
 
 from __future__ import annotations
 
@@ -44,7 +44,6 @@ def test_filters_are_counted_where_messages_carry_any():
 
 
 def test_no_message_with_filters_is_missed():
-    """Each that may hold a filter, by the schema, says how many it holds."""
     from roamcast.node.link.traffic import _FILTERS
 
     holding = {

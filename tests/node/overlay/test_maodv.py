@@ -15,8 +15,8 @@ from roamcast.node.overlay.maodv.repair import meeting, reconfiguration_path
 from roamcast.node.overlay.maodv.state import Standing
 from roamcast.node.overlay.maodv.tree import DEEPEST, PATH
 from roamcast.node.types import LinkId, Peer
+from tests.node.support.mac import MAC_CONTEXT, verify_and_decode
 from tests.node.support.maodv_world import Walkers, World
-from tests.node.support.sealed import SEAL, opened
 
 LINE = [(0, 1), (1, 2), (2, 3), (3, 4)]
 
@@ -476,10 +476,10 @@ def test_the_largest_messages_fit_a_datagram():
         wire.Probe(far),
     ]
     for message in largest:
-        datagram = wire.encode(local, far, [wire.Relay(far, message)], SEAL)
-        assert opened(datagram).messages[0].message == message
+        datagram = wire.encode(local, far, [wire.Relay(far, message)], MAC_CONTEXT)
+        assert verify_and_decode(datagram).messages[0].message == message
     leader = wire.Leader(far, epoch, far, 255, True, ids[:PATH])
-    assert len(wire.encode(local, far, [wire.Data(((far, far, far),) * 16, leader)], SEAL)) <= wire.MAX_DATAGRAM
+    assert len(wire.encode(local, far, [wire.Data(((far, far, far),) * 16, leader)], MAC_CONTEXT)) <= wire.MAX_DATAGRAM
 
 
 # ---- nonsense --------------------------------------------------------------------------------------------

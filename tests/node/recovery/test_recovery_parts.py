@@ -20,7 +20,7 @@ from roamcast.node.recovery.lost import MOST, Lost
 from roamcast.node.routing.duplicates import WINDOW, SeenEvents
 from roamcast.node.routing.table import SubscriptionTable
 from roamcast.node.types import EventId
-from tests.node.support.sealed import SEAL
+from tests.node.support.mac import MAC_CONTEXT
 
 A, B = b"a" * 16, b"b" * 16
 
@@ -273,11 +273,11 @@ def test_the_largest_messages_of_recovery_fit_a_datagram():
     widest = digest.grouped((2**32 - k, 2**32 - 1, 2**32 - k) for k in range(1, 500))
     keyed = digest.grouped((k.to_bytes(16), 2**32 - k) for k in range(1, 500))
     event = tagged(1, [(A, 2**32 - 1)] * ATTACHED, payload=bytes(FRAGMENT_BYTES))
-    parts = list(Fragmenter(Clock()).cut(wire.GossipAnswer(0, event)))
+    parts = list(Fragmenter(Clock()).split(wire.GossipAnswer(0, event)))
     for message in (wire.GossipRequest(widest), wire.PublisherPull(route, 2**32 - 1, keyed), *parts):
-        wire.encode(wire.Peer(1, 1), 1, [wire.Relay(2**32 - 1, wire.Routed(route[:2], message))], SEAL)
+        wire.encode(wire.Peer(1, 1), 1, [wire.Relay(2**32 - 1, wire.Routed(route[:2], message))], MAC_CONTEXT)
     for message in (wire.GossipRequest(widest), *parts):
-        wire.encode(wire.Peer(1, 1), 1, [wire.Relay(2**32 - 1, wire.Routed(route, message))], SEAL)
+        wire.encode(wire.Peer(1, 1), 1, [wire.Relay(2**32 - 1, wire.Routed(route, message))], MAC_CONTEXT)
 
 
 def test_a_digest_fits_however_wide_its_identifiers_are_and_has_a_bounded_number_of_groups():
@@ -342,7 +342,7 @@ def test_a_table_tells_all_filters_that_an_event_matches(changes):
 @given(st.integers(0, 4000), st.randoms(use_true_random=False))
 def test_parts_make_up_the_whole_in_any_order(size, chance):
     message = wire.GossipAnswer(0, tagged(1, payload=bytes(size)))
-    parts = list(Fragmenter(Clock()).cut(message))
+    parts = list(Fragmenter(Clock()).split(message))
     if len(parts) == 1:
         assert parts == [message]
         return

@@ -4,7 +4,6 @@ from itertools import combinations
 
 import pytest
 
-from roamcast.node import wire
 from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.schema import config
@@ -23,7 +22,7 @@ def test_round_finds_no_violation(role, seed):
 
 
 def test_round_detects_a_missing_mac_check(monkeypatch):
-    monkeypatch.setattr(wire, "compare_digest", lambda *_: True)
+    monkeypatch.setattr("roamcast.node.wire.datagram.compare_digest", lambda *_: True)
     accepted, records, *_ = fuzzer.run_round(1, "outsider", datagrams=500, seconds=1.0).violations
     assert accepted.startswith("accepted") and records.startswith("records differ")
 

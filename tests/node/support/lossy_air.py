@@ -1,8 +1,4 @@
-"""A small deterministic world for the tests of neighbors and links: a heap of timed actions and bad air.
-
-The parts under test, the wire format and the datagrams are the real ones; only the radio and the parts
-above (tree, routing) are reduced to what a test needs.
-"""
+"""A small deterministic network with loss, duplication and reordering, for the real link layer without a broker."""
 
 from __future__ import annotations
 
@@ -87,7 +83,7 @@ class Air:
 
 
 class Host:
-    """Endpoint and core as `Neighbors` and `ChannelManager` know them, and the environment of one node."""
+    """Stands in for the environment, the endpoint and the broker of one node."""
 
     def __init__(self, air: Air, node: NodeId, epoch: int = 1, *, guarded: bool = True, **config) -> None:
         self.air = air
@@ -107,7 +103,7 @@ class Host:
         self.suspicions: list[tuple[float, Peer]] = []
         self.hellos: list[tuple[Peer, wire.Hello]] = []
         self.pending: set[LinkId] = set()
-        self.told: list[tuple] = []  # digests for the beacons
+        self.beacon_digests: list[tuple] = []  # digests for the beacons
         self.on_message: Callable[[LinkId, wire.Message], None] = lambda link, message: None
         self.neighbors = Neighbors(self, self)
         self.links = ChannelManager(self, self.neighbors, self)
@@ -151,7 +147,7 @@ class Host:
         self.air.carry(self, [to], self._datagram(messages))
 
     def reply(self, to: NodeId, message: wire.Message) -> bool:
-        """The station's rate is tested with whole brokers."""
+        """The endpoint's rate is tested with whole brokers."""
         self.unicast(to, message)
         return True
 
@@ -163,13 +159,13 @@ class Host:
         return self.neighbors.two_way
 
     def linked(self) -> list[NodeId]:
-        return [far for far, _ in self.links._channels]
+        return [peer for peer, _ in self.links._by_token]
 
     def tree_status(self) -> TreeStatus:
         return TreeStatus(self.local.node, 0, None, False)
 
     def digests(self) -> list[tuple]:
-        return self.told
+        return self.beacon_digests
 
     @cached_property
     def limiter(self):

@@ -149,7 +149,7 @@ class Core:
                 sequence=1,
                 interval=1000,
                 heard=tuple(entry[0] for entry in self.heard.values()),
-                hearing=len(self.heard),
+                heard_count=len(self.heard),
                 leader=status.leader,
                 depth=status.depth,
                 seeking=status.seeking,

@@ -51,7 +51,7 @@ def inside_messages() -> st.SearchStrategy[wire.Message]:
     )
 
 
-def hop_handlers() -> st.SearchStrategy[wire.Message]:
+def hop_messages() -> st.SearchStrategy[wire.Message]:
     return st.one_of(*(message(table) for table in schema.messages().values() if table.scope == "hop"))
 
 

@@ -1,4 +1,4 @@
-"""Messages and datagrams there and back, and what is refused on either side."""
+"""Round trips of messages and datagrams, and the errors of encoding and decoding."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ from roamcast.node import schema, wire
 from roamcast.node.auth.keys import Key
 from roamcast.node.types import LinkId, Peer
 from tests.node.support.filter_strategies import filters
-from tests.node.support.message_strategies import hop_handlers, inside_messages, peers
-from tests.node.support.sealed import SEAL, opened
+from tests.node.support.mac import MAC_CONTEXT, verify_and_decode
+from tests.node.support.message_strategies import hop_messages, inside_messages, peers
 
-ME = Peer(17, 3)
+LOCAL = Peer(17, 3)
 EVENT = wire.Event(17, 3, 9, 12.5, 0, {"kind": "temp", "on": True, "n": 1, "f": 1.0, "b": b"\x01"}, b"payload")
 DATA = wire.Data(((18, 99, 1),), EVENT)
 HELLO = wire.Hello(1, 1000, ((18, 1),), 1, 17, 0, False, ((18, 99, 4, bytes(8)),))
@@ -33,9 +33,9 @@ def datagram(*items: object, flags: int = 0, epoch: int = 3, magic: bytes = b"Rc
     return struct.pack("!2sBBIII", magic, version, flags, 17, epoch, 1) + cbor2.dumps(list(items))
 
 
-def reason(data: bytes, seal: wire.MacContext | None = None) -> str:
+def reason(data: bytes, mac: wire.MacContext | None = None) -> str:
     with pytest.raises(wire.Malformed) as found:
-        opened(data, seal)
+        verify_and_decode(data, mac)
     assert found.value.reason in wire.REASONS
     return found.value.reason
 
@@ -43,22 +43,22 @@ def reason(data: bytes, seal: wire.MacContext | None = None) -> str:
 @given(
     peers(),
     st.integers(0, 2**32 - 1),
-    st.lists(hop_handlers(), min_size=1, max_size=3),
-    st.sampled_from([None, SEAL]),
+    st.lists(hop_messages(), min_size=1, max_size=3),
+    st.sampled_from([None, MAC_CONTEXT]),
 )
-def test_there_and_back(sender, counter, messages, seal):
+def test_datagram_round_trip(sender, counter, messages, mac):
     try:
-        data = wire.encode(sender, counter, messages, seal)
+        data = wire.encode(sender, counter, messages, mac)
     except ValueError as error:
         assert "a datagram has at most" in str(error)
         return
-    assert opened(data, seal) == (sender, counter, tuple(messages))
-    assert len(data) == wire.overhead(seal is not None) + sum(map(wire.encoded_size, messages)) <= wire.MAX_DATAGRAM
-    assert wire.encode(sender, counter, opened(data, seal).messages, seal) == data
+    assert verify_and_decode(data, mac) == (sender, counter, tuple(messages))
+    assert len(data) == wire.overhead(mac is not None) + sum(map(wire.encoded_size, messages)) <= wire.MAX_DATAGRAM
+    assert wire.encode(sender, counter, verify_and_decode(data, mac).messages, mac) == data
 
 
 @given(inside_messages())
-def test_messages_for_fragments_there_and_back(message):
+def test_message_round_trip(message):
     encoded = wire.encode_message(message)
     found = wire.decode_message(encoded)
     assert found == message and type(found) is type(message) and wire.encode_message(found) == encoded
@@ -90,17 +90,17 @@ def test_messages_are_values():
     assert isinstance(HELLO, wire.Message)
 
 
-def test_what_was_decoded_cannot_be_changed():
+def test_decoded_attributes_are_read_only():
     """The simulator decodes a datagram once for all who hear it."""
-    event = wire.decode(wire.encode(ME, 1, [DATA])).messages[0].message
+    event = wire.decode(wire.encode(LOCAL, 1, [DATA])).messages[0].message
     with pytest.raises((TypeError, AttributeError)):
         event.attributes["kind"] = "x"
-    hello = wire.decode(wire.encode(ME, 1, [HELLO])).messages[0]
+    hello = wire.decode(wire.encode(LOCAL, 1, [HELLO])).messages[0]
     assert hash(hello) == hash(HELLO) and type(hello.heard) is tuple and type(hello.heard[0]) is tuple
 
 
-def test_types_keep_apart():
-    found = wire.decode(wire.encode(ME, 1, [DATA])).messages[0].message
+def test_value_types_are_preserved():
+    found = wire.decode(wire.encode(LOCAL, 1, [DATA])).messages[0].message
     assert {name: type(value) for name, value in found.attributes.items()} == {
         "kind": str,
         "on": bool,
@@ -109,11 +109,13 @@ def test_types_keep_apart():
         "b": bytes,
     }
     assert list(found.attributes) == list(EVENT.attributes)
-    assert type(found.published) is float and type(wire.decode(wire.encode(ME, 1, [HELLO])).messages[0].seeking) is bool
+    assert (
+        type(found.published) is float and type(wire.decode(wire.encode(LOCAL, 1, [HELLO])).messages[0].seeking) is bool
+    )
 
 
 @given(filters())
-def test_filters_travel(f):
+def test_filter_round_trip(f):
     message = wire.Sub((f,), None)
     assert wire.decode_message(wire.encode_message(message)).filters[0] == f
 
@@ -135,7 +137,7 @@ def test_filters_travel(f):
         (datagram([5, 1], flags=2), "flags"),
         (datagram([5, 1], flags=253), "flags"),
         (datagram([5, 1], flags=1 | 4), "flags"),
-        (datagram([5, 1], flags=1 | wire.ADDRESSED | 8), "flags"),
+        (datagram([5, 1], flags=1 | 2 | 8), "flags"),
         (datagram([5, 1], epoch=0), "epoch"),
         (datagram([5, 1], flags=1), "authenticated"),
         (datagram([5, 1]) + bytes(1200), "oversize"),
@@ -146,22 +148,24 @@ def test_headers_refused(data, expected):
 
 
 def test_authentication():
-    signed = wire.encode(ME, 1, [HELLO], SEAL)
-    assert opened(signed).messages == (HELLO,)
-    assert opened(wire.encode(ME, 1, [HELLO], SEAL._replace(to=None))).messages == (HELLO,)
-    assert reason(signed, SEAL._replace(key=Key(11, bytes(32)))) == "forged"
-    assert reason(signed, SEAL._replace(key=Key(12, SEAL.key.secret))) == "key"
-    assert reason(signed, SEAL._replace(source=b"else")) == "forged"
+    signed = wire.encode(LOCAL, 1, [HELLO], MAC_CONTEXT)
+    assert verify_and_decode(signed).messages == (HELLO,)
+    assert verify_and_decode(wire.encode(LOCAL, 1, [HELLO], MAC_CONTEXT._replace(destination=None))).messages == (
+        HELLO,
+    )
+    assert reason(signed, MAC_CONTEXT._replace(key=Key(11, bytes(32)))) == "forged"
+    assert reason(signed, MAC_CONTEXT._replace(key=Key(12, MAC_CONTEXT.key.secret))) == "key"
+    assert reason(signed, MAC_CONTEXT._replace(source=b"else")) == "forged"
     for other in (0, 6):
-        assert reason(wire.encode(ME, 1, [HELLO], SEAL._replace(to=other)), SEAL) == "forged"
+        assert reason(wire.encode(LOCAL, 1, [HELLO], MAC_CONTEXT._replace(destination=other)), MAC_CONTEXT) == "forged"
     assert reason(signed) == "authenticated"
-    assert reason(wire.encode(ME, 1, [HELLO]), SEAL) == "unauthenticated"
-    assert reason(signed[:23], SEAL) == "short"
+    assert reason(wire.encode(LOCAL, 1, [HELLO]), MAC_CONTEXT) == "unauthenticated"
+    assert reason(signed[:23], MAC_CONTEXT) == "short"
     for place in range(len(signed)):
         changed = bytearray(signed)
         changed[place] ^= 0x10
-        assert reason(bytes(changed), SEAL) in ("forged", "key", "magic", "version", "flags", "epoch")
-    cut = [reason(signed[:size], SEAL) for size in range(len(signed))]
+        assert reason(bytes(changed), MAC_CONTEXT) in ("forged", "key", "magic", "version", "flags", "epoch")
+    cut = [reason(signed[:size], MAC_CONTEXT) for size in range(len(signed))]
     assert set(cut) == {"short", "forged"}
 
 
@@ -335,7 +339,7 @@ def test_cbor_refused(body, expected):
     assert reason(RESET + bytes.fromhex(body)) == expected
 
 
-def test_the_canonical_one_is_taken():
+def test_canonical_encoding_is_accepted():
     assert wire.decode(RESET + bytes.fromhex("81820500")).messages == (wire.Reset(0),)
 
 
@@ -348,39 +352,41 @@ def test_the_canonical_one_is_taken():
         ([], "at least one message"),
         ([EVENT], "EVENT does not travel by itself"),
         ([wire.Data((), HELLO)], "HELLO does not travel inside others"),
-        ([wire.Reset(2**32)], r"RESET.link_token is no integer from 0 to 4294967295"),
+        ([wire.Reset(2**32)], r"RESET.link_token is not an integer from 0 to 4294967295"),
         ([wire.Reset(True)], "RESET.link_token"),
         ([wire.Reset(-1)], "RESET.link_token"),
         ([wire.Reset(None)], "RESET.link_token"),
-        ([HELLO._replace(heard=((1, 1),) * 65)], "HELLO.heard is no array of at most 64 items"),
+        ([HELLO._replace(heard=((1, 1),) * 65)], "HELLO.heard is not an array of at most 64 items"),
         ([HELLO._replace(heard=((1, 0),))], "HELLO.heard holds no integer from 1"),
-        ([HELLO._replace(heard=((1, 1, 1),))], "HELLO.heard is no array of 2 items"),
+        ([HELLO._replace(heard=((1, 1, 1),))], "HELLO.heard is not an array of 2 items"),
         ([HELLO._replace(heard=5)], "HELLO.heard"),
-        ([HELLO._replace(seeking=1)], "HELLO.seeking is neither true nor false"),
-        ([wire.Data((), EVENT._replace(published=float("nan")))], "EVENT.published is no finite double"),
+        ([HELLO._replace(seeking=1)], "HELLO.seeking is not a bool"),
+        ([wire.Data((), EVENT._replace(published=float("nan")))], "EVENT.published is not a finite double"),
         ([wire.Data((), EVENT._replace(published="soon"))], "EVENT.published"),
         (
             [wire.Data((), EVENT._replace(attributes={"x": None}))],
-            'EVENT.attributes is not to be believed: attribute "x": found a value of type NoneType',
+            'EVENT.attributes is invalid: attribute "x": found a value of type NoneType',
         ),
         ([wire.Data((), EVENT._replace(attributes={"\ud800": 1}))], "EVENT.attributes.*surrogate"),
         ([wire.Data((), EVENT._replace(attributes=3))], "EVENT.attributes"),
-        ([wire.Data((), wire.Sub(("x = 1",), None))], "SUB.filters is no Filter"),
+        ([wire.Data((), wire.Sub(("x = 1",), None))], "SUB.filters is not a Filter"),
         ([wire.Data((), wire.Unsub((bytes(17),)))], "UNSUB.filters"),
-        ([wire.Data((), 7)], "7 is no message"),
-        ([(5, 1)], "is no message"),
+        ([wire.Data((), 7)], "7 is not a message"),
+        ([(5, 1)], "is not a message"),
         ([wire.Data((), EVENT._replace(payload=bytes(1200)))], "bytes of DATA; a datagram has at most 1200"),
     ],
 )
-def test_what_cannot_be_sent(messages, error):
+def test_invalid_messages_are_not_encoded(messages, error):
     with pytest.raises(ValueError, match=error):
-        wire.encode(ME, 1, messages)
+        wire.encode(LOCAL, 1, messages)
 
 
 def test_lists_named_tuples_and_whole_seconds_can_be_sent():
     link = LinkId(3, 17, 99)
-    assert wire.decode(wire.encode(ME, 1, [wire.Data([link], EVENT)])).messages == (wire.Data(((3, 17, 99),), EVENT),)
-    event = wire.decode(wire.encode(ME, 1, [wire.Data((), EVENT._replace(published=3))])).messages[0].message
+    assert wire.decode(wire.encode(LOCAL, 1, [wire.Data([link], EVENT)])).messages == (
+        wire.Data(((3, 17, 99),), EVENT),
+    )
+    event = wire.decode(wire.encode(LOCAL, 1, [wire.Data((), EVENT._replace(published=3))])).messages[0].message
     assert event.published == 3.0 and type(event.published) is float
 
 

@@ -13,7 +13,7 @@ from roamcast.node.types import LinkId
 from tests.node.support.intruder import Intruder
 from tests.node.support.radio_world import RadioWorld
 
-NAME = 9
+ATTACKER = 9
 SAMPLES = {"bool": True, "text": "busy", "bytes": b"\0", "f64": 1.0, "attributes": {"x": 1}, "filter": parse("x = 1")}
 TYPES = [table for table in schema.messages().values() if table.inside]
 ENVELOPES = [table for table in TYPES if any(field.type.contains("message") for field in table.fields)]
@@ -26,7 +26,7 @@ CONFIGS = [
 ]
 
 
-def made(table: schema.MessageSchema, inner: wire.Message | None = None) -> wire.Message:
+def sample_message(table: schema.MessageSchema, inner: wire.Message | None = None) -> wire.Message:
     """Each number is 1, and each list has one item."""
 
     def value(kind: schema.Type) -> object:
@@ -41,9 +41,9 @@ def made(table: schema.MessageSchema, inner: wire.Message | None = None) -> wire
 
 def nested(twice: bool) -> Iterator[bytes]:
     """Encoded, and only those that are not too deep for the wire."""
-    plain = [made(table) for table in TYPES if table not in ENVELOPES]
-    once = [made(table, inner) for table in ENVELOPES for inner in plain]
-    for message in plain + once + [made(table, inner) for table in ENVELOPES for inner in once if twice]:
+    plain = [sample_message(table) for table in TYPES if table not in ENVELOPES]
+    once = [sample_message(table, inner) for table in ENVELOPES for inner in plain]
+    for message in plain + once + [sample_message(table, inner) for table in ENVELOPES for inner in once if twice]:
         with suppress(wire.Malformed):
             wire.decode_message(encoded := wire.encode_message(message))
             yield encoded
@@ -54,8 +54,8 @@ def survives(intruder: Intruder, link: LinkId, alive: Callable[[], object], twic
     for sequence, encoded in enumerate(nested(twice)):
         alive()
         intruder.acknowledge(link)
-        intruder.say(NAME, wire.Fragment(((0, link.link_token, sequence),), True, encoded))
-        intruder.world.run(0.07)  # within every allowance
+        intruder.say(ATTACKER, wire.Fragment(((0, link.link_token, sequence),), True, encoded))
+        intruder.world.run(0.07)
     return intruder.broker.links.received_position(link) == sequence + 1
 
 
@@ -63,10 +63,10 @@ def survives(intruder: Intruder, link: LinkId, alive: Callable[[], object], twic
 def test_no_message_in_any_envelope_stops_a_broker(config):
     """FOR_TABLE with a MOVE_IN did, whatever the settings: its `filters` is a number."""
     intruder = Intruder(RadioWorld(1, **config), 0)
-    intruder.meet(NAME)
-    assert survives(intruder, intruder.join(NAME), lambda: intruder.beacon(NAME), twice=not config)
+    intruder.meet(ATTACKER)
+    assert survives(intruder, intruder.join(ATTACKER), lambda: intruder.beacon(ATTACKER), twice=not config)
 
 
-def test_nor_does_it_from_a_device():
+def test_no_message_from_a_device_stops_a_broker():
     intruder = Intruder(RadioWorld(1), 0)
-    assert survives(intruder, intruder.attach(NAME, 1), lambda: intruder.say(NAME, wire.Alive(1)), twice=False)
+    assert survives(intruder, intruder.attach(ATTACKER, 1), lambda: intruder.say(ATTACKER, wire.Alive(1)), twice=False)

@@ -14,14 +14,14 @@ from hypothesis import strategies as st
 
 from roamcast.node import filters, schema, wire
 from roamcast.node.types import Peer
-from tests.node.support.message_strategies import hop_handlers, inside_messages, peers
-from tests.node.support.sealed import SEAL, opened
+from tests.node.support.mac import MAC_CONTEXT, verify_and_decode
+from tests.node.support.message_strategies import hop_messages, inside_messages, peers
 
-ME = Peer(17, 3)
+LOCAL = Peer(17, 3)
 HEADER = struct.pack("!2sBBIII", b"Rc", schema.header().version, 0, 17, 3, 1)
 SAMPLES = [
     wire.encode(
-        ME,
+        LOCAL,
         1,
         [
             wire.Data(
@@ -39,25 +39,25 @@ SAMPLES = [
         ],
     ),
     wire.encode(
-        ME,
+        LOCAL,
         2,
         [
             wire.Hello(1, 1000, ((18, 1), (19, 7)), 2, 17, 0, False, ((18, 99, 4, bytes(8)),)),
             wire.Ack(18, 99, 5, 2**64 - 1),
         ],
     ),
-    wire.encode(ME, 3, [wire.Data((), wire.Sub((filters.parse('kind = "temp" and x in [1, true, 0x00]'),), None))]),
+    wire.encode(LOCAL, 3, [wire.Data((), wire.Sub((filters.parse('kind = "temp" and x in [1, true, 0x00]'),), None))]),
 ]
 
 
-def survives(data: bytes, seal: wire.MacContext | None = None) -> bool:
+def survives(data: bytes, mac: wire.MacContext | None = None) -> bool:
     """Whether decode took it; if so, the same bytes must come out again."""
     try:
-        found = opened(data, seal)
+        found = verify_and_decode(data, mac)
     except wire.Malformed as error:
         assert error.reason in wire.REASONS
         return False
-    assert wire.encode(found.sender, found.counter, found.messages, seal) == data
+    assert wire.encode(found.sender, found.counter, found.messages, mac) == data
     return True
 
 
@@ -74,7 +74,7 @@ def message_survives(data: bytes) -> bool:
 @given(st.binary(max_size=1300))
 def test_random_bytes(data):
     survives(data)
-    survives(data, SEAL)
+    survives(data, MAC_CONTEXT)
     message_survives(data)
 
 
@@ -121,8 +121,8 @@ def test_random_values_in_place_of_messages(items):
         message_survives(cbor2.dumps(item))
 
 
-@given(peers(), st.lists(hop_handlers(), min_size=1, max_size=2), st.randoms(use_true_random=False))
-def test_mutated_datagrams(sender, messages, chance):
+@given(peers(), st.lists(hop_messages(), min_size=1, max_size=2), st.randoms(use_true_random=False))
+def test_mutated_datagrams(sender, messages, rng):
     try:
         valid = wire.encode(sender, 7, messages)
     except ValueError:
@@ -130,18 +130,18 @@ def test_mutated_datagrams(sender, messages, chance):
     assert survives(valid)
     for _ in range(20):
         data = bytearray(valid)
-        for _ in range(chance.randint(1, 3)):
-            place = chance.randrange(len(data))
-            match chance.randrange(4):
+        for _ in range(rng.randint(1, 3)):
+            place = rng.randrange(len(data))
+            match rng.randrange(4):
                 case 0:
-                    data[place] ^= 1 << chance.randrange(8)
+                    data[place] ^= 1 << rng.randrange(8)
                 case 1:
-                    data[place] = chance.choice([0, 1, 0x1F, 0x5F, 0x7F, 0x80, 0x9F, 0xBF, 0xC2, 0xF6, 0xFB, 0xFF])
+                    data[place] = rng.choice([0, 1, 0x1F, 0x5F, 0x7F, 0x80, 0x9F, 0xBF, 0xC2, 0xF6, 0xFB, 0xFF])
                 case 2:
-                    data.insert(place, chance.randrange(256))
+                    data.insert(place, rng.randrange(256))
                 case 3:
-                    start = chance.randrange(len(data))
-                    data[place:place] = data[start : start + chance.randint(1, 8)]
+                    start = rng.randrange(len(data))
+                    data[place:place] = data[start : start + rng.randint(1, 8)]
         survives(bytes(data))
 
 

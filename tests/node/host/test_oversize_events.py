@@ -1,4 +1,4 @@
-"""An event that cannot leave its node is refused, or the node's log says that it was dropped."""
+"""An event that is too large to send is refused, or the node warns that it was dropped."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def publish(folder, config, sizes, attributes=None):
             for size in sizes:
                 client.publish(attributes or {"a": 1}, bytes(size))
 
-    async def life(radio):
+    async def run(radio):
         port = daemon.HostEnvironment(settings, radio, 1)
         with closing(ControlServer(folder / "c", daemon.make_broker(settings, port), port.tick)) as control:
             async with trio.open_nursery() as nursery:
@@ -35,11 +35,11 @@ def publish(folder, config, sizes, attributes=None):
                 nursery.cancel_scope.cancel()
 
     with closing(UdpTransport(settings)) as radio:
-        trio.run(life, radio)
+        trio.run(run, radio)
 
 
 @pytest.mark.parametrize(("config", "limit"), [(FLOOD, 1150), (NodeConfig(channel_queue=4096), 4096)])
-def test_an_event_that_no_neighbor_could_get_is_refused(tmp_path, config, limit):
+def test_control_socket_refuses_an_oversize_event(tmp_path, config, limit):
     publish(tmp_path, config, [limit - 100])
     numbers = {f"a{k}": 0.1 for k in range(32)}
     for size, attributes in ((limit, {"a": 1}), (limit - 5, {"a": 1}), (limit - 200, numbers)):
@@ -47,26 +47,26 @@ def test_an_event_that_no_neighbor_could_get_is_refused(tmp_path, config, limit)
             publish(tmp_path, config, [size], attributes)
 
 
-def test_one_that_comes_past_the_control_socket_is_said_once(capsys):
+def test_oversize_flood_warns_once(capsys):
     settings = Settings(1, "lo", broadcast="127.255.255.255", port=0, config=FLOOD)
 
-    async def life(radio):
+    async def run(radio):
         broker = daemon.make_broker(settings, daemon.HostEnvironment(settings, radio, 1))
         broker.attach("app", lambda event: None)
         for _ in range(2):
             broker.publish("app", {"a": 1}, bytes(1145))
 
     with closing(UdpTransport(settings)) as radio:
-        trio.run(life, radio)
+        trio.run(run, radio)
     assert capsys.readouterr().err.count("too large for a flood") == 1
 
 
-def test_a_full_queue_is_said_once(capsys):
-    async def life(radio):
+def test_full_queue_warns_once(capsys):
+    async def run(radio):
         port = daemon.HostEnvironment(Settings(1), radio, 1)
         for reason in ("link_lost", "overflow", "overflow"):
             port.record("event_dropped", event="1.1.1", link="1-2-3", reason=reason)
 
     with closing(UdpTransport(Settings(1, "lo", broadcast="127.255.255.255", port=0))) as radio:
-        trio.run(life, radio)
+        trio.run(run, radio)
     assert capsys.readouterr().err.count("node.channel_queue") == 1

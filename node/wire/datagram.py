@@ -1,0 +1,142 @@
+"""Datagrams: the header of schema/header.toml, a CBOR array of messages and, with a group key, a MAC.
+
+The MAC is keyed BLAKE2s over a pseudo-header, the header and the body, as in RFC 8967, section 4.1. `verify` is
+separate from `decode` because only the MAC depends on the receiver: the simulator decodes a broadcast once for all.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from functools import lru_cache
+from hashlib import blake2s
+from hmac import compare_digest
+from typing import NamedTuple, Protocol
+
+from roamcast.node import schema
+from roamcast.node.types import NodeId, Peer
+from roamcast.node.wire.codec import Malformed, TooLong, decode_body, encode_body, encoded_size
+from roamcast.node.wire.messages import Message
+
+__all__ = [
+    "MAX_BODY", "MAX_DATAGRAM", "PORT", "Datagram", "MacContext", "decode", "encode", "fits", "overhead", "verify",
+]  # fmt: skip
+
+_HEADER = schema.header()
+_LAYOUT, _MAC_BYTES = _HEADER.layout, _HEADER.tag_bytes
+_AUTHENTICATED, _UNICAST, _RESERVED = 1, 2, 0b1100  # header flags
+_KEY_SHIFT = 4  # the upper four flag bits hold the key number
+_new_tuple = tuple.__new__  # faster than a NamedTuple's constructor
+
+
+def overhead(authenticated: bool = False) -> int:
+    """Return the bytes that a datagram adds to its messages, for up to 23 messages."""
+    return _LAYOUT.size + 1 + (_MAC_BYTES if authenticated else 0)
+
+
+PORT = _HEADER.port
+MAX_DATAGRAM = _HEADER.max_datagram  # bytes, including header and MAC
+MAX_BODY = MAX_DATAGRAM - overhead(authenticated=True)  # bytes of messages
+
+
+class Datagram(NamedTuple):
+    sender: Peer
+    counter: int
+    messages: tuple[Message, ...]
+
+
+class MacKey(Protocol):
+    @property
+    def number(self) -> int: ...
+    @property
+    def secret(self) -> bytes: ...
+
+
+class MacKeys(Protocol):
+    def get(self, number: int) -> MacKey | None: ...
+
+
+class MacContext(NamedTuple):
+    """The key and the pseudo-header for a MAC."""
+
+    key: MacKey
+    source: bytes  # the sender's address as the receiver sees it; at most 255 bytes
+    destination: NodeId | None = None  # None for a broadcast
+
+
+def encode(sender: Peer, counter: int, messages: Iterable[Message], mac: MacContext | None = None) -> bytes:
+    """Return one datagram. Raises TooLong, or ValueError if a field is invalid or there is no message."""
+    messages = tuple(messages)
+    if not messages:
+        raise ValueError("a datagram carries at least one message")
+    flags = 0
+    if mac is not None:
+        flags = _AUTHENTICATED | (0 if mac.destination is None else _UNICAST) | mac.key.number << _KEY_SHIFT
+    datagram = _LAYOUT.pack(_HEADER.magic, _HEADER.version, flags, *sender, counter) + encode_body(messages)
+    if mac is not None:
+        datagram += _compute_mac(datagram, *mac)
+    if len(datagram) > MAX_DATAGRAM:
+        names = ", ".join(message.name for message in messages)
+        raise TooLong(f"{len(datagram)} bytes of {names}; a datagram has at most {MAX_DATAGRAM}")
+    return datagram
+
+
+def verify(datagram: bytes, keys: MacKeys, source: bytes, receiver: NodeId) -> None:
+    """Raise Malformed unless the MAC is valid for one of the keys, this source address and this receiver."""
+    flags = _parse_header(datagram, authenticated=True)[0]
+    key = keys.get(flags >> _KEY_SHIFT)
+    if key is None:
+        raise Malformed("key", str(flags >> _KEY_SHIFT))
+    expected = _compute_mac(datagram[:-_MAC_BYTES], key, source, receiver if flags & _UNICAST else None)
+    if not compare_digest(datagram[-_MAC_BYTES:], expected):
+        raise Malformed("forged")
+
+
+def decode(datagram: bytes, authenticated: bool = False) -> Datagram:
+    """Parse a datagram, or raise Malformed. With `authenticated`, a MAC must be present; `verify` checks it."""
+    _, node, epoch, counter = _parse_header(datagram, authenticated)
+    messages = decode_body(datagram[_LAYOUT.size : -_MAC_BYTES if authenticated else None])
+    return _new_tuple(Datagram, (_new_tuple(Peer, (node, epoch)), counter, messages))
+
+
+def fits(message: Message) -> bool:
+    """Return whether a hop-scope message fits an authenticated datagram by itself."""
+    try:
+        return encoded_size(message) <= MAX_BODY
+    except TooLong:
+        return False
+
+
+def _parse_header(datagram: bytes, authenticated: bool) -> tuple[int, NodeId, int, int]:
+    """Check the size and the header. Return (flags, sender, epoch, counter)."""
+    if len(datagram) > MAX_DATAGRAM:
+        raise Malformed("oversize", f"{len(datagram)} bytes")
+    if len(datagram) < _LAYOUT.size:
+        raise Malformed("short", f"{len(datagram)} bytes")
+    magic, version, flags, node, epoch, counter = _LAYOUT.unpack_from(datagram)
+    if magic != _HEADER.magic:
+        raise Malformed("magic")
+    if version != _HEADER.version:
+        raise Malformed("version", str(version))
+    if flags and (not flags & _AUTHENTICATED or flags & _RESERVED):
+        raise Malformed("flags", f"{flags:#04x}")
+    if epoch == 0:
+        raise Malformed("epoch", "is 0")
+    if flags and not authenticated:
+        raise Malformed("authenticated")
+    if authenticated and not flags:
+        raise Malformed("unauthenticated")
+    if authenticated and len(datagram) < _LAYOUT.size + _MAC_BYTES:
+        raise Malformed("short", "the MAC is truncated")
+    return flags, node, epoch, counter
+
+
+@lru_cache(maxsize=16)
+def _keyed_hash(secret: bytes) -> blake2s:
+    return blake2s(digest_size=_MAC_BYTES, key=secret, person=b"datagram")
+
+
+def _compute_mac(datagram: bytes, key: MacKey, source: bytes, destination: NodeId | None) -> bytes:
+    # The input is unambiguous: the source has a length prefix, and a flag distinguishes node 0 from a broadcast.
+    state = _keyed_hash(key.secret).copy()
+    state.update(bytes((len(source),)) + source + (destination or 0).to_bytes(4, "big") + datagram)
+    return state.digest()
