@@ -96,3 +96,4 @@ nav:
       - development/design.md
       - development/testing.md
       - development/extending.md
+      - development/loop-freedom.md

@@ -1,10 +1,7 @@
-"""The interface of an optimizer: it looks for a better tree, and asks for planned exchanges that lead there.
+"""Optimizers, which search for a cheaper tree and request the planned exchanges that lead to it.
 
-jaeger-self-managing-thesis, chapter 5. There is one file per heuristic: ci, mst and mit. They share the protocol of
-section 5.5.4 (consensus) and its helpers: bloom, environment, cycle.
-
-Other parts call the Protocol `Optimizer`. An optimizer calls only its `Context`, so the same code runs over radio
-and on the scripted tree of the papers' evaluation. It never changes the tree itself.
+The heuristics ci, mst and mit (jaeger-self-managing-thesis, chapter 5) share the protocol in consensus.py.
+Associativity (virgillito-event-routing-reconfiguration) has its own.
 """
 
 from __future__ import annotations
@@ -18,17 +15,17 @@ from roamcast.node.types import EventId, LinkId, NodeId
 
 
 class Costs(Protocol):
-    """What one message costs (section 5.2.1), in any one unit: finite, and not negative."""
+    """The cost of one message (section 5.2.1): finite, non-negative and in any consistent unit."""
 
     def link_cost(self, other: NodeId) -> float | None:
-        """Over a link from this node to `other`, whether or not the tree has it. None if there can be no such link."""
+        """Return the cost of an existing or potential link to `other`, or None if no link is possible."""
 
     def processing_cost(self) -> float:
-        """At this node."""
+        """Return the cost of processing at this node."""
 
 
 class Context(NamedTuple):
-    """The collaborators that an optimizer may call. It only reads `links` and `table`."""
+    """The components that an optimizer may call. It only reads `links` and `table`."""
 
     endpoint: LocalNode
     channels: Channels
@@ -42,10 +39,10 @@ class Optimizer(Protocol):
     link_handlers: LinkHandlers
 
     def start(self) -> None:
-        """Called when the node starts, or later: it takes no initiative before."""
+        """Start the periodic search. Until then, the optimizer only responds to messages."""
 
     def consumed(self, event: EventId) -> None:
-        """A local client published or received this event. Calls in a row for one event count once."""
+        """Note an event that a local client published or received. Consecutive calls for one event count once."""
 
     def subscriptions_changed(self) -> None:
-        """A local client subscribed or unsubscribed, and the table shows it."""
+        """Note that the local clients' entries in the table have changed."""

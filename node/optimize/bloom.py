@@ -17,7 +17,7 @@ from itertools import islice
 from roamcast.node.types import EventId
 
 HASHES = 7
-TABLE = 256  # bytes that `bytes.translate` can address
+MAX_BLOCK_BYTES = 256  # bytes that `bytes.translate` can address
 
 # An id's block, its bits in the block as one number, and for each hash the index of a byte and the bit in that byte.
 Hashed = tuple[int, int, bytes]
@@ -28,13 +28,13 @@ _INVERTED = bytes(range(255, -1, -1))
 
 
 def layout(size: int) -> tuple[int, int]:
-    """The number of blocks in a filter of `size` bytes, and the bytes of each."""
-    count = -(-size // TABLE)
+    """Return the number of blocks in a filter of `size` bytes, and the bytes of each."""
+    count = -(-size // MAX_BLOCK_BYTES)
     return count, size // count
 
 
 def digest(event: EventId) -> bytes:
-    """Eight big-endian words of 32 bits: one chooses the id's block, and each of the others a bit in it."""
+    """Return eight big-endian 32-bit words: one chooses the id's block, and each of the others a bit in it."""
     return blake2s(_ID.pack(*event)).digest()
 
 
@@ -43,35 +43,30 @@ def _hashed(event: EventId, size: int) -> Hashed:
     count, width = layout(size)
     block, *hashes = _DIGEST.unpack(digest(event))
     pattern = 0
-    where: list[int] = []
+    positions: list[int] = []
     for value in hashes:
         bit = value % (8 * width)
         pattern |= 1 << bit
-        where += bit >> 3, 1 << (bit & 7)
-    return block % count, pattern, bytes(where)
+        positions += bit >> 3, 1 << (bit & 7)
+    return block % count, pattern, bytes(positions)
 
 
 @lru_cache(maxsize=256)
-def _ones(bloom: bytes) -> int:
-    return int.from_bytes(bloom, "little").bit_count()
-
-
-@lru_cache(maxsize=256)
-def _gaps(bloom: bytes) -> list[bytes]:
-    """For each block, the bits that are not set, as a table for `bytes.translate`."""
+def _inverted_blocks(bloom: bytes) -> list[bytes]:
+    """Return each block's complement, as a table for `bytes.translate`."""
     count, width = layout(len(bloom))
-    inverted = bloom.translate(_INVERTED) + bytes(TABLE)
-    return [inverted[block * width : block * width + TABLE] for block in range(count)]
+    inverted = bloom.translate(_INVERTED) + bytes(MAX_BLOCK_BYTES)
+    return [inverted[block * width : block * width + MAX_BLOCK_BYTES] for block in range(count)]
 
 
 class Sample:
-    """Some ids, laid out to be looked up in filters of `size` bytes. Each has a lane of HASHES bytes in a number."""
+    """Event ids, packed for bulk lookup in filters of `size` bytes. Each has a lane of HASHES bytes in an integer."""
 
     def __init__(self, ids: Iterable[Hashed], size: int) -> None:
         by_block: list[list[bytes]] = [[] for _ in range(layout(size)[0])]
-        for block, _, where in ids:
-            by_block[block].append(where)
-        blocks = [b"".join(places) for places in by_block]
+        for block, _, positions in ids:
+            by_block[block].append(positions)
+        blocks = [b"".join(entries) for entries in by_block]
         bits = b"".join(blocks)[1::2]
         self._indexes = [block[::2] for block in blocks]
         self._bits, self._length = int.from_bytes(bits, "little"), len(bits)
@@ -79,61 +74,58 @@ class Sample:
         self._rest = self._top - (self._top >> 8 * HASHES - 1)
 
     def found_in(self, bloom: bytes) -> int:
-        """The ids that pass a filter, as a number with one bit set for each. `bit_count` counts them, and `&` gives the
-        ids that pass two filters, as if the filters had been ANDed."""
+        """Return a bit set of the ids that match a filter. ANDing two results equals a lookup in the ANDed filters."""
         if not bloom:
             return 0
-        missing = int.from_bytes(b"".join(map(bytes.translate, self._indexes, _gaps(bloom))), "little") & self._bits
+        missing = (
+            int.from_bytes(b"".join(map(bytes.translate, self._indexes, _inverted_blocks(bloom))), "little")
+            & self._bits
+        )
         # The sum carries into the top bit of each lane that lacks a bit.
         found = ((missing & self._rest) + self._rest | missing) & self._top ^ self._top
         return int.from_bytes(found.to_bytes(self._length, "little")[HASHES - 1 :: HASHES], "little")
 
 
 class Cache:
-    """A ring buffer of at most `most` event ids from the last `periods` periods, for filters of `size` bytes."""
+    """A ring buffer of up to `capacity` event ids from the last `periods` periods, for filters of `size` bytes."""
 
-    def __init__(self, most: int, periods: int, size: int) -> None:
-        self._most, self._size = most, size
-        self._ids: deque[Hashed] = deque(maxlen=most)
-        self._past = deque([(0, 0)] * periods, maxlen=periods)  # how many ids each period added, and their filter
+    def __init__(self, capacity: int, periods: int, size: int) -> None:
+        self._capacity, self._size = capacity, size
+        self._ids: deque[Hashed] = deque(maxlen=capacity)
+        self._periods = deque([(0, 0)] * periods, maxlen=periods)  # how many ids each period added, and their filter
         self._added = 0  # in this period
         self._last: EventId | None = None
 
     def add(self, event: EventId) -> None:
-        """Enter an id, unless it is the one entered last."""
+        """Append an id, unless it repeats the previous one."""
         if event != self._last:
             self._last = event
             self._added += 1
             self._ids.append(_hashed(event, self._size))
 
     def end_period(self) -> tuple[bytes, Sample]:
-        """Forget what is too old. Returns the filter of the rest (no bytes if there is none), and the ids to look up in
-        the filters of others during the next period."""
-        self._past.append((self._added, self._bits(islice(reversed(self._ids), self._added))))
-        self._added, young = 0, sum(added for added, _ in self._past)
-        for _ in range(len(self._ids) - young):
+        """Expire old ids. Return the filter of the rest (empty if none), and the sample for the next period."""
+        self._periods.append((self._added, self._bits(islice(reversed(self._ids), self._added))))
+        self._added, recent = 0, sum(added for added, _ in self._periods)
+        for _ in range(len(self._ids) - recent):
             self._ids.popleft()
         sample: Iterable[Hashed] = self._ids
-        if young <= self._most:
+        if recent <= self._capacity:
             # Brokers broadcast at different moments, so their filters may lack the newest period, or the oldest.
-            sample = islice(self._ids, self._past[0][0], young - self._past[-1][0])
+            sample = islice(self._ids, self._periods[0][0], recent - self._periods[-1][0])
         return self._bloom(), Sample(sample, self._size)
 
-    def could_make(self, bloom: bytes) -> bool:
-        """Whether a cache like this one can have such a filter: the size is right, and not too many bits are set."""
-        return not bloom or len(bloom) == self._size and _ones(bloom) <= HASHES * self._most
-
     def _bloom(self) -> bytes:
-        """Only a period that the ring has partly overwritten needs its filter made again."""
+        """Combine the periods' filters, rebuilding only the one that the ring has partly overwritten."""
         if not self._ids:
             return b""
-        bits, left = 0, len(self._ids)
-        for added, theirs in reversed(self._past):
-            if added > left:
-                bits |= self._bits(islice(self._ids, left))
+        bits, remaining = 0, len(self._ids)
+        for added, period_bits in reversed(self._periods):
+            if added > remaining:
+                bits |= self._bits(islice(self._ids, remaining))
                 break
             if added:
-                bits, left = bits | theirs, left - added
+                bits, remaining = bits | period_bits, remaining - added
         return bits.to_bytes(self._size, "little")
 
     def _bits(self, ids: Iterable[Hashed]) -> int:

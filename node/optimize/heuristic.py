@@ -1,4 +1,4 @@
-"""The reconfiguration cycle with its costs, and what a heuristic says about it.
+"""The interface of a heuristic, which evaluates a reconfiguration cycle.
 
 jaeger-self-managing-thesis, section 5.5.3. A cycle of n brokers has n edges. Edge e joins the brokers e and e + 1. The
 last edge is the proposed link, from the last broker back to the first.
@@ -12,7 +12,7 @@ from roamcast.node.types import NodeId, Route
 
 
 class Cycle(NamedTuple):
-    brokers: Route  # the one that proposes comes first
+    brokers: Route  # the proposer comes first
     processing: tuple[float, ...]  # p, by broker
     links: tuple[float, ...]  # c, by edge
 
@@ -21,10 +21,10 @@ class Interests(Protocol):
     """The common traffic of this broker, i, and others."""
 
     def shared(self, j: NodeId) -> int:
-        """I_ij."""
+        """Return I_ij, the number of events that both i and j consume."""
 
     def shared_by_both(self, k: NodeId, j: NodeId) -> int:
-        """I_ikj."""
+        """Return I_ikj, the number of events that i, k and j all consume."""
 
 
 class Heuristic(Protocol):
@@ -33,7 +33,7 @@ class Heuristic(Protocol):
     compares_interests: bool
 
     def proposes(self, cycle: Cycle, interests: Interests) -> bool:
-        """Evaluation: whether the first broker wants a direct link to the last."""
+        """Return whether the first broker should propose a direct link to the last (evaluation phase)."""
 
-    def estimates(self, cycle: Cycle, at: int, interests: Interests) -> list[float]:
-        """Consensus: for each edge, what the cycle without it costs the broker at this index. None is negative."""
+    def estimates(self, cycle: Cycle, index: int, interests: Interests) -> list[float]:
+        """Return, for each edge, the non-negative cost to broker `index` if it is removed (consensus phase)."""

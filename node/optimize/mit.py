@@ -1,4 +1,4 @@
-"""The local maximum interest tree heuristic (lMIT): replace the link whose ends share least, whatever it costs.
+"""The local maximum interest tree heuristic (lMIT): replace the link whose ends share least, regardless of cost.
 
 jaeger-self-managing-thesis, sections 5.4.2 and 5.6.
 """
@@ -14,15 +14,15 @@ class MaximumInterestTree:
     compares_interests = True
 
     def proposes(self, cycle: Cycle, interests: Interests) -> bool:
-        """A broker behind a neighbor shares more events with this one than the neighbor does."""
+        """Return whether the last broker shares more events with this one than the current neighbor does."""
         return interests.shared(cycle.brokers[-1]) > interests.shared(cycle.brokers[1])
 
-    def estimates(self, cycle: Cycle, at: int, interests: Interests) -> list[float]:
-        """The common traffic that would lose its direct link to this broker."""
+    def estimates(self, cycle: Cycle, index: int, interests: Interests) -> list[float]:
+        """Return the common traffic that would lose its direct link to this broker."""
         size = len(cycle.brokers)
         lost = [0.0] * size
-        lost[at - 1] = interests.shared(cycle.brokers[at - 1])
-        lost[at] = interests.shared(cycle.brokers[(at + 1) % size])
+        lost[index - 1] = interests.shared(cycle.brokers[index - 1])
+        lost[index] = interests.shared(cycle.brokers[(index + 1) % size])
         return lost
 
 

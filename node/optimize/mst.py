@@ -1,4 +1,4 @@
-"""The local minimum spanning tree heuristic (lMST): replace the dearest link of a cycle, whatever the traffic.
+"""The local minimum spanning tree heuristic (lMST): replace the costliest link of a cycle, regardless of traffic.
 
 jaeger-self-managing-thesis, sections 5.4.1 and 5.6.
 """
@@ -14,13 +14,13 @@ class MinimumSpanningTree:
     compares_interests = False
 
     def proposes(self, cycle: Cycle, interests: Interests) -> bool:
-        """The direct link is cheaper than some link on the path."""
+        """Return whether the direct link is cheaper than some link on the path."""
         return cycle.links[-1] < max(cycle.links[:-1])
 
-    def estimates(self, cycle: Cycle, at: int, interests: Interests) -> list[float]:
-        """The cost of this broker's own links that remain."""
+    def estimates(self, cycle: Cycle, index: int, interests: Interests) -> list[float]:
+        """Return the cost of this broker's remaining links."""
         size = len(cycle.brokers)
-        own = (at - 1) % size, at
+        own = (index - 1) % size, index
         return [sum(cycle.links[kept] for kept in own if kept != edge) for edge in range(size)]
 
 

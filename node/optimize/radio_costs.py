@@ -1,4 +1,4 @@
-"""What a message costs over radio, in transmissions. The thesis leaves the unit open (section 5.2.1)."""
+"""Message costs over radio, in transmissions. jaeger-self-managing-thesis, section 5.2.1, leaves the unit open."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ from roamcast.node.link.neighbors import Neighbors
 from roamcast.node.link.quality import QualityEstimator
 from roamcast.node.types import NodeId
 
-TYPICAL = 200  # bytes of a datagram with an event
-WORST_LOSS = 0.9
+TYPICAL_DATAGRAM = 200  # bytes
+MAX_LOSS = 0.9
 
 
 class RadioCosts:
@@ -17,17 +17,18 @@ class RadioCosts:
         self._neighbors, self._qualities = neighbors, qualities
         config = endpoint.config
         self._avoids_weak = config.make_before_break == "on"  # which would remove a weak link again
-        self._processing = airtime.BYSTANDER_COST / airtime.unicast_cost(TYPICAL, config.base_rate, config.data_rate)
+        self._processing = airtime.BYSTANDER_COST / airtime.unicast_cost(
+            TYPICAL_DATAGRAM, config.base_rate, config.data_rate
+        )
 
     def link_cost(self, other: NodeId) -> float | None:
-        """The expected number of tries until a frame and its acknowledgement both arrive; None unless `other` is a
-        two-way neighbor. The number is rounded, or the tree would follow the noise in the measured loss."""
+        """Return the expected transmission count (ETX), rounded so that the tree does not follow measurement noise."""
         if other not in self._neighbors.two_way:
             return None
         if self._avoids_weak and self._qualities.of_neighbor(other).value < 0:
             return None
-        return float(round((1 - min(self._neighbors.loss(other), WORST_LOSS)) ** -2))
+        return float(round((1 - min(self._neighbors.loss(other), MAX_LOSS)) ** -2))
 
     def processing_cost(self) -> float:
-        """The time to handle a datagram, relative to the time that it takes on the air."""
+        """Return the processing time of a datagram, relative to its airtime."""
         return self._processing

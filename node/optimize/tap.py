@@ -1,4 +1,4 @@
-"""Shows an optimizer what the clients of its broker do: jaeger-self-managing-thesis, figure 5.5."""
+"""Observation of client activity for an optimizer (jaeger-self-managing-thesis, figure 5.5)."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ from roamcast.node.wire.events import id_of
 
 
 class Tap:
-    """Stands between the routing and the local clients and sessions."""
+    """A `SessionRouter` proxy that reports publications and subscription changes to the optimizer."""
 
     def __init__(self, routing: SessionRouter, optimizer: Optimizer) -> None:
         self._routing, self._optimizer = routing, optimizer
 
-    def subscribe(self, client: str, wanted: Filter) -> None:
-        self._routing.subscribe(client, wanted)
+    def subscribe(self, client: str, subscription: Filter) -> None:
+        self._routing.subscribe(client, subscription)
         self._optimizer.subscriptions_changed()
 
     def subscribe_all(self, client: str, filters: Sequence[Filter]) -> None:

@@ -1,10 +1,8 @@
-"""The interface of a tree: it determines the node's tree neighbors and issues four notices.
+"""Overlay trees, which select the links that routing may use.
 
-cugola-frey-murphy-picco-dynamic-topology, section III-A (interface between tree maintenance and routing), with the
-incarnations and reconfiguration identifiers of the design. A tree issues the notices `lost(link, reason)`,
-`gained(link)`, `replaced(reconfiguration_id, lost, new, path, role)` and `abandoned(reconfiguration_id)`; at every node `lost` comes before
-`replaced`, and an end of the lost link that has restarted since receives neither. The `reconfiguration_id` of a reconfiguration is the
-lost link's LinkId. Merges, joins and elections are plain `gained`.
+A tree reports `gained`, `lost`, `replaced`, `abandoned` and `tree_changed` to its listener
+(cugola-frey-murphy-picco-dynamic-topology, section III-A). A reconfiguration is identified by the lost link.
+Each end of that link reports `lost` before `replaced`, or neither if it has restarted. A merge reports only `gained`.
 """
 
 from __future__ import annotations
@@ -16,17 +14,20 @@ from roamcast.node.interfaces import (
     HopHandlers,
     HopRelay,
     LinkHandlers,
+    LocalNode,
     Neighborhood,
     Radio,
     TreeChannels,
     TreeListener,
+    TreeStatus,
 )
-from roamcast.node.interfaces import TreeStatus as TreeStatus
 from roamcast.node.types import LinkId, NodeId, Peer, Route
+
+MAX_DEPTH = 255  # the largest depth that a beacon can carry
 
 
 class Context(NamedTuple):
-    """The collaborators that a tree may call."""
+    """The components that a tree may call."""
 
     endpoint: Radio
     neighbors: Neighborhood
@@ -36,53 +37,48 @@ class Context(NamedTuple):
 
 
 class Tree(Protocol):
-    """A tree also issues the notice `tree_changed()` when its status changes; the core then queries the status."""
+    """A tree maintenance protocol at one node."""
 
-    # messages of this tree
-    hop_handlers: HopHandlers  # by themselves
-    relay_handlers: HopHandlers  # brought by node/link/relay.py
-    link_handlers: LinkHandlers
+    hop_handlers: HopHandlers  # for unacknowledged messages
+    relay_handlers: HopHandlers  # for messages that the relay acknowledges
+    link_handlers: LinkHandlers  # for messages from the channels of tree links
 
     @property
     def root_path(self) -> Route:
-        """This node, its parent and so on, as far as is known."""
+        """This node and its known ancestors, nearest first."""
 
     def start(self) -> None: ...
     def status(self) -> TreeStatus: ...
     def neighbor_up(self, peer: Peer) -> None:
-        """A two-way radio neighbor appeared."""
+        """Handle a new two-way neighbor."""
 
     def neighbor_down(self, peer: Peer, reason: str) -> None:
-        """A neighbor is gone. The tree must close its links to that neighbor and issue the notice `lost`."""
+        """Close the links to a lost neighbor."""
 
     def suspected(self, peer: Peer, tries: int) -> None:
-        """A neighbor has been silent for unusually long, or has not acknowledged data. Called once per silence.
-
-        The tree should probe its link up to `tries` times.
-        """
+        """Probe the links to an unresponsive neighbor up to `tries` times, and close them if that fails."""
 
     def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
-        """A two-way neighbor's beacon arrived, with its leader, its depth and whether it is seeking."""
+        """Handle the tree status in a two-way neighbor's beacon."""
 
     def link_failed(self, link: LinkId, reason: str) -> None:
-        """The reliable channel gave up or was reset; the tree issues the notice `lost`."""
+        """Close a link whose channel timed out or was reset."""
 
     def link_pending(self, link: LinkId) -> bool:
-        """Whether the far end may have opened this link although it is not open here. If so, the link's first message
-        does not come from a dead incarnation."""
+        """Return whether the peer is allowed to have opened this link before this node."""
 
     def link_heard(self, link: LinkId) -> None:
-        """A message arrived over a pending link. The tree issues the notice `gained` before the message is handled."""
+        """Open a pending link, so that its first message can be handled."""
 
 
 class Plan(NamedTuple):
-    """A planned exchange (node/exchange/), as one broker of its cycle sees it.
+    """A planned exchange (node/exchange/), as seen by one broker of its cycle.
 
-    The old link cuts the cycle into two sides. On each, *inward* leads to the old link and *outward* to the new one.
+    The old link splits the cycle into two sides. On each, *inward* leads to the old link and *outward* to the new one.
     """
 
     new: LinkId  # joins cycle[0], the initiator, and cycle[-1]
-    cycle: Route  # the path between them in the tree as it was
+    cycle: Route  # the tree path between them before the exchange
     old: int  # the old link joins cycle[old] and cycle[old + 1]
     at: int  # this broker is cycle[at]
 
@@ -101,49 +97,51 @@ class Plan(NamedTuple):
 
     @property
     def inward(self) -> NodeId:
-        """The next broker towards the old link; at an old end, the other old end."""
+        """The next broker towards the old link, or across it."""
         return self.cycle[self.at + 1 if self.left else self.at - 1]
 
     @property
     def outward(self) -> NodeId:
-        """The next broker towards the new link; at a new end, the other new end."""
+        """The next broker towards the new link, or across it."""
         return self.cycle[self.at - 1 if self.left else (self.at + 1) % len(self.cycle)]
 
 
 class ExchangeableTree(Protocol):
-    """What a planned exchange asks of a tree. A broker holds one plan at a time.
+    """The tree operations that a planned exchange needs. A broker holds one plan at a time.
 
-    The exchange opens the new link's channel itself. The link is no tree link before `commit`, and a side commits only
-    after its old end has given up the old link. So the two are never tree links together, and a fault can at worst
-    leave neither, which the tree repairs like any break. The tree issues `lost` for a link of the cycle as always; the
-    exchange then falls back.
+    Each side removes the old link before it adds the new one, so the tree never has both. A fault can at worst
+    leave neither, which the tree repairs like any other break.
     """
 
     def link_to(self, node: NodeId) -> LinkId | None:
-        """The open tree link to this node."""
+        """Return the tree link to `node`, if any."""
 
     def may_link(self, node: NodeId) -> bool:
-        """Whether a new link to this node can be made."""
+        """Return whether a new link to `node` is possible."""
 
     def hold(self, plan: Plan) -> bool:
-        """LOCK has come, from the initiator on; False refuses it. Until `release`, the tree must allow nothing else
-        that would make the new link close a cycle."""
+        """Block all changes after which the new link would close a cycle. Return False to refuse the LOCK."""
 
     def commit(self, plan: Plan) -> bool:
-        """Change the tree here. On each side this happens at the old end first, and then broker by broker outward.
+        """Apply the plan locally, without reporting `lost` or `gained`. Return False if it no longer applies.
 
-        An old end forgets the old link, and a new end adopts the new one, both without `lost` or `gained`. Where the
-        parent is `plan.inward` on the side that hung from the old link, it becomes `plan.outward`. The two sides commit
-        independently; the tree's messages over the new link wait until its far end has committed too. False: nothing
-        was changed, and the exchange falls back.
+        The two sides commit independently, each from its old end outward. On the side below the old link,
+        `plan.outward` becomes the parent.
         """
 
     def release(self, plan: Plan) -> None:
-        """The lock ends, with or without a commit. Called once for each `hold` that was granted."""
+        """End a successful `hold`, whether or not the plan was committed."""
 
     def missed(self, plan: Plan) -> None:
-        """After a `release` without commit: `plan.inward` turns out to have committed. At an old end, the old link is
-        therefore gone; elsewhere, that neighbor may now take this broker for its parent."""
+        """Clean up after `plan.inward` has committed a plan that this broker released without committing."""
 
     def link_failed(self, link: LinkId, reason: str) -> None:
-        """As in `Tree`. Called for a new link that was adopted here but not at its far end."""
+        """Close a new link that only this end has committed."""
+
+
+def can_add_link(node: LocalNode, degree: int) -> bool:
+    """Return whether `max_links` allows a broker with `degree` links to open another. Record a refusal."""
+    if degree < node.config.max_links:
+        return True
+    node.limiter.limit_reached("max_links", node.config.max_links)
+    return False

@@ -1,6 +1,6 @@
 """The node's cache of event ids (node/optimize/bloom.py), for events that are all known before the run.
 
-The node enters ids one at a time, which would take most of a run. This twin reads them from arrays. It uses the
+The node adds ids one at a time, which would dominate the run time. This vectorized version reads them from arrays. It uses the
 same hashes and gives the same answers, false positives included; a test compares whole runs.
 """
 
@@ -40,7 +40,7 @@ def _positions(events: int, size: int) -> Positions:
     return found
 
 
-def _number(bits: NDArray[np.bool_]) -> int:
+def _bit_set(bits: NDArray[np.bool_]) -> int:
     return int.from_bytes(np.packbits(bits, bitorder="little").tobytes(), "little")
 
 
@@ -53,9 +53,9 @@ class _Filter(bytes):
     def look_up(self, span: int, positions: Positions) -> int:
         asked = positions[span * _SPAN : (span + 1) * _SPAN]
         passes = self.bits.take(asked[:, 0])
-        left = passes.nonzero()[0]  # the first hash rules out most
+        left = passes.nonzero()[0]  # the first hash rules out the majority
         passes[left] = np.logical_and.reduce(self.bits.take(asked.take(left, axis=0).T))
-        self.passing[span] = found = _number(passes)
+        self.passing[span] = found = _bit_set(passes)
         return found
 
 
@@ -67,7 +67,7 @@ class _Sample(Sample):
             first, last = int(events[0]) // _SPAN, int(events[-1]) // _SPAN
             own = np.zeros((last - first + 1) * _SPAN, bool)
             own[events - first * _SPAN] = True
-            self._spans = list(enumerate(map(_number, own.reshape(-1, _SPAN)), first))
+            self._spans = list(enumerate(map(_bit_set, own.reshape(-1, _SPAN)), first))
 
     def found_in(self, bloom: bytes) -> int:
         assert isinstance(bloom, _Filter)
@@ -80,16 +80,16 @@ class _Sample(Sample):
 
 class _Cache(Cache):
     def __init__(
-        self, most: int, periods: int, size: int, events: Groups, positions: Positions, published: Callable[[], int]
+        self, capacity: int, periods: int, size: int, events: Groups, positions: Positions, published: Callable[[], int]
     ) -> None:
-        self._room, self._bytes = most, size
+        self._capacity, self._bytes = capacity, size
         self._events, self._positions, self._published = events, positions, published
         self._ends = deque([0] * (periods + 1), maxlen=periods + 1)  # how many ids it had seen when each period ended
 
     def end_period(self) -> tuple[bytes, Sample]:
         ends = self._ends
         ends.append(int(self._events.searchsorted(self._published())))
-        first = max(ends[0], ends[-1] - self._room)
+        first = max(ends[0], ends[-1] - self._capacity)
         kept = self._events[first : ends[-1]]
         sample = kept if first > ends[0] else self._events[ends[1] : ends[-2]]
         bloom = _Filter()
@@ -97,12 +97,9 @@ class _Cache(Cache):
         bloom.bits.put(self._positions.take(kept, axis=0), True)
         return bloom, _Sample(sample, self._positions)
 
-    def could_make(self, bloom: bytes) -> bool:
-        return True  # nobody forges filters here
 
-
-def caches(workload: Workload, most: int, periods: int, size: int, now: Callable[[], float]) -> list[Cache]:
-    """A `Cache(most, periods, size)` for each broker, in which its events appear when they are published.
+def caches(workload: Workload, capacity: int, periods: int, size: int, now: Callable[[], float]) -> list[Cache]:
+    """A `Cache(capacity, periods, size)` for each broker, in which its events appear when they are published.
 
     `now` gives the time in ticks.
     """
@@ -111,6 +108,6 @@ def caches(workload: Workload, most: int, periods: int, size: int, now: Callable
     events = np.argsort(brokers, kind="stable") // groups.shape[1]  # by broker, then by time
     ends = np.bincount(brokers, minlength=workload.scenario.brokers).cumsum()
     return [
-        _Cache(most, periods, size, own, positions, lambda: int(times.searchsorted(now())))
+        _Cache(capacity, periods, size, own, positions, lambda: int(times.searchsorted(now())))
         for own in np.split(events, ends[:-1])
     ]

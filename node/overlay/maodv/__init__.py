@@ -1,1 +1,10 @@
-"""The MAODV-style overlay tree, with its repair and merging."""
+"""A MAODV-style tree in each network partition (cugola-murphy-picco-mobile-environment, section 5.1.1).
+
+tree     links, the parent pointer and leader beacons (LEADER, PROBE, LEAVE)
+repair   route discovery after the loss of a parent (RREQ, RREP)
+merge    discovery of a link to another tree (OFFER)
+join     loop-free activation of the link that a repair or merge selected (JOIN, GRANT, REFUSE, ACTIVATE, REPLACED)
+reroot   pointer reversal in a planned exchange (TURN)
+
+The *near* end of a link is in the subtree that reconnects. The *far* end is in the tree that it lost or joins.
+"""

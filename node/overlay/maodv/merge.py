@@ -1,12 +1,10 @@
-"""How trees that meet become one: the side whose leader comes later in the order of ids gives in.
+"""Merging of trees that come into contact. The tree with the higher leader id joins the other.
 
-The order is total, so of two trees always exactly one gives in (in REDS two could tie, and never merged). A
-node that hears a two-way neighbor of another tree with a leader of lower id offers the crossing to its own
-leader (OFFER, up the tree, collecting the way back); the leader gathers offers for `merge_wait` and joins
-through the best, as in join.py. Refused as busy it tries again after random, growing pauses: the leader of
-lowest id never gives in, so it is never busy for long, and every merge leaves one tree less.
-A leader that hears a crowd of trees pauses at random first: if all
-joined at once, the answers would come too late, and the repetitions would keep the air full.
+1. A node that hears a neighbor with a lower leader id sends an OFFER up to its own leader, recording the route.
+2. The leader collects offers for `merge_wait`, then joins (join.py) over the best one.
+3. If the other leader is busy, it retries with exponential backoff.
+
+The lowest leader does not join others, so it is never busy, and each merge leaves one tree fewer.
 """
 
 from __future__ import annotations
@@ -15,44 +13,41 @@ from enum import auto
 from typing import NamedTuple
 
 from roamcast.node import wire
-from roamcast.node.interfaces import HopHandlers
 from roamcast.node.overlay import Context
 from roamcast.node.overlay.maodv.join import Join
-from roamcast.node.overlay.maodv.repair import CROWDED, stagger
-from roamcast.node.overlay.maodv.state import Position, Standing
-from roamcast.node.types import NodeId, Peer, is_valid_route_record
+from roamcast.node.overlay.maodv.repair import DENSE_CELL, random_backoff
+from roamcast.node.overlay.maodv.state import MAX_PATH, TreeNode, TreeState
+from roamcast.node.types import NodeId, Peer, Route, is_valid_route_record
 from roamcast.node.util.containers import BoundedDict
 from roamcast.node.util.fsm import State, Transitions, transition
 
-DEEP = 62  # depth from which a route to the leader would be too long (join.py)
-OFFERS = 16  # offers that a leader keeps
-TRIES = 3  # joins through one lot of offers, busy ones not counted
-BUSY_TRIES = 6
-BUSY_PAUSE = 0.05  # s, doubled at each busy answer, times a random share
-REPEAT = 0.4  # s before the same other leader is offered again by this node
-FORWARDS = 4  # offers toward one other leader passed up in that time
-HEARD = 64  # other leaders that are remembered for that
+DEPTH_LIMIT = MAX_PATH - 2  # only shallower nodes send offers, so that the route fits in a JOIN
+MAX_OFFERS = 16
+MAX_FAILURES = 3  # failed joins per merge, apart from busy retries
+MAX_BUSY_RETRIES = 6
+BUSY_BACKOFF = 0.05  # s
+OFFER_WINDOW = 0.4  # s
+OFFERS_PER_WINDOW = 4  # forwarded for each other tree; a node originates only the first
+MAX_WINDOWS = 64
 
 
 class Phase(State):
-    """Of the merge of this leader."""
-
     IDLE = auto()
-    GATHERING = auto()  # an offer has come, and others may
-    JOINING = auto()  # a join through one of them is out
-    PAUSING = auto()  # until the next try, or the first in a crowd
+    COLLECTING = auto()  # offers
+    JOINING = auto()
+    BACKOFF = auto()
 
 
 TRANSITIONS: Transitions[Phase] = {
-    Phase.IDLE: {Phase.GATHERING},
-    Phase.GATHERING: {Phase.JOINING, Phase.PAUSING, Phase.IDLE},  # idle: it leads no more
-    Phase.JOINING: {Phase.PAUSING, Phase.IDLE},
-    Phase.PAUSING: {Phase.JOINING, Phase.IDLE},
+    Phase.IDLE: {Phase.COLLECTING},
+    Phase.COLLECTING: {Phase.JOINING, Phase.BACKOFF, Phase.IDLE},
+    Phase.JOINING: {Phase.BACKOFF, Phase.IDLE},
+    Phase.BACKOFF: {Phase.JOINING, Phase.IDLE},
 }
 
 
-class Heard(NamedTuple):
-    """What a neighbor's latest beacon told of its tree."""
+class NeighborStatus(NamedTuple):
+    """The tree fields of a neighbor's latest HELLO."""
 
     leader: NodeId
     depth: int
@@ -60,175 +55,140 @@ class Heard(NamedTuple):
 
 
 class Offer(NamedTuple):
+    """A possible link to another tree. Better offers sort first."""
+
     leader: NodeId  # of the other tree
-    distance: int  # from this leader to the far end, and from there to the other leader
-    route: tuple[NodeId, ...]  # this leader, ..., near end, far end
+    distance: int  # hops between the two leaders
+    route: Route  # this leader, ..., near end, far end
 
     @property
-    def hops(self) -> int:
-        """That its JOIN is given time for."""
+    def timeout_hops(self) -> int:
         return len(self.route) + self.distance
 
 
 class Merge:
-    """What this node hears of other trees, and the merge of this leader."""
+    """Detects neighboring trees and, at the leader, joins them."""
 
-    def __init__(self, ctx: Context, tree: Position, join: Join) -> None:
+    def __init__(self, ctx: Context, tree: TreeNode, join: Join) -> None:
         self._endpoint, self._neighbors = ctx.endpoint, ctx.neighbors
-        self._env = self._endpoint.env
-        self._config = self._endpoint.config
-        self._local = self._endpoint.local.node
-        self._tree = tree
-        self._joins = join
-        self._heard: dict[NodeId, Heard] = {}  # of two-way neighbors
-        # other leader -> window's start, offers passed up
-        self._lately: BoundedDict[NodeId, tuple[float, int]] = BoundedDict(HEARD)
-        self._leader: NodeId | None = None  # when neighbors were last compared
+        self._env, self._config, self._local = ctx.endpoint.env, ctx.endpoint.config, ctx.endpoint.local.node
+        self._tree, self._join = tree, join
+        self._statuses: dict[NodeId, NeighborStatus] = {}
+        self._windows: BoundedDict[NodeId, tuple[float, int]] = BoundedDict(MAX_WINDOWS)  # leader -> start, offers
+        self._leader: NodeId | None = None  # at the last `tree_changed`
         self._offers: list[Offer] = []
         self._phase = Phase.IDLE
-        self._tries = 0
-        self._busy = 0
-        self._began = 0.0
-        self.relayed: HopHandlers = {wire.Offer: self._offer}
+        self._failures = self._busy_retries = 0
+        self._started_at = 0.0
 
-    # ---- inputs -------------------------------------------------------------------------------
     def neighbor_down(self, node: NodeId) -> None:
-        self._heard.pop(node, None)
+        self._statuses.pop(node, None)
 
     def hello_received(self, node: NodeId, hello: wire.Hello) -> None:
-        self._heard[node] = Heard(hello.leader, hello.depth, hello.seeking)
-        self._compare(node)
+        self._statuses[node] = NeighborStatus(hello.leader, hello.depth, hello.seeking)
+        self._check_neighbor(node)
 
-    def changed(self) -> None:
-        """This node's own leader may have changed: the neighbors' beacons are to be judged anew."""
-        standing = self._tree.leader if self._tree.settled else None
-        if standing != self._leader:
-            self._leader = standing
-            for node in list(self._heard):
-                self._compare(node)
+    def tree_changed(self) -> None:
+        """Check all neighbors again if this node's leader has changed."""
+        leader = self._tree.leader if self._tree.has_leader else None
+        if leader != self._leader:
+            self._leader = leader
+            for node in list(self._statuses):
+                self._check_neighbor(node)
 
-    # ---- whoever meets another tree --------------------------------------------------------------
-    def _compare(self, node: NodeId) -> None:
-        heard, tree = self._heard[node], self._tree
-        if not tree.settled or heard.seeking or node in tree.links or not self._gives_in(heard):
+    # ---- step 1: offers
+    def _check_neighbor(self, node: NodeId) -> None:
+        other, tree = self._statuses[node], self._tree
+        if other.leader == tree.leader or other.seeking or not tree.has_leader or node in tree.links:
             return
-        if node in self._neighbors.two_way:
-            self._consider(wire.Offer(leader=heard.leader, depth=heard.depth, neighbor=node, route=()), 1)
+        should_join = other.leader < tree.leader or other.depth >= DEPTH_LIMIT
+        if should_join and tree.depth < DEPTH_LIMIT and node in self._neighbors.two_way:
+            self._submit(wire.Offer(leader=other.leader, depth=other.depth, neighbor=node, route=()), 1)
 
-    def _gives_in(self, heard: Heard) -> bool:
-        """Whether this tree joins the other, not vice versa: by order, unless a route were too long."""
-        tree = self._tree
-        if heard.leader == tree.leader or tree.depth >= DEEP:
-            return False
-        return heard.leader < tree.leader or heard.depth >= DEEP
-
-    def _consider(self, message: wire.Offer, most: int) -> None:
-        """Pass an offer toward the leader, unless `most` offers for the same tree went there within REPEAT."""
-        if self._phase is Phase.JOINING:  # a way that is claimed to be long does not hold up a shorter one
-            self._joins.time_out_after(self._joins.wait(self._seen_from_here(message).hops))
-        if self._allowed(message.leader, most):
-            self._rise(message)
-
-    def _allowed(self, leader: NodeId, most: int) -> bool:
-        """Whether one more offer toward this leader may go up now."""
-        now = self._env.now()
-        since, passed = self._lately.get(leader, (now, 0))
-        if now - since >= REPEAT:
-            since, passed = now, 0
-        if passed >= most:
-            return False
-        self._lately.put(leader, (since, passed + 1))
-        return True
-
-    def _rise(self, message: wire.Offer) -> None:
-        """One step up: to the parent, or into this leader's lot."""
-        tree = self._tree
-        hops = (*message.route, self._local)
-        if tree.parent is None:
-            self._gather(self._seen_from_here(message))
-        elif not message.route:  # it comes from a beacon, which others have heard, too
-            tree.relay_up(message._replace(route=hops), message.neighbor, len(self._neighbors.two_way))
-        elif len(hops) < DEEP:
-            tree.relay_up(message._replace(route=hops), hops[-2])
-
-    def _seen_from_here(self, message: wire.Offer) -> Offer:
-        hops = (*message.route, self._local)
-        return Offer(message.leader, len(hops) + message.depth, (*reversed(hops), message.neighbor))
-
-    def _offer(self, sender: Peer, message: wire.Offer) -> None:
-        hops, far = message.route, message.neighbor
+    def on_offer(self, sender: Peer, message: wire.Offer) -> None:
         if (
-            not is_valid_route_record(hops, self._local, sender.node)
-            or far in hops
-            or far == self._local
+            not is_valid_route_record(message.route, self._local, sender.node)
+            or message.neighbor in (*message.route, self._local)
             or not self._tree.is_child(sender.node)
         ):
             self._endpoint.dropped("bad_route")
-        elif self._tree.settled and message.leader != self._tree.leader:
-            self._consider(message, FORWARDS)
+        elif self._tree.has_leader and message.leader != self._tree.leader:
+            self._submit(message, OFFERS_PER_WINDOW)
 
-    # ---- the leader that gives in ------------------------------------------------------------------
-    def _gather(self, offer: Offer) -> None:
+    def _submit(self, message: wire.Offer, limit: int) -> None:
+        """Forward an offer, unless `limit` offers for the same tree were forwarded in the current window."""
+        if self._phase is Phase.JOINING:  # a stalled join over a long route must not delay a shorter one
+            self._join.expire_early(self._to_offer(message).timeout_hops)
+        now = self._env.now()
+        start, count = self._windows.get(message.leader, (now, 0))
+        if now - start >= OFFER_WINDOW:
+            start, count = now, 0
+        if count < limit:
+            self._windows.put(message.leader, (start, count + 1))
+            self._forward(message)
+
+    def _forward(self, message: wire.Offer) -> None:
+        tree, route = self._tree, (*message.route, self._local)
+        if tree.parent is None:
+            self._collect(self._to_offer(message))
+        elif not message.route:  # triggered by a HELLO, which other nodes have received too
+            tree.relay_to_parent(message._replace(route=route), message.neighbor, len(self._neighbors.two_way))
+        elif len(route) < DEPTH_LIMIT:
+            tree.relay_to_parent(message._replace(route=route), route[-2])
+
+    def _to_offer(self, message: wire.Offer) -> Offer:
+        route = (self._local, *reversed(message.route), message.neighbor)
+        return Offer(message.leader, len(route) - 1 + message.depth, route)
+
+    # ---- steps 2 and 3, at the leader
+    def _collect(self, offer: Offer) -> None:
         if any(known.route == offer.route for known in self._offers):
             return
-        if len(self._offers) >= OFFERS:
+        if len(self._offers) >= MAX_OFFERS:
             self._endpoint.dropped("many_offers")
             return
         self._offers.append(offer)
         if self._phase is Phase.IDLE:
-            self._began = self._env.now()
-            self._tries = self._busy = 0
+            self._started_at = self._env.now()
+            self._failures = self._busy_retries = 0
             self._env.record("repair_started", rid=None, cause="merge")
-            self._later(Phase.GATHERING, self._config.merge_wait * self._env.random.uniform(0.7, 1.0))
+            self._select_after(self._config.merge_wait * self._env.random.uniform(0.7, 1.0), Phase.COLLECTING)
 
-    def _enter(self, phase: Phase) -> None:
+    def _set_phase(self, phase: Phase) -> None:
         self._phase = transition(TRANSITIONS, self._phase, phase)
 
-    def _later(self, phase: Phase, delay: float) -> None:
-        self._enter(phase)
-        self._env.call_later(delay, self._join)
+    def _select_after(self, delay: float, phase: Phase = Phase.BACKOFF) -> None:
+        self._set_phase(phase)
+        self._env.call_later(delay, self._select)
 
-    def _join(self) -> None:
-        if (
-            self._tree.standing is not Standing.LEADER
-            or not self._offers
-            or self._tries + self._busy == TRIES + BUSY_TRIES
-        ):
-            self._end("refused")
-            return
-        if self._phase is Phase.GATHERING and (trees := self._trees_heard()) > CROWDED:
-            self._later(Phase.PAUSING, stagger(trees, self._env))
-            return
-        best = min(self._offers)
-        self._enter(Phase.JOINING)
-        self._joins.start(best.route, None, None, best.hops, lambda outcome: self._answered(best, outcome))
-
-    def _trees_heard(self) -> int:
-        return len({heard.leader for heard in self._heard.values()})
-
-    def _answered(self, offer: Offer, outcome: str) -> None:
-        if outcome == "joined":
-            self._end(outcome)
-        elif outcome == "busy" and self._busy < BUSY_TRIES:
-            self._busy += 1
-            self._later(Phase.PAUSING, BUSY_PAUSE * 2 ** min(self._busy, 4) * self._env.random.uniform(0.5, 1.0))
+    def _select(self) -> None:
+        trees = len({status.leader for status in self._statuses.values()})
+        if self._tree.state is not TreeState.LEADER:
+            self._finish("refused")
+        elif self._phase is Phase.COLLECTING and trees > DENSE_CELL:  # simultaneous joins would all time out
+            self._select_after(random_backoff(trees, self._env))
         else:
-            self._tries += 1
-            if offer in self._offers:
-                self._offers.remove(offer)
-            if self._offers and self._tries < TRIES:
-                self._later(Phase.PAUSING, 0.0)
-            else:
-                self._end("timeout" if outcome == "timeout" else "refused")
+            best = min(self._offers)
+            self._set_phase(Phase.JOINING)
+            self._join.start(best.route, None, None, best.timeout_hops, lambda outcome: self._join_done(best, outcome))
 
-    def _end(self, outcome: str) -> None:
+    def _join_done(self, offer: Offer, outcome: str) -> None:
+        if outcome == "joined":
+            self._finish(outcome)
+        elif outcome == "busy" and self._busy_retries < MAX_BUSY_RETRIES:
+            self._busy_retries += 1
+            self._select_after(BUSY_BACKOFF * 2 ** min(self._busy_retries, 4) * self._env.random.uniform(0.5, 1.0))
+        else:
+            self._failures += 1
+            self._offers.remove(offer)
+            if self._offers and self._failures < MAX_FAILURES:
+                self._select_after(0.0)
+            else:
+                self._finish("timeout" if outcome == "timeout" else "refused")
+
+    def _finish(self, outcome: str) -> None:
         self._offers = []
-        self._enter(Phase.IDLE)
-        self._env.record(
-            "repair_ended",
-            rid=None,
-            cause="merge",
-            outcome=outcome,
-            attempts=self._tries + self._busy + (outcome == "joined"),
-            seconds=self._env.now() - self._began,
-        )
+        self._set_phase(Phase.IDLE)
+        attempts = self._failures + self._busy_retries + (outcome == "joined")
+        seconds = self._env.now() - self._started_at
+        self._env.record("repair_ended", rid=None, cause="merge", outcome=outcome, attempts=attempts, seconds=seconds)

@@ -1,8 +1,8 @@
-"""Where a node of `maodv` stands in its tree: the states, and what the tree's parts may read and ask of it."""
+"""The state machine of a MAODV node, and the tree operations that its subprotocols share."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from enum import auto
 from typing import Protocol
 
@@ -10,54 +10,47 @@ from roamcast.node import wire
 from roamcast.node.types import LinkId, NodeId, Route
 from roamcast.node.util.fsm import State, Transitions
 
-
-class Standing(State):
-    """A root has no parent, a member has one."""
-
-    LEADER = auto()  # a root that leads
-    ORPHAN = auto()  # a root that lost its parent and seeks another
-    TURNED = auto()  # a member whose parent has told nothing yet: what is above is not known
-    MEMBER = auto()  # a member below a leader
-    ADRIFT = auto()  # a member below an orphan
+MAX_PATH = 64  # node ids in a root path, a reconfiguration path or the route of a JOIN
 
 
-TRANSITIONS: Transitions[Standing] = {
-    Standing.LEADER: {Standing.TURNED},  # it gives in to another tree; no leader has a parent to lose
-    Standing.ORPHAN: {Standing.TURNED, Standing.LEADER},  # it joins, or elects itself
-    Standing.TURNED: {Standing.MEMBER, Standing.ADRIFT, Standing.ORPHAN},
-    Standing.MEMBER: {Standing.ADRIFT, Standing.TURNED, Standing.ORPHAN},
-    Standing.ADRIFT: {Standing.MEMBER, Standing.TURNED, Standing.ORPHAN},
+class TreeState(State):
+    LEADER = auto()  # the root of a tree
+    ORPHAN = auto()  # a temporary root, searching for a new parent
+    ATTACHING = auto()  # awaiting the first beacon from a new parent
+    MEMBER = auto()  # a descendant of a leader
+    DETACHED = auto()  # a descendant of an orphan
+
+
+TRANSITIONS: Transitions[TreeState] = {
+    TreeState.LEADER: {TreeState.ATTACHING},
+    TreeState.ORPHAN: {TreeState.ATTACHING, TreeState.LEADER},
+    TreeState.ATTACHING: {TreeState.MEMBER, TreeState.DETACHED, TreeState.ORPHAN},
+    TreeState.MEMBER: {TreeState.DETACHED, TreeState.ATTACHING, TreeState.ORPHAN},
+    TreeState.DETACHED: {TreeState.MEMBER, TreeState.ATTACHING, TreeState.ORPHAN},
 }
-SETTLED = Standing.LEADER, Standing.MEMBER
-SEEKING = Standing.ORPHAN, Standing.ADRIFT  # the fragment's root is an orphan
+SEEKING = TreeState.ORPHAN, TreeState.DETACHED
 
 
-class Position(Protocol):
-    @property
-    def standing(self) -> Standing: ...
-    @property
-    def links(self) -> Mapping[NodeId, LinkId]:
-        """Open tree links by their far end."""
+class TreeNode(Protocol):
+    """The interface of `tree.Maodv` for its subprotocols, which only read the attributes."""
 
-    @property
-    def parent(self) -> NodeId | None: ...
-    @property
-    def leader(self) -> NodeId: ...
-    @property
-    def depth(self) -> int: ...
-    @property
-    def root_path(self) -> Route:
-        """This node, its parent and so on."""
+    state: TreeState
+    has_leader: bool  # in state LEADER or MEMBER
+    links: dict[NodeId, LinkId]  # by neighbor
+    parent: NodeId | None
+    leader: NodeId  # the root, even if that is an orphan
+    depth: int
+    root_path: Route  # this node and its ancestors, truncated to MAX_PATH
 
-    @property
-    def settled(self) -> bool: ...
     def is_child(self, node: NodeId) -> bool: ...
-    def had(self, link: LinkId) -> bool: ...
+    def has_lost(self, link: LinkId) -> bool: ...
     def set_parent(self, node: NodeId) -> None: ...
-    def gain(self, node: NodeId, link_token: int, parent: bool) -> LinkId: ...
-    def lose(self, link: LinkId, reason: str, tell: bool = False) -> None: ...
-    def orphaned(self, reconfiguration_id: LinkId | None, former: Route, depth: int) -> None: ...
-    def elect(self) -> None: ...
-    def relay_up(
-        self, message: wire.Message, asker: NodeId, hearers: int = 1, failed: Callable[[], None] | None = None
+    def open_link(self, link: LinkId, parent: bool) -> None: ...
+    def close_link(self, link: LinkId, reason: str, notify: bool = False) -> None: ...
+    def adopt_link(self, link: LinkId, parent: bool) -> None: ...
+    def retire_link(self, node: NodeId) -> None: ...
+    def start_repair(self, lost: LinkId | None, old_path: Route) -> None: ...
+    def become_root(self, state: TreeState) -> None: ...
+    def relay_to_parent(
+        self, message: wire.Message, sender: NodeId, receivers: int = 1, failed: Callable[[], None] | None = None
     ) -> None: ...

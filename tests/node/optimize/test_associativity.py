@@ -16,13 +16,13 @@ import pytest
 from roamcast.node import wire
 from roamcast.node.filters import parse
 from roamcast.node.filters.zones import AXIS
-from roamcast.node.optimize.associativity import MAX_ROUTE, MAX_ZONE, PATIENCE, TRIES
+from roamcast.node.optimize.associativity import MAX_ROUTE, MAX_TRIES, MAX_ZONE_FILTERS, REQUEST_TIMEOUT
 from roamcast.node.types import LinkId
 from roamcast.node.util.ratelimit import LIMITS
 from tests.node.support.jobs import common
 from tests.node.support.optimize_world import Problem, World, edge, is_tree, paths_from
 
-SETTLED = 2 * 2**TRIES + 10  # periods after which every search has ended
+SETTLED = 2 * 2**MAX_TRIES + 10  # periods after which every search has ended
 VARIANTS = [(metric, drop) for metric in ("intersection", "share") for drop in ("first", "weakest")]
 
 
@@ -36,7 +36,7 @@ class Network(World):
 
     def __init__(self, tree, zones, metric="intersection", drop="weakest", possible=None, seed=1, delay=0.01):
         self.brokers, self.zones = len(tree) + 1, dict(zones)
-        self.chance, self.delay, self.last, self.log, self.mute = random.Random(seed), delay, {}, [], set()
+        self.rng, self.delay, self.last, self.log, self.mute = random.Random(seed), delay, {}, [], set()
         links = dict.fromkeys(possible or combinations(range(self.brokers), 2), 1.0)
         settings = {"associativity_metric": metric, "associativity_drop": drop}
         super().__init__("associativity", Problem([0] * self.brokers, links, []), tree, seed, **settings)
@@ -50,7 +50,7 @@ class Network(World):
             self.log.append((near, far, message))
             if far not in self.mute:
                 due = self.last[near, far] = max(
-                    self.last.get((near, far), 0), self.time + self.chance.uniform(0, self.delay)
+                    self.last.get((near, far), 0), self.time + self.rng.uniform(0, self.delay)
                 )
                 self.at(due, lambda far=far, link=link: self.members[far].receive(link, message))
 
@@ -93,7 +93,7 @@ class Network(World):
     def of(self, kind):
         return [(near, far, message) for near, far, message in self.log if type(message) is kind]
 
-    def way(self, kind, initiator):
+    def hops(self, kind, initiator):
         return [(near, far) for near, far, message in self.of(kind) if message.route[0] == initiator]
 
     def forge(self, near, far, message):
@@ -117,7 +117,7 @@ def chain(brokers):
     return set(pairwise(range(brokers)))
 
 
-def quiet(tree, zones, **settings):
+def converged(tree, zones, **settings):
     """A network whose searches have ended without an exchange; its log starts anew."""
     network = Network(tree, zones, **settings).settle()
     assert not network.steps
@@ -133,7 +133,7 @@ def only(network, *asking):
     """From now on, only these brokers take the initiative."""
     for member in network.members:
         if member.local.node not in asking:
-            member.optimizer._ask = lambda link: iter(())
+            member.optimizer._send_request = lambda link: iter(())
     return network
 
 
@@ -144,16 +144,16 @@ X, Y = (0, 10), (20, 30)
 
 @pytest.mark.parametrize("metric, drop", VARIANTS)
 def test_figure_3_b0_links_to_b4_and_leaves_b2(metric, drop):
-    network = quiet(FIGURE, {0: (60, 70), 1: (40, 50), 2: Y, 3: (80, 90), 4: X}, metric=metric, drop=drop)
+    network = converged(FIGURE, {0: (60, 70), 1: (40, 50), 2: Y, 3: (80, 90), 4: X}, metric=metric, drop=drop)
     only(network, 0).subscribe(0, 5, 15).settle()
     assert network.tree == FIGURE - {(0, 2)} | {(0, 4)}
-    assert network.way(wire.Dreq, 0) == [(0, 2), (2, 4)] and network.way(wire.Prep, 0) == [(4, 2), (2, 0)]
+    assert network.hops(wire.Dreq, 0) == [(0, 2), (2, 4)] and network.hops(wire.Prep, 0) == [(4, 2), (2, 0)]
     assert not network.dropped
 
 
 @pytest.mark.parametrize("drop, removed", [("first", (0, 2)), ("weakest", (2, 4))])
 def test_figure_4_b0_keeps_b2_only_by_the_better_rule(drop, removed):
-    network = quiet(FIGURE, {0: (60, 70), 1: (40, 50), 2: Y, 3: (80, 90), 4: X}, drop=drop)
+    network = converged(FIGURE, {0: (60, 70), 1: (40, 50), 2: Y, 3: (80, 90), 4: X}, drop=drop)
     only(network, 0).subscribe(0, 5, 22).settle()
     assert network.steps[0].after == FIGURE - {removed} | {(0, 4)}
 
@@ -161,25 +161,25 @@ def test_figure_4_b0_keeps_b2_only_by_the_better_rule(drop, removed):
 # ---- the rules, one by one
 def test_a_request_takes_the_link_with_most_associativity_and_ends_at_the_first_better_broker():
     tree = {(0, 1), (1, 2), (1, 3), (3, 4)}
-    network = only(quiet(tree, {2: (0, 3), 3: (3, 5), 4: (5, 10)}), 0)
+    network = only(converged(tree, {2: (0, 3), 3: (3, 5), 4: (5, 10)}), 0)
     network.subscribe(0, 0, 10).wait(1.5)
     assert network.steps[0].cycle == (0, 1, 3)
 
 
-def test_nobody_is_asked_for_what_the_neighbor_already_gives():
+def test_no_request_is_sent_without_a_possible_gain():
     network = Network(chain(3), dict.fromkeys(range(3), X)).settle()
     assert not network.of(wire.Dreq)
 
 
-def test_a_request_passes_brokers_that_are_no_better_and_is_not_repeated_after_a_plain_no():
-    network = quiet(chain(5), {1: (0, 2), 2: (2, 4), 3: (4, 6), 4: (6, 7)})
+def test_a_request_passes_brokers_that_are_no_better_and_is_not_repeated_after_a_final_refusal():
+    network = converged(chain(5), {1: (0, 2), 2: (2, 4), 3: (4, 6), 4: (6, 7)})
     only(network, 0).subscribe(0, 0, 10).settle()
-    assert network.way(wire.Dreq, 0) == [(0, 1), (1, 2), (2, 3)]  # behind 3 there is less than the threshold
+    assert network.hops(wire.Dreq, 0) == [(0, 1), (1, 2), (2, 3)]  # behind 3 there is less than the threshold
     assert (1, 0, wire.Nrep(1, 0, False)) in network.log
 
 
 def test_a_broker_out_of_reach_is_passed_over_for_one_within_reach():
-    network = only(quiet(chain(4), {2: X, 3: X}, possible=chain(4) | {(0, 3)}), 0)
+    network = only(converged(chain(4), {2: X, 3: X}, possible=chain(4) | {(0, 3)}), 0)
     assert [step.cycle for step in network.subscribe(0, *X).settle().steps] == [(0, 1, 2, 3)]
 
 
@@ -192,26 +192,26 @@ def test_after_missing_a_broker_out_of_reach_the_search_tries_other_branches():
 
 
 def test_a_zone_that_shrinks_triggers_the_neighbor():
-    network = quiet(chain(3), dict.fromkeys(range(3), X))
+    network = converged(chain(3), dict.fromkeys(range(3), X))
     assert (0, 2) in network.subscribe(1, 0, 1).settle().tree
     assert 1 not in {message.route[0] for *_, message in network.of(wire.Dreq)}
 
 
-def test_a_like_minded_broker_that_appears_behind_a_link_triggers_a_search():
-    network = only(quiet(chain(4), {0: X}), 0)
+def test_a_similar_broker_that_appears_behind_a_link_triggers_a_search():
+    network = only(converged(chain(4), {0: X}), 0)
     assert (0, 3) in network.subscribe(3, *X).settle().tree
 
 
 def test_a_new_neighbor_triggers_a_search_on_the_other_links_too():
     """As after a move: broker 0 has a new link, and broker 3 is now within reach."""
-    network = only(quiet(chain(5), {0: X, 3: X}, possible=chain(5)), 0)
+    network = only(converged(chain(5), {0: X, 3: X}, possible=chain(5)), 0)
     network.problem.links[0, 3] = 1.0
     network.change(chain(4) | {(0, 4)})
     assert (0, 3) in network.settle().tree
 
 
 def test_no_exchange_is_asked_for_while_another_holds_the_broker():
-    network = only(quiet(chain(3), {2: X}), 0)
+    network = only(converged(chain(3), {2: X}), 0)
     network.members[0].busy = True
     network.subscribe(0, *X).wait(3)
     assert network.of(wire.Prep) and not network.steps
@@ -241,26 +241,26 @@ def test_requests_that_meet_head_on_are_both_refused_and_one_gets_through_later(
 
 
 @pytest.mark.parametrize("sender, route", [(1, (1,)), (0, (9, 0)), (3, (3,))])
-def test_a_request_blocks_its_links_until_its_patience_ends(sender, route):
+def test_a_request_blocks_its_links_until_it_times_out(sender, route):
     """Broker 3 never answers. The second request comes from the side, from behind, or head on."""
-    network = quiet({(0, 2), (1, 2), (2, 3)}, {3: X})
+    network = converged({(0, 2), (1, 2), (2, 3)}, {3: X})
     network.mute.update((0, 1, 3))
     network.forge(0, 2, dreq((0,)))
     network.forge(sender, 2, dreq(route, number=2))
     assert network.log[1:] == [(2, sender, wire.Nrep(2, route[0], True))]
-    network.wait(PATIENCE + 0.1)
+    network.wait(REQUEST_TIMEOUT + 0.1)
     network.forge(1, 2, dreq((1,), number=3))
     assert network.log[-1] == (2, 3, dreq((1, 2), number=3))
 
 
 def test_a_request_that_comes_to_a_broker_again_is_refused():
-    network = quiet(chain(3), {2: X})
+    network = converged(chain(3), {2: X})
     network.forge(0, 1, dreq((1, 9, 0)))
     assert network.log == [(1, 0, wire.Nrep(1, 1, True))]
 
 
 def test_a_reply_frees_the_links_at_once():
-    network = quiet(chain(3), {2: X})
+    network = converged(chain(3), {2: X})
     network.mute.update((0, 2))
     for number, reply in enumerate([wire.Nrep(0, 0, False), wire.Prep(1, (0, 1, 2), (between(*X),), ()), None]):
         network.forge(0, 1, dreq((0,), number=number))
@@ -270,24 +270,24 @@ def test_a_reply_frees_the_links_at_once():
 
 
 def test_a_search_that_is_never_answered_ends():
-    network = only(quiet(chain(3), {2: X}), 0)
+    network = only(converged(chain(3), {2: X}), 0)
     network.mute.add(1)
-    network.subscribe(0, *X).wait(PATIENCE - 1)
+    network.subscribe(0, *X).wait(REQUEST_TIMEOUT - 1)
     assert len(network.of(wire.Dreq)) == 1
-    assert 1 < len(network.settle().of(wire.Dreq)) <= TRIES
+    assert 1 < len(network.settle().of(wire.Dreq)) <= MAX_TRIES
 
 
 # ---- random networks
 @pytest.mark.parametrize("metric, drop", VARIANTS)
-@pytest.mark.parametrize("seeds", [range(4), pytest.param(range(4, 100), marks=pytest.mark.slow)], ids=["few", "many"])
+@pytest.mark.parametrize("seeds", [range(4), pytest.param(range(4, 250), marks=pytest.mark.slow)], ids=["few", "many"])
 def test_every_exchange_keeps_a_tree_and_raises_associativity(metric, drop, seeds):
     steps = 0
     for seed in seeds:
-        chance = random.Random(seed)
-        tree = {(chance.randrange(node), node) for node in range(1, 14)}
-        zones = {node: (low := chance.randrange(40), low + chance.randint(1, 12)) for node in range(1, 14)}
-        possible = tree | {pair for pair in combinations(range(14), 2) if chance.random() < (0.4 if seed % 2 else 1)}
-        network = Network(tree, zones, metric, drop, possible, seed, delay=chance.choice((0.01, 0.3))).settle()
+        rng = random.Random(seed)
+        tree = {(rng.randrange(node), node) for node in range(1, 14)}
+        zones = {node: (low := rng.randrange(40), low + rng.randint(1, 12)) for node in range(1, 14)}
+        possible = tree | {pair for pair in combinations(range(14), 2) if rng.random() < (0.4 if seed % 2 else 1)}
+        network = Network(tree, zones, metric, drop, possible, seed, delay=rng.choice((0.01, 0.3))).settle()
         for cycle, before, after in network.steps:
             (removed,) = before - after
             assert is_tree(after, 14) and after <= possible, seed
@@ -305,8 +305,8 @@ def test_every_exchange_keeps_a_tree_and_raises_associativity(metric, drop, seed
 
 @pytest.mark.parametrize("seed", range(5))
 def test_groups_of_like_interest_end_up_connected(seed):
-    chance = random.Random(seed)
-    tree = {(chance.randrange(node), node) for node in range(1, 20)}
+    rng = random.Random(seed)
+    tree = {(rng.randrange(node), node) for node in range(1, 20)}
     network = Network(tree, {node: (node % 4, node % 4 + 1) for node in range(20)}, seed=seed).settle()
     assert sum(network.shared(*link) for link in network.tree) == 20 - 4
 
@@ -335,7 +335,7 @@ ZONE = (between(*X),)
     ],
 )
 def test_a_forged_message_is_counted_and_changes_nothing(sender, message, reason):
-    network = quiet(chain(4), {3: X})
+    network = converged(chain(4), {3: X})
     network.mute.update((0, 2))
     network.forge(0, 1, dreq((0,)))
     network.forge(sender, 1, message)
@@ -346,7 +346,7 @@ def test_a_forged_message_is_counted_and_changes_nothing(sender, message, reason
 
 @pytest.mark.parametrize("route, zone", [((0, 1), ZONE), ((0, 1, 2), (between(*Y),)), ((0, 1, 9), ZONE)])
 def test_an_offer_of_the_neighbor_itself_of_no_gain_or_out_of_reach_leads_to_no_exchange(route, zone):
-    network = only(quiet(chain(3), {2: X}), 0)
+    network = only(converged(chain(3), {2: X}), 0)
     network.mute.add(1)
     network.subscribe(0, *X).wait(1.1)
     network.members[0].exchange = lambda *arguments: pytest.fail("an exchange")
@@ -355,7 +355,7 @@ def test_an_offer_of_the_neighbor_itself_of_no_gain_or_out_of_reach_leads_to_no_
 
 
 def test_a_flood_of_requests_is_refused_without_measuring():
-    network = quiet(chain(2), {1: X})
+    network = converged(chain(2), {1: X})
     network.mute = {0}
     for number in range(100):
         network.forge(0, 1, dreq((0,), number=number))
@@ -363,8 +363,8 @@ def test_a_flood_of_requests_is_refused_without_measuring():
     assert network.dropped == {"many_discoveries": 100 - LIMITS["discovery_requests"].per_neighbor.burst}
 
 
-def test_zones_too_intricate_to_measure_are_counted_and_attract_nobody():
-    network = quiet(chain(3), {2: X})
+def test_zones_too_complex_to_measure_count_as_disjoint():
+    network = converged(chain(3), {2: X})
     network.mute = {1}
     network.forge(1, 2, wire.Dreq(1, (0, 1), tuple(parse(f"a{n} > 0") for n in range(40)), (), 0.0, False))
     network.wait(2.0)
@@ -372,11 +372,11 @@ def test_zones_too_intricate_to_measure_are_counted_and_attract_nobody():
 
 
 def test_more_filters_than_a_message_carries_are_recorded():
-    network = quiet(chain(2), {})
-    for n in range(MAX_ZONE + 6):
+    network = converged(chain(2), {})
+    for n in range(MAX_ZONE_FILTERS + 6):
         network.members[0].table.add("client", between(n, n + 1))
     network.members[0].optimizer.subscriptions_changed()
     network.wait(1.1)
-    ((*_, told),) = network.of(wire.Zone)
-    assert common(frozenset(told.filters), frozenset([parse("*")])) * AXIS == pytest.approx(MAX_ZONE)
+    ((*_, announced),) = network.of(wire.Zone)
+    assert common(frozenset(announced.filters), frozenset([parse("*")])) * AXIS == pytest.approx(MAX_ZONE_FILTERS)
     assert "zone_cut" in str(network.records)

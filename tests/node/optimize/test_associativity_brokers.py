@@ -43,12 +43,12 @@ def subscribe(clients):
     return received
 
 
-def publish(world, clients, chance, check=lambda: None):
+def publish(world, clients, rng, check=lambda: None):
     """For a minute; what should be received."""
     expected = Counter()
     for number in range(300):
-        group = chance.randrange(GROUPS)
-        chance.choice(clients).publish("app", {"group": group, "n": number})
+        group = rng.randrange(GROUPS)
+        rng.choice(clients).publish("app", {"group": group, "n": number})
         expected.update((node, number) for node in range(group, BROKERS, GROUPS))
         world.run(0.2)
         check()
@@ -58,8 +58,8 @@ def publish(world, clients, chance, check=lambda: None):
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_on_the_scripted_tree_each_group_ends_up_connected_and_no_event_is_lost(seed):
-    chance = random.Random(seed)
-    edges = [(chance.randrange(node), node) for node in range(1, BROKERS)]
+    rng = random.Random(seed)
+    edges = [(rng.randrange(node), node) for node in range(1, BROKERS)]
     world = ExchangeWorld(BROKERS, edges, seed, OptimizedCore, **SETTINGS)
     clients = [core.clients for core in world.cores]
     received = subscribe(clients)
@@ -70,18 +70,18 @@ def test_on_the_scripted_tree_each_group_ends_up_connected_and_no_event_is_lost(
     def check():
         assert is_tree(world.edges(), BROKERS)
 
-    assert publish(world, clients, chance, check) == received
+    assert publish(world, clients, rng, check) == received
     assert alike(edges) < alike(world.edges()) == BROKERS - GROUPS
     assert world.drops.keys() <= {"exchanged", "late"}  # what was under way on a link that an exchange removed
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_over_radio_like_minded_neighbors_link_up_and_no_event_is_lost(seed):
-    chance = random.Random(seed)
+def test_over_radio_similar_neighbors_link_up_and_no_event_is_lost(seed):
+    rng = random.Random(seed)
     world = RadioWorld(BROKERS, seed, **SETTINGS)
     world.link(*range(BROKERS))
     for pair in combinations(range(BROKERS), 2):
-        if chance.random() < 0.3:
+        if rng.random() < 0.3:
             world.link(*pair)
     world.run(10)
 
@@ -91,10 +91,10 @@ def test_over_radio_like_minded_neighbors_link_up_and_no_event_is_lost(seed):
     before, clients = edges(), list(world.brokers.values())
     received = subscribe(clients)
     world.run(0.3)
-    assert publish(world, clients, chance) == received
+    assert publish(world, clients, rng) == received
     assert is_tree(edges(), BROKERS) and len(world.leaders()) == 1 and all(b in world.hears[a] for a, b in edges())
     done = [one for one in world.of_kind("exchange_ended") if one["initiator"] and one["outcome"] == "done"]
     assert alike(edges()) - alike(before) == len(done)
     alike_in_range = {(a, b) for a in world.hears for b in world.hears[a] if a % GROUPS == b % GROUPS}
-    most = BROKERS - len({min(paths_from(alike_in_range, node)) for node in range(BROKERS)})
-    assert done or alike(before) == most
+    maximum = BROKERS - len({min(paths_from(alike_in_range, node)) for node in range(BROKERS)})
+    assert done or alike(before) == maximum

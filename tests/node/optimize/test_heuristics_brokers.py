@@ -49,7 +49,7 @@ class Given:
 @pytest.mark.parametrize("heuristic", HEURISTICS)
 @pytest.mark.parametrize("seed", seeds(1, 50))
 def test_the_scripted_tree_stays_a_tree_and_delivers_every_event_once(heuristic, seed):
-    (problem, tree), chance = random_problem(seed, BROKERS), random.Random(seed)
+    (problem, tree), rng = random_problem(seed, BROKERS), random.Random(seed)
     config = NodeConfig(optimize=heuristic, order=("none", "fifo", "causal")[seed % 3], **SETTINGS)
     world = World(config, np.full((BROKERS, BROKERS), 0.01), sorted(tree), seed, SubscriptionTable)
     optimizers, trees, got, expected = [], [tree], Counter(), Counter()
@@ -73,7 +73,7 @@ def test_the_scripted_tree_stays_a_tree_and_delivers_every_event_once(heuristic,
             world.brokers[node].routing.subscribe("c", parse(f"job = {job}"))
     for number in range(400):
         world.clock.run(1 + number * 0.03)
-        job = chance.randrange(len(problem.jobs))
+        job = rng.randrange(len(problem.jobs))
         source, *subscribers = problem.jobs[job][1]
         event = wire.Event(source, 1, number, 0.0, 0, {"job": job}, b"")
         Tap(world.brokers[source].routing, optimizers[source]).publish(event)
@@ -84,15 +84,15 @@ def test_the_scripted_tree_stays_a_tree_and_delivers_every_event_once(heuristic,
         assert all(a > b for a, b in pairwise(problem.own_cost("mst", tree, ()) for tree in trees))
 
 
-class Crowd(RadioWorld):
+class DenseLine(RadioWorld):
     """Brokers whose tree is a line, although most of them have since come into range of each other."""
 
     def __init__(self, heuristic, seed, lossy=(), **more):
         self.lossy = lossy  # pairs that lose three datagrams in ten
         super().__init__(8, seed, optimize=heuristic, optimize_interval=1.0, optimize_lifetime=1.2, **more)
-        self.chance, self.got, self.expected = random.Random(seed), Counter(), Counter()
+        self.rng, self.got, self.expected = random.Random(seed), Counter(), Counter()
         # Broker 1 wants nothing, so that at least the link 0-2 pays.
-        self.groups = [[0, 2, 7], *(self.chance.sample([0, *range(2, 8)], 3) for _ in range(3))]
+        self.groups = [[0, 2, 7], *(self.rng.sample([0, *range(2, 8)], 3) for _ in range(3))]
         for node, broker in self.brokers.items():
             broker.attach("c", lambda event, node=node: self.got.update([(node, EventId(*event[:3]))]))
             for job in (job for job, group in enumerate(self.groups) if node in group[1:]):
@@ -103,7 +103,7 @@ class Crowd(RadioWorld):
         assert is_tree(edges(self.links()), 8)
         self.records.clear()
         for pair in combinations(range(8), 2):
-            if self.chance.random() < 0.7 or pair == (0, 2):
+            if self.rng.random() < 0.7 or pair == (0, 2):
                 self.link(*pair)
 
     def watching(self, record):
@@ -131,7 +131,7 @@ class Crowd(RadioWorld):
 
     def load(self, seconds):
         for _ in range(10 * seconds):
-            job = self.chance.randrange(len(self.groups))
+            job = self.rng.randrange(len(self.groups))
             source, *subscribers = self.groups[job]
             event = self.brokers[source].publish("c", {"job": job})
             self.expected.update((node, event) for node in subscribers)
@@ -141,7 +141,7 @@ class Crowd(RadioWorld):
 @pytest.mark.parametrize("heuristic", HEURISTICS)
 @pytest.mark.parametrize("seed", seeds(1, 30))
 def test_the_maodv_tree_stays_a_tree_and_delivers_every_event_once(heuristic, seed):
-    world = Crowd(heuristic, seed, lossy={(1, 2), (4, 5)} if heuristic == "mst" else ())
+    world = DenseLine(heuristic, seed, lossy={(1, 2), (4, 5)} if heuristic == "mst" else ())
     world.load(15)
     world.run(10)
     assert world.got == world.expected and len(world.leaders()) == 1 and is_tree(edges(world.links()), 8)
@@ -153,10 +153,10 @@ def test_the_maodv_tree_stays_a_tree_and_delivers_every_event_once(heuristic, se
 @pytest.mark.parametrize("heuristic", ["ci", "mit"])
 @pytest.mark.parametrize("seed", seeds(1, 30))
 def test_the_maodv_tree_has_no_cycle_while_links_break_and_recovers_afterwards(heuristic, seed):
-    world = Crowd(heuristic, seed, loss=0.05)
+    world = DenseLine(heuristic, seed, loss=0.05)
     for _ in range(10):
         world.load(1)
-        a, b = world.chance.choice(sorted(edges(world.links())))
+        a, b = world.rng.choice(sorted(edges(world.links())))
         if b != a + 1:  # the line keeps the radio connected
             world.unlink(a, b)
     world.run(20)
@@ -165,14 +165,14 @@ def test_the_maodv_tree_has_no_cycle_while_links_break_and_recovers_afterwards(h
 
 
 def test_mst_leaves_flawless_links_alone():
-    world = Crowd("mst", 1)
+    world = DenseLine("mst", 1)
     world.run(10)
     assert not world.of_kind("optimize_agreed") and not world.of_kind("link_lost")
 
 
 @pytest.mark.parametrize(("make_before_break", "linked"), [("off", True), ("on", False)])
 def test_no_link_is_made_that_make_before_break_would_remove_again(make_before_break, linked):
-    world = Crowd("ci", 1, make_before_break=make_before_break)
+    world = DenseLine("ci", 1, make_before_break=make_before_break)
     world.signal = lambda a, b: -60 if abs(a - b) == 1 else round(world.config.weak_signal) - 1
     world.load(10)
     assert bool(world.of_kind("optimize_agreed")) == linked

@@ -7,7 +7,7 @@ import statistics
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.overlay.maodv.repair import ANSWERING, CROWDED, SLOT, STAGGER
+from roamcast.node.overlay.maodv.repair import BACKOFF_SLOT, DENSE_CELL, DENSE_CELL_REPLIES, MAX_BACKOFF
 from tests.node.support.intruder import Intruder
 from tests.node.support.radio_world import RadioWorld
 from tests.support.crowded_cell import settling
@@ -20,7 +20,7 @@ def share_answered(neighbors: int, apart: float, monkeypatch) -> float:
     world, answered = RadioWorld(1), set()
     world.run(3.0)
     intruder, names = Intruder(world, 0), range(1, neighbors + 1)
-    monkeypatch.setattr(intruder.broker.tree.search._relay, "send", lambda to, reply: answered.add(reply.request))
+    monkeypatch.setattr(intruder.broker.tree.repair._relay, "send", lambda to, reply: answered.add(reply.request))
     for name in names:
         intruder.meet(name)
     for number in range(1, REQUESTS + 1):
@@ -31,12 +31,12 @@ def share_answered(neighbors: int, apart: float, monkeypatch) -> float:
     return len(answered) / REQUESTS
 
 
-def test_a_crowd_shares_the_replies_to_many_seekers(monkeypatch):
-    assert share_answered(80, 0.4, monkeypatch) == pytest.approx(0.2 + ANSWERING / 80, abs=0.12)
+def test_frequent_requests_are_answered_by_a_random_few(monkeypatch):
+    assert share_answered(80, 0.4, monkeypatch) == pytest.approx(0.2 + DENSE_CELL_REPLIES / 80, abs=0.12)
 
 
-@pytest.mark.parametrize(("neighbors", "apart"), [(CROWDED, 0.4), (80, 2.0)])
-def test_few_neighbors_and_rare_seekers_always_get_a_reply(neighbors, apart, monkeypatch):
+@pytest.mark.parametrize(("neighbors", "apart"), [(DENSE_CELL, 0.4), (80, 2.0)])
+def test_sparse_cells_and_rare_requests_always_get_a_reply(neighbors, apart, monkeypatch):
     assert share_answered(neighbors, apart, monkeypatch) == 1
 
 
@@ -46,10 +46,10 @@ def pause_after_join(neighbors: int, outcome: str, seed: int) -> float:
     intruder = Intruder(world, 0)
     for name in range(1, neighbors + 1):
         intruder.meet(name)
-    search = intruder.broker.tree.search
-    search._choose = lambda: chosen.append(world.time)
-    search._joined(outcome)
-    world.run(STAGGER)
+    repair = intruder.broker.tree.repair
+    repair._select = lambda: chosen.append(world.time)
+    repair._join_done(outcome)
+    world.run(MAX_BACKOFF)
     return chosen[0]
 
 
@@ -63,23 +63,23 @@ def pause_before_merge(trees: int, seed: int) -> float:
     for sequence in (1, 2, 3):
         for name in range(trees):
             intruder.say(name, wire.Hello(sequence, 2000, (tuple(intruder.broker.local),), 1, name, 0, False, ()))
-    world.run(STAGGER + 0.3)
+    world.run(MAX_BACKOFF + 0.3)
     return joined[0]
 
 
 @pytest.mark.parametrize(
-    ("neighbors", "outcome", "most"),
-    [(CROWDED, "timeout", 0), (80, "busy", 0), (80, "timeout", 80 * SLOT), (80, "gone", 80 * SLOT)],
+    ("neighbors", "outcome", "maximum"),
+    [(DENSE_CELL, "timeout", 0), (80, "busy", 0), (80, "timeout", 80 * BACKOFF_SLOT), (80, "gone", 80 * BACKOFF_SLOT)],
 )
-def test_an_orphan_pauses_only_in_a_crowd_after_a_join_without_an_answer(neighbors, outcome, most):
+def test_an_orphan_backs_off_only_after_an_unanswered_join_in_a_dense_cell(neighbors, outcome, maximum):
     pauses = [pause_after_join(neighbors, outcome, seed) for seed in range(20)]
-    assert max(pauses) <= most and statistics.mean(pauses) == pytest.approx(most / 2, rel=0.4)
+    assert max(pauses) <= maximum and statistics.mean(pauses) == pytest.approx(maximum / 2, rel=0.4)
 
 
-@pytest.mark.parametrize(("trees", "most"), [(CROWDED, 0), (200, STAGGER)])
-def test_a_leader_pauses_only_among_a_crowd_of_trees(trees, most):
+@pytest.mark.parametrize(("trees", "maximum"), [(DENSE_CELL, 0), (200, MAX_BACKOFF)])
+def test_a_leader_backs_off_only_among_many_trees(trees, maximum):
     pauses = [pause_before_merge(trees, seed) for seed in range(20)]
-    assert max(pauses) <= 0.3 + most and statistics.mean(pauses) == pytest.approx(0.25 + most / 2, rel=0.4)
+    assert max(pauses) <= 0.3 + maximum and statistics.mean(pauses) == pytest.approx(0.25 + maximum / 2, rel=0.4)
 
 
 @pytest.mark.slow

@@ -34,7 +34,7 @@ def test_a_cell_with_more_hosts_than_links_becomes_one_tree(seed):
         world.crash(min(world.brokers))
 
 
-def test_no_more_links_open_than_fit_however_many_were_granted():
+def test_grants_cannot_exceed_the_limit():
     world = RadioWorld(1, max_links=4)
     intruder = with_neighbors(world, 0)
     for link in [intruder.ask(name) for name in NEIGHBORS]:
@@ -43,7 +43,7 @@ def test_no_more_links_open_than_fit_however_many_were_granted():
     assert [record["limit"] for record in world.of_kind("limit_reached")] == [4]
 
 
-def test_children_do_not_keep_a_parent_out():
+def test_one_link_is_reserved_for_the_parent():
     world = RadioWorld(4, max_links=2)
     world.link(2, 1, 3)
     world.run(8)
@@ -52,7 +52,7 @@ def test_children_do_not_keep_a_parent_out():
     assert world.brokers[1].tree.parent == 0 and len(world.brokers[1].tree.links) == 3
 
 
-def test_a_parent_cannot_add_links_by_turning_the_pointer_again_and_again():
+def test_repeated_pointer_reversals_cannot_exceed_the_limit():
     world = tree_of((0, 1), max_links=4)
     tree, intruder, links = world.brokers[1].tree, with_neighbors(world, 1), []
     for name in NEIGHBORS:

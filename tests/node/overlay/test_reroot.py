@@ -1,7 +1,6 @@
 """Planned exchanges on the MAODV tree, among repairs, merges, elections and deaths (node/overlay/maodv/reroot.py).
 
-Whole brokers on a radio that loses and reorders datagrams. The world looks for a cycle whenever a link opens. Each
-history is a function of its seed, which a failure prints.
+Each history is a function of its seed, which a failure prints.
 """
 
 from __future__ import annotations
@@ -13,126 +12,24 @@ from itertools import combinations
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.filters import parse
 from roamcast.node.overlay import Plan
-from roamcast.node.types import LinkId, Peer, tree_path
-from tests.node.support.radio_world import RadioWorld
-
-FILTERS = [parse(text) for text in ("x > 1", "x > 3", "x > 5", "x = 4", "x < 3", "*")]
-
-
-class Records(list):
-    def __init__(self, opened):
-        self.opened = opened
-
-    def append(self, record):
-        super().append(record)
-        if record["kind"] == "link_gained":
-            self.opened()
-
-
-class World(RadioWorld):
-    """A datagram takes up to `delay` (s), mostly much less."""
-
-    def __init__(self, nodes, seed=1, delay=0.003, **config):
-        self.delay = delay
-        super().__init__(nodes, seed, **{"make_before_break": "on", "digest": False} | config)
-        self.records = Records(self.check_acyclic)
-        self.chance = random.Random(f"history {seed}")
-        self.outcomes = Counter()
-
-    def boot(self, node):
-        broker = super().boot(node)
-        broker.attach("c", lambda event: None)
-        self.subscribed = getattr(self, "subscribed", {}) | {node: set()}
-        return broker
-
-    def transmit(self, sender, receiver, datagram):
-        if self.radio.random() < self.loss:
-            return False
-        delay = 0.001 + self.delay * self.radio.random() ** 3
-        self.at(self.time + delay, lambda: self.arrive(sender, receiver, datagram))
-        return True
-
-    def tree(self, node):
-        return self.brokers[node].tree
-
-    def edges(self):
-        """The tree links that both ends hold."""
-        held = Counter(link for broker in self.brokers.values() for link in broker.tree.links.values())
-        return sorted(link for link, ends in held.items() if ends == 2)
-
-    def check_acyclic(self):
-        part = {node: {node} for node in self.brokers}
-        for link in self.edges():
-            assert part[link.low] is not part[link.high], f"seed {self.seed}: {link} closes a cycle at {self.time}"
-            both = part[link.low] | part[link.high]
-            part |= dict.fromkeys(both, both)
-
-    def exchange(self, cycle, old):
-        self.brokers[cycle[0]].exchange.exchange(cycle, old, lambda outcome: self.outcomes.update([outcome]))
-
-    def exchange_any(self):
-        """By what two neighbors believe of their root paths, which may be stale."""
-        near = self.chance.choice(sorted(self.brokers))
-        far = self.chance.choice(sorted(self.hears[near] & set(self.brokers)) or [near])
-        cycle = tree_path(self.tree(near).root_path, self.tree(far).root_path)
-        if len(cycle) > 2:
-            self.exchange(cycle, self.chance.randrange(len(cycle) - 1))
-
-    def toggle_any(self):
-        node, wanted = self.chance.choice(sorted(self.brokers)), self.chance.choice(FILTERS)
-        (self.brokers[node].unsubscribe if wanted in self.subscribed[node] else self.brokers[node].subscribe)(
-            "c", wanted
-        )
-        self.subscribed[node] ^= {wanted}
-
-    def publish_any(self):
-        return self.brokers[self.chance.choice(sorted(self.brokers))].publish("c", {"x": self.chance.randrange(8)})
-
-    def wanted_behind(self, node, to):
-        wanted = {one.hash: one for one in self.subscribed[node]}
-        for far in self.tree(node).links.keys() - {to}:
-            wanted |= self.wanted_behind(far, node)
-        return wanted
-
-    def check_at_rest(self):
-        """One tree whose nodes know their places, the oracle's tables, nothing twice, nothing left over."""
-        assert len(self.edges()) == len(self.brokers) - 1 and len(self.leaders()) == 1
-        for node, broker in self.brokers.items():
-            tree = broker.tree
-            above = () if tree.parent is None else self.tree(tree.parent).root_path
-            assert tree.settled and tree.root_path == (node, *above)
-            assert set(tree.links.values()) == set(broker.routing.links) == set(broker.links._links)
-            for far, link in tree.links.items():
-                assert self.tree(far).links[node] == link and (far == tree.parent) != (node == self.tree(far).parent)
-                assert broker.routing.table.filters_of(link) == self.wanted_behind(far, node)
-                assert not broker.links._links[link].queue
-            assert not broker.exchange.busy and not tree.join._closed and tree._turn._plan is None
-        assert max(self.deliveries().values(), default=1) == 1
-
-    def deliveries(self):
-        lives, found = Counter(), Counter()
-        for record in self.records:
-            lives[record["node"]] += record["kind"] == "node_started"
-            if record["kind"] == "delivered":
-                found[record["node"], lives[record["node"]], record["event"]] += 1
-        return found
+from roamcast.node.types import LinkId, Peer
+from tests.node.support.reroot_world import World
 
 
 def meshed(seed, **options):
-    chance = random.Random(seed)
-    count, density = chance.randint(4, 9), chance.choice([0.3, 0.6, 1.0])
-    world = World(count, seed, order=chance.choice(["none", "fifo", "causal"]), **options)
-    world.link(*chance.sample(range(count), count))
+    rng = random.Random(seed)
+    count, density = rng.randint(4, 9), rng.choice([0.3, 0.6, 1.0])
+    world = World(count, seed, order=rng.choice(["none", "fifo", "causal"]), **options)
+    world.link(*rng.sample(range(count), count))
     for pair in combinations(range(count), 2):
-        if chance.random() < density:
+        if rng.random() < density:
             world.link(*pair)
     world.run(6)
     return world
 
 
-def calm(seed):
+def fault_free(seed):
     """Exchanges overlap, and nothing breaks: no repair, and every event arrives."""
     world = meshed(seed)
     for node, broker in world.brokers.items():
@@ -142,30 +39,30 @@ def calm(seed):
     for _ in range(60):
         world.exchange_any()
         world.publish_any()
-        world.run(world.chance.expovariate(1 / 0.03))
+        world.run(world.rng.expovariate(1 / 0.03))
     world.run(7)
     world.check_at_rest()
     assert not world.of_kind("repair_started") and len(world.deliveries()) == 60 * len(world.brokers)
     return world
 
 
-def rough(seed):
+def faulty(seed):
     """Links fail, often at one end only; hosts die and return."""
-    chance = random.Random(-seed)
-    world = meshed(seed, exchange_wait=chance.choice([0.05, 0.5, 3.0]), join_wait=chance.choice([0.5, 2.0]))
-    world.loss, world.delay = chance.choice([0.0, 0.1, 0.3]), chance.choice([0.003, 0.03, 0.3])
-    faults = chance.choice([0.03, 0.1, 0.3])
+    rng = random.Random(-seed)
+    world = meshed(seed, exchange_wait=rng.choice([0.05, 0.5, 3.0]), join_wait=rng.choice([0.5, 2.0]))
+    world.loss, world.delay = rng.choice([0.0, 0.1, 0.3]), rng.choice([0.003, 0.03, 0.3])
+    faults = rng.choice([0.03, 0.1, 0.3])
     for _ in range(100):
-        world.run(chance.expovariate(1 / 0.03))
+        world.run(rng.expovariate(1 / 0.03))
         world.exchange_any()
-        chance.choice([world.toggle_any, world.publish_any])()
-        node = chance.choice(sorted(world.brokers))
+        rng.choice([world.toggle_any, world.publish_any])()
+        node = rng.choice(sorted(world.brokers))
         tree = world.tree(node)
-        if chance.random() < faults and tree.links:
-            tree.link_failed(chance.choice(sorted(tree.links.values())), "channel")
-        if chance.random() < faults / 5 and len(world.brokers) > 2:
+        if rng.random() < faults and tree.links:
+            tree.link_failed(rng.choice(sorted(tree.links.values())), "channel")
+        if rng.random() < faults / 5 and len(world.brokers) > 2:
             world.crash(node)
-            world.at(world.time + chance.uniform(0.01, 2), lambda node=node: world.boot(node))
+            world.at(world.time + rng.uniform(0.01, 2), lambda node=node: world.boot(node))
     world.run(2)
     world.loss, world.delay = 0.0, 0.003
     world.run(20)
@@ -182,23 +79,23 @@ def outcomes(history, seeds):
 
 
 def test_overlapping_exchanges_lose_nothing_and_need_no_repair():
-    found = outcomes(calm, range(4))
+    found = outcomes(fault_free, range(4))
     assert found["done"] > 20 and found["busy"]
 
 
 def test_never_a_cycle_and_right_tables_after_exchanges_among_faults():
-    found = outcomes(rough, range(8))
+    found = outcomes(faulty, range(8))
     assert found["done"] > 10 and found["link_lost"]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("block", range(10))
-@pytest.mark.parametrize("history", [calm, rough])
+@pytest.mark.parametrize("history", [fault_free, faulty])
 def test_many_histories(history, block):
-    outcomes(history, range(1000 + 50 * block, 1050 + 50 * block))
+    outcomes(history, range(1000 + 100 * block, 1100 + 100 * block))
 
 
-# ---- the rules, one by one: the chain 0 - 1 - 2 - 3 - 4 led by 0, where 4 also hears 0 -------------------------
+# ---- the rules, one by one: the chain 0 - 1 - 2 - 3 - 4 led by 0, where 4 also hears 0
 CYCLE, NEW = (4, 3, 2, 1, 0), LinkId(0, 4, 77)
 
 
@@ -283,7 +180,7 @@ def test_a_broker_holds_one_plan_and_only_one_that_fits(chain):
     assert tree.hold(plan(2)) and not tree.hold(plan(2, old=1))
     tree.release(plan(2))
     tree.set_parent(3)
-    assert not tree.hold(plan(2)), "it does not know where it stands"
+    assert not tree.hold(plan(2)), "its position is unknown"
 
 
 def test_a_new_end_does_not_commit_once_its_neighbor_is_gone(chain):

@@ -42,7 +42,7 @@ class Timer:
 
 
 class Core:
-    """All the surroundings of Maodv, and the environment in one."""
+    """A minimal node: the context and the runtime of a Maodv tree."""
 
     def __init__(self, world, node, epoch, config):
         self.world = world
@@ -108,7 +108,7 @@ class Core:
     def serves_tree(self, link):
         return link in self.open
 
-    # notices
+    # tree listener
     def gained(self, link):
         assert link not in self.open
         self.open.add(link)
@@ -119,12 +119,12 @@ class Core:
     def lost(self, link, reason):
         self.open.remove(link)
         self.listener.append(("lost", link))
-        self.record("link_lost", link=link, reason=reason, parent=self.tree.standing in SEEKING)
+        self.record("link_lost", link=link, reason=reason, parent=self.tree.state in SEEKING)
 
     def replaced(self, reconfiguration_id, lost, new, path, role):
         assert role in ("old_near", "old_far", "new_near", "new_far", "on_path")
         assert lost not in self.open, "replaced before lost"
-        assert role not in ("old_near", "old_far") or any(notice[:2] == ("lost", lost) for notice in self.listener), (
+        assert role not in ("old_near", "old_far") or any(call[:2] == ("lost", lost) for call in self.listener), (
             "replaced without lost"
         )
         self.listener.append(("replaced", reconfiguration_id, new, path, role))
@@ -177,7 +177,7 @@ class Core:
                 if (
                     sender.node not in self.neighbors
                     and entry[1] >= 2
-                    and any(tuple(life) == self.local for life in message.heard)
+                    and any(tuple(peer) == self.local for peer in message.heard)
                 ):
                     self.neighbors[sender.node] = sender
                     self.tree.neighbor_up(sender)
@@ -305,41 +305,41 @@ class World:
                     seen.add(far)
                     todo.append(far)
 
-    def parts(self):
-        """The connected parts of the radio graph, of hosts that live."""
+    def partitions(self):
+        """Return the connected components of the running hosts."""
         left, found = set(self.nodes), []
         while left:
-            part, todo = set(), [min(left)]
+            partition, todo = set(), [min(left)]
             while todo:
                 at = todo.pop()
-                if at not in part:
-                    part.add(at)
+                if at not in partition:
+                    partition.add(at)
                     todo += [n for n in self.adjacent[at] if n in self.nodes]
-            left -= part
-            found.append(part)
+            left -= partition
+            found.append(partition)
         return found
 
     def faults(self):
-        """What is wrong, if all is quiet: in each part one tree, whose nodes know where they stand."""
+        """Return the deviations from one consistent spanning tree per partition."""
         wrong = []
-        for part in self.parts():
-            trees = [self.nodes[n].tree for n in sorted(part)]
+        for partition in self.partitions():
+            trees = [self.nodes[n].tree for n in sorted(partition)]
             roots = [t.local for t in trees if t.parent is None]
             if len(roots) != 1:
-                wrong.append(f"{sorted(part)}: leaders {roots}")
+                wrong.append(f"{sorted(partition)}: leaders {roots}")
                 continue
             root = roots[0]
-            if sum(link.low in part for link in self.links()) != len(part) - 1:
-                wrong.append(f"{sorted(part)}: does not span")
+            if sum(link.low in partition for link in self.links()) != len(partition) - 1:
+                wrong.append(f"{sorted(partition)}: does not span")
             for t in trees:
-                if not t.settled:
+                if not t.has_leader:
                     wrong.append(f"{t.local}: seeks")
                 if any(not self.exists(link) for link in t.links.values()):
                     wrong.append(f"{t.local}: a link that its far end does not hold")
                 if set(t.links.values()) != self.nodes[t.local].open:
-                    wrong.append(f"{t.local}: links {t.links} told {self.nodes[t.local].open}")
+                    wrong.append(f"{t.local}: links {t.links} reported {self.nodes[t.local].open}")
                 path, at = [t.local], t
-                while at.parent in self.nodes and len(path) <= len(part):
+                while at.parent in self.nodes and len(path) <= len(partition):
                     at = self.nodes[at.parent].tree
                     path.append(at.local)
                 if path[-1] != root or t.leader != root or t.depth != len(path) - 1 or t.root_path != tuple(path[:64]):
@@ -347,7 +347,7 @@ class World:
         return wrong
 
     def settle(self, within):
-        """Run until nothing is wrong and stays so for a second; the seconds that it took, or the faults."""
+        """Run until there are no faults for a second, and return the convergence time (s)."""
         start, good = self.now, None
         while self.now < start + within:
             self.run(self.now + 0.1)
@@ -387,3 +387,15 @@ class Walkers:
         self.world.connect(
             (a, b) for a, b in itertools.combinations(range(len(at)), 2) if math.dist(at[a], at[b]) <= self.reach
         )
+
+
+LINE = [(0, 1), (1, 2), (2, 3), (3, 4)]
+
+
+def converged(pairs, count=None, seed=1, **options):
+    """A world whose radio graph is these pairs, with its tree built."""
+    pairs = list(pairs)
+    world = World(count or 1 + max(max(pair) for pair in pairs), seed, **options)
+    world.connect(pairs)
+    world.settle(20)
+    return world

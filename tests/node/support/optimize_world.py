@@ -87,13 +87,13 @@ class Problem(NamedTuple):
 
 def random_problem(seed, brokers=12, jobs=6, group=4):
     """A problem and a tree to start from."""
-    chance = random.Random(seed)
+    rng = random.Random(seed)
     problem = Problem(
-        [chance.uniform(0, 10) for _ in range(brokers)],
-        {pair: chance.uniform(0, 10) for pair in combinations(range(brokers), 2)},
-        [(chance.randint(1, 5), tuple(chance.sample(range(brokers), group))) for _ in range(jobs)],
+        [rng.uniform(0, 10) for _ in range(brokers)],
+        {pair: rng.uniform(0, 10) for pair in combinations(range(brokers), 2)},
+        [(rng.randint(1, 5), tuple(rng.sample(range(brokers), group))) for _ in range(jobs)],
     )
-    return problem, {(chance.randrange(node), node) for node in range(1, brokers)}
+    return problem, {(rng.randrange(node), node) for node in range(1, brokers)}
 
 
 class Step(NamedTuple):
@@ -103,7 +103,7 @@ class Step(NamedTuple):
 
 
 class Member:
-    """A broker's station, channels, exchanger and costs."""
+    """A broker's endpoint, channels, exchanger and costs."""
 
     def __init__(self, world, node):
         self.world, self.local, self.config, self.env = world, Peer(node, 1), world.config, Env(world, node, 1)
