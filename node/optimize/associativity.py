@@ -8,7 +8,7 @@ four ways (docs/concepts/optimization.md):
   AS(X, Z_k) - a_sk, finds nobody when a_sk is 0, which is the case in the paper's own example.
 - A routing table does not show a neighbor's own zone, so neighbors exchange ZONE messages.
 - The tree changes for other reasons too, so a new neighbor and more associativity behind a link also start a search.
-- The new link must have more associativity than the dropped filter_. The sum over the tree thus rises with each exchange,
+- The new link must have more associativity than the dropped one. The tree's total thus rises with each exchange,
   and exchanges end when subscriptions stop changing.
 
 Measuring zones can take seconds. Messages and periods are therefore jobs, which run in order and in slices

@@ -5,7 +5,7 @@ from __future__ import annotations
 from tests.mutants import listed
 
 _COLORED = {  # file -> (what is wrong, old text, new text)
-    "trees/colored": [
+    "overlay/colored/tree": [
         (
             "the timeout is (4.1)",
             "config.diameter * config.hop_delay_max +",
@@ -15,11 +15,11 @@ _COLORED = {  # file -> (what is wrong, old text, new text)
         ("RECOLOR is taken from anybody", "link != self.new.parent or not", "not"),
         ("RECOLOR is taken from the current parent", "link != self.new.parent or", "link != self.current.parent or"),
         ("RECOLOR is not acknowledged", "self._channels.send([link], wire.Recolored())", "pass"),
-        ("a silent child stays", "self._forget(link, tell=True)", "pass"),
+        ("a silent child stays", "self._remove_pointers(link, notify=True)", "pass"),
         (
             "a broker keeps its own colors",
-            "= message.color, message.depth, self._turn + 1",
-            "= (self.color + 1) % COLORS, message.depth, self._turn + 1",
+            "= message.color, message.depth, self._generation + 1",
+            "= (self.color + 1) % COLORS, message.depth, self._generation + 1",
         ),
         ("a corrupt parent of the root stays", "            self.new.parent = None", "            pass"),
         (
@@ -41,12 +41,12 @@ _COLORED = {  # file -> (what is wrong, old text, new text)
             "if False:",
         ),
     ],
-    "trees/layer": [
-        ("pointers do not turn around", "self.children.add(share.towards_old)", "pass"),
-        ("the old link stays", "self.remove(share.towards_old)", "pass"),
+    "overlay/colored/layer": [
+        ("pointers do not turn around", "self.children.add(role.towards_old)", "pass"),
+        ("the old link stays", "self.remove(role.towards_old)", "pass"),
     ],
-    "trees/places": [("pointers are followed forever", " and self._pointers < self._config.diameter", "")],
-    "trees/proposals": [
+    "overlay/colored/join": [("pointers are followed forever", " and self._redirects < self._config.diameter", "")],
+    "overlay/colored/proposals": [
         ("exchanges may overlap", "self.role is not None or ", ""),
         ("a late proposal is taken", " or message.color != self._tree.color", ""),
         ("the wrong side turns around", "after == self._tree.new.parent", "after != self._tree.new.parent"),

@@ -6,27 +6,27 @@ from tests.mutants import listed
 
 TURN_MUTANTS = listed(
     {
-        "trees/turn": [
-            ("the child end lets walks pass", "            self._join.close_way()", "            pass"),
-            ("the way stays closed", "        self._join.open_way()\n", ""),
-            ("a moved pointer commits", " or self._void or", " or"),
-            ("a vanished neighbor is adopted", "self._void or not self._fits(plan)", "self._void"),
-            ("a broker that is not settled holds", " or not tree.settled", ""),
+        "overlay/maodv/reroot": [
+            ("the child end lets walks pass", "            self._join.block_walks()", "            pass"),
+            ("the way stays closed", "        self._join.unblock_walks()\n", ""),
+            ("a moved pointer commits", " or self._invalidated or", " or"),
+            ("a vanished neighbor is adopted", "self._invalidated or not self._is_feasible(plan)", "self._invalidated"),
+            ("a broker that is not settled holds", " or not tree.has_leader", ""),
             (
                 "no TURN is sent",
                 "self._channels.send([tree.links[plan.outward]], wire.Turn(plan.new.link_token))",
                 "pass",
             ),
-            ("both new ends are parents", "parent=lower", "parent=False"),
+            ("both new ends are parents", "parent=below", "parent=False"),
             ("the upper side turns too", "plan.is_old_end and tree.parent", "tree.parent"),
-            ("a half turn stays", "if turning and", "if False and"),
+            ("a half turn stays", "if received_turn and", "if False and"),
             ("a TURN of any exchange counts", " and plan.new.link_token == message.link_token", ""),
-            ("a child may TURN", "far != self._tree.parent or ", ""),
-            ("any missed plan closes the old link", " and self._old[0] == plan", ""),
+            ("a child may TURN", "peer != self._tree.parent or ", ""),
+            ("any missed plan closes the old link", " and self._old_link[0] == plan", ""),
         ],
-        "trees/join": [
-            ("an earlier walk is granted", " and self._is_void(message)", " and False"),
-            ("a later walk is void too", "self._walked.add_if_new((message.route[0], message.request))", "pass"),
+        "overlay/maodv/join": [
+            ("an earlier walk is granted", " and self._is_invalidated(message)", " and False"),
+            ("a later walk is void too", "self._valid_walks.add_if_new((message.route[0], message.request))", "pass"),
         ],
     }
 )

@@ -13,11 +13,10 @@ from functools import cached_property, partial
 
 from roamcast.emulation.radio import keyed_random
 from roamcast.emulation.scheduler import Clock, Timer
-from roamcast.node import wire
+from roamcast.node import overlay, wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import COLORS
-from roamcast.node.overlay import Context as TreeSurroundings
 from roamcast.node.overlay.colored.tree import ColoredTree
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.strategy import Context
@@ -34,7 +33,7 @@ OLD, CURRENT, NEW = range(COLORS)
 
 
 class Broker:
-    """The two parts and all their surroundings (`node.seams`), wired as in node/broker.py."""
+    """The colored tree and routing with their context, wired as in node/broker.py."""
 
     keyed = False
 
@@ -46,7 +45,7 @@ class Broker:
         self.random: random.Random = keyed_random.stream(world.seed, "colors", node)
         self.two_way = {other: Peer(other, 1) for other in range(brokers) if other != node}
         self.subscriptions: dict[Filter, float] = {}  # -> since when (s)
-        self.tree = ColoredTree(TreeSurroundings(self, self, _Direct(node, world), self, self))
+        self.tree = ColoredTree(overlay.Context(self, self, _Direct(node, world), self, self))
         self.tree.proposals.allowed = True
         ctx = Context(self, self, self.tree, self, SubscriptionTable(), SeenEvents(), None, quiet=True)
         self.routing = ColoredRouting(ctx)
@@ -57,15 +56,15 @@ class Broker:
         PeriodicTimer(self, self.config.refresh, self._refresh).set(self.random.random())
 
     def _refresh(self) -> None:
-        self.routing.refresh([(CLIENT, wanted) for wanted in self.subscriptions])
+        self.routing.refresh([(CLIENT, subscription) for subscription in self.subscriptions])
 
-    def subscribe(self, wanted: Filter) -> None:
-        self.subscriptions[wanted] = self.now()
-        self.routing.subscribe(CLIENT, wanted)
+    def subscribe(self, subscription: Filter) -> None:
+        self.subscriptions[subscription] = self.now()
+        self.routing.subscribe(CLIENT, subscription)
 
-    def unsubscribe(self, wanted: Filter) -> None:
-        del self.subscriptions[wanted]
-        self.routing.unsubscribe(CLIENT, wanted.hash)
+    def unsubscribe(self, subscription: Filter) -> None:
+        del self.subscriptions[subscription]
+        self.routing.unsubscribe(CLIENT, subscription.hash)
 
     def deliver(self, client: str, event: AnyEvent, published_at: float | None = None) -> bool:
         self._world.delivered(self.local.node, event)
@@ -88,12 +87,12 @@ class Broker:
         return link in self.routing.links
 
     def sent_position(self, link: LinkId) -> int:
-        """Only replay and digests use positions, and colored routing has neither."""
+        """Only backfill and digests use positions, and colored routing has neither."""
         return 0
 
     received_position = acknowledged_position = sent_position
 
-    # ---- notices of the tree ----------------------------------------------------------------------
+    # ---- tree listener ----------------------------------------------------------------------
     def gained(self, link: LinkId) -> None:
         self.routing.add_link(link)
 
@@ -110,7 +109,7 @@ class Broker:
     def abandoned(self, reconfiguration_id: LinkId) -> None:
         raise NotImplementedError("the colored tree repairs no links")
 
-    # ---- port and station -------------------------------------------------------------------------
+    # ---- runtime and endpoint -------------------------------------------------------------------------
     def now(self) -> float:
         return self._world.clock.time
 
@@ -234,7 +233,7 @@ class Overlay:
         return tuple(path)
 
     def flaw(self) -> str | None:
-        """Why the state is not legal. It is legal if the root's old and current colors are spanning trees, the current
+        """Return the flaw, if any. A state is legal if the root's old and current colors are spanning trees, the current
         tables equal those computed from scratch, and the old ones hold nothing else. For identity forwarding, while
         subscriptions are steady."""
         if any(self._index(broker, CURRENT) == OLD for broker in self.brokers):
@@ -251,7 +250,7 @@ class Overlay:
         return None
 
     def _tables(self, parents: dict[NodeId, LinkId]) -> list[set[tuple[Hop, FilterHash]]]:
-        below = [Counter(wanted.hash for wanted in broker.subscriptions) for broker in self.brokers]
+        below = [Counter(subscription.hash for subscription in broker.subscriptions) for broker in self.brokers]
         tables: list[set[tuple[Hop, FilterHash]]] = [{(CLIENT, key) for key in own} for own in below]
         for node, link in reversed(parents.items()):
             below[link.other_end(node)] += below[node]

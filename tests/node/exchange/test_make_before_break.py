@@ -19,7 +19,7 @@ from roamcast.node.host.netlink import attribute
 from roamcast.node.link.quality import Trend
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import LIMITS
-from tests.node.overlay.test_reroot import World
+from tests.node.support.reroot_world import World
 
 GONE = -91  # dBm below which nothing arrives
 

@@ -50,7 +50,7 @@ class Intruder:
         self.relay(name, wire.Join(request, None, (), (name, self.node), ()))
         if self.broker.tree.parent is not None:
             self.world.run(0.02)
-        return LinkId.between(name, self.node, self.broker.tree.join._crossings[name][name, request].link_token)
+        return LinkId.between(name, self.node, self.broker.tree.join._incoming[name][name, request].link_token)
 
     def join(self, name: int) -> LinkId:
         """A neighbor becomes the broker's child."""

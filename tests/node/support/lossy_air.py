@@ -10,9 +10,9 @@ from functools import cached_property, lru_cache
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
+from roamcast.node.interfaces import TreeStatus
 from roamcast.node.link.channels import ChannelManager
 from roamcast.node.link.neighbors import Neighbors
-from roamcast.node.overlay import TreeStatus
 from roamcast.node.types import LinkId, NodeId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
