@@ -19,8 +19,8 @@ _BY_FILE = {  # (what is wrong, the text, its replacement)
         ),
         (
             "the threshold as printed",
-            "sorted_filters(known), threshold, False",
-            "sorted_filters(known), (yield from self._overlap(self._zone, self._link_zone(link), known)) - threshold, False",
+            "threshold, False",
+            "(yield from self._overlap(self._zone, self._link_zone(link), known)) - threshold, False",
         ),
         ("as good is good enough", "a > b * (1 + TOLERANCE)", "a >= b > 0 or a > b"),
         ("any overlap is offered", "self._zone, known)), message.threshold)", "self._zone, known)), 0.0)"),

@@ -233,7 +233,7 @@ class Overlay:
         return tuple(path)
 
     def flaw(self) -> str | None:
-        """Return the flaw, if any. A state is legal if the root's old and current colors are spanning trees, the current
+        """Return any flaw. A state is legal if the root's old and current colors are spanning trees, the current
         tables equal those computed from scratch, and the old ones hold nothing else. For identity forwarding, while
         subscriptions are steady."""
         if any(self._index(broker, CURRENT) == OLD for broker in self.brokers):
