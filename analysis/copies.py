@@ -33,7 +33,7 @@ def search(tasks: Sequence[Sequence[Piece]], telling: Sequence[pa.Table]) -> tup
         for piece, row in copies.found():
             marked[piece].add(row)
         doubtful = sum(
-            copies.doubtful[kind] for kind in DELIVERY_KINDS
+            copies.ambiguous[kind] for kind in DELIVERY_KINDS
         )  # of the others, the fingerprints or `collect` tell
         counts.append({"owner": owner, "copies": len(copies.found()), "doubtful": doubtful})
     again = [[piece._replace(copies=frozenset(marked[piece])) for piece in pieces] for pieces in tasks]

@@ -143,7 +143,7 @@ def _archive_plugins(scenario: Scenario, directory: RunDirectory) -> None:
             extra.setdefault(key, {})["code"] = code
     if loaded:
         directory.manifest["parts"] = [
-            {"key": key, **extra.get(key, {}), **plugin.told()} for key, plugin in loaded.items()
+            {"key": key, **extra.get(key, {}), **plugin.manifest_entry()} for key, plugin in loaded.items()
         ]
     for plugin in loaded.values():
         name, text = plugin.file.name, plugin.text()

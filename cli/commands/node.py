@@ -79,7 +79,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--disk",
         type=int,
         metavar="MB",
-        help="limit records and journal to MB in total; the oldest data is removed first (default: no limit)",
+        help="limit records and journal to MB in total; the oldest data is removed first (default: 1000)",
     )
     parser.add_argument(
         "--state",

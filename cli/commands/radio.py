@@ -1,6 +1,6 @@
 """`roamcast radio`: put an 802.11 interface into ad hoc or mesh mode, or restore it.
 
-node/host/wifi_setup.py plans the calls of `ip`, `iw`, `tc` and `sysctl`. This module prints and runs them.
+node/host/wifi_setup.py plans the calls of `ip`, `iw` and `sysctl`. This module prints and runs them.
 """
 
 from __future__ import annotations

@@ -54,27 +54,27 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: Arguments) -> int:
     """Return 1 if --check finds a difference, otherwise 0."""
-    from roamcast.node.host.journal import JournalError, NotAJournalError, replay
+    from roamcast.node.host.journal_replay import JournalError, NotAJournalError, replay
     from roamcast.node.host.logs import rotated_files
 
     if owner := describe_owner(args.journal):
         info(owner)
     if earlier := rotated_files(args.journal):
-        info(
-            f"{args.journal}: earlier lives are in files of their own, up to {earlier[-1].name}; replay them one by one"
-        )
+        info(f"{args.journal}: earlier incarnations are in separate files, up to {earlier[-1].name}; replay each one")
     until = float("inf") if args.until is None else args.until
     if not until >= 0:
         raise UserError(f"--until {until:g}: it takes a number of seconds, 0 or more")
     try:
         if args.until is not None and (position := _find_skipped_restart(args.journal, until)):
             info(
-                f"{position}: a life restarts the clock here, and --until stops in an earlier one; to replay it, copy "
+                f"{position}: the node restarts the clock here, and --until stops before that; to replay it, copy "
                 "the lines from here on into a file of their own"
             )
         replayed = _until(replay(args.journal, info, _load_keys(args.keys) if args.keys else None), until)
         if args.check is not None:
-            return _compare(replayed, _RecordFile(args.check), until)
+            rotated = earlier or args.journal.suffix[1:].isdecimal()
+            epochs = _journaled_epochs(args.journal) if rotated else None
+            return _compare(replayed, _RecordFile(args.check, epochs), until)
         print_lines(map(json.dumps, replayed))
     except JournalError as error:
         raise UserError(f"{error}; {JOURNAL_HELP}" if isinstance(error, NotAJournalError) else str(error)) from None
@@ -82,6 +82,12 @@ def run(args: Arguments) -> int:
         explanation = f"; {JOURNAL_HELP}" if str(error.filename) == str(args.journal) else ""
         raise UserError(f"{error.filename}: {error.strerror}{explanation}") from None
     return 0
+
+
+def _journaled_epochs(journal: Path) -> list[object]:
+    from roamcast.node.host.journal_replay import read_lines
+
+    return [line.get("epoch") for _, line in read_lines(journal, "a line of a journal") if "journal" in line]
 
 
 def _load_keys(path: Path) -> Keyring:
@@ -99,7 +105,7 @@ def _load_keys(path: Path) -> Keyring:
 
 def _find_skipped_restart(journal: Path, until: float) -> str | None:
     """Return the position of the first restart that resets the clock to before `until`, as field nodes do."""
-    from roamcast.node.host.journal import JournalError, read_lines
+    from roamcast.node.host.journal_replay import JournalError, read_lines
 
     header, past = None, False
     with contextlib.suppress(JournalError):  # the replay reports the error
@@ -123,26 +129,30 @@ def _until(records: Iterator[Record], until: float) -> Iterator[Record]:
 class _RecordFile:
     """Reads the records that a replay reproduces, and tracks the current `position` and the kinds of `gaps`."""
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, epochs: list[object] | None) -> None:
+        self._epochs = epochs  # of a rotated journal; the records of other incarnations are skipped
         self.path, self.position = path, str(path)
         self.gaps: set[str] = set()
         self.records = self._read()
 
     def _read(self) -> Iterator[Record]:
-        from roamcast.node.host.journal import JournalError, read_lines
+        from roamcast.node.host.journal_replay import JournalError, read_lines
         from roamcast.node.host.record_kinds import is_host_record
 
+        selected = True
         for self.position, record in read_lines(self.path, "a record", info):
             if not isinstance(record.get("t"), int | float):
                 raise JournalError(f"{self.position}: not a record; restore the file from a copy")
             if record.get("kind") in GAP_KINDS:
                 self.gaps.add(record["kind"])
-            if not is_host_record(record):
+            if self._epochs is not None and record.get("kind") == "node_started":
+                selected = record.get("epoch") in self._epochs
+            if selected and not is_host_record(record):
                 yield record
 
 
 def _compare(replayed: Iterator[Record], originals: _RecordFile, until: float) -> int:
-    from roamcast.node.host.journal import JournalError
+    from roamcast.node.host.journal_replay import JournalError
 
     count = 0
     for record, original in zip_longest(replayed, _until(originals.records, until)):
@@ -153,9 +163,7 @@ def _compare(replayed: Iterator[Record], originals: _RecordFile, until: float) -
             print(f"  recorded: {_format_record(original)}")
             print(f"  replayed: {_format_record(record)}")
             if _continues_epoch(record) and not _continues_epoch(original):
-                print(
-                    "  the records of this life end here: a node that is killed loses its last records, not its inputs"
-                )
+                print("  the records end here: a node that is killed loses its last records, not its inputs")
             with contextlib.suppress(JournalError):  # a gap is recorded only after it ends
                 deque(originals.records, maxlen=0)
             if originals.gaps:

@@ -181,10 +181,10 @@ def read(path: Path, on_checksum_failure: Callable[[float], None] = lambda t: No
             record = line.record or {"kind": ""}
             kind = record["kind"]
             if kind == checksum.KIND:
-                if not checker.fits(record["crc"]):
+                if not checker.verify(record["crc"]):
                     on_checksum_failure(record["t"])
                 continue
-            checker.take(kind, line.text)
+            checker.add(kind, line.text)
             if kind == "continued":
                 header_lines, header_time = record["carried"], record["t"]
                 consecutive = record["piece"] == previous + 1

@@ -40,6 +40,7 @@ from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import daemon
 from roamcast.node.host.control import ControlServer
+from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.logs import JournalFile, RecordLog
 from roamcast.node.host.settings import Settings
 from roamcast.node.host.udp import UdpTransport
@@ -109,9 +110,7 @@ async def _serve(plan: Plan, host: int, epoch: int, began: float | None, channel
     port.records.close()
 
 
-def _make_node(
-    plan: Plan, settings: Settings, port: daemon.HostEnvironment, journal: JournalFile | None
-) -> Broker | Device:
+def _make_node(plan: Plan, settings: Settings, port: HostEnvironment, journal: JournalFile | None) -> Broker | Device:
     """Return the host's broker, or its device if the host roams."""
     if settings.node in plan.scenario.workload.roam:
         return Device(
@@ -135,17 +134,17 @@ async def _await_start(channel: Channel) -> float:
     return float(answer["began"])
 
 
-def _port(settings: Settings, radio: UdpTransport, epoch: int, plan: Plan, began: float) -> daemon.HostEnvironment:
+def _port(settings: Settings, radio: UdpTransport, epoch: int, plan: Plan, began: float) -> HostEnvironment:
     """Return a port whose time counts from monotonic time `began`, even if the wall clock is stepped."""
     stats = plan.nodes[settings.node]
     error = 1.0
     while abs(error) > CLOCK_TOLERANCE:
         wall = time.time() - (time.monotonic() - began)
-        port = daemon.HostEnvironment(replace(settings, began=wall), radio, epoch)
+        port = HostEnvironment(replace(settings, began=wall), radio, epoch)
         error = port.tick() - (time.monotonic() - began)
     port.random = keyed_random.stream(plan.scenario.run.seed, "node", settings.node, epoch)
     port.records = _UnbufferedRecords(Path("nodes", f"{settings.node}.jsonl"), settings.node)
-    port.late = lambda seconds: stats.late_at(port.now(), seconds)
+    port.on_timer = lambda seconds: stats.late_at(port.now(), seconds)
     return port
 
 
@@ -176,7 +175,7 @@ class _Client:
     """Runs the host's share of the workload, with the same random streams as in `sim`."""
 
     def __init__(
-        self, plan: Plan, host: int, port: daemon.HostEnvironment, broker: Broker | Device, journal: JournalFile | None
+        self, plan: Plan, host: int, port: HostEnvironment, broker: Broker | Device, journal: JournalFile | None
     ) -> None:
         self._host, self._port, self._broker, self._journal = host, port, broker, journal
         self._stats = plan.nodes[host]
@@ -245,10 +244,10 @@ class _Client:
         ended = self._journal is not None and self._journal.ended  # with a line that could not be written
         for k, count in (
             (RECORDS_LOST, port.records.lost + ended),
-            (UNSENT, port.radio.unsent),
-            (REFUSED, port.radio.refused),
-            (BROADCASTS_SENT, port.radio.called),
-            (NODE_RECEIVED, port.radio.heard),
+            (UNSENT, port.transport.unsent),
+            (REFUSED, port.transport.refused),
+            (BROADCASTS_SENT, port.transport.broadcasts_sent),
+            (NODE_RECEIVED, port.transport.received),
         ):
             counters[k] = self._previous[k] + count
         counters[LAST_HEARTBEAT] = int(port.now() * 1e9)

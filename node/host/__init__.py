@@ -1,4 +1,10 @@
-"""A node's resources on a real host, besides timers: its radio, its files and its boot epoch."""
+"""Runs a node on a real Linux host. All of the node's I/O is here.
+
+process          daemon, environment, settings, epoch
+network          udp, interface, send_buffer, rssi, netlink, wifi_setup
+local programs   control, control_protocol
+files            logs, log_compaction, record_kinds, journal, journal_replay, keyfile, roster, files
+"""
 
 from __future__ import annotations
 
@@ -13,15 +19,12 @@ class DaemonError(Exception):
 
 
 def print_status(text: str) -> None:
-    """Print a line for the node's operator. If it cannot be written, as on a full disk, the node continues."""
+    """Print a line for the operator on standard error. Write errors, as on a full disk, are ignored."""
     with contextlib.suppress(OSError):
         print(f"roamcast: {text}", file=sys.stderr, flush=True)
 
 
 def xdg_directory(variable: str, default: str) -> Path:
-    """A folder of the XDG Base Directory Specification; `default` is below the home. It must not depend on the current
-    folder, so the specification calls a relative path invalid."""
+    """Return an XDG base directory. `default`, below the home, applies if the variable is unset or relative."""
     given = os.environ.get(variable, "")
-    if os.path.isabs(given):
-        return Path(given)
-    return Path.home() / default
+    return Path(given) if os.path.isabs(given) else Path.home() / default

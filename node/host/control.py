@@ -1,6 +1,6 @@
 """The control socket: how programs on this host subscribe and publish through its node.
 
-A Unix stream socket with the lines of `node.lines`. Every connection is one client of the broker.
+A Unix stream socket that speaks `control_protocol`. Every connection is one client of the broker.
 A program that can open the socket is trusted. A bad request gets an error, and a slow reader loses events instead of
 blocking the node. When a connection ends, its subscriptions end too.
 """
@@ -27,8 +27,9 @@ from roamcast.node.broker import Broker
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import Filter, FilterError, parse
 from roamcast.node.filters.language import Attributes, check_attributes
-from roamcast.node.host import control_protocol
-from roamcast.node.host.locks import FileLock, Held
+from roamcast.node.host import DaemonError, control_protocol
+from roamcast.node.host.control_protocol import MAX_LINE_BYTES, PROTOCOL, encode
+from roamcast.node.host.files import file_lock
 from roamcast.node.host.logs import RecordLog
 from roamcast.node.host.record_kinds import CLIENT_QUEUE_BYTES, CONTROL_CONNECTIONS
 from roamcast.node.local_clients import ClientError
@@ -38,50 +39,48 @@ from roamcast.node.types import LinkId, Peer
 from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.wire.events import id_of
 
-PROGRAM = "local-"  # and a number: the name of a connected program as a client
+CLIENT_PREFIX = "local-"  # followed by the connection's number
 MAX_CONNECTIONS = 128
-MAX_WAITING = 1 << 20  # bytes that wait for one slow reader; events past that are dropped and counted
+MAX_QUEUED_BYTES = 1 << 20  # per connection; further events are dropped and counted
 BATCH_BYTES = 65536  # read or written at a time
-LONGEST_ERROR = 1000  # characters; an error quotes the request, which escapes can make five times as long
-BACKLOG = 1024  # programs that may knock at once; the kernel takes fewer where it is set so
-SLICE = 16  # subscriptions that leave at a time
-SETTLE_POLL = 0.02  # s between two looks at what tree neighbors have acknowledged
+MAX_ERROR_LENGTH = 1000  # characters; an error quotes the request, which escapes can make five times as long
+BACKLOG = 1024
+UNSUBSCRIBE_BATCH = 16
+SETTLE_POLL = 0.02  # s
 MODE = 0o660  # of the socket: the node's user and group
-_GONE = (trio.BrokenResourceError, trio.ClosedResourceError)  # the program has left
-
-
-class ControlError(Exception):
-    """The control socket cannot be created; the text says why and what to do."""
+_DISCONNECTED = (trio.BrokenResourceError, trio.ClosedResourceError)
 
 
 class ControlServer:
-    """The listening end at `path`. `tick()` is called before each input of the broker.
+    """Listens at `path`, and calls `tick` before each input of the broker. Raises DaemonError.
 
-    `serve` runs until it is cancelled; `close` removes the socket.
+    Replies and events reach a program only after their records have been written to `records`.
     """
 
     def __init__(
         self, path: Path, broker: Broker | Device, tick: Callable[[], object], records: RecordLog | None = None
     ) -> None:
-        """`records`: of the node. A program gets an answer or event only once that is written there."""
         self.broker, self.tick, self.records = broker, tick, records
         self.limiter = RateLimiter(broker.env)  # not the broker's, whose state must follow from the journal
-        self.cut_off: list[str] = []  # clients that were connected when `serve` was cancelled
+        self.interrupted: list[str] = []  # clients that were connected when `serve` was cancelled
         self.connections: dict[str, _Connection] = {}  # by the client's name
         if isinstance(broker, Device):
             broker.on_denied = self._denied
         self._path = path
         self._accepted = 0  # open connections
-        self._names = 0
-        self._lock = _own(path)
+        self._last_number = 0
         try:
-            self._socket = _listen(path)
-        except BaseException:
-            self._lock.release()
-            raise
-        self._inode = path.lstat().st_ino
+            with contextlib.ExitStack() as resources:
+                resources.enter_context(file_lock(path))
+                self._socket = resources.enter_context(_listen(path))
+                self._resources = resources.pop_all()
+        except BlockingIOError:
+            raise DaemonError(f"{path}: a node already listens here; stop it, or give another path") from None
+        except OSError as error:
+            raise DaemonError(f"{path}: {error.strerror or error}; give another path for --control") from None
 
     async def serve(self) -> None:
+        """Accept connections until cancelled."""
         listener = trio.socket.from_stdlib_socket(self._socket)
         async with trio.open_nursery() as nursery:
             while True:
@@ -99,33 +98,27 @@ class ControlServer:
                 nursery.start_soon(self._serve_one, trio.SocketStream(connection))
 
     def close(self) -> None:
-        self._socket.close()
-        try:
-            if self._path.lstat().st_ino == self._inode:
-                self._path.unlink()
-        except OSError:
-            pass  # taken away by someone else
-        self._lock.release()
+        """Close and remove the socket."""
+        with self._resources, contextlib.suppress(OSError):
+            self._path.unlink()
 
-    def _denied(self, client: str, wanted: Filter) -> None:
+    def _denied(self, client: str, subscription: Filter) -> None:
         if client in self.connections:
-            self.connections[client].denied(wanted)
+            self.connections[client].denied(subscription)
 
     def _refuse(self, connection: trio.socket.SocketType) -> None:
         """Send an error and close a connection that exceeds MAX_CONNECTIONS."""
         error = f"this node allows {MAX_CONNECTIONS} connections, and all are in use; close one, or try again later"
         with connection, contextlib.suppress(OSError):
-            os.write(
-                connection.fileno(), control_protocol.encode({"ok": False, "error": error})
-            )  # fits any fresh socket
+            os.write(connection.fileno(), encode({"ok": False, "error": error}))
         self.tick()
         self.limiter.limit_reached(CONTROL_CONNECTIONS, MAX_CONNECTIONS)
 
     async def _serve_one(self, stream: trio.SocketStream) -> None:
-        self._names += 1
+        self._last_number += 1
         try:
-            with stream.socket, contextlib.suppress(*_GONE):
-                await _Connection(f"{PROGRAM}{self._names}", stream, self).serve()
+            with stream.socket, contextlib.suppress(*_DISCONNECTED):
+                await _Connection(f"{CLIENT_PREFIX}{self._last_number}", stream, self).serve()
         finally:
             self._accepted -= 1
 
@@ -140,53 +133,46 @@ class _Connection:
         self._broker = control.broker
         self._tick = control.tick
         self._records = control.records
-        self._out: deque[bytes | int] = deque()  # lines, and between them how many events were lost there
-        self._waiting = 0  # bytes in _out
+        self._queue: deque[bytes | int] = deque()  # lines, and counts of the events dropped between them
+        self._queued_bytes = 0
         self._lost = 0  # events, since the connection began
-        self._left = False  # it takes no more events
+        self._closing = False  # the program takes no more events
         self._filters: dict[Filter, None] = {}  # subscribed
-        self._more = trio.Event()  # something to write
-        self._less = trio.Event()  # something was written
+        self._enqueued = trio.Event()
+        self._dequeued = trio.Event()
 
     async def serve(self) -> None:
         self._tick()
         try:
             self._broker.attach(self._name, self._deliver, partial(self._deliver, recovered=True))
         except ClientError as error:
-            await self._stream.send_all(control_protocol.encode({"ok": False, "error": str(error)}))
+            await self._stream.send_all(encode({"ok": False, "error": str(error)}))
             return
         self._control.connections[self._name] = self
         try:
             local = self._broker.local
-            self._put(
-                control_protocol.encode(
-                    {
-                        "roamcast": control_protocol.PROTOCOL,
-                        "node": local.node,
-                        "epoch": local.epoch,
-                        "client": self._name,
-                    }
-                )
+            self._enqueue(
+                encode({"roamcast": PROTOCOL, "node": local.node, "epoch": local.epoch, "client": self._name})
             )
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(self._write)
                 await self._read()
                 nursery.cancel_scope.cancel()
         finally:
-            self._left = True
+            self._closing = True
             del self._control.connections[self._name]
             if trio.current_effective_deadline() == -math.inf:  # the node stops
-                self._control.cut_off.append(self._name)
+                self._control.interrupted.append(self._name)
             else:
                 with trio.CancelScope(shield=True):
-                    await self._leave()
+                    await self._detach()
 
-    async def _leave(self) -> None:
+    async def _detach(self) -> None:
         """Withdraw the subscriptions in batches, so that the node keeps running meanwhile."""
-        for number, wanted in enumerate(self._filters, 1):
+        for number, subscription in enumerate(self._filters, 1):
             self._tick()
-            self._broker.unsubscribe(self._name, wanted)
-            if number % SLICE == 0:
+            self._broker.unsubscribe(self._name, subscription)
+            if number % UNSUBSCRIBE_BATCH == 0:
                 await trio.lowlevel.checkpoint()
         self._tick()
         self._broker.detach(self._name)
@@ -198,79 +184,68 @@ class _Connection:
             while (end := buffer.find(b"\n")) >= 0:
                 raw = bytes(buffer[:end])
                 del buffer[: end + 1]
-                self._put(control_protocol.encode(await self._answer(raw)))
+                self._enqueue(encode(await self._handle(raw)))
                 await trio.lowlevel.checkpoint()
-                await self._written(MAX_WAITING)  # backpressure on a program that does not read its answers
-            if len(buffer) > control_protocol.MAX_LINE_BYTES:
-                error = f"found a line of more than {control_protocol.MAX_LINE_BYTES} bytes; send shorter lines (the connection ends)"
-                self._put(control_protocol.encode({"ok": False, "error": error}))
+                await self._drain(MAX_QUEUED_BYTES)  # backpressure on a program that does not read its answers
+            if len(buffer) > MAX_LINE_BYTES:
+                error = f"found a line of more than {MAX_LINE_BYTES} bytes; send shorter lines (the connection ends)"
+                self._enqueue(encode({"ok": False, "error": error}))
                 with trio.move_on_after(1):
-                    await self._written()
+                    await self._drain()
                 return
             try:
-                more = await self._stream.receive_some(BATCH_BYTES)
-            except _GONE:
-                more = b""
-            if more:
-                buffer += more
+                data = await self._stream.receive_some(BATCH_BYTES)
+            except _DISCONNECTED:
+                data = b""
+            if data:
+                buffer += data
             elif buffer.strip():
-                buffer += b"\n"  # a request that is cut short is no JSON, and gets its error
+                buffer += b"\n"  # the last request needs no newline
             else:
-                self._left = True
-                await self._written()
+                self._closing = True
+                await self._drain()
                 return
 
-    async def _send(self, line: bytes) -> None:
+    async def _handle(self, raw: bytes) -> dict[str, Any]:
         try:
-            await self._stream.send_all(line)
-        except _GONE:
-            self._left = True
-
-    async def _answer(self, raw: bytes) -> dict[str, Any]:
-        try:
-            request = _request(raw)
-            done = self._do(request)
+            request = _parse_request(raw)
+            reply = self._execute(request)
             if request["do"] == "publish":
-                done |= await self._kept(done["event"], request.get("synced", False))
-            elif request["do"] == "settle" and not self._left:
-                done = await self._settled(float(request["within"]))
+                reply |= await self._commit(reply["event"], request.get("synced", False))
+            elif request["do"] == "settle" and not self._closing:
+                reply = await self._settle(float(request["within"]))
         except (control_protocol.ProtocolError, ClientError, FilterError) as error:
             return {"ok": False, "error": _abridged(str(error))}
-        return {"ok": True, **done}
+        return {"ok": True, **reply}
 
-    def _do(self, request: dict[str, Any]) -> dict[str, Any]:
-        """One request as one input of the broker; what the answer says besides ok."""
-        what = request["do"]
-        if what == "subscribe":
-            self._tick()
-            wanted = self._broker.subscribe(self._name, request["filter"])
-            self._filters[wanted] = None
-            return {"filter": str(wanted)}
-        if what == "unsubscribe":
-            self._tick()
+    def _execute(self, request: dict[str, Any]) -> dict[str, Any]:
+        """Pass a request to the broker, and return the fields of the reply."""
+        operation = request["do"]
+        self._tick()
+        if operation == "subscribe":
+            subscription = self._broker.subscribe(self._name, request["filter"])
+            self._filters[subscription] = None
+            return {"filter": str(subscription)}
+        if operation == "unsubscribe":
             self._broker.unsubscribe(self._name, request["filter"])
             return {"held": self._filters.pop(request["filter"], "") is None}
-        if what == "advertise":
-            self._tick()
+        if operation == "advertise":
             self._broker.advertise(self._name, request["filter"])
             return {"routed": self._broker.config.advertisements == "on"}
-        if what == "unadvertise":
-            self._tick()
+        if operation == "unadvertise":
             return {"held": self._broker.unadvertise(self._name, request["filter"])}
-        if what == "settle":
+        if operation == "settle":
             return {}
         attributes = control_protocol.decode_attributes(request["attributes"])
         payload = control_protocol.decode_bytes("payload", request.get("payload", ""))
         _refuse_oversized(self._broker.config, self._broker.local, attributes, payload)
-        if request.get("synced") and (self._records is None or not self._records.kept):
+        if request.get("synced") and (self._records is None or not self._records.enabled):
             raise ClientError("this node keeps no records to sync; start it with --records, or publish without synced")
-        self._tick()
         return {"event": str(self._broker.publish(self._name, attributes, payload))}
 
-    async def _kept(self, event: str, synced: bool) -> dict[str, Any]:
-        """The publication's record is written when this returns, and with `synced` on the disk; what the answer says
-        of it. Raises ClientError when it was to be on the disk and is not."""
-        if self._records is None or not self._records.kept:
+    async def _commit(self, event: str, synced: bool) -> dict[str, Any]:
+        """Write the publication's record, and return fields for the reply. Raises ClientError if a sync fails."""
+        if self._records is None or not self._records.enabled:
             return {}
         if not synced:
             return {} if self._records.flush() else {"recorded": False}
@@ -278,34 +253,34 @@ class _Connection:
             raise ClientError(f"event {event} is published, but its record is not on disk; see the node's log")
         return {"synced": True}
 
-    async def _settled(self, within: float) -> dict[str, Any]:
-        """Wait until each tree neighbor has acknowledged all that it is told of filters."""
+    async def _settle(self, within: float) -> dict[str, Any]:
+        """Wait up to `within` seconds until every tree neighbor has acknowledged the current subscriptions."""
         broker = self._broker
         if isinstance(broker, Device):
             raise ClientError("this host is a roaming client, which cannot settle; subscribe without it")
         routing = broker.routing
-        asked: dict[LinkId, int] = {}
-        told = False
+        targets: dict[LinkId, int] = {}
+        settled = False
         with trio.move_on_after(within):
-            while not told:
+            while not settled:
                 for link in routing.links:
-                    if link not in asked and not routing.holds_back(link):
-                        asked[link] = broker.links.sent_position(link)
-                told = all(
-                    link in asked and broker.links.acknowledged_position(link) >= asked[link] for link in routing.links
+                    if link not in targets and not routing.holds_back(link):
+                        targets[link] = broker.links.sent_position(link)
+                settled = all(
+                    link in targets and broker.links.acknowledged_position(link) >= targets[link]
+                    for link in routing.links
                 )
-                if not told:
+                if not settled:
                     await trio.sleep(SETTLE_POLL)
-        return {"settled": told, "neighbors": len(routing.links)}
+        return {"settled": settled, "neighbors": len(routing.links)}
 
     def _deliver(self, event: wire.Event, recovered: bool = False) -> bool:
-        """Called inside an input of the broker: puts the event in line, or counts it as lost. Whether it is in line."""
-        if self._left:
+        """Queue an event for the program. Return False if it is dropped."""
+        if self._closing:
             return False
-        name = id_of(event)
-        raw = control_protocol.encode(
+        raw = encode(
             {
-                "event": str(name),
+                "event": str(id_of(event)),
                 "attributes": control_protocol.encode_attributes(event.attributes),
                 "payload": control_protocol.encode_bytes(event.payload),
                 "hops": event.hop_count,
@@ -313,63 +288,66 @@ class _Connection:
                 "recovered": recovered,
             }
         )
-        if self._waiting + len(raw) > MAX_WAITING:
-            self._lose()
+        if self._queued_bytes + len(raw) > MAX_QUEUED_BYTES:
+            self._count_lost()
             return False
-        self._put(raw)
+        self._enqueue(raw)
         return True
 
-    def denied(self, wanted: Filter) -> None:
-        """The device's broker has no room for this subscription. A program that has stopped reading is not told."""
-        if self._waiting <= MAX_WAITING:
-            self._put(control_protocol.encode({"denied": str(wanted)}))
+    def denied(self, subscription: Filter) -> None:
+        """Report a subscription that the device's broker has denied, unless the queue is full."""
+        if self._queued_bytes <= MAX_QUEUED_BYTES:
+            self._enqueue(encode({"denied": str(subscription)}))
 
-    def _lose(self) -> None:
-        """Count an event that finds no room, in its place among the others."""
+    def _count_lost(self) -> None:
+        """Count a dropped event at its position in the queue."""
         self._lost += 1
-        if self._out and isinstance(self._out[-1], int):
-            self._out[-1] += 1
+        if self._queue and isinstance(self._queue[-1], int):
+            self._queue[-1] += 1
             return
-        self._control.limiter.limit_reached(CLIENT_QUEUE_BYTES, MAX_WAITING, f"client {self._name}")
-        self._out.append(1)
-        self._more.set()
+        self._control.limiter.limit_reached(CLIENT_QUEUE_BYTES, MAX_QUEUED_BYTES, f"client {self._name}")
+        self._queue.append(1)
+        self._enqueued.set()
 
-    def _put(self, raw: bytes) -> None:
-        self._out.append(raw)
-        self._waiting += len(raw)
-        self._more.set()
+    def _enqueue(self, raw: bytes) -> None:
+        self._queue.append(raw)
+        self._queued_bytes += len(raw)
+        self._enqueued.set()
 
-    async def _written(self, but: int = 0) -> None:
-        """Wait until at most `but` bytes are left to write."""
-        while self._waiting > but or not but and self._out:
-            self._less = trio.Event()
-            await self._less.wait()
+    async def _drain(self, remaining: int = 0) -> None:
+        """Wait until at most `remaining` bytes are queued."""
+        while self._queued_bytes > remaining or not remaining and self._queue:
+            self._dequeued = trio.Event()
+            await self._dequeued.wait()
 
     async def _write(self) -> None:
         while True:
-            while self._out:
+            while self._queue:
                 if self._records is not None:
-                    self._records.flush()  # what a program has is on record
+                    self._records.flush()  # record a delivery before the program sees it
                 batch = self._next_batch()
-                await self._send(batch)
-                self._waiting -= len(batch)
-                self._less.set()
-            self._more = trio.Event()
-            await self._more.wait()
+                try:
+                    await self._stream.send_all(batch)
+                except _DISCONNECTED:
+                    self._closing = True
+                self._queued_bytes -= len(batch)
+                self._dequeued.set()
+            self._enqueued = trio.Event()
+            await self._enqueued.wait()
 
     def _next_batch(self) -> bytes:
         """Dequeue about BATCH_BYTES of lines. One write per line would not keep up with a busy radio."""
         batch = bytearray()
-        while self._out and len(batch) < BATCH_BYTES:
-            line = self._out.popleft()
-            if isinstance(line, int):  # from now on a line like any other, which the connection's end waits for
-                line = control_protocol.encode({"lost": line, "lost_in_all": self._lost})
-                self._waiting += len(line)
+        while self._queue and len(batch) < BATCH_BYTES:
+            line = self._queue.popleft()
+            if isinstance(line, int):
+                line = encode({"lost": line, "lost_in_all": self._lost})
+                self._queued_bytes += len(line)
             batch += line
         return bytes(batch)
 
 
-def _request(raw: bytes) -> dict[str, Any]:
+def _parse_request(raw: bytes) -> dict[str, Any]:
     """Decode a request and parse its filter. Raises BadLine and FilterError."""
     request = control_protocol.decode(raw)
     control_protocol.check_request(request)
@@ -377,16 +355,16 @@ def _request(raw: bytes) -> dict[str, Any]:
 
 
 def _abridged(error: str) -> str:
-    """Without its middle if it is too long, because its end says what to do."""
-    half = LONGEST_ERROR // 2
-    return error if len(error) <= LONGEST_ERROR else f"{error[:half]} ... {error[-half:]}"
+    """Shorten a long error in the middle, because its end has the advice."""
+    half = MAX_ERROR_LENGTH // 2
+    return error if len(error) <= MAX_ERROR_LENGTH else f"{error[:half]} ... {error[-half:]}"
 
 
 def _refuse_oversized(config: NodeConfig, local: Peer, attributes: dict[str, object], payload: bytes) -> None:
-    """An event that no neighbor could get once the node has published many. Raises ClientError and FilterError."""
+    """Raise ClientError if the event is too large to forward, or FilterError if its attributes are invalid."""
     check_attributes(attributes)
     floods = config.strategy == "flood"
-    limit, why = (
+    limit, origin = (
         (flooding.MAX_EVENT_BYTES, "a flood's limit") if floods else (config.channel_queue, "node.channel_queue")
     )
     if limit > 2 * wire.MAX_EVENT:  # the broker's own limit is the lower one
@@ -396,46 +374,25 @@ def _refuse_oversized(config: NodeConfig, local: Peer, attributes: dict[str, obj
     size = wire.encoded_size(wire.Flood(event)) if floods else len(wire.encode_message(event))
     size += len(payload) + 2 * bool(payload)  # and its length
     if size > limit:
-        raise ClientError(f"found an event of {size} bytes with its header; expected at most {limit} ({why})")
-
-
-def _own(path: Path) -> FileLock:
-    """Of two nodes that start at once over a dead socket one has it. Raises ControlError."""
-    try:
-        return FileLock(path)
-    except Held:
-        raise ControlError(f"{path}: a node already listens here; stop it, or give another path") from None
-    except OSError as error:
-        raise ControlError(f"{path}: {error.strerror}; give another path for --control") from None
+        raise ClientError(f"found an event of {size} bytes with its header; expected at most {limit} ({origin})")
 
 
 def _listen(path: Path) -> socket.socket:
-    """A socket that listens at `path`; a dead one there is replaced, a living one is not. Raises ControlError."""
-    if path.exists() or path.is_symlink():
+    """Return a socket that listens at `path`, replacing a stale one. Raises OSError."""
+    if os.path.lexists(path):
         if not stat.S_ISSOCK(path.lstat().st_mode):
-            raise ControlError(f"{path}: exists and is not a socket; give another path for --control")
-        with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as probe:
-            try:
-                probe.connect(str(path))
-            except ConnectionRefusedError:
-                path.unlink()
-            except OSError as error:
-                raise ControlError(f"{path}: {error.strerror}; give another path for --control") from None
-            else:
-                raise ControlError(f"{path}: a node already listens here; stop it, or give another path")
-    listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-    listener.setblocking(False)
-    mask = None
+            raise OSError("exists and is not a socket")
+        with socket.socket(socket.AF_UNIX) as probe:
+            if (code := probe.connect_ex(str(path))) != errno.ECONNREFUSED:
+                raise OSError(os.strerror(code or errno.EADDRINUSE))
+        path.unlink()
+    listener, mask = socket.socket(socket.AF_UNIX), os.umask(0o777 & ~MODE)
     try:
-        path.parent.mkdir(parents=True, exist_ok=True)
-        mask = os.umask(0o777 & ~MODE)
         listener.bind(str(path))
-    except OSError as error:
+    except OSError:
         listener.close()
-        reason = error.strerror or str(error)  # a path of more than 107 bytes has no errno
-        raise ControlError(f"{path}: {reason}; give another path for --control") from None
+        raise
     finally:
-        if mask is not None:
-            os.umask(mask)
+        os.umask(mask)
     listener.listen(BACKLOG)
     return listener

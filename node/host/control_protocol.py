@@ -1,37 +1,33 @@
-"""The lines that a node and its local programs exchange over the control socket: both ends' code.
+"""The protocol of the control socket, for both ends.
 
-JSON objects, one a line, UTF-8. A program asks, one line a request, and is answered in order:
+Each line is a JSON object in UTF-8. Requests are answered in order:
 
     {"do": "subscribe", "filter": TEXT}        {"ok": true, "filter": TEXT in its canonical form}
-    {"do": "unsubscribe", "filter": TEXT}      {"ok": true}
+    {"do": "unsubscribe", "filter": TEXT}      {"ok": true, "held": whether it was subscribed}
     {"do": "advertise", "filter": TEXT}        {"ok": true, "routed": whether the node routes by advertisements}
     {"do": "unadvertise", "filter": TEXT}      {"ok": true, "held": whether it was advertised}
     {"do": "publish", "attributes": {NAME: VALUE, ...}, "payload": BASE64?, "synced": true?}
                                                {"ok": true, "event": "source.epoch.sequence"}
     {"do": "settle", "within": SECONDS}        {"ok": true, "settled": whether, "neighbors": NUMBER}
-    anything that cannot be done               {"ok": false, "error": SENTENCE}
+    any request that fails                     {"ok": false, "error": SENTENCE}
 
-`ok` to a publication says that it is accepted and that its record is with the operating system: a node that is killed
-loses none, a power cut may. (Where that failed, on a full disk, the answer says "recorded": false.) With "synced" it
-comes when the record is on the disk, and says so. `ok` to an unsubscription says in "held" whether there was anything
-to take back. `settle` is answered when every tree neighbor has acknowledged what it was told of filters, or SECONDS
-have passed.
+A publication is confirmed once its record has been written, or with "synced" once it is on disk. If the write fails,
+the reply has "recorded": false. `settle` waits until all tree neighbors have acknowledged the subscriptions.
+Unknown and repeated keys are errors. Requests are executed even if the program has disconnected since.
 
-The node begins with {"roamcast": 1, "node", "epoch", "client"}, or with {"ok": false, "error"} where it has no room
-for one more program, and between the answers tells of events:
-{"event", "attributes", "payload": BASE64, "hops", "published": s of the publisher's run, "recovered": whether it
-came late, from another's cache or a former broker, maybe behind later ones of its publisher}, and of those that it
-had to drop because the program read too slowly, in their place: {"lost": how many here, "lost_in_all": how many so
-far}. On a roaming host, {"denied": TEXT} names a subscription that the broker has no room for.
-The node carries out all requests that a program has sent before it leaves, and the last needs no line end.
-A key that a request does not know, or that it has twice, is a fault.
+The node also sends these lines unprompted:
+
+    {"roamcast": 1, "node", "epoch", "client"}    the greeting; an error instead at the connection limit
+    {"event", "attributes", "payload": BASE64, "hops", "published": SECONDS, "recovered": whether it came late}
+    {"lost": NUMBER, "lost_in_all": NUMBER}       in place of events that the program was too slow to read
+    {"denied": TEXT}                              on a device: a subscription beyond its broker's capacity
+
 A value is text, a number, true or false, or bytes as {"bytes": BASE64}.
 """
 
 from __future__ import annotations
 
 import base64
-import binascii
 import json
 from collections.abc import Mapping
 from typing import Any
@@ -40,31 +36,31 @@ from roamcast.node.schema.strict_parsing import DuplicateKeyError, loses_precisi
 
 PROTOCOL = 1
 MAX_SETTLE_TIME = 60.0  # s
-MAX_LINE_BYTES = 1 << 18  # bytes of one line: an event with all its bounds used up, in base64 and escapes, fits
+MAX_LINE_BYTES = 1 << 18  # fits the largest event, with base64 and escapes
 
 
 class ProtocolError(ValueError):
-    """A line that says nothing this protocol knows; the text is a sentence."""
+    """A malformed line or request."""
 
 
 def encode(line: Mapping[str, object]) -> bytes:
     return json.dumps(line, separators=(",", ":"), ensure_ascii=False).encode("utf-8", "surrogatepass") + b"\n"
 
 
-def _exact(number: str) -> float:
+def _parse_float(number: str) -> float:
     if loses_precision(number):
         raise ProtocolError(f"{number[:40]} has more digits than a number can hold; write {float(number)!r}, or text")
     return float(number)
 
 
 def decode(raw: bytes) -> dict[str, Any]:
-    """One line as an object. Raises BadLine."""
+    """Parse one line. Raises ProtocolError."""
     try:
-        line = json.loads(raw, object_pairs_hook=unique_keys, parse_float=_exact)
+        line = json.loads(raw, object_pairs_hook=unique_keys, parse_float=_parse_float)
     except ProtocolError:
         raise
     except DuplicateKeyError as error:
-        raise ProtocolError(f"{str(error)!r} stands there twice") from None
+        raise ProtocolError(f"{str(error)!r} appears twice") from None
     except (ValueError, RecursionError):
         line = None
     if not isinstance(line, dict):
@@ -72,7 +68,7 @@ def decode(raw: bytes) -> dict[str, Any]:
     return line
 
 
-# What each request takes besides "do": its type, and whether it must be there.
+# The keys of each request besides "do", as (type, required).
 _REQUESTS: dict[str, dict[str, tuple[type, bool]]] = {
     "subscribe": {"filter": (str, True)},
     "unsubscribe": {"filter": (str, True)},
@@ -81,27 +77,32 @@ _REQUESTS: dict[str, dict[str, tuple[type, bool]]] = {
     "advertise": {"filter": (str, True)},
     "unadvertise": {"filter": (str, True)},
 }
-_CALLED = {str: "a text", dict: "an object of names and values", bool: "true or false", float: "a number of seconds"}
+_TYPE_NAMES = {
+    str: "a text",
+    dict: "an object of names and values",
+    bool: "true or false",
+    float: "a number of seconds",
+}
 
 
 def check_request(request: Mapping[str, Any]) -> None:
-    """Whether it is a request as above, nothing more and nothing less. Raises BadLine."""
-    what = request.get("do")
-    keys = _REQUESTS.get(what) if isinstance(what, str) else None
+    """Raise ProtocolError unless the request has the keys and types listed above."""
+    operation = request.get("do")
+    keys = _REQUESTS.get(operation) if isinstance(operation, str) else None
     if keys is None:
         raise ProtocolError(f'"do" is one of {", ".join(_REQUESTS)}')
     for key, value in request.items():
         if key != "do" and key not in keys:
-            raise ProtocolError(f'"{what}" takes no {key!r}; it takes {" and ".join(keys)}')
-        wanted = keys[key][0] if key != "do" else str
-        if wanted is float and type(value) is int:
+            raise ProtocolError(f'"{operation}" takes no {key!r}; it takes {" and ".join(keys)}')
+        expected = keys[key][0] if key != "do" else str
+        if expected is float and type(value) is int:
             continue
-        if type(value) is not wanted:
-            raise ProtocolError(f'"{what}" takes "{key}", {_CALLED[wanted]}')
-    for key, (wanted, needed) in keys.items():
-        if needed and key not in request:
-            raise ProtocolError(f'"{what}" takes "{key}", {_CALLED[wanted]}')
-    if what == "settle" and not 0 <= request["within"] <= MAX_SETTLE_TIME:
+        if type(value) is not expected:
+            raise ProtocolError(f'"{operation}" takes "{key}", {_TYPE_NAMES[expected]}')
+    for key, (expected, required) in keys.items():
+        if required and key not in request:
+            raise ProtocolError(f'"{operation}" takes "{key}", {_TYPE_NAMES[expected]}')
+    if operation == "settle" and not 0 <= request["within"] <= MAX_SETTLE_TIME:
         raise ProtocolError(f'"within" is a number of seconds from 0 to {MAX_SETTLE_TIME:g}')
 
 
@@ -112,14 +113,14 @@ def encode_attributes(attributes: Mapping[str, object]) -> dict[str, object]:
     }
 
 
-def decode_attributes(found: object) -> dict[str, object]:
-    """The attributes of a line; their names and values are checked by whoever publishes them. Raises BadLine."""
-    if not isinstance(found, dict):
+def decode_attributes(encoded: object) -> dict[str, object]:
+    """Decode the attributes of a line, without checking their limits. Raises ProtocolError."""
+    if not isinstance(encoded, dict):
         raise ProtocolError('"attributes" is an object of names and values')
-    return {name: _value_in(name, value) for name, value in found.items()}
+    return {name: _decode_value(name, value) for name, value in encoded.items()}
 
 
-def _value_in(name: str, value: object) -> object:
+def _decode_value(name: str, value: object) -> object:
     if isinstance(value, dict):
         if set(value) != {"bytes"}:
             raise ProtocolError(f'attribute {name!r}: bytes are {{"bytes": BASE64}}')
@@ -133,12 +134,11 @@ def encode_bytes(data: bytes) -> str:
     return base64.b64encode(data).decode()
 
 
-def decode_bytes(what: str, text: object) -> bytes:
-    """The bytes that a text of base64 says. Raises BadLine, also for one that would be written otherwise: bits that are
-    not zero behind the last byte belong to bytes that are not there."""
+def decode_bytes(field: str, text: object) -> bytes:
+    """Decode canonical base64. Raises ProtocolError, which names `field`."""
     try:
         if isinstance(text, str) and encode_bytes(data := base64.b64decode(text, validate=True)) == text:
             return data
-    except (binascii.Error, ValueError):
+    except ValueError:
         pass
-    raise ProtocolError(f"{what}: not base64")
+    raise ProtocolError(f"{field}: not base64")

@@ -1,11 +1,10 @@
-"""The boot epoch of a node: a state file stores it, and it grows at every start, with or without a clock.
+"""The boot epoch, which tells a node's incarnations apart.
 
-A node with a group key draws its epoch instead (`random_epoch`).
+Without a group key, a state file makes it grow at every start. With a key, it is random.
 """
 
 from __future__ import annotations
 
-import hashlib
 import json
 import os
 import secrets
@@ -13,15 +12,15 @@ import time
 from pathlib import Path
 
 from roamcast.node.host import DaemonError, print_status, xdg_directory
-from roamcast.node.host.files import create
+from roamcast.node.host.files import atomic_write, sync_folder
 from roamcast.node.schema.strict_parsing import unique_keys
 from roamcast.node.types import Epoch, NodeId
 
-BORN = 1_672_531_200  # unix time: 2023; no clock that is right says less
+MIN_PLAUSIBLE_TIME = 1_672_531_200  # 2023; an earlier clock has not been set
 
 
 def default_state(node: NodeId) -> Path:
-    """The default path of a node's state file."""
+    """Return the default path of a node's state file."""
     if os.geteuid() == 0:
         folder = Path("/var/lib/roamcast")
     else:
@@ -29,25 +28,13 @@ def default_state(node: NodeId) -> Path:
     return folder / f"node-{node}.json"
 
 
-def machine_clock() -> str | None:
-    """An id shared by all processes with this monotonic clock: same boot, same time namespace offsets. None if
-    unknown."""
-    offsets = Path("/proc/self/timens_offsets")
-    try:
-        boot = Path("/proc/sys/kernel/random/boot_id").read_bytes()
-        return hashlib.sha256(boot + (offsets.read_bytes() if offsets.exists() else b"")).hexdigest()[:16]
-    except OSError:
-        return None
-
-
 def random_epoch() -> Epoch:
-    """The epoch of a life with a group key. It differs from earlier ones even if the clock and the state went back,
-    so neither its datagrams nor its events are taken for theirs. A challenge shows which life is the current one."""
+    """Return an epoch that differs from earlier ones, even if the clock and the state file were rolled back."""
     return 1 + secrets.randbelow(2**32 - 1)
 
 
 def next_epoch(path: Path, node: NodeId) -> Epoch:
-    """Begin a new life: the last epoch plus one, on disk before it is used. Raises DaemonError.
+    """Increment the stored epoch, sync it to disk, and return it. Raises DaemonError.
 
     Without a state file, the clock gives the epoch, so that a node whose card was wiped still returns
     with a higher one. Without a plausible clock either, it is 1.
@@ -57,24 +44,16 @@ def next_epoch(path: Path, node: NodeId) -> Epoch:
         last = _last_epoch(path, node)
         clock = int(time.time())
         epoch = max(last + 1, clock if last == 0 and clock < 2**32 - 2**20 else 1)
-        if last == 0 and epoch < BORN:
+        if last == 0 and epoch < MIN_PLAUSIBLE_TIME:
             print_status(
-                f"{path}: not found, and the clock is wrong: this life has epoch {epoch}; if this node ran "
-                "before, other nodes will consider this life older; set the clock and start again"
+                f"{path}: not found, and the clock is wrong: starting with epoch {epoch}; if this node ran "
+                "before, other nodes will consider that outdated; set the clock and start again"
             )
         if epoch >= 2**32:
             raise DaemonError(f"{path}: epoch {last} is the largest possible; give the node another id")
-        scratch = path.with_name(path.name + ".new")
-        with create(scratch) as file:
+        with atomic_write(path) as file:
             file.write(json.dumps({"node": node, "epoch": epoch}).encode())
-            file.flush()
-            os.fsync(file.fileno())
-        scratch.replace(path)
-        folder = os.open(path.parent, os.O_RDONLY)
-        try:
-            os.fsync(folder)
-        finally:
-            os.close(folder)
+        sync_folder(path.parent)
     except OSError as error:
         raise DaemonError(
             f"{path}: cannot store the boot epoch ({error.strerror}); give another path for --state"
@@ -83,7 +62,7 @@ def next_epoch(path: Path, node: NodeId) -> Epoch:
 
 
 def _last_epoch(path: Path, node: NodeId) -> Epoch:
-    """0 when there was none."""
+    """Return the stored epoch, or 0 without a state file."""
     if not path.exists():
         return 0
     try:

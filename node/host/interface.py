@@ -1,7 +1,6 @@
-"""The interface of a node's radio: which one it is, its current state, and a bell that rings when that changes.
+"""Queries and monitors a network interface.
 
-The kernel reports over rtnetlink that links or addresses changed. Their new state is looked up by name, because
-a device that vanished and returned is another one with the old name.
+Interfaces are looked up by name, because a device that is unplugged and plugged in again gets a new index.
 """
 
 from __future__ import annotations
@@ -26,13 +25,12 @@ LINK_SCOPE, TENTATIVE = 0x20, 0x40  # of an address in if_inet6
 MANAGED = 2
 ALL_NODES = "ff02::1"  # on the link: RFC 4291, section 2.7.1
 ALL_HOSTS = "224.0.0.1"  # likewise in IPv4: RFC 1112, section 4
-POLL = 5.0  # s after which one looks without a bell
-SETTLE = 0.05  # s in which several bells are one
+POLL_INTERVAL = 5.0  # s; the state is checked at least this often
+DEBOUNCE = 0.05  # s to wait for further notifications
 
 
-class Look(NamedTuple):
-    """The state of an interface: its number in the kernel, whether it can carry frames, its address and broadcast
-    address."""
+class InterfaceState(NamedTuple):
+    """The state of an interface. `number` is the kernel's index, and `up` means that it can carry frames."""
 
     number: int
     up: bool
@@ -40,21 +38,21 @@ class Look(NamedTuple):
     broadcast: str | None
 
 
-def look(name: str, family: str) -> Look | None:
-    """The current state of an interface, or None if it does not exist. `family`: ipv4 or ipv6."""
+def interface_state(name: str, family: str) -> InterfaceState | None:
+    """Return the state of an interface, or None if it does not exist. `family` is ipv4 or ipv6."""
     try:
         index = socket.if_nametoindex(name)
-        flags = struct.unpack_from("H", _asked(name, SIOCGIFFLAGS), 16)[0]
+        flags = struct.unpack_from("H", _ioctl(name, SIOCGIFFLAGS), 16)[0]
     except OSError:
         return None
     up: bool = flags & (IFF_UP | IFF_RUNNING) == IFF_UP | IFF_RUNNING
     if family == "ipv6":
-        return Look(index, up, _link_local(name), ALL_NODES)
-    return Look(index, up, _ipv4(name, SIOCGIFADDR), _ipv4(name, SIOCGIFBRDADDR))
+        return InterfaceState(index, up, _link_local(name), ALL_NODES)
+    return InterfaceState(index, up, _ipv4(name, SIOCGIFADDR), _ipv4(name, SIOCGIFBRDADDR))
 
 
-def named(interface: str | None, address: str | None) -> str:
-    """The name of an interface that is given by its name or by its IPv4 address. Raises DaemonError."""
+def interface_name(interface: str | None, address: str | None) -> str:
+    """Return the name of the interface with this name or IPv4 address. Raises DaemonError."""
     names = [name for _, name in socket.if_nameindex()]
     if interface is not None:
         if interface in names:
@@ -69,35 +67,38 @@ def named(interface: str | None, address: str | None) -> str:
     )
 
 
-def managed(name: str) -> bool:
-    """Whether the interface is a radio that talks only to an access point."""
+def is_managed(name: str) -> bool:
+    """Return whether the interface is a radio in managed mode, which talks only to an access point."""
     try:
-        return bool(struct.unpack_from("I", _asked(name, SIOCGIWMODE), 16)[0] == MANAGED)
+        return bool(struct.unpack_from("I", _ioctl(name, SIOCGIWMODE), 16)[0] == MANAGED)
     except OSError:
-        return False  # no radio, or a kernel without this question
+        return False  # not a radio, or no wireless extensions
 
 
 def misses_neighbors(name: str, address: str) -> bool:
-    """Whether an IPv4 address is one host's on this interface, or a group's that not all hosts are in; False if the
-    kernel cannot tell yet."""
+    """Return whether datagrams to an IPv4 address are known not to reach all hosts on the link."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
         try:
-            with contextlib.suppress(PermissionError):  # older kernels keep this for root
-                probe.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, name.encode() + b"\0")
+            bind_to_device(probe, name)
             probe.connect((address, 9))  # sends nothing, and is refused for a broadcast without SO_BROADCAST
         except OSError:
             return False
     return address != ALL_HOSTS
 
 
-def _asked(name: str, request: int) -> bytes:
+def bind_to_device(sock: socket.socket, name: str) -> None:
+    with contextlib.suppress(PermissionError):  # needs root before Linux 5.7
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, name.encode() + b"\0")
+
+
+def _ioctl(name: str, request: int) -> bytes:
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
         return fcntl.ioctl(probe, request, struct.pack("256s", name.encode()[:15]))
 
 
 def _ipv4(name: str, request: int) -> str | None:
     try:
-        found = socket.inet_ntoa(_asked(name, request)[20:24])
+        found = socket.inet_ntoa(_ioctl(name, request)[20:24])
     except OSError:
         return None
     return None if found == "0.0.0.0" else found
@@ -115,30 +116,28 @@ def _link_local(name: str) -> str | None:
     return None
 
 
-class Bell:
-    """Rings when the kernel reports changed links or addresses, and otherwise from time to time."""
+class LinkMonitor:
+    """Listens on rtnetlink for changes of links and addresses."""
 
     def __init__(self) -> None:
         self._socket: socket.socket | None = None
-        with contextlib.suppress(OSError):  # without it one looks now and then
+        with contextlib.suppress(OSError):  # fall back to polling
             self._socket = socket.socket(
                 socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_NONBLOCK, socket.NETLINK_ROUTE
             )
             self._socket.bind((0, LINKS | IPV4 | IPV6))
 
-    async def rings(self) -> None:
-        """Wait until the bell rings."""
+    async def wait(self) -> None:
+        """Wait until an interface may have changed."""
         if self._socket is None:
-            await trio.sleep(POLL / 5)
+            await trio.sleep(POLL_INTERVAL / 5)
             return
-        with trio.move_on_after(POLL):
+        with trio.move_on_after(POLL_INTERVAL):
             await trio.lowlevel.wait_readable(self._socket)
-            await trio.sleep(SETTLE)
-        try:
+            await trio.sleep(DEBOUNCE)
+        with contextlib.suppress(OSError):  # drained, or overrun
             while self._socket.recv(65536):
                 pass
-        except OSError:  # all read, or more than the kernel would keep: one looks anyway
-            pass
 
     def close(self) -> None:
         if self._socket is not None:

@@ -1,18 +1,16 @@
-"""Making room in full pieces of records: the cheap kinds go, and what delivery is computed from stays."""
+"""Shrinks a rotated segment of the record log to the records that the delivery analysis needs."""
 
 from __future__ import annotations
 
 import json
-import os
 import re
 from collections.abc import Generator, Iterable, Iterator
 from pathlib import Path
 
-from roamcast.node.host.files import create
+from roamcast.node.host.files import atomic_write
 from roamcast.node.schema import checksum
 
-STEP = 1 << 20  # bytes read at a time, so that the next sync does not wait for a whole piece
-# Who wanted what, what was published and delivered, the tree, the clocks, and what is known to be missing.
+STEP = 1 << 20  # bytes read at a time, so that the next sync does not wait for a whole segment
 ESSENTIAL_KINDS = frozenset(
     """node_started node_stopped subscribed unsubscribed advertised unadvertised published delivered undelivered
     link_gained link_lost tree_state clock machine_clock settings datagram_sent continued records_lost
@@ -24,21 +22,15 @@ _PREFIX = re.compile(
 _CARRIED = re.compile(rb'"carried":(\d+)')
 
 
-def compact(piece: Path, scratch: Path) -> Generator[None, None, None]:
+def compact(segment: Path) -> Generator[None, None, None]:
     """Rewrite a segment without its dispensable records, atomically. Yields after each STEP. Raises OSError."""
-    try:
-        with piece.open("rb") as source, create(scratch) as target:
-            pause_at = STEP
-            for line in _compacted(source):
-                target.write(line)
-                if source.tell() >= pause_at:
-                    pause_at += STEP
-                    yield
-            target.flush()
-            os.fsync(target.fileno())
-        scratch.replace(piece)
-    finally:
-        scratch.unlink(missing_ok=True)
+    with segment.open("rb") as source, atomic_write(segment) as target:
+        pause_at = STEP
+        for line in _compacted(source):
+            target.write(line)
+            if source.tell() >= pause_at:
+                pause_at += STEP
+                yield
 
 
 def _compacted(lines: Iterable[bytes]) -> Iterator[bytes]:

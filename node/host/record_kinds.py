@@ -1,11 +1,10 @@
-"""The records that a node's shell adds to those of its broker."""
+"""The records that the host adds to those of its broker."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 
-# record kinds that no input of a broker makes: the shell of a field node adds them (schema/records.toml)
-OF_THE_SHELL = {
+HOST_KINDS = {
     "clock",
     "machine_clock",
     "settings",
@@ -26,8 +25,8 @@ CLIENT_QUEUE_BYTES = "client_queue_bytes"
 
 
 def is_host_record(record: Mapping[str, object]) -> bool:
-    """Whether a record is one that no replay makes."""
-    return record.get("kind") in OF_THE_SHELL or (
+    """Return whether a record comes from the host, so that a journal replay does not reproduce it."""
+    return record.get("kind") in HOST_KINDS or (
         record.get("kind") == "limit_reached"
         and record.get("name") in (RECEIVE_QUEUE, CONTROL_CONNECTIONS, CLIENT_QUEUE_BYTES)
     )

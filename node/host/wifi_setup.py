@@ -1,8 +1,4 @@
-"""Radios of 802.11 in ad hoc and mesh mode: what `iw` says, and which commands set an interface up or down.
-
-Everything here is data: texts in, commands and sentences out; `roamcast radio` runs them. Event messages go one
-radio hop, so a mesh does not forward (mesh_fwding=0): the node is what routes.
-"""
+"""Plans the commands that put an 802.11 interface into ad hoc or mesh mode. `roamcast radio` runs them."""
 
 from __future__ import annotations
 
@@ -14,20 +10,13 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import NamedTuple
 
-from roamcast.node import schema
-
-MODES = {"ibss": "IBSS", "mesh": "mesh point"}  # what is asked for, as `iw phy` names it
-TYPES = {"ibss": "ibss", "mesh": "mp"}  # and as `iw dev ... set type` does
+MODES = {"ibss": "IBSS", "mesh": "mesh point"}  # as `iw phy` names them
+TYPES = {"ibss": "ibss", "mesh": "mp"}  # as `iw dev ... set type` names them
 NAME_BYTES = 32  # of an SSID or a mesh id
-# Frames of the host that are not the node's. If neither they nor the node's own answers are acknowledged, more would
-# hold up beacons long enough to end links.
-LOOKUPS, OTHERS = 12, 4  # a second: ARP and ICMPv6; all the rest
-AT_ONCE, WAITING = 2, 16  # of each
-WEIGHT = 10000  # bytes that are added to each, because htb counts bytes and the radio's repetitions cost per frame
 
 
 class WirelessError(Exception):
-    """The radio cannot be set up so; the text says why and what would do, in one sentence."""
+    """The radio cannot be set up as requested. The message gives the reason and the fix."""
 
 
 class Interface(NamedTuple):
@@ -42,7 +31,7 @@ class Interface(NamedTuple):
 
 
 class Channel(NamedTuple):
-    """One channel of a phy, and why it may not be used; empty when it may."""
+    """A channel of a radio. `forbidden` is the reason why it cannot be used, or empty."""
 
     number: int
     frequency: int  # MHz
@@ -50,14 +39,14 @@ class Channel(NamedTuple):
 
 
 class Phy(NamedTuple):
-    """What a radio can do, from `iw phy`."""
+    """A radio's capabilities, from `iw phy`."""
 
     modes: frozenset[str]
     channels: tuple[Channel, ...]
 
 
 class Step(NamedTuple):
-    """One command. `optional`: not every driver can do it, and it does no harm to go without."""
+    """A command and its purpose. An `optional` one may fail, because not every driver supports it."""
 
     command: tuple[str, ...]
     why: str
@@ -76,9 +65,9 @@ class Network:
     country: str | None = None  # regulatory domain to set first
 
 
-# ---- what iw says ------------------------------------------------------------------------------------
+# ---- parsing the output of iw
 def parse_interfaces(text: str) -> list[Interface]:
-    """The interfaces of `iw dev`, also those without a name (a P2P device), whose name is then empty."""
+    """Parse `iw dev`. A P2P device gets an empty name."""
     found, phy = [], 0
     for line in text.splitlines():
         words = line.split()
@@ -98,7 +87,7 @@ def parse_interfaces(text: str) -> list[Interface]:
 
 
 def parse_phy(text: str) -> Phy:
-    """Modes and channels of `iw phy NAME info`, of iw 4 to 6."""
+    """Parse `iw phy NAME info`, as printed by iw 4 to 6."""
     modes, channels, listing = set(), [], False
     for line in text.splitlines():
         if line.strip().endswith(":"):
@@ -121,33 +110,33 @@ def _forbidden(flags: str) -> str:
 
 
 def parse_country(text: str) -> str:
-    """The regulatory domain of `iw reg get`: two letters, 00 for the world's common part."""
+    """Return the regulatory domain from `iw reg get`; 00 is the world domain."""
     match = re.search(r"^country (\w\w):", text, re.MULTILINE)
     return match[1] if match else "00"
 
 
 def is_joined(mode: str, link: str, info: str) -> bool:
-    """Whether an interface is in its network, from `iw dev NAME link` and `iw dev NAME info`."""
+    """Return whether an interface has joined its network, given `iw dev NAME link` and `iw dev NAME info`."""
     if mode == "ibss":
         return link.startswith("Joined IBSS")
     return bool(re.search(r"^\s*channel \d+", info, re.MULTILINE))
 
 
-# ---- what cannot be ----------------------------------------------------------------------------------
+# ---- validation
 def find_interface(found: Sequence[Interface], name: str, others: Sequence[str]) -> Interface:
-    """The interface of this name. `others`: all interfaces of this host. Raises WirelessError."""
+    """Return the radio with this name. `others` lists all of the host's interfaces. Raises WirelessError."""
     for interface in found:
         if interface.name == name:
             return interface
     radios = ", ".join(i.name for i in found if i.name)
-    there = f"the radios here are {radios}" if radios else "this host has no radio that the kernel drives"
+    available = f"the radios here are {radios}" if radios else "this host has no radio that the kernel drives"
     if name in others:
-        raise WirelessError(f"{name} is no radio; {there}")
-    raise WirelessError(f"there is no interface {name}; {there}")
+        raise WirelessError(f"{name} is not a radio; {available}")
+    raise WirelessError(f"there is no interface {name}; {available}")
 
 
 def check(network: Network) -> None:
-    """The network by itself. Raises WirelessError."""
+    """Validate the settings that do not depend on the radio. Raises WirelessError."""
     if not 1 <= len(network.name.encode()) <= NAME_BYTES:
         raise WirelessError(
             f"the network's name {network.name!r} has {len(network.name.encode())} bytes; "
@@ -157,9 +146,9 @@ def check(network: Network) -> None:
         raise WirelessError(f"country {network.country!r}: expected two capital letters, such as DE or US")
     if network.bssid is not None:
         if network.mode != "ibss":
-            raise WirelessError("a mesh has no BSSID; leave it away")
-        whole = re.fullmatch("(?i)([0-9a-f]{2})(:[0-9a-f]{2}){5}", network.bssid)
-        if whole is None or int(whole[1], 16) & 3 != 2:
+            raise WirelessError("a mesh has no BSSID; leave it out")
+        match = re.fullmatch("(?i)([0-9a-f]{2})(:[0-9a-f]{2}){5}", network.bssid)
+        if match is None or int(match[1], 16) & 3 != 2:
             raise WirelessError(
                 f"BSSID {network.bssid}: an ad hoc cell needs a locally administered unicast address, such as "
                 "02:ca:fe:00:00:01"
@@ -176,12 +165,11 @@ def check(network: Network) -> None:
 
 
 def frequency(network: Network, radio: Phy, domain: str) -> int:
-    """MHz of the network's channel. Raises WirelessError when the radio or the regulatory domain forbids it, or
-    the radio lacks the mode."""
+    """Return the channel's frequency in MHz. Raises WirelessError if the mode or channel is unavailable."""
     if MODES[network.mode] not in radio.modes:
-        can = ", ".join(sorted(radio.modes)) or "not reported"
+        supported = ", ".join(sorted(radio.modes)) or "not reported"
         raise WirelessError(
-            f"this radio's driver does not support {MODES[network.mode]} mode (it supports: {can}); use another "
+            f"this radio's driver does not support {MODES[network.mode]} mode (it supports: {supported}); use another "
             "radio, for example a USB one"
         )
     channels: dict[int, Channel] = {}
@@ -205,7 +193,7 @@ def manager_conflict(
     supplicants: Sequence[Sequence[str]],
     sockets: Sequence[str],
 ) -> str | None:
-    """Who else manages the interface, and what would take it away from them; None for nobody.
+    """Return an error message if NetworkManager or wpa_supplicant controls the interface.
 
     `nmcli`: of `nmcli -t -f DEVICE,STATE device`. `supplicants`: command lines of running wpa_supplicants.
     `sockets`: names in /run/wpa_supplicant.
@@ -215,7 +203,9 @@ def manager_conflict(
     if states.get(name, "unmanaged") not in ("unmanaged", "unavailable"):
         return f"NetworkManager manages {name}; release it: nmcli device set {name} managed no"
     for words in supplicants:
-        given = [then if word == "-i" else word[2:] for word, then in pairwise([*words, ""]) if word[:2] == "-i"]
+        given = [
+            following if word == "-i" else word[2:] for word, following in pairwise([*words, ""]) if word[:2] == "-i"
+        ]
         if name in given:
             return (
                 f"wpa_supplicant holds {name}; stop it: systemctl disable --now wpa_supplicant@{name} wpa_supplicant "
@@ -223,157 +213,91 @@ def manager_conflict(
             )
     p2p = any(i.phy == interface.phy and i.type == "P2P-device" for i in found)
     if supplicants and (name in sockets or f"p2p-dev-{name}" in sockets or p2p):
-        what = f"a P2P device on the radio of {name}" if p2p or name not in sockets else name
-        return f"wpa_supplicant holds {what}, and the radio stays busy; stop it: systemctl disable --now wpa_supplicant"
+        held = f"a P2P device on the radio of {name}" if p2p or name not in sockets else name
+        return f"wpa_supplicant holds {held}, and the radio stays busy; stop it: systemctl disable --now wpa_supplicant"
     return None
 
 
-# ---- what is to do -----------------------------------------------------------------------------------
+# ---- commands
 def link_local(mac: str) -> str:
-    """The IPv4 link-local address (RFC 3927: 169.254.1.0 to 169.254.254.255) that a MAC address chooses: always
-    the same, and for ten radios two alike once in 1,445 times."""
+    """Derive an IPv4 link-local address (RFC 3927) from a MAC address. Ten hosts collide once in 1,445 times."""
     chosen = int.from_bytes(hashlib.blake2s(mac.lower().encode()).digest()[:4], "big") % (254 * 256)
     return str(ipaddress.IPv4Address("169.254.1.0") + chosen) + "/16"
 
 
 def eui64(mac: str) -> str:
-    """The IPv6 link-local address that the kernel makes of a MAC address (RFC 4291, appendix A)."""
+    """Return the IPv6 link-local address of a MAC address (RFC 4291, appendix A)."""
     own = bytes.fromhex(mac.replace(":", ""))
     identifier = bytes((own[0] ^ 2, *own[1:3], 0xFF, 0xFE, *own[3:]))
     return f"{ipaddress.IPv6Address(bytes.fromhex('fe80').ljust(8, bytes(1)) + identifier)}/64"
 
 
 def up(interface: Interface, network: Network, megahertz: int) -> list[Step]:
-    """The commands that bring the interface into the network, in order."""
+    """Return the commands that join the network, in order."""
     dev, type_ = interface.name, TYPES[network.mode]
     addresses = list(network.addresses)
     if not any(":" not in address for address in addresses):
         addresses.append(link_local(interface.address))
     steps = [
         Step(("ip", "link", "set", "dev", dev, "down"), "leave the current network"),
-        Step(("ip", "address", "flush", "dev", dev), "and the addresses of that"),
+        Step(("ip", "address", "flush", "dev", dev), "remove its addresses"),
         Step(("iw", "dev", dev, "set", "type", type_), f"{MODES[network.mode]} mode"),
-        Step(("ip", "link", "set", "dev", dev, "addrgenmode", "eui64"), "an IPv6 link-local address by itself", True),
-        # The kernel would first ask whether the address is taken, and give it up for good if a stranger says so.
-        Step(("ip", "address", "replace", eui64(interface.address), "dev", dev, "nodad"), "with no veto", True),
-        _heed_routers(dev, False),
-        *_heed_redirects(dev, False),
-        *_rates(dev),
+        Step(("ip", "link", "set", "dev", dev, "addrgenmode", "eui64"), "an IPv6 link-local address", True),
+        # Duplicate address detection delays the address, and one false reply would disable it permanently.
+        Step(("ip", "address", "replace", eui64(interface.address), "dev", dev, "nodad"), "usable at once", True),
+        *_accept_routers(dev, False),
         Step(("ip", "link", "set", "dev", dev, "up"), "switch it on"),
         Step(("iw", "dev", dev, "set", "power_save", "off"), "no sleep, which costs 100 ms a frame", True),
     ]
     if network.mode == "ibss":
         cell = (network.bssid,) if network.bssid else ()
-        steps.append(
-            Step(
-                ("iw", "dev", dev, "ibss", "join", network.name, str(megahertz), "fixed-freq", *cell),
-                "join the cell, or begin it",
-            )
-        )
+        join = ("iw", "dev", dev, "ibss", "join", network.name, str(megahertz), "fixed-freq", *cell)
+        steps.append(Step(join, "join or create the cell"))
     else:
-        steps.append(
-            Step(
-                ("iw", "dev", dev, "mesh", "join", network.name, "freq", str(megahertz), "mesh_fwding=0"),
-                "join the mesh; the node routes, not the mesh",
-            )
-        )
+        join = ("iw", "dev", dev, "mesh", "join", network.name, "freq", str(megahertz), "mesh_fwding=0")
+        steps.append(Step(join, "join the mesh; the node routes, not the mesh"))
     for address in addresses:
         broadcast = () if ":" in address else ("brd", "+")
         steps.append(Step(("ip", "address", "replace", address, *broadcast, "dev", dev), "its address"))
-    return steps + _pinned(dev, addresses)
+    return steps
 
 
-def _heed_routers(dev: str, heed: bool) -> Step:
-    """An ad hoc network has no router. One forged advertisement would give the host addresses and routes, and set the
-    timers of its address lookups for good."""
-    why = "routers count again" if heed else "no stranger poses as a router"
-    return Step(("sysctl", "-w", f"net/ipv6/conf/{dev}/accept_ra={heed:d}"), why, True)
-
-
-def _heed_redirects(dev: str, heed: bool) -> list[Step]:
-    """A forged redirect diverts unicasts for five minutes, also past a permanent ARP entry. IPv4 heeds it if the
-    interface or `all` says so. Other interfaces therefore keep their own setting, and `all` need not be put back."""
-    why = "redirects count again" if heed else "no stranger redirects unicasts"
-    places = [f"ipv4/conf/{dev}", f"ipv6/conf/{dev}", *([] if heed else ["ipv4/conf/all"])]
-    return [Step(("sysctl", "-w", f"net/{place}/accept_redirects={heed:d}"), why, True) for place in places]
-
-
-def _rates(dev: str) -> list[Step]:
-    """The kernel answers ARP, pings and TCP for anybody, and the radio repeats each answer that is not acknowledged. A
-    hundred a second leave the node no time. Only the last filter catches its datagrams, so they pass if the kernel
-    lacks htb or u32."""
-
-    def tc(what: str, rest: str, why: str) -> Step:
-        return Step(("tc", what, "replace", "dev", dev, *rest.split()), why, True)
-
-    steps = [
-        tc("qdisc", "root pfifo", "forget earlier rates"),
-        tc("qdisc", "root handle 1: htb", "rates, so that strangers cannot have the kernel block the radio"),
-    ]
-    for number, (rate, what) in enumerate(
-        ((LOOKUPS, "address lookups"), (OTHERS, "other frames, such as those of SSH,")), 1
-    ):
-        burst = AT_ONCE * WEIGHT
-        shape = f"rate {rate * WEIGHT}bps burst {burst} cburst {burst} overhead {WEIGHT} quantum {WEIGHT}"
-        steps.append(tc("class", f"parent 1: classid 1:{number} htb {shape}", f"{rate} {what} a second"))
-        steps.append(tc("qdisc", f"parent 1:{number} pfifo limit {WAITING}", "with a short queue"))
-    # A stranger chooses the first two bytes of an answer by mDNS, but its next bit is set. That of our version is not.
-    ours = f"match u32 0x{schema.header().magic.hex()}0000 0xffff8000 at"
-    filters = (
-        ("ip", f"match ip protocol 17 0xff {ours} 28", 0, "no rate for the node"),
-        ("ipv6", f"match ip6 protocol 17 0xff {ours} 48", 0, "nor over IPv6"),
-        ("arp", "match u32 0 0", 1, "ARP is a lookup"),
-        ("ipv6", "match ip6 protocol 58 0xff", 1, "and so is ICMPv6"),
-        ("all", "match u32 0 0", 2, "the rest are other frames"),
-    )
-    return steps + [
-        tc("filter", f"parent 1: prio {order} protocol {protocol} u32 {match} flowid 1:{number}", why)
-        for order, (protocol, match, number, why) in enumerate(filters, 1)
-    ]
-
-
-def _pinned(dev: str, addresses: Sequence[str]) -> list[Step]:
-    """Even a broadcast needs an entry in the kernel's table of neighbors. A stranger can keep that table full, with a
-    few hundred ARP requests a second, and the node would send no beacon. A permanent entry needs no place there."""
-    networks = [ipaddress.IPv4Interface(address).network for address in addresses if ":" not in address]
-    entries = {str(one.broadcast_address): "ff:ff:ff:ff:ff:ff" for one in networks if one.prefixlen < 31}
-    entries["ff02::1"] = "33:33:00:00:00:01"  # RFC 2464, section 7; optional, for a kernel without IPv6
-    why = "broadcasts, even if strangers fill the table of neighbors"
-    return [
-        Step(("ip", "neigh", "replace", to, "lladdr", mac, "dev", dev, "nud", "permanent"), why, ":" in to)
-        for to, mac in entries.items()
-    ]
+def _accept_routers(dev: str, accept: bool) -> list[Step]:
+    """An ad hoc network has no router, and one forged advertisement or redirect would last far beyond 60 s."""
+    names = [f"ipv6/conf/{dev}/accept_ra", f"ipv4/conf/{dev}/accept_redirects", f"ipv6/conf/{dev}/accept_redirects"]
+    if not accept:  # IPv4 ORs this with each interface's setting, so it need not be restored
+        names.append("ipv4/conf/all/accept_redirects")
+    purpose = "accept routers again" if accept else "ignore routers"
+    return [Step(("sysctl", "-w", f"net/{name}={accept:d}"), purpose, True) for name in names]
 
 
 def country_steps(network: Network) -> list[Step]:
-    """The command that sets the regulatory domain, which decides what comes after."""
+    """Return the command that sets the regulatory domain. It must run before the channel is checked."""
     return [Step(("iw", "reg", "set", network.country), "the rules of the country")] if network.country else []
 
 
 def down(interface: Interface) -> list[Step]:
-    """The commands that take the interface out of its network and leave it as systems expect it: managed, off."""
+    """Return the commands that leave the network and restore managed mode."""
     dev = interface.name
     leave = {"IBSS": "ibss", "mesh point": "mesh"}.get(interface.type)
     steps = [Step(("iw", "dev", dev, leave, "leave"), "leave the network", True)] if leave else []
     return [
         *steps,
-        Step(("tc", "qdisc", "delete", "dev", dev, "root"), "lift the rates", True),
         Step(("ip", "link", "set", "dev", dev, "down"), "switch it off"),
-        _heed_routers(dev, True),
-        *_heed_redirects(dev, True),
-        Step(("ip", "address", "flush", "dev", dev), "take its addresses"),
+        *_accept_routers(dev, True),
+        Step(("ip", "address", "flush", "dev", dev), "remove its addresses"),
         Step(("iw", "dev", dev, "set", "type", "managed"), "managed mode, for access points"),
     ]
 
 
-def explain(step: Step, said: str) -> str:
-    """One sentence for a command that failed with these words."""
-    command, said = " ".join(step.command), " ".join(said.split()) or "it says nothing"
-    cure = "fix that and start again"
-    if "RF-kill" in said or "-132" in said:
-        cure = "the radio is blocked: `rfkill unblock wifi`; Raspberry Pi OS blocks it until a country is set"
-    elif "(-16)" in said or "busy" in said.lower():
-        cure = "something else holds the radio, wpa_supplicant perhaps: `pgrep -a wpa_supplicant`, and stop it"
-    elif "(-95)" in said or "not supported" in said.lower():
-        cure = "its driver cannot do that; use another radio, for example a USB one"
-    return f"`{command}` failed ({said}); {cure}"
+def explain(step: Step, output: str) -> str:
+    """Return an error message for a command that failed with this output."""
+    command, output = " ".join(step.command), " ".join(output.split()) or "no output"
+    advice = "fix that and start again"
+    if "RF-kill" in output or "-132" in output:
+        advice = "the radio is blocked: `rfkill unblock wifi`; Raspberry Pi OS blocks it until a country is set"
+    elif "(-16)" in output or "busy" in output.lower():
+        advice = "something else holds the radio, wpa_supplicant perhaps: `pgrep -a wpa_supplicant`, and stop it"
+    elif "(-95)" in output or "not supported" in output.lower():
+        advice = "its driver cannot do that; use another radio, for example a USB one"
+    return f"`{command}` failed ({output}); {advice}"

@@ -1,17 +1,10 @@
-"""Roaming clients: hosts without a broker that attach to one over the radio and move on (docs/concepts/roaming.md).
+"""Roaming clients: hosts without a broker that attach to one by radio (docs/concepts/roaming.md).
 
-cugola-murphy-picco-mobile-environment, section 4 (JEDI's moveOut and moveIn), over subscription forwarding and a tree
-that changes; correctness is jaeger-self-managing-thesis, definition 5. Terms: a *device* is such a host, a *session* is
-a broker's state for one, and a *holder* is a broker that may still have events for one.
+Extends JEDI's moveOut and moveIn (cugola-murphy-picco-mobile-environment, section 4) to a tree that changes.
+Correctness is definition 5 of jaeger-self-managing-thesis. A *device* is such a host, and a *session* is a broker's
+state for one. A device's *previous brokers* may still buffer events for it; records call them holders.
 
-    device      the host's side: a core like `broker.Broker`, with clients and without a tree
-    uplink      a device's substitute for routing
-    beacons     which brokers it hears, and how well
-    question    whether its broker still answers
-    buffer      events waiting for a channel, limited in size and age
-    audit       whether it and its broker agree about its filters
-    session     a broker's state for one device
-    sessions    the broker's side: attaching, filters, publications, absence
-    handoff     messages between brokers: STOP, HANDED, FETCH
-    client      lets a program run its own device, over UDP
+    device side   device, broker_selection, uplink; client runs a device on a real interface
+    broker side   sessions, session, handoff
+    both sides    buffer, keepalive
 """

@@ -1,9 +1,7 @@
-"""Which brokers a device hears, and which of them it should be attached to.
+"""A device's choice of a broker, by the share of beacons received.
 
-cugola-murphy-picco-mobile-environment, section 4 leaves the choice to the client ("usually the closest one"). Radios
-behind a UDP socket tell no signal strength; what a device can measure is which of the beacons come, and that is
-what counts in the end. The choice has hysteresis, so that a device does not flap between two brokers: another one
-must be heard better by `roam_margin` for `roam_dwell` s on end; only a broker that is gone is left at once.
+cugola-murphy-picco-mobile-environment, section 4, leaves the choice to the client. Hysteresis prevents flapping:
+another broker must be better by `roam_margin` for `roam_dwell` seconds.
 """
 
 from __future__ import annotations
@@ -16,42 +14,37 @@ from roamcast.node.link.binding import Binding
 from roamcast.node.link.neighbor import Neighbor, clamp_interval
 from roamcast.node.types import NodeId, Peer
 
-BROKERS = 256  # heard and remembered
-WINDOW = 16  # beacons that count
-FIRM = 8  # beacon slots below which nobody counts as heard well enough to leave another for
-LATEST = 4
-BARRED_FIRST, BARRED_LAST = 2.0, 32.0  # s that a broker is not asked after it did not answer, or refused
+MAX_CANDIDATES = 256
+WINDOW = 16  # beacons that determine the quality
+MIN_SLOTS = 8  # a shorter history is padded with losses
+RECENT_WINDOW = 4
+MIN_BACKOFF, MAX_BACKOFF = 2.0, 32.0  # s for which a broker that refused or did not answer is avoided
 
 
-class Heard:
-    """One life of one broker, as far as its beacons go."""
-
-    __slots__ = ("barred_until", "beacon_at", "entry", "given_up_at", "pause", "slots")
+class Candidate:
+    """The beacon history of one incarnation of a broker."""
 
     def __init__(self, entry: Neighbor, now: float) -> None:
         self.entry = entry
         self.beacon_at = now
-        self.slots = 0  # beacons that could have come since the first
-        self.barred_until = -math.inf
-        self.pause = BARRED_FIRST
-        self.given_up_at = -math.inf  # when it had last been heard, when it was given up
+        self.slots = 0  # beacons sent since the first one received
+        self.avoid_until = -math.inf
+        self.backoff = MIN_BACKOFF
+        self.given_up_at = -math.inf  # its `heard_at` when the keepalive timed out
 
     @property
     def peer(self) -> Peer:
         return self.entry.peer
 
-    def quality(self, now: float) -> float:
-        """Share of its latest beacons that came; one that is overdue did not."""
+    def quality(self, now: float, window: int = WINDOW, min_slots: int = MIN_SLOTS) -> float:
+        """Return the share of the last `window` beacons that arrived. Overdue beacons count as lost."""
         overdue = min(max(int((now - self.beacon_at) / self.entry.interval - 0.25), 0), WINDOW)
-        slots = min(max(self.slots + overdue, FIRM), WINDOW)
-        return ((self.entry.beacons << overdue) & (1 << WINDOW) - 1).bit_count() / slots
+        slots = min(max(self.slots + overdue, min_slots), window)
+        return ((self.entry.beacons << overdue) & (1 << window) - 1).bit_count() / slots
 
-    def freshness(self, now: float) -> float:
-        """The same of the latest LATEST of them: who has just come into range is not behind who will soon be out of
-        it."""
-        overdue = min(max(int((now - self.beacon_at) / self.entry.interval - 0.25), 0), WINDOW)
-        slots = min(max(self.slots + overdue, 1), LATEST)
-        return ((self.entry.beacons << overdue) & (1 << LATEST) - 1).bit_count() / slots
+    def rank(self, now: float) -> tuple[float, float, int]:
+        """Return a sort key that favors a broker coming into range over one that is about to leave it."""
+        return self.quality(now, RECENT_WINDOW, 1), self.entry.first_heard_at, -self.peer.node
 
     def is_gone(self, now: float) -> bool:
         return now - self.entry.heard_at > self.entry.timeout or self.entry.heard_at == self.given_up_at
@@ -60,70 +53,73 @@ class Heard:
         return now - self.entry.heard_at >= 1.25 * self.entry.interval
 
 
-class Beacons:
-    """The brokers in range of a device."""
+class BrokerSelector:
+    """Tracks the brokers in range of a device."""
 
     def __init__(self, endpoint: Radio) -> None:
         self._endpoint = endpoint
         self._env, self._config = endpoint.env, endpoint.config
-        self._of: dict[NodeId, Heard] = {}
+        self._candidates: dict[NodeId, Candidate] = {}
         self._binding = Binding(endpoint, lambda entry: entry.beacons != 0)
         self._better_since: tuple[NodeId, float] | None = None
 
-    def heard(self, sender: Peer, counter: int, source: bytes) -> bool:
-        """Note a sound datagram; False if it is to be dropped: replayed, of a past life, of our own id, or from another
-        source than that of the living node that it names."""
+    def accept(self, sender: Peer, counter: int, source: bytes) -> bool:
+        """Note a datagram. Return False if it is a replay, or has a stale or conflicting identity."""
         if sender.node == self._endpoint.local.node:
             return False
-        known, now = self._of.get(sender.node), self._env.now()
-        if known is not None and known.peer == sender and (known.entry.source == source or self._endpoint.keyed):
-            return self._binding.accept(known.entry, counter)
-        fresh = Neighbor(sender, counter, now, self._config.hello_interval, source)
-        if known is not None and not self._binding.takes_over(fresh, known.entry):
+        candidate, now = self._candidates.get(sender.node), self._env.now()
+        if (
+            candidate is not None
+            and candidate.peer == sender
+            and (candidate.entry.source == source or self._endpoint.keyed)
+        ):
+            return self._binding.accept(candidate.entry, counter)
+        entry = Neighbor(sender, counter, now, self._config.hello_interval, source)
+        if candidate is not None and not self._binding.takes_over(entry, candidate.entry):
             return False
-        if known is None and len(self._of) >= BROKERS:
-            del self._of[min(self._of, key=lambda node: self._of[node].entry.heard_at)]
-        self._of[sender.node] = Heard(fresh, now)
+        if candidate is None and len(self._candidates) >= MAX_CANDIDATES:
+            del self._candidates[min(self._candidates, key=lambda node: self._candidates[node].entry.heard_at)]
+        self._candidates[sender.node] = Candidate(entry, now)
         return True
 
-    def hello(self, sender: Peer, hello: wire.Hello) -> None:
-        """A beacon of a broker from which `heard` took the datagram."""
-        if not self._binding.is_stale_hello(self._of[sender.node].entry, hello.sequence):
-            self._came(sender, hello.sequence, clamp_interval(hello.interval, self._config.hello_interval))
+    def on_hello(self, sender: Peer, hello: wire.Hello) -> None:
+        if not self._binding.is_stale_hello(self._candidates[sender.node].entry, hello.sequence):
+            self._count_beacon(sender, hello.sequence, clamp_interval(hello.interval, self._config.hello_interval))
 
-    def short(self, sender: Peer, message: wire.News | wire.Beat) -> None:
-        """Likewise."""
-        entry = self._of[sender.node].entry
+    def on_short_beacon(self, sender: Peer, message: wire.News | wire.Beat) -> None:
+        entry = self._candidates[sender.node].entry
         sequence = entry.expand_sequence(message.sequence, self._env.now())
         if sequence is not None:
-            self._came(sender, sequence, entry.interval)
+            self._count_beacon(sender, sequence, entry.interval)
 
-    def _came(self, sender: Peer, sequence: int, interval: float) -> None:
-        known = self._of[sender.node]
-        before = known.entry.sequence
-        known.slots += 1 if before is None else min(sequence - before, WINDOW)
-        known.entry.count_beacon(sequence, interval, self._config.hello_losses)
-        known.beacon_at = known.entry.beacon_at = self._env.now()
+    def _count_beacon(self, sender: Peer, sequence: int, interval: float) -> None:
+        candidate = self._candidates[sender.node]
+        before = candidate.entry.sequence
+        candidate.slots += 1 if before is None else min(sequence - before, WINDOW)
+        candidate.entry.count_beacon(sequence, interval, self._config.hello_losses)
+        candidate.beacon_at = candidate.entry.beacon_at = self._env.now()
 
-    def life_of(self, node: NodeId) -> Peer | None:
-        """The life of a broker that is heard now; None if none is."""
-        known = self._of.get(node)
-        return None if known is None or known.is_gone(self._env.now()) else known.peer
+    def incarnation(self, node: NodeId) -> Peer | None:
+        """Return the broker's current incarnation, or None if it is out of range."""
+        candidate = self._candidates.get(node)
+        return None if candidate is None or candidate.is_gone(self._env.now()) else candidate.peer
 
-    def best(self, but: NodeId | None = None) -> Peer | None:
-        """Whom to ask when attached to nobody: who is heard best of late, of equals who came into range last."""
+    def best(self, exclude: NodeId | None = None) -> Peer | None:
+        """Return the broker that a detached device should try, if any."""
         now = self._env.now()
-        fit = [one for one in self._of.values() if one.peer.node != but and self._is_fit(one, now)]
-        best = max(fit, key=lambda one: (one.freshness(now), one.entry.first_heard_at, -one.peer.node), default=None)
+        eligible = [
+            other for other in self._candidates.values() if other.peer.node != exclude and self._is_eligible(other, now)
+        ]
+        best = max(eligible, key=lambda other: other.rank(now), default=None)
         return None if best is None else best.peer
 
     def better(self, than: NodeId) -> Peer | None:
-        """Whom to move to while attached; None to stay."""
-        now, current = self._env.now(), self._of.get(than)
-        least = (current.quality(now) if current is not None else 0.0) + self._config.roam_margin
-        others = (one for one in self._of.values() if one.peer.node != than)
-        fit = [one for one in others if self._is_fit(one, now) and one.quality(now) >= least]
-        best = max(fit, key=lambda one: (one.quality(now), -one.peer.node), default=None)
+        """Return a broker that is worth moving to, or None to stay."""
+        now, current = self._env.now(), self._candidates.get(than)
+        threshold = (current.quality(now) if current is not None else 0.0) + self._config.roam_margin
+        others = (other for other in self._candidates.values() if other.peer.node != than)
+        eligible = [other for other in others if self._is_eligible(other, now) and other.quality(now) >= threshold]
+        best = max(eligible, key=lambda other: (other.quality(now), -other.peer.node), default=None)
         if best is None:
             self._better_since = None
             return None
@@ -135,41 +131,37 @@ class Beacons:
         return best.peer
 
     def is_suspected(self, node: NodeId) -> bool:
-        """Silent for a beacon and the jitter of the next: it should be asked whether it is there."""
-        known = self._of.get(node)
-        return known is None or known.is_suspected(self._env.now())
+        """Return whether the broker's beacon is overdue."""
+        candidate = self._candidates.get(node)
+        return candidate is None or candidate.is_suspected(self._env.now())
 
-    def odds(self, node: NodeId, tries: int) -> float:
-        """Probability that a broker in range is as silent as this one, and that so many questions got no answer."""
-        known = self._of.get(node)
-        if known is None:
+    def silence_probability(self, node: NodeId, tries: int) -> float:
+        """Return the probability that a broker in range stays silent this long and misses `tries` probes."""
+        candidate = self._candidates.get(node)
+        if candidate is None:
             return 0.0
-        entry = known.entry
+        entry = candidate.entry
         missed = max(int((self._env.now() - entry.heard_at) / entry.interval - 0.25), 0)
         return entry.loss**missed * (1 - (1 - entry.loss) ** 2) ** tries
 
     def give_up(self, node: NodeId) -> None:
-        """It does not answer: if it is silent, it is gone until it is heard again; if not, it does not hear us."""
-        known = self._of.get(node)
-        if known is not None and known.is_suspected(self._env.now()):
-            known.given_up_at = known.entry.heard_at
+        """Avoid an unresponsive broker: until it is heard again, or with backoff if the link is one-way."""
+        candidate = self._candidates.get(node)
+        if candidate is not None and candidate.is_suspected(self._env.now()):
+            candidate.given_up_at = candidate.entry.heard_at
         else:
-            self.bar(node)
+            self.back_off(node)
 
-    def bar(self, node: NodeId) -> None:
-        """It did not answer, or refused: ask others for a while, ever longer."""
-        known = self._of.get(node)
-        if known is not None:
-            known.barred_until = self._env.now() + known.pause
-            known.pause = min(2 * known.pause, BARRED_LAST)
+    def back_off(self, node: NodeId) -> None:
+        """Avoid the broker for a time that doubles with each failure."""
+        if candidate := self._candidates.get(node):
+            candidate.avoid_until = self._env.now() + candidate.backoff
+            candidate.backoff = min(2 * candidate.backoff, MAX_BACKOFF)
 
-    def serves(self, node: NodeId) -> None:
-        """It answered."""
-        known = self._of.get(node)
-        if known is not None:
-            known.pause = BARRED_FIRST
+    def reset_backoff(self, node: NodeId) -> None:
+        if candidate := self._candidates.get(node):
+            candidate.backoff = MIN_BACKOFF
 
-    def _is_fit(self, one: Heard, now: float) -> bool:
-        """Heard often enough of late to be asked."""
-        recent = one.entry.beacons & (1 << self._config.hello_window) - 1
-        return recent.bit_count() >= self._config.hello_up and not one.is_gone(now) and now >= one.barred_until
+    def _is_eligible(self, other: Candidate, now: float) -> bool:
+        recent = other.entry.beacons & (1 << self._config.hello_window) - 1
+        return recent.bit_count() >= self._config.hello_up and not other.is_gone(now) and now >= other.avoid_until

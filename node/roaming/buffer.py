@@ -1,8 +1,7 @@
-"""Events that wait for a channel to take them, and those in it that are not acknowledged: in order, bounded.
+"""A send buffer for events, bounded in bytes and age.
 
-cugola-murphy-picco-mobile-environment, section 4 (the messages addressed to a client that is away). Of both ends: a
-broker's for one device, a device's for what it publishes. The policy: what does not fit drops the oldest event
-that is not on the air, and what has waited longer than `age` is dropped. Whoever owns a buffer records that.
+A broker has one for each device (cugola-murphy-picco-mobile-environment, section 4), and a device has one for its
+publications. On overflow, the oldest event that is not in flight is dropped.
 """
 
 from __future__ import annotations
@@ -16,12 +15,11 @@ from roamcast.node.environment import Runtime
 from roamcast.node.types import NodeId
 from roamcast.node.wire.events import BufferedEvent, record_fields, version_of
 
-ON_THE_AIR = 16384  # bytes handed to a channel and not acknowledged, before more are
-ROOM = 1024  # bytes that whatever carries an event may add to it
-LARGEST = wire.MAX_MESSAGE - ROOM  # bytes of an event that can be carried
+WINDOW_BYTES = 16384  # sending pauses while this many are unacknowledged
+MAX_EVENT_BYTES = wire.MAX_MESSAGE - 1024  # the rest is for the enclosing message
 MIN_ENTRY_BYTES = 64  # a smaller event counts as this many, so that the byte limit also bounds the entries
 
-Dropped = Callable[[list["Entry"], str], object]  # told of the events that are dropped, and why: bytes, age
+DropCallback = Callable[[list["Entry"], str], object]  # receives the dropped entries and the reason: bytes or age
 
 
 class Entry:
@@ -29,10 +27,10 @@ class Entry:
 
     __slots__ = ("_encoded", "published_at", "end", "late", "serial", "since", "version")
 
-    def __init__(self, held: BufferedEvent, since: float = 0.0, late: bool = False) -> None:
-        self._encoded = wire.encode_message(held.event)
-        self.version = version_of(held.event)
-        self.published_at = held.published_at
+    def __init__(self, buffered: BufferedEvent, since: float = 0.0, late: bool = False) -> None:
+        self._encoded = wire.encode_message(buffered.event)
+        self.version = version_of(buffered.event)
+        self.published_at = buffered.published_at
         self.since = since  # s, when it entered the buffer
         self.late = late  # later events of its publisher may have been delivered already
         self.serial = 0  # of its transmission; 0 until it is sent
@@ -50,70 +48,62 @@ class Entry:
         return event
 
     @property
-    def held(self) -> BufferedEvent:
+    def buffered(self) -> BufferedEvent:
         return BufferedEvent(self.event, self.published_at)
 
 
 class Buffer:
-    """A queue whose first entries are on the air, and the rest not."""
+    """A FIFO queue whose first entries are in flight."""
 
-    def __init__(self, most: int, age: float, dropped: Dropped) -> None:
-        """`most` in bytes, `age` in s."""
-        self._most = most
-        self._age = age
-        self._dropped = dropped
+    def __init__(self, max_bytes: int, max_age: float, on_drop: DropCallback) -> None:
+        """`max_age` is in seconds."""
+        self._max_bytes = max_bytes
+        self._max_age = max_age
+        self._on_drop = on_drop
         self._entries: deque[Entry] = deque()
-        self._sent = 0  # entries on the air
+        self._sent = 0  # number of entries in flight
         self.bytes = 0
-        self.bytes_on_the_air = 0
+        self.bytes_in_flight = 0
 
     def __len__(self) -> int:
         return len(self._entries)
 
-    def events(self) -> list[BufferedEvent]:
-        return [entry.held for entry in self._entries]
-
-    def add(self, held: BufferedEvent, now: float, late: bool = False) -> None:
+    def add(self, buffered: BufferedEvent, now: float, late: bool = False) -> None:
         """Append the event, and drop the oldest unsent ones until the buffer fits its limit."""
-        self._append(Entry(held, now, late))
+        self._append(Entry(buffered, now, late))
 
     def expire(self, now: float) -> None:
         """Drop the unsent events that have reached the age limit."""
-        while self._sent < len(self._entries) and now - self._entries[self._sent].since >= self._age:
+        while self._sent < len(self._entries) and now - self._entries[self._sent].since >= self._max_age:
             self._drop_oldest("age")
 
-    @property
-    def is_full(self) -> bool:
-        """Whether there is no more room on the air."""
-        return self.bytes_on_the_air >= ON_THE_AIR
-
     def next(self) -> Entry | None:
-        """The first entry that is not on the air, while there is room for it there."""
-        if self._sent == len(self._entries) or self.is_full:
+        """Return the first unsent entry, or None if there is none or the window is full."""
+        if self._sent == len(self._entries) or self.bytes_in_flight >= WINDOW_BYTES:
             return None
         return self._entries[self._sent]
 
     def sent(self, serial: int, end: int) -> None:
-        """The entry that `next` gave is on the air."""
+        """Mark the entry from `next` as in flight."""
         entry = self._entries[self._sent]
         entry.serial, entry.end = serial, end
         self._sent += 1
-        self.bytes_on_the_air += entry.size
+        self.bytes_in_flight += entry.size
 
     def acknowledged(self, position: int) -> None:
-        """The far end has all that the channel carried up to this position."""
+        """Remove the entries that the channel has delivered, up to `position`."""
         while self._sent and self._entries[0].end <= position:
             self._sent -= 1
             entry = self._entries.popleft()
             self.bytes -= entry.size
-            self.bytes_on_the_air -= entry.size
+            self.bytes_in_flight -= entry.size
 
     def rewind(self) -> None:
-        """The channel has ended: nothing is on the air, and whether the last ones came is not known."""
-        self._sent = self.bytes_on_the_air = 0
+        """Mark all entries as unsent, after the channel has closed."""
+        self._sent = self.bytes_in_flight = 0
 
     def trim(self, serial: int) -> None:
-        """The far end had all up to this number of those that were sent; later numbers are void."""
+        """Remove the entries that the peer has received, up to `serial`, and mark the rest as unsent."""
         self.rewind()
         kept: deque[Entry] = deque()
         for entry in self._entries:
@@ -139,19 +129,19 @@ class Buffer:
         return len(entries) - len(unique)
 
     def clear(self) -> list[Entry]:
-        """Take everything out."""
+        """Remove and return all entries."""
         entries = list(self._entries)
         self._entries.clear()
-        self.bytes = self.bytes_on_the_air = self._sent = 0
+        self.bytes = self.bytes_in_flight = self._sent = 0
         return entries
 
     def _append(self, entry: Entry) -> None:
-        if entry.size > LARGEST:
-            self._dropped([entry], "bytes")
+        if entry.size > MAX_EVENT_BYTES:
+            self._on_drop([entry], "bytes")
             return
         self._entries.append(entry)
         self.bytes += entry.size
-        while self.bytes > self._most:
+        while self.bytes > self._max_bytes:
             self._drop_oldest("bytes")
 
     def _drop_oldest(self, reason: str) -> None:
@@ -159,7 +149,7 @@ class Buffer:
         entry = self._entries[self._sent]
         del self._entries[self._sent]
         self.bytes -= entry.size
-        self._dropped([entry], reason)
+        self._on_drop([entry], reason)
 
 
 def _in_publisher_order(entries: list[Entry]) -> list[Entry]:
@@ -168,8 +158,8 @@ def _in_publisher_order(entries: list[Entry]) -> list[Entry]:
     by_source: defaultdict[NodeId, list[Entry]] = defaultdict(list)
     for source, entry in zip(sources, entries, strict=True):
         by_source[source].append(entry)
-    for own in by_source.values():
-        own.sort(key=attrgetter("version"), reverse=True)
+    for group in by_source.values():
+        group.sort(key=attrgetter("version"), reverse=True)
     return [by_source[source].pop() for source in sources]
 
 

@@ -8,7 +8,7 @@
 
 cugola-murphy-picco-mobile-environment, section 4. It attaches to the broker that it hears best and moves on by itself
 (docs/concepts/roaming.md). No call waits for a broker: subscriptions and events are queued until one is in range. The
-device runs in its own thread over `node.shell.radio`; programs may call it from any other thread.
+device runs in its own thread; programs may call it from any other thread.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ import queue
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import ExitStack, suppress
 from dataclasses import asdict
 from functools import partial
 from pathlib import Path
@@ -33,22 +34,23 @@ from roamcast.node.auth.signing import SigningKeys
 from roamcast.node.client import MAX_QUEUED_EVENTS, POLL_INTERVAL, ClientError, Received, as_payload, report_denied
 from roamcast.node.config import NodeConfig
 from roamcast.node.filters import FilterError
-from roamcast.node.host import DaemonError, daemon, keyfile
+from roamcast.node.host import DaemonError, keyfile
 from roamcast.node.host import roster as rosters
+from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.epoch import next_epoch, random_epoch
-from roamcast.node.host.locks import FileLock
+from roamcast.node.host.files import lock_files
 from roamcast.node.host.logs import FieldRecordLog
-from roamcast.node.host.settings import Settings, path_error, value_error
+from roamcast.node.host.settings import MEGABYTE, Settings, path_error, value_error
 from roamcast.node.host.udp import UdpTransport
-from roamcast.node.local_clients import ClientError as Refused
+from roamcast.node.local_clients import ClientError as RequestError
 from roamcast.node.roaming.device import TOKEN_BYTES, Device
-from roamcast.node.schema.config_warnings import check
+from roamcast.node.schema import config_warnings
 from roamcast.node.schema.plugins import PluginError
 from roamcast.node.types import NodeId
 from roamcast.node.wire.events import id_of
 
 T = TypeVar("T")
-NAME = "app"  # of the one client of this device, in its records
+CLIENT_NAME = "app"  # of the one client of this device, in its records
 _LOG = logging.getLogger("roamcast")
 
 
@@ -56,7 +58,7 @@ class RoamingClient:
     """A device and its only client. Its methods raise ClientError.
 
     `id` identifies it in the network; `lost` counts the events that it dropped because they were read too slowly.
-    `denied` lists the subscriptions that a broker had no room for; each also logs a warning.
+    `denied` lists the subscriptions that exceeded a broker's capacity; each also logs a warning.
     """
 
     def __init__(
@@ -78,8 +80,8 @@ class RoamingClient:
         `id` must be unique among all devices and nodes; it is random by default. `config` is the network's
         configuration, needed for its beacons and secret. `keys` is the network's key file, in place of a secret.
         `state` is a file that stores the epoch and the session token, so that a restarted program is the same
-        device. `records` is a file for the device's records (JSON Lines). With `config.signatures`, give `id`,
-        and the files `signing_key` and `roster` from `roamcast key sign`.
+        device. `records` is a file for the device's records (JSON Lines), rotated within a node's default disk budget.
+        With `config.signatures`, give `id`, and the files `signing_key` and `roster` from `roamcast key sign`.
         """
         if interface is not None and address is not None:
             raise ClientError("address: found together with interface; give only one of the two")
@@ -87,13 +89,13 @@ class RoamingClient:
             raise ClientError("state belongs to one device: give its id, too")
         paths = {"keys": keys, "state": state, "records": records, "signing_key": signing_key, "roster": roster}
         given = {"id": id, "interface": interface, "address": address, "port": port, **paths}
-        if wrong := value_error(given) or path_error(given):
-            raise ClientError(f"{wrong[0]}: found {wrong[1]}; it takes {wrong[2]}")
-        _check(config := config or NodeConfig())
+        if problem := value_error(given) or path_error(given):
+            raise ClientError(f"{problem[0]}: found {problem[1]}; it takes {problem[2]}")
+        _check_config(config := config or NodeConfig())
         if keys is not None and config.secret:
             raise ClientError("keys: found together with config.secret; give only one of the two")
         try:
-            ring = None if keys is None else keyfile.read(Path(keys))
+            keyring = None if keys is None else keyfile.read(Path(keys))
         except keyfile.KeyFileError as error:
             raise ClientError(str(error)) from None
         self.id: NodeId = SystemRandom().randrange(2**31, 2**32) if id is None else id
@@ -106,106 +108,103 @@ class RoamingClient:
             address,
             port=port,
             config=config,
-            keys=ring,
-            signing=_signing(id, config, ring is not None, signing_key, roster),
+            keys=keyring,
+            signing=_load_signing(id, config, keyring is not None, signing_key, roster),
             records=None if records is None else Path(records),
         )
-        self._up = threading.Event()
+        self._started = threading.Event()
         self._failure: BaseException | None = None
-        self._locks: list[FileLock] = []
+        self._resources = ExitStack()
         try:
             state = None if state is None else Path(state)
-            self._locks = daemon.lock_files({"records": self._settings.records, "state": state})
-            self._epoch, self._session_token = _identity(self.id, state)
+            self._resources.enter_context(lock_files({"records": self._settings.records, "state": state}))
+            self._epoch, self._session_token = _load_identity(self.id, state)
             if self._settings.keyed:
                 self._epoch = random_epoch()
-            self._radio = UdpTransport(self._settings)
+            self._transport = UdpTransport(self._settings)
+            self._resources.callback(self._transport.close)
         except (DaemonError, OSError) as error:
-            self._release()
+            self._resources.close()
             raise ClientError(str(error)) from None
-        self._radio.warn()
+        self._transport.warn()
         self._thread = threading.Thread(target=self._run, name=f"device {self.id}", daemon=True)
         self._thread.start()
-        self._up.wait()
-        self._alive()
+        self._started.wait()
+        self._raise_if_failed()
 
-    # ---- what programs call -------------------------------------------------------------------------
     def subscribe(self, filter: str) -> str:
         """Receive each event that matches `filter` once. Returns the filter's normal form.
 
         Events arrive after the subscription has reached their publishers. It goes to the broker when the device is
         attached, and spreads from there hop by hop.
         """
-        return str(self._do(lambda: self._device.subscribe(NAME, filter)))
+        return str(self._call(lambda: self._device.subscribe(CLIENT_NAME, filter)))
 
     def unsubscribe(self, filter: str) -> None:
-        self._do(lambda: self._device.unsubscribe(NAME, filter))
+        self._call(lambda: self._device.unsubscribe(CLIENT_NAME, filter))
 
     def publish(self, attributes: Mapping[str, object], payload: bytes = b"") -> str:
-        """Publish an event; returns its id. It goes out when a broker serves this device; its record has been passed to
-        the operating system when this returns."""
+        """Publish an event and return its id. The event is buffered until a broker serves this device."""
         payload = as_payload(payload)
 
-        def published() -> str:
-            name = self._device.publish(NAME, attributes, payload)
-            self._port.records.flush()
+        def publish_and_flush() -> str:
+            name = self._device.publish(CLIENT_NAME, attributes, payload)
+            self._env.records.flush()
             return str(name)
 
-        return self._do(published)
+        return self._call(publish_and_flush)
 
     def receive(self, timeout: float | None = None) -> Received | None:
-        """The next event, or None if none arrives within `timeout` s (None: wait forever)."""
+        """Return the next event, or None if none arrives within `timeout` seconds (default: wait forever)."""
         deadline = math.inf if timeout is None else time.monotonic() + timeout
-        while True:
-            left = deadline - time.monotonic()
+        while True:  # in short waits, so that signal handlers run
+            remaining = deadline - time.monotonic()
             try:
-                event = self._events.get(timeout=min(max(left, 0.0), POLL_INTERVAL))
+                event = self._events.get(timeout=min(max(remaining, 0.0), POLL_INTERVAL))
                 break
             except queue.Empty:
-                if left <= POLL_INTERVAL:
-                    self._alive()
+                if remaining <= POLL_INTERVAL:
+                    self._raise_if_failed()
                     return None
         if event is None:
-            self._events.put(None)  # for whoever asks again
-            self._alive()
+            self._events.put(None)  # for the next caller
+            self._raise_if_failed()
             raise ClientError("the client is closed")
         return event
 
     def __iter__(self) -> Iterator[Received]:
-        """Events as they arrive, until the client is closed."""
+        """Yield events as they arrive, until the client is closed."""
         while True:
             try:
                 event = self.receive()
             except ClientError:
-                self._alive()
+                self._raise_if_failed()
                 return
             if event is not None:
                 yield event
 
     def detach(self) -> None:
         """Announce that the device is leaving. Its broker buffers events until the device attaches again."""
-        self._do(self._device.move_out)
+        self._call(self._device.move_out)
 
     def attach(self) -> None:
         """Attach again after `detach`, to the broker heard best. Without `detach` a client attaches by itself."""
-        self._do(self._device.move_in)
+        self._call(self._device.move_in)
 
     @property
     def broker(self) -> NodeId | None:
         """The broker that the device is attached to, or None."""
-        return self._do(lambda: self._device.broker)
+        return self._call(lambda: self._device.broker)
 
     @property
     def unsent(self) -> int:
-        """Events published that no broker is known to have."""
-        return self._do(lambda: self._device.unsent)
+        """The number of publications that no broker has acknowledged."""
+        return self._call(lambda: self._device.unsent)
 
     def close(self) -> None:
         """Leave for good: the broker forgets the device and its buffered events. `unsent` events log a warning."""
-        try:
-            self._do(self._ending.cancel)
-        except ClientError:
-            pass  # it is over already
+        with suppress(ClientError):  # already closed
+            self._call(self._cancel_scope.cancel)
         self._thread.join()
 
     def __enter__(self) -> Self:
@@ -214,114 +213,95 @@ class RoamingClient:
     def __exit__(self, *failure: object) -> None:
         self.close()
 
-    # ---- the device's thread ------------------------------------------------------------------------------
+    # ---- the device's thread
     def _run(self) -> None:
         try:
-            trio.run(self._live)
+            trio.run(self._main)
         except BaseException as error:
             self._failure = error
         finally:
-            self._radio.close()
-            self._release()
-            self._up.set()
+            self._resources.close()
+            self._started.set()
             try:
                 self._events.put_nowait(None)
             except queue.Full:
                 self._events.get_nowait()
                 self._events.put_nowait(None)
 
-    async def _live(self) -> None:
-        records = FieldRecordLog(self._settings.records, self.id, None, None)  # for their rates
-        port = daemon.HostEnvironment(self._settings, self._radio, self._epoch, records)
-        self._port, self._radio.record = port, port.record
-        self._device = Device(
-            self.id,
-            self._epoch,
-            self._settings.config,
-            port,
-            token=self._session_token,
-            keys=self._settings.keys,
-            signing=self._settings.signing,
-        )
-        self._device.on_denied = lambda _, wanted: report_denied(self.denied, str(wanted))
-        self._token = trio.lowlevel.current_trio_token()
-        port.tick()
+    async def _main(self) -> None:
+        settings = self._settings
+        records = FieldRecordLog(settings.records, self.id, settings.disk * MEGABYTE, None)
+        self._env = env = HostEnvironment(settings, self._transport, self._epoch, records)
+        self._transport.record = env.record
+        token, keys, signing = self._session_token, settings.keys, settings.signing
+        self._device = Device(self.id, self._epoch, settings.config, env, token=token, keys=keys, signing=signing)
+        self._device.on_denied = lambda _, subscription: report_denied(self.denied, str(subscription))
+        self._trio_token = trio.lowlevel.current_trio_token()
+        env.tick()
         self._device.start()
-        self._device.attach(NAME, self._deliver, partial(self._deliver, recovered=True))
+        self._device.attach(CLIENT_NAME, self._deliver, partial(self._deliver, recovered=True))
         async with trio.open_nursery() as nursery:
-            self._ending = nursery.cancel_scope
-            nursery.start_soon(port.run_timers)
-            nursery.start_soon(port.hear, self._device)
-            nursery.start_soon(port.keep_records)
-            nursery.start_soon(port.watch_clock)
-            nursery.start_soon(self._radio.follow, port.tick)
-            self._up.set()
-        port.tick()
+            self._cancel_scope = nursery.cancel_scope
+            nursery.start_soon(env.run_timers)
+            nursery.start_soon(env.receive_datagrams, self._device)
+            nursery.start_soon(env.commit_records)
+            nursery.start_soon(env.watch_clock)
+            nursery.start_soon(self._transport.follow, env.tick)
+            self._started.set()
+        env.tick()
         if unsent := self._device.unsent:
             _LOG.warning("closed with %d events that no broker is known to have; wait until `unsent` is 0", unsent)
         self._device.stop()
-        port.records.close()
-
-    def _release(self) -> None:
-        for lock in self._locks:
-            lock.release()
+        env.records.close()
 
     def _deliver(self, event: wire.Event, recovered: bool = False) -> bool:
+        content = dict(event.attributes), event.payload
         try:
-            self._events.put_nowait(
-                Received(
-                    str(id_of(event)),
-                    dict(event.attributes),
-                    event.payload,
-                    event.hop_count,
-                    event.published,
-                    recovered,
-                )
-            )
+            self._events.put_nowait(Received(str(id_of(event)), *content, event.hop_count, event.published, recovered))
         except queue.Full:
             self.lost += 1
             return False
         return True
 
-    def _do(self, what: Callable[[], T]) -> T:
-        """One input of the device, in its thread."""
+    def _call(self, action: Callable[[], T]) -> T:
+        """Run `action` in the device's thread, as one input."""
 
-        def input_() -> T:
-            self._port.tick()
-            return what()
+        def run() -> T:
+            self._env.tick()
+            return action()
 
-        self._alive()
+        self._raise_if_failed()
         try:
-            return trio.from_thread.run_sync(input_, trio_token=self._token)
-        except (Refused, FilterError) as error:
+            return trio.from_thread.run_sync(run, trio_token=self._trio_token)
+        except (RequestError, FilterError) as error:
             raise ClientError(str(error)) from None
         except trio.RunFinishedError:
-            self._alive()
+            self._raise_if_failed()
             raise ClientError("the client is closed") from None
 
-    def _alive(self) -> None:
+    def _raise_if_failed(self) -> None:
         if self._failure is not None:
             raise ClientError(f"the device has failed: {self._failure}") from self._failure
 
 
-def _check(config: NodeConfig) -> None:
-    """Judge a configuration as a node's file is judged. Raises ClientError, and logs doubts."""
-    for key, found, cure in config.errors():
-        raise ClientError(f"config.{key}: found {found}; it takes {cure}")
+def _check_config(config: NodeConfig) -> None:
+    """Validate a configuration as for a node. Raises ClientError, and logs warnings."""
+    for key, found, expected in config.errors():
+        raise ClientError(f"config.{key}: found {found}; it takes {expected}")
     for key, needed in (("advertisements", "off"), ("tree", "maodv")):
         if (value := getattr(config, key)) != needed:
             found = f'{key} = "{value}", with which brokers serve no roaming clients'
             raise ClientError(f'config: found {found}; use "{needed}" everywhere')
-    for key, told in check(asdict(config), roaming=True):
-        _LOG.warning("config.%s: %s", key, told)
+    for key, warning in config_warnings.check(asdict(config), roaming=True):
+        _LOG.warning("config.%s: %s", key, warning)
 
 
-def _signing(
+def _load_signing(
     device: NodeId | None, config: NodeConfig, keyed: bool, key: str | Path | None, roster: str | Path | None
 ) -> SigningKeys | None:
-    """The device's signing key and roster, if it signs. Raises ClientError."""
-    if wrong := rosters.settings_error(config.signatures, keyed or bool(config.secret), key, roster):
-        raise ClientError(wrong)
+    """Return the signing key and roster, or None without signatures. Raises ClientError."""
+    if problem := rosters.settings_error(config.signatures, keyed or bool(config.secret), key, roster):
+        raise ClientError(problem)
     if key is None or roster is None:
         return None
     if device is None:
@@ -332,7 +312,7 @@ def _signing(
         raise ClientError(str(error)) from None
 
 
-def _identity(node: NodeId, state: Path | None) -> tuple[int, bytes]:
+def _load_identity(node: NodeId, state: Path | None) -> tuple[int, bytes]:
     """Return the epoch and the session token: new ones, or the next epoch and the stored token."""
     if state is None:
         return max(int(time.time()), 1), os.urandom(TOKEN_BYTES)

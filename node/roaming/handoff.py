@@ -1,20 +1,24 @@
-"""Brokers among themselves: a new broker stops the old ones of a device and fetches what they hold.
+"""The handoff: a device's new broker B2 fetches the events that a previous broker B1 has buffered.
 
-cugola-murphy-picco-mobile-environment, section 4 (JEDI's moveIn): "B2 re-propagates the subscriptions, buffers what
-they bring, asks B1 to stop buffering, to remove the subscriptions and to forward the buffered messages". STOP goes
-along the tree in its channels, behind the subscriptions that it fences; so do the answers, back along the route that it
-took. What follows from that for order and loss is in docs/concepts/roaming.md. The way to a former broker follows from
-where both are in the tree; the device was told so by the one and tells the other. STOP goes through the whole tree
-where that is not known, has changed, or nothing has come back.
+JEDI's moveIn (cugola-murphy-picco-mobile-environment, section 4):
 
-A former broker keeps what it holds until the new one has all of it (FETCH behind the last), so a device that
-moves on in the midst of it finds everything at one of the two. Both ends of every step are repeated by the new
-broker's STOP, which each holder answers from the beginning; nothing here fails a tree link.
+    1. B2 propagates the subscriptions, and buffers the events they bring   Sessions._on_want
+    2. B2 asks B1 to stop (STOP)                                            begin, _send_stop
+    3. B1 stops buffering and removes the subscriptions                     _stop_session
+    4. B1 forwards its buffer in batches (HANDED, FETCH)                    _send_batch, _accept_batch
+    5. B2 merges both buffers and serves the device                         _settle, _finish
+
+STOP follows the subscriptions through the tree's FIFO channels, so every event reaches at least one buffer. It takes
+the tree path to B1, and is flooded if that path is unknown, broken or silent. Replies take the reverse route.
+
+B1 keeps its events until a final FETCH confirms them, so a device can move on during a handoff. B2 recovers from any
+lost message by repeating STOP.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Protocol
 
 from roamcast.node import wire
@@ -23,31 +27,68 @@ from roamcast.node.interfaces import LinkHandlers, Radio, SessionRouter
 from roamcast.node.link.channels import ChannelManager
 from roamcast.node.overlay import Tree
 from roamcast.node.roaming.buffer import Entry, record_dropped
-from roamcast.node.roaming.fetching import Handoff, Holder
 from roamcast.node.roaming.session import Session
 from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_record, route_index, tree_path
 from roamcast.node.util.containers import BoundedDict, SeenSet
 from roamcast.node.wire.events import unwrap_event
 
-PART_BYTES, PART_EVENTS = 16384, 64  # of events in one HANDED; a larger event goes alone
-LONGEST_ROUTE = 64  # brokers, schema/messages.toml
-REMEMBERED = 1024  # STOPs that came before
+BATCH_BYTES, BATCH_EVENTS = 16384, 64  # of events in one HANDED; a larger event goes alone
+MAX_ROUTE = 64  # brokers, schema/messages.toml
+MAX_SEEN_STOPS = 1024  # for duplicate detection
 MIN_BUFFERS = 64  # in transit to this broker, and from it; `max_devices` if that is more
-AGAIN_LAST = 16.0  # s between two STOPs of one handoff, at most
+MAX_RETRY_DELAY = 16.0  # s between two STOPs of one handoff, at most
 
 
-class Stopped:
-    """What a former broker holds for a device, until the new one has taken it."""
+@dataclass(slots=True)
+class StoppedBuffer:
+    """The events that a previous broker keeps until the new broker confirms them."""
 
-    def __init__(self, session: Session, epoch: int, turn: int, events: list[Entry], now: float, age: float) -> None:
-        self.token = session.token
-        self.epoch, self.turn = epoch, turn  # of the STOP
-        self.events = events
-        self.until = now + age  # s
+    token: bytes
+    epoch: int
+    attach_sequence: int  # of the latest STOP
+    events: list[Entry]
+    expires_at: float
 
 
-class Owner(Protocol):
-    """All sessions of this broker."""
+@dataclass(slots=True)
+class Transfer:
+    """The new broker's progress in fetching from one previous broker."""
+
+    broker: NodeId
+    session: int
+    events: list[Entry] = field(default_factory=list)
+    serial: int = 0  # of the next event; rejected events count too
+    bytes: int = 0
+    outcome: str = ""  # fetched, unknown or abandoned; empty while pending
+
+
+class Handoff:
+    """The new broker's state for one move of a device."""
+
+    def __init__(self, session: Session, now: float, retry_delay: float) -> None:
+        self.session = session
+        self.started_at = now
+        # A copy, because the device may attach again meanwhile.
+        self.stop = wire.Stop(
+            session.device, session.epoch, session.attach_sequence, 0, session.token, session.previous_brokers, (), ()
+        )
+        self.transfers = {node: Transfer(node, session_id) for node, session_id, _ in session.previous_brokers}
+        self.requests: list[int] = []  # ids of the STOPs sent
+        self.flooded = False
+        self.retry_delay = retry_delay  # s
+
+    @property
+    def pending(self) -> list[Transfer]:
+        return [transfer for transfer in self.transfers.values() if not transfer.outcome]
+
+
+def last_serial(message: wire.Attach | wire.Stop, broker: NodeId, session_id: int) -> int:
+    """Return the serial of the last event that the device received from a session, or 0."""
+    return next((entry[2] for entry in message.previous_brokers if entry[:2] == (broker, session_id)), 0)
+
+
+class SessionTable(Protocol):
+    """The operations of `Sessions` that a handoff needs."""
 
     @property
     def by_device(self) -> Mapping[NodeId, Session]: ...
@@ -57,7 +98,7 @@ class Owner(Protocol):
 
 
 class Handoffs:
-    """All handoffs of a broker, on either side."""
+    """A broker's handoffs, in the roles of new broker, relay and previous broker."""
 
     def __init__(
         self,
@@ -65,7 +106,7 @@ class Handoffs:
         channels: ChannelManager,
         routing: SessionRouter,
         tree: Tree,
-        sessions: Owner,
+        sessions: SessionTable,
         verifier: Signatures | None = None,
     ) -> None:
         self._endpoint = endpoint
@@ -76,309 +117,300 @@ class Handoffs:
         self._sessions = sessions
         self._verifier = verifier
         self._local = endpoint.local.node
-        self._open: dict[NodeId, Handoff] = {}
+        self._active: dict[NodeId, Handoff] = {}
         self._max_buffers = max(self._config.max_devices, MIN_BUFFERS)
-        self._stopped: BoundedDict[NodeId, Stopped] = BoundedDict(self._max_buffers)
-        self._came: SeenSet[wire.Stop] = SeenSet(REMEMBERED)
-        # of the latest STOP; drawn at the first, or all that is drawn would be another
-        self._request: int | None = None
-        self.link_handlers: LinkHandlers = {wire.Stop: self._stop, wire.Handed: self._handed, wire.Fetch: self._fetch}
+        self._stopped: BoundedDict[NodeId, StoppedBuffer] = BoundedDict(self._max_buffers)
+        self._seen_stops: SeenSet[wire.Stop] = SeenSet(MAX_SEEN_STOPS)
+        # Drawn on first use, so that a network without devices consumes no random numbers here.
+        self._request_id: int | None = None
+        self.link_handlers: LinkHandlers = {
+            wire.Stop: self._on_stop,
+            wire.Handed: self._on_handed,
+            wire.Fetch: self._on_fetch,
+        }
 
-    # ---- the new broker ---------------------------------------------------------------------------
+    # ---- the new broker
     def begin(self, session: Session) -> None:
-        """The device is here with all its filters: stop whoever held it before."""
-        self.forget(session)
-        if session.resumed and not session.holders:
+        """Fetch the device's events from its previous brokers, then serve it."""
+        self.cancel(session)
+        if session.resumed and not session.previous_brokers:
             self._sessions.serve(session, False)
             return
         config = self._config
-        handoff = self._open[session.device] = Handoff(session, self._env.now(), config.handoff_wait / 2)
-        self._ask(handoff)
-        if not handoff.holders:
+        handoff = self._active[session.device] = Handoff(session, self._env.now(), config.handoff_wait / 2)
+        self._request(handoff)
+        if not handoff.transfers:
             self._sessions.serve(session, False)
         else:
-            self._env.call_later(config.handoff_wait, lambda: self._waited(handoff))
+            self._env.call_later(config.handoff_wait, lambda: self._on_timeout(handoff))
 
-    def forget(self, session: Session) -> None:
-        """The session ends, or begins another handoff: what was fetched in part is still where it was."""
-        if (handoff := self._open.pop(session.device, None)) is not None:
-            handoff.give_up()
+    def cancel(self, session: Session) -> None:
+        """Abandon the session's handoff. Partly fetched buffers remain at their brokers."""
+        if (handoff := self._active.pop(session.device, None)) is not None:
+            handoff.transfers.clear()  # frees the events; pending timers still refer to the handoff
 
-    def _ask(self, handoff: Handoff) -> None:
-        """Now, and again after a while."""
-        self._stop_others(handoff)
-        if handoff.holders:
-            self._env.call_later(handoff.pause, lambda: self._again(handoff))
-            handoff.pause = min(2 * handoff.pause, AGAIN_LAST)
+    def _request(self, handoff: Handoff) -> None:
+        """Send STOP, and schedule a retry with exponential backoff."""
+        self._send_stop(handoff)
+        if handoff.transfers:
+            self._env.call_later(handoff.retry_delay, lambda: self._retry(handoff))
+            handoff.retry_delay = min(2 * handoff.retry_delay, MAX_RETRY_DELAY)
 
-    def _stop_others(self, handoff: Handoff) -> None:
-        """STOP: along the tree to each former broker the first time, if all are known; else to everybody."""
+    def _send_stop(self, handoff: Handoff) -> None:
+        """Send the first STOP along the tree paths, if they are known. Flood it otherwise."""
         session = handoff.session
-        if self._request is None:
-            self._request = self._env.random.getrandbits(32)
-        self._request = self._request + 1 & 0xFFFFFFFF
-        ways = [] if handoff.requests else self._ways(session)
-        handoff.requests.append(self._request)
-        message = handoff.stop._replace(request=self._request, route=(self._local,))
-        if not ways:
-            handoff.asked_all = True
+        if self._request_id is None:
+            self._request_id = self._env.random.getrandbits(32)
+        self._request_id = self._request_id + 1 & 0xFFFFFFFF
+        paths = [] if handoff.requests else self._tree_paths(session)
+        handoff.requests.append(self._request_id)
+        message = handoff.stop._replace(request=self._request_id, route=(self._local,))
+        if not paths:
+            handoff.flooded = True
             self._routing.after_announcements(lambda: self._channels.send(self._routing.synchronized_links(), message))
-        for way in ways:
-            self._send_on(message._replace(tree_path=way), 0)
+        for path in paths:
+            self._forward_stop(message._replace(tree_path=path), 0)
 
-    def _ways(self, session: Session) -> list[Route]:
-        """To each former broker along the tree; none where one of them is not known."""
-        ways = [
-            tree_path(self._tree.root_path, session.paths.get(node, ()))
-            for node in dict.fromkeys(one[0] for one in session.holders)
-        ]
-        return ways if all(1 < len(way) <= LONGEST_ROUTE and self._next(way[1]) is not None for way in ways) else []
+    def _tree_paths(self, session: Session) -> list[Route]:
+        """Return the tree path to each previous broker, or no paths if any is unusable."""
+        brokers = dict.fromkeys(node for node, _, _ in session.previous_brokers)
+        paths = [tree_path(self._tree.root_path, session.paths.get(node, ())) for node in brokers]
+        return paths if all(1 < len(path) <= MAX_ROUTE and self._link_to(path[1]) for path in paths) else []
 
-    def _next(self, node: NodeId) -> LinkId | None:
-        """The link to a tree neighbor, if all has been told over it."""
+    def _link_to(self, node: NodeId) -> LinkId | None:
+        """Return the link to a tree neighbor, if all subscriptions have been announced on it."""
         return next((link for link in self._routing.synchronized_links() if link.other_end(self._local) == node), None)
 
-    def _send_on(self, message: wire.Stop, at: int) -> bool:
-        """From this broker, at this place of its way, to the next one; False where there is no link to it."""
-        link = self._next(message.tree_path[at + 1])
+    def _forward_stop(self, message: wire.Stop, index: int) -> bool:
+        """Forward STOP from position `index` of its tree path. Return False if the next link is missing."""
+        link = self._link_to(message.tree_path[index + 1])
         if link is not None:
             self._relay([link], message)
         return link is not None
 
-    def _again(self, handoff: Handoff) -> None:
-        """Some holder has not answered wholly: ask again, or give up once it must have dropped everything."""
-        if self._open.get(handoff.session.device) is not handoff or not handoff.open:
+    def _retry(self, handoff: Handoff) -> None:
+        """Repeat STOP, or give up once the previous brokers' buffers must have expired."""
+        if self._active.get(handoff.session.device) is not handoff or not handoff.pending:
             return
-        if self._env.now() - handoff.began < self._config.client_age:
-            self._ask(handoff)
+        if self._env.now() - handoff.started_at < self._config.client_age:
+            self._request(handoff)
             return
-        for holder in handoff.open:
-            self._settle(handoff, holder, "abandoned")
+        for transfer in handoff.pending:
+            self._settle(handoff, transfer, "abandoned")
 
-    def _waited(self, handoff: Handoff) -> None:
+    def _on_timeout(self, handoff: Handoff) -> None:
         if self._is_waiting(handoff):
-            handoff.session.merge([])  # a replay may have upset the order
-            self._finish(handoff, bool(handoff.open))
+            handoff.session.merge([])  # backfill may have reordered events
+            self._finish(handoff, bool(handoff.pending))
 
     def _is_waiting(self, handoff: Handoff) -> bool:
-        return self._open.get(handoff.session.device) is handoff and not handoff.session.is_served
+        return self._active.get(handoff.session.device) is handoff and not handoff.session.is_served
 
-    def _handed(self, link: LinkId, message: wire.Handed) -> None:
-        if any(unwrap_event(one, 0.0) is None for one in message.events):  # it may be nested too deep for the next link
+    def _on_handed(self, link: LinkId, message: wire.Handed) -> None:
+        if any(unwrap_event(event, 0.0) is None for event in message.events):  # may be nested too deeply to relay
             self._endpoint.dropped("misplaced")
             return
-        if not self._along(link, message):
+        if not self._route(link, message):
             return
-        handoff = self._open.get(message.device)
+        handoff = self._active.get(message.device)
         if handoff is None or message.request not in handoff.requests:
             self._endpoint.dropped("unasked")
             return
-        holder = handoff.holders.get(message.route[0])
+        transfer = handoff.transfers.get(message.route[0])
         if message.status == "astray":
-            if not handoff.asked_all and handoff.open:
-                self._stop_others(handoff)
-        elif holder is None or holder.outcome:
+            if not handoff.flooded and handoff.pending:
+                self._send_stop(handoff)
+        elif transfer is None or transfer.outcome:
             self._endpoint.dropped("unasked")
         elif message.status == "unknown":
-            self._settle(handoff, holder, "unknown")
+            self._settle(handoff, transfer, "unknown")
         else:
-            self._take(handoff, holder, message)
+            self._accept_batch(handoff, transfer, message)
 
-    def _take(self, handoff: Handoff, holder: Holder, message: wire.Handed) -> None:
-        """A part of what the holder has; ask for the next, or tell that it was the last."""
-        whole = False
-        if message.serial == holder.serial:
-            now = self._env.now()
-            valid = [
-                event
-                for event in message.events
-                if self._verifier is None or self._verifier.verify(event, holder.broker)
-            ]
-            entries = [Entry(one) for event in valid if (one := unwrap_event(event, now)) is not None]
+    def _accept_batch(self, handoff: Handoff, transfer: Transfer, message: wire.Handed) -> None:
+        """Store a batch, and send the FETCH that confirms it and requests the next."""
+        complete = False
+        if message.serial == transfer.serial:
+            now, verifier = self._env.now(), self._verifier
+            valid = [event for event in message.events if not verifier or verifier.verify(event, transfer.broker)]
+            entries = [Entry(buffered) for event in valid if (buffered := unwrap_event(event, now))]
             size = sum(entry.size for entry in entries)
-            if not self._has_capacity(holder, size):
+            if not self._has_capacity(transfer, size):
                 self._endpoint.dropped("too_much")
-                self._settle(handoff, holder, "unknown")
+                self._settle(handoff, transfer, "unknown")
                 return
-            holder.events += entries
-            holder.serial += len(message.events)
-            holder.bytes += size
-            whole = message.last
-        route = tuple(reversed(message.route))
-        self._pass_on(
-            wire.Fetch(message.device, handoff.stop.attach_sequence, message.request, holder.serial, route), 0
+            transfer.events += entries
+            transfer.serial += len(message.events)
+            transfer.bytes += size
+            complete = message.last
+        route = message.route[::-1]
+        self._forward(
+            wire.Fetch(message.device, handoff.stop.attach_sequence, message.request, transfer.serial, route), 0
         )
-        if whole:
-            self._settle(handoff, holder, "fetched")
+        if complete:
+            self._settle(handoff, transfer, "fetched")
 
-    def _has_capacity(self, holder: Holder, size: int) -> bool:
+    def _has_capacity(self, transfer: Transfer, size: int) -> bool:
         """Return whether `size` more bytes of fetched events fit, and record the limit if they do not."""
-        total = sum(one.bytes for handoff in self._open.values() for one in handoff.open)
-        for used, buffers in ((holder.bytes, 2), (total, self._max_buffers)):
+        total = sum(other.bytes for handoff in self._active.values() for other in handoff.pending)
+        for used, buffers in ((transfer.bytes, 2), (total, self._max_buffers)):
             if used + size > (limit := buffers * self._config.client_buffer):
-                self._endpoint.limiter.limit_reached("handoff_bytes", limit, f"broker {holder.broker}")
+                self._endpoint.limiter.limit_reached("handoff_bytes", limit, f"broker {transfer.broker}")
                 return False
         return True
 
-    def _settle(self, handoff: Handoff, holder: Holder, outcome: str) -> None:
-        """Move the events of a former broker into the session. No more are expected from that broker."""
-        session, holder.outcome = handoff.session, outcome
+    def _settle(self, handoff: Handoff, transfer: Transfer, outcome: str) -> None:
+        """Complete a transfer, and move its events into the session."""
+        session, transfer.outcome = handoff.session, outcome
         if late := session.is_served:  # too late to put them before the events from the new routes
-            duplicates = sum(not session.deliver(*entry.held, late=True) for entry in holder.events)
+            duplicates = sum(not session.deliver(*entry.buffered, late=True) for entry in transfer.events)
         else:
-            duplicates = session.merge(holder.events)
-        self._record(handoff, holder, duplicates, late)
-        holder.events = []
+            duplicates = session.merge(transfer.events)
+        self._record(handoff, transfer, duplicates, late)
+        transfer.events = []
         if session.link is not None:
-            self._channels.send([session.link], wire.Settled(holder.broker, holder.session))
-        if not handoff.open:
+            self._channels.send([session.link], wire.Settled(transfer.broker, transfer.session))
+        if not handoff.pending:
             self._finish(handoff, False)
 
     def _finish(self, handoff: Handoff, waited: bool) -> None:
-        """Serve the device."""
+        """Serve the device, unless it is served already."""
         session = handoff.session
         if not self._is_waiting(handoff):
             return
         self._env.record(
             "handoff_waited",
             device=session.device,
-            seconds=round(self._env.now() - handoff.began, 6),
+            seconds=round(self._env.now() - handoff.started_at, 6),
             waited=waited,
-            holders=len(handoff.holders),
+            holders=len(handoff.transfers),
             events=len(session.buffer),
         )
         self._sessions.serve(session, waited)
 
-    def _record(self, handoff: Handoff, holder: Holder, duplicates: int, late: bool) -> None:
+    def _record(self, handoff: Handoff, transfer: Transfer, duplicates: int, late: bool) -> None:
         self._env.record(
             "handoff",
             device=handoff.session.device,
-            holder=holder.broker,
-            outcome=holder.outcome,
-            events=len(holder.events),
-            bytes=holder.bytes,
+            holder=transfer.broker,
+            outcome=transfer.outcome,
+            events=len(transfer.events),
+            bytes=transfer.bytes,
             duplicates=duplicates,
             late=late,
             asked=len(handoff.requests),
-            seconds=round(self._env.now() - handoff.began, 6),
+            seconds=round(self._env.now() - handoff.started_at, 6),
         )
 
-    # ---- every broker: STOP along the tree, or through all of it ---------------------------------------------
-    def _stop(self, link: LinkId, message: wire.Stop) -> None:
-        route = message.route
-        if (
-            not is_valid_route_record(route, self._local, link.other_end(self._local)) or len(route) == LONGEST_ROUTE
-        ):  # no room to answer
+    # ---- relaying STOP
+    def _on_stop(self, link: LinkId, message: wire.Stop) -> None:
+        route, path = message.route, message.tree_path
+        traveled = (*route, self._local)
+        valid = is_valid_route_record(route, self._local, link.other_end(self._local)) and len(traveled) <= MAX_ROUTE
+        if not valid or path and path[: len(traveled)] != traveled:
             self._endpoint.dropped("bad_route")
             return
-        way, here = message.tree_path, (*route, self._local)
-        if way and way[: len(here)] != here:
-            self._endpoint.dropped("bad_route")
-            return
-        question = message._replace(route=route[:1], tree_path=way[-1:])
-        if question in self._came:
+        key = message._replace(route=route[:1], tree_path=path[-1:])
+        if key in self._seen_stops:
             return
         if not self._endpoint.limiter.allow("handoff_requests", route[-1]):
             self._endpoint.dropped("too_often")
             return
-        self._came.add_if_new(question)
-        if way:
-            if way == here:
-                self._asked(message)
-            elif not self._send_on(message._replace(route=here), len(route)):
-                self._answer(message, "astray")
+        self._seen_stops.add_if_new(key)
+        if path:
+            if path == traveled:
+                self._apply_stop(message)
+            elif not self._forward_stop(message._replace(route=traveled), len(route)):
+                self._send_status(message, "astray")
             return
-        if len(here) < LONGEST_ROUTE:
-            self._relay(
-                [other for other in self._routing.synchronized_links() if other != link], message._replace(route=here)
-            )
-        self._asked(message)
+        if len(traveled) < MAX_ROUTE:
+            onward = [other for other in self._routing.synchronized_links() if other != link]
+            self._relay(onward, message._replace(route=traveled))
+        self._apply_stop(message)
 
-    # ---- the former broker --------------------------------------------------------------------------
-    def _asked(self, message: wire.Stop) -> None:
-        """What a STOP means for what is held here."""
+    # ---- the previous broker
+    def _apply_stop(self, message: wire.Stop) -> None:
+        """Apply a STOP to this broker's session or stopped buffer for the device."""
         session, stopped = self._sessions.by_device.get(message.device), self._stopped.get(message.device)
-        named = [(held, had) for node, held, had in message.previous_brokers if node == self._local]
+        listed = any(node == self._local for node, _, _ in message.previous_brokers)
         known = session or stopped
         if known is None or known.token != message.token:
             if session is not None and session.link is not None:
                 self._endpoint.limiter.limit_reached("devices_per_id", 1, f"device {message.device}")
-            if named:
-                self._answer(message, "unknown")
-        elif self._is_late(message, known, bool(named)):
+            if listed:
+                self._send_status(message, "unknown")
+        elif self._is_stale(message, known, listed):
             self._endpoint.dropped("late")  # the device has moved on to this broker meanwhile
         else:
             if session is not None:
-                self._freeze(session, message, named)
-            self._hand(message, named)
+                self._stop_session(session, message, listed)
+            self._hand_over(message, listed)
 
-    def _is_late(self, message: wire.Stop, known: Session | Stopped, named: bool) -> bool:
+    def _is_stale(self, message: wire.Stop, known: Session | StoppedBuffer, listed: bool) -> bool:
         if self._endpoint.keyed and message.epoch != known.epoch:
-            return named  # random epochs have no order, but a life that names us was here before the one we know
+            return listed  # random epochs are unordered, but an incarnation that lists this broker is the older one
         if isinstance(known, Session):
-            return (message.epoch, message.attach_sequence) <= (known.epoch, known.turn)
-        return (message.epoch, message.attach_sequence) < (known.epoch, known.turn)
+            return (message.epoch, message.attach_sequence) <= (known.epoch, known.attach_sequence)
+        return (message.epoch, message.attach_sequence) < (known.epoch, known.attach_sequence)
 
-    def _freeze(self, session: Session, message: wire.Stop, named: list[tuple[int, int]]) -> None:
-        """The device is elsewhere: its subscriptions go, and what it has not had is held for its new broker."""
+    def _stop_session(self, session: Session, message: wire.Stop, listed: bool) -> None:
+        """End the session, and keep its undelivered events for the new broker."""
         if message.epoch != session.epoch:
             self._sessions.end(session, "restarted")
             return
-        if not named:  # it attached elsewhere as if it had never been here
+        if not listed:  # the new broker will not fetch from here
             self._sessions.end(session, "unclaimed")
             return
-        session.buffer.trim(next((had for held, had in named if held == session.id), 0))
+        session.buffer.trim(last_serial(message, self._local, session.id))
         session.buffer.expire(self._env.now())
         events = self._sessions.release(session, "stopped")
-        stopped = Stopped(
-            session, message.epoch, message.attach_sequence, events, self._env.now(), self._config.client_age
-        )
-        forgotten = self._stopped.put(session.device, stopped)
-        if forgotten is not None:
-            self._drop(*forgotten, "room")
+        expires_at = self._env.now() + self._config.client_age
+        stopped = StoppedBuffer(session.token, message.epoch, message.attach_sequence, events, expires_at)
+        if evicted := self._stopped.put(session.device, stopped):
+            self._drop(*evicted, "room")
         self._env.call_later(self._config.client_age, self._expire)
 
-    def _hand(self, message: wire.Stop, named: list[tuple[int, int]]) -> None:
+    def _hand_over(self, message: wire.Stop, listed: bool) -> None:
         stopped = self._stopped.get(message.device)
-        if stopped is not None and named:
-            stopped.epoch, stopped.turn = message.epoch, message.attach_sequence
-            self._part(stopped, message.device, message.request, 0, (*message.route, self._local))
-        elif named:
-            self._answer(message, "unknown")
+        if stopped is not None and listed:
+            stopped.epoch, stopped.attach_sequence = message.epoch, message.attach_sequence
+            self._send_batch(stopped, message.device, message.request, 0, (*message.route, self._local))
+        elif listed:
+            self._send_status(message, "unknown")
         elif stopped is not None:
             self._drop(message.device, self._stopped.pop(message.device), "unclaimed")
 
-    def _part(self, stopped: Stopped, device: NodeId, request: int, serial: int, route: tuple[NodeId, ...]) -> None:
-        """Hand over a part, along the route reversed."""
+    def _send_batch(self, stopped: StoppedBuffer, device: NodeId, request: int, serial: int, route: Route) -> None:
+        """Send the batch that starts at `serial` back along `route`."""
         events: list[wire.Event | wire.Late] = []
         size, now = 0, self._env.now()
-        for one in stopped.events[serial : serial + PART_EVENTS]:
-            event = one.held.to_message(now)
+        for entry in stopped.events[serial : serial + BATCH_EVENTS]:
+            event = entry.buffered.to_message(now)
             size += len(wire.encode_message(event))
-            if events and size > PART_BYTES:
+            if events and size > BATCH_BYTES:
                 break
             events.append(event)
         last = serial + len(events) >= len(stopped.events)
-        self._pass_on(wire.Handed(device, request, "events", serial, last, tuple(events), tuple(reversed(route))), 0)
+        self._forward(wire.Handed(device, request, "events", serial, last, tuple(events), route[::-1]), 0)
 
-    def _answer(self, message: wire.Stop, status: str) -> None:
+    def _send_status(self, message: wire.Stop, status: str) -> None:
         route = self._local, *reversed(message.route)
-        self._pass_on(wire.Handed(message.device, message.request, status, 0, True, (), route), 0)
+        self._forward(wire.Handed(message.device, message.request, status, 0, True, (), route), 0)
 
-    def _fetch(self, link: LinkId, message: wire.Fetch) -> None:
-        if not self._along(link, message):
+    def _on_fetch(self, link: LinkId, message: wire.Fetch) -> None:
+        if not self._route(link, message):
             return
         stopped, new = self._stopped.get(message.device), message.route[0]
-        if stopped is None or stopped.turn != message.attach_sequence:
+        if stopped is None or stopped.attach_sequence != message.attach_sequence:
             self._endpoint.dropped("unasked")
         elif message.serial < len(stopped.events):
-            self._part(stopped, message.device, message.request, message.serial, message.route)
+            self._send_batch(stopped, message.device, message.request, message.serial, message.route)
         else:
             del self._stopped[message.device]
             self._env.record("handed_over", device=message.device, to=new, events=len(stopped.events))
 
-    def take_back(self, sender: Peer, message: wire.Attach) -> list[Entry]:
-        """The device is back before its new broker took what is held here."""
+    def reclaim(self, sender: Peer, message: wire.Attach) -> list[Entry]:
+        """Return the stopped buffer of a device that is back before its new broker has fetched it."""
         stopped = self._stopped.pop(sender.node, None)
         if stopped is None:
             return []
@@ -388,35 +420,35 @@ class Handoffs:
         return stopped.events
 
     def stop(self) -> None:
-        """The broker ends its life in order."""
+        """Record all stopped buffers as dropped."""
         for device, stopped in self._stopped.items():
             self._drop(device, stopped, "broker_stopped")
 
     def _expire(self) -> None:
         now = self._env.now()
-        for device in [device for device, stopped in self._stopped.items() if stopped.until <= now + 1e-9]:
+        for device in [device for device, stopped in self._stopped.items() if stopped.expires_at <= now + 1e-9]:
             self._drop(device, self._stopped.pop(device), "expired")
 
-    def _drop(self, device: NodeId, stopped: Stopped, reason: str) -> None:
+    def _drop(self, device: NodeId, stopped: StoppedBuffer, reason: str) -> None:
         record_dropped(self._env, device, stopped.events, reason)
 
-    # ---- along a route through the tree -------------------------------------------------------------------
-    def _along(self, link: LinkId, message: wire.Handed | wire.Fetch) -> bool:
-        """Whether a message is for this broker, the last of its route; pass it on if it is not."""
+    # ---- source routing over tree links
+    def _route(self, link: LinkId, message: wire.Handed | wire.Fetch) -> bool:
+        """Return True if this broker is the destination. Otherwise forward or drop the message."""
         route = message.route
-        at = route_index(route, self._local, link.other_end(self._local))
-        if not at:
+        index = route_index(route, self._local, link.other_end(self._local))
+        if not index:
             self._endpoint.dropped("bad_route")
             return False
-        if at + 1 < len(route):
-            self._pass_on(message, at)
-        return at + 1 == len(route)
+        if index + 1 < len(route):
+            self._forward(message, index)
+        return index + 1 == len(route)
 
-    def _pass_on(self, message: wire.Handed | wire.Fetch, at: int) -> None:
-        self._relay([self._next(message.route[at + 1]) if at + 1 < len(message.route) else None], message)
+    def _forward(self, message: wire.Handed | wire.Fetch, index: int) -> None:
+        self._relay([self._link_to(message.route[index + 1]) if index + 1 < len(message.route) else None], message)
 
     def _relay(self, links: Sequence[LinkId | None], message: wire.Message) -> None:
-        """Over the links that exist and have room. On the others it is lost, and asked for again."""
+        """Send on the links that exist and are not congested. The next STOP makes up for a drop."""
         onward = [link for link in links if link is not None and self._channels.has_room(link)]
         if len(onward) < len(links):
             self._endpoint.dropped("not_relayed")

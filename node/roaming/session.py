@@ -1,7 +1,6 @@
-"""What a broker holds for one device: who it is, its filters, what waits for it, and the channel if it is attached.
+"""A broker's state for one device (cugola-murphy-picco-mobile-environment, section 4).
 
-cugola-murphy-picco-mobile-environment, section 4: the entry point of a client that may be away. The routing
-knows a session as a hop by its name, as it knows a local client; so subscription forwarding needs no change.
+Routing treats a session as a named hop, like a local client.
 """
 
 from __future__ import annotations
@@ -13,31 +12,30 @@ from roamcast.node import wire
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import LocalNode
 from roamcast.node.link.channels import ChannelManager
-from roamcast.node.roaming.audit import Audit
 from roamcast.node.roaming.buffer import Buffer, Entry, record_dropped
+from roamcast.node.roaming.keepalive import DigestCheck
 from roamcast.node.types import DEVICE_PREFIX, Epoch, LinkId, NodeId, Route
 from roamcast.node.util.containers import SeenSet
 from roamcast.node.util.fsm import State, Transitions, transition
 from roamcast.node.wire.events import BufferedEvent, EventVersion, version_of
 
-# events that went into a session and are remembered, so that a holder's copies are known for what they are
-RECENT = 1024
+MAX_RECENT = 1024  # events remembered to detect duplicates from a previous broker
 
 
 class Phase(State):
-    """Of one attachment, from ATTACH on; a device that went away stays where it was until it is back."""
+    """The progress of an attachment. The phase is kept while the device is away."""
 
-    TELLING = auto()  # it tells its filters, until MOVE_IN
-    FETCHING = auto()  # its former brokers are asked for what they hold
-    EARLY = auto()  # served, while it still tells: what an earlier attachment had asked for has come
+    REGISTERING = auto()  # the device sends its filters, until MOVE_IN
+    FETCHING = auto()  # waiting for the previous brokers
+    SERVED_EARLY = auto()  # still registering, but served: the handoff of an earlier attachment has finished
     SERVED = auto()
 
 
 TRANSITIONS: Transitions[Phase] = {
-    Phase.TELLING: {Phase.FETCHING, Phase.EARLY},
-    Phase.FETCHING: {Phase.SERVED, Phase.TELLING},
-    Phase.EARLY: {Phase.SERVED, Phase.TELLING},
-    Phase.SERVED: {Phase.TELLING},
+    Phase.REGISTERING: {Phase.FETCHING, Phase.SERVED_EARLY},
+    Phase.FETCHING: {Phase.SERVED, Phase.REGISTERING},
+    Phase.SERVED_EARLY: {Phase.SERVED, Phase.REGISTERING},
+    Phase.SERVED: {Phase.REGISTERING},
 }
 
 
@@ -54,69 +52,69 @@ class Session:
         self.token = token  # tells devices with the same id apart
         self.id: int = self._env.random.getrandbits(32) or 1
         self.hop = f"{DEVICE_PREFIX}{device}"
-        self.turn = 0
+        self.attach_sequence = 0
         self.link_token = 0
-        self.holders: tuple[tuple[NodeId, int, int], ...] = ()  # of the latest ATTACH, but for this broker itself
-        self.paths: dict[NodeId, Route] = {}  # of these, towards the root of the tree, as the device heard last
+        self.previous_brokers: tuple[tuple[NodeId, int, int], ...] = ()  # (broker, session id, last serial)
+        self.paths: dict[NodeId, Route] = {}  # from each previous broker towards the root
         self.link: LinkId | None = None
-        self.heard_at = self.attached_at = self.away_since = self._env.now()  # s
-        self.alive_at = self.attached_at  # of its latest ALIVE or ATTACH
-        self.resumed = False  # this attachment continues what was held here
+        self.heard_at = self.away_since = self._env.now()  # s
+        self.alive_at = self.heard_at  # of its latest ALIVE or ATTACH
+        self.resumed = False  # the device has returned to this session
         self.filters: dict[bytes, Filter] = {}
         self.filter_bytes = 0  # encoded
-        self.phase = Phase.TELLING
-        self.audit = Audit()
-        self.told: set[bytes] = set()  # filters told since ATTACH
+        self.phase = Phase.REGISTERING
+        self.digest_check = DigestCheck()
+        self.registered: set[bytes] = set()  # hashes of the filters received since ATTACH
         dropped = partial(record_dropped, self._env, device)
         self.buffer = Buffer(config.client_buffer, config.client_age, dropped)
         self._serial = 0  # of the event sent last
-        self._recent: SeenSet[EventVersion] = SeenSet(RECENT)
+        self._recent: SeenSet[EventVersion] = SeenSet(MAX_RECENT)
 
     def enter(self, phase: Phase) -> None:
         self.phase = transition(TRANSITIONS, self.phase, phase)
 
     @property
-    def is_telling(self) -> bool:
-        return self.phase in (Phase.TELLING, Phase.EARLY)
+    def is_registering(self) -> bool:
+        return self.phase in (Phase.REGISTERING, Phase.SERVED_EARLY)
 
     @property
     def is_served(self) -> bool:
-        return self.phase in (Phase.SERVED, Phase.EARLY)
+        return self.phase in (Phase.SERVED, Phase.SERVED_EARLY)
 
-    # ---- events -----------------------------------------------------------------------------------
     def deliver(self, event: wire.Event, published_at: float | None = None, late: bool = False) -> bool:
-        """An event that the device wants; False if it went this way before, or is the device's own. `published_at`: when it was
-        published (s) if it comes late; the device knows what it wanted then. `late`: later ones of its publisher may
-        have gone before."""
-        name = version_of(event)
-        if name in self._recent or event.source == self.device:
+        """Queue an event for the device. Return False for a duplicate, or for the device's own event.
+
+        `published_at` (s) is set for a delayed event, so that the device can check its subscriptions of that time.
+        `late` means that newer events of the publisher may have been delivered already.
+        """
+        version = version_of(event)
+        if version in self._recent or event.source == self.device:
             return False
-        self._recent.put(name, None)
+        self._recent.put(version, None)
         self.buffer.expire(self._env.now())
         self.buffer.add(BufferedEvent(event, published_at), self._env.now(), late or published_at is not None)
-        self.pump()
+        self.send_buffered()
         return True
 
     def merge(self, earlier: list[Entry]) -> int:
-        """Put what the holders had before all that came here; how many of those came here too."""
-        for one in earlier[-RECENT:]:
-            self._recent.put(one.version, None)
+        """Put fetched events at the front of the buffer, and return the number of duplicates."""
+        for entry in earlier[-MAX_RECENT:]:
+            self._recent.put(entry.version, None)
         return self.buffer.put_before(earlier, self._env.now())
 
-    def pump(self) -> None:
-        """Hand to the channel what it has room for."""
+    def send_buffered(self) -> None:
+        """Send buffered events while the window allows."""
         if self.link is None or not self.is_served:
             return
         while (entry := self.buffer.next()) is not None and self.link is not None:
             self._serial += 1
-            self._channels.send(
-                [self.link], wire.HandOut(self._serial, entry.late, entry.held.to_message(self._env.now()))
-            )
+            event = entry.buffered.to_message(self._env.now())
+            self._channels.send([self.link], wire.HandOut(self._serial, entry.late, event))
             self.buffer.sent(self._serial, self._channels.sent_position(self.link))
 
     def acknowledged(self) -> None:
-        """The device has acknowledged something of the channel."""
+        """Handle an acknowledgement on the device's channel."""
         if self.link is not None:
             self.heard_at = self._env.now()
             self.buffer.acknowledged(self._channels.acknowledged_position(self.link))
-            self.pump()
+            self.send_buffered()

@@ -1,8 +1,6 @@
-"""The broker's side of devices: they attach, tell their filters, publish, fall silent, and are forgotten.
+"""The broker's side of roaming: attachment, filters, publications and absence of devices.
 
-cugola-murphy-picco-mobile-environment, section 4. Everything that a device may ask is bounded, and what is
-refused is counted (`traffic.dropped`) or recorded. docs/concepts/roaming.md has the protocol; what brokers tell each
-other about a device that moved is in handoff.py.
+Source: cugola-murphy-picco-mobile-environment, section 4. The messages between brokers are in handoff.py.
 """
 
 from __future__ import annotations
@@ -14,15 +12,14 @@ from roamcast.node.interfaces import FilterObserver, HopHandlers, LinkHandlers, 
 from roamcast.node.link.channels import ChannelManager
 from roamcast.node.link.neighbor import MAX_KEEPALIVE_INTERVALS
 from roamcast.node.overlay import Tree
-from roamcast.node.roaming import audit
 from roamcast.node.roaming.buffer import Entry, record_dropped
-from roamcast.node.roaming.handoff import Handoffs
-from roamcast.node.roaming.keepalive import ALIVE_BEACONS
+from roamcast.node.roaming.handoff import Handoffs, last_serial
+from roamcast.node.roaming.keepalive import ALIVE_BEACONS, DigestCheck, state_digest
 from roamcast.node.roaming.session import Phase, Session
 from roamcast.node.types import LinkId, NodeId, Peer, Route
 
-PATH = 16  # brokers of a path that a device is told (schema/messages.toml)
-SILENT_ALIVES = 3.25  # ALIVEs missed, and jitter, until a device is away
+MAX_PATH = 16  # brokers in the root path sent to a device (schema/messages.toml)
+SILENT_ALIVES = 3.25  # keepalive periods, with jitter, after which a device counts as away
 
 
 class Sessions:
@@ -49,24 +46,24 @@ class Sessions:
         self.by_device: dict[NodeId, Session] = {}
         self.links: dict[LinkId, Session] = {}
         self.hops: dict[str, Session] = {}
-        self._sweeping = False
+        self._sweep_scheduled = False
         self._watcher: FilterObserver = lambda *_: None
         self.handoffs = Handoffs(endpoint, channels, routing, tree, self, verifier)
         self.hop_handlers: HopHandlers = {
-            wire.Attach: self._attach,
-            wire.Alive: self._alive,
-            wire.MoveOut: self._move_out,
+            wire.Attach: self._on_attach,
+            wire.Alive: self._on_alive,
+            wire.MoveOut: self._on_move_out,
         }
         self.device_handlers: LinkHandlers = {
-            wire.Want: self._want,
-            wire.Unwant: self._unwant,
-            wire.MoveIn: self._move_in,
-            wire.Publish: self._publish,
+            wire.Want: self._on_want,
+            wire.Unwant: self._on_unwant,
+            wire.MoveIn: self._on_move_in,
+            wire.Publish: self._on_publish,
         }
         self.link_handlers = self.handoffs.link_handlers
 
     def stop(self) -> None:
-        """The broker ends its life in order: attached devices are told, and what it holds for any is lost."""
+        """Reset the attached devices, and record their buffered events as dropped."""
         for link, session in self.links.items():
             self._endpoint.unicast(session.device, wire.Reset(link.link_token))
         for session in self.by_device.values():
@@ -77,45 +74,38 @@ class Sessions:
         session = self.by_device.get(device.node)
         return session is not None and session.link is not None and session.epoch == device.epoch
 
-    # ---- attaching ------------------------------------------------------------------------------
-    def _attach(self, sender: Peer, message: wire.Attach) -> None:
-        device = sender.node
-        session = self.by_device.get(device)
-        if (
-            session is not None
-            and (session.epoch, session.turn, session.link_token)
-            == (sender.epoch, message.attach_sequence, message.link_token)
-            and session.link is not None
-        ):
-            # our answer was lost
-            self._answer(device, message, session.id)
+    # ---- attaching
+    def _on_attach(self, sender: Peer, message: wire.Attach) -> None:
+        session = self._session_of(sender, message.link_token)
+        if session is not None and session.link is not None and session.attach_sequence == message.attach_sequence:
+            self._send_attached(sender.node, message, session.id)  # the first reply was lost
             return
         if not self._endpoint.limiter.allow("attachments"):
             return
-        refused = self._refusal(sender, message, session)
-        if refused:
+        session = self.by_device.get(sender.node)
+        if refused := self._refusal(sender, message, session):
             self._endpoint.dropped(f"attach_{refused}")
-            self._answer(device, message, 0, refused)
+            self._send_attached(sender.node, message, 0, refused)
             return
         if session is not None and (sender.epoch, message.token) != (session.epoch, session.token):
             self.end(session, "restarted")
             session = None
         if session is None:
-            held = self.handoffs.take_back(sender, message)
-            session = self._begin(sender, message.token)
-            session.merge(held)
+            session = Session(self._endpoint, self._channels, sender.node, sender.epoch, message.token)
+            self.by_device[sender.node] = self.hops[session.hop] = session
+            session.merge(self.handoffs.reclaim(sender, message))
         else:
-            self._begin_again(session, message)
+            self._resume(session, message)
         self._open(session, message)
 
-    def _begin(self, device: Peer, token: bytes) -> Session:
-        session = Session(self._endpoint, self._channels, device.node, device.epoch, token)
-        self.by_device[device.node] = self.hops[session.hop] = session
-        return session
+    def _session_of(self, device: Peer, link_token: int) -> Session | None:
+        """Return the device's session, if its epoch and link token are current."""
+        session = self.by_device.get(device.node)
+        return session if session and (session.epoch, session.link_token) == (device.epoch, link_token) else None
 
-    def _answer(self, device: NodeId, message: wire.Attach, session: int, refused: str = "") -> None:
+    def _send_attached(self, device: NodeId, message: wire.Attach, session: int, refused: str = "") -> None:
         self._endpoint.unicast(
-            device, wire.Attached(message.link_token, session, refused, () if refused else self._path())
+            device, wire.Attached(message.link_token, session, refused, () if refused else self._root_path())
         )
 
     def _refusal(self, sender: Peer, message: wire.Attach, session: Session | None) -> str:
@@ -128,20 +118,18 @@ class Sessions:
         if link not in self.links and self._channels.is_open(link):  # for the tree or an exchange
             return "identity"
         if session is None:
-            return "" if len(self.by_device) < self._config.max_devices or self._make_room() else "full"
+            return "" if len(self.by_device) < self._config.max_devices or self._evict() else "full"
         if self._is_silent(session):  # a stale or forged session must not lock the device out
             return ""
         if message.token != session.token:
             return "identity"
-        restarted = (
-            self._endpoint.keyed and sender.epoch != session.epoch
-        )  # a challenge has shown which life is current
-        if not restarted and (sender.epoch, message.attach_sequence) <= (session.epoch, session.turn):
+        restarted = self._endpoint.keyed and sender.epoch != session.epoch  # the challenge has verified the epoch
+        if not restarted and (sender.epoch, message.attach_sequence) <= (session.epoch, session.attach_sequence):
             return "moved"
         return ""
 
-    def _make_room(self) -> bool:
-        """End the session that is away for longest; False, and a record, when all are attached."""
+    def _evict(self) -> bool:
+        """End the session that has been away longest. Return False if all devices are attached."""
         away = [session for session in self.by_device.values() if session.link is None]
         if away:
             self.end(min(away, key=lambda session: session.away_since), "room")
@@ -149,24 +137,20 @@ class Sessions:
         self._endpoint.limiter.limit_reached("max_devices", self._config.max_devices)
         return False
 
-    def _begin_again(self, session: Session, message: wire.Attach) -> None:
-        """The device is back at the broker that holds its session."""
+    def _resume(self, session: Session, message: wire.Attach) -> None:
         self._close_channel(session)
-        had = next(
-            (had for node, held, had in message.previous_brokers if (node, held) == (self._local, session.id)), 0
-        )
-        session.buffer.trim(had)
+        session.buffer.trim(last_serial(message, self._local, session.id))
         session.resumed = True
 
     def _open(self, session: Session, message: wire.Attach) -> None:
         local = self._local
-        session.turn, session.link_token = message.attach_sequence, message.link_token
-        session.holders = tuple(one for one in message.previous_brokers if one[0] != local)
-        session.paths = {one[0]: path for one, path in zip(message.previous_brokers, message.paths)}
-        session.heard_at = session.alive_at = session.attached_at = self._env.now()
-        session.enter(Phase.TELLING)
-        session.told = set()
-        session.audit = audit.Audit()
+        session.attach_sequence, session.link_token = message.attach_sequence, message.link_token
+        session.previous_brokers = tuple(entry for entry in message.previous_brokers if entry[0] != local)
+        session.paths = {entry[0]: path for entry, path in zip(message.previous_brokers, message.paths)}
+        session.heard_at = session.alive_at = self._env.now()
+        session.enter(Phase.REGISTERING)
+        session.registered = set()
+        session.digest_check = DigestCheck()
         session.link = LinkId.between(local, session.device, message.link_token)
         self.links[session.link] = session
         self._channels.open(session.link, session, owner=self)
@@ -174,105 +158,107 @@ class Sessions:
             "session_opened",
             device=session.device,
             epoch=session.epoch,
-            turn=session.turn,
+            turn=session.attach_sequence,
             resumed=session.resumed,
-            holders=[node for node, _, _ in session.holders],
+            holders=[node for node, _, _ in session.previous_brokers],
         )
-        self._answer(session.device, message, session.id)
-        for node, held, _ in message.previous_brokers:
-            if node == local and held != session.id:
-                self._channels.send([session.link], wire.Settled(node, held))
-        if not self._sweeping:
-            self._sweeping = True
+        self._send_attached(session.device, message, session.id)
+        for node, session_id, _ in message.previous_brokers:
+            if node == local and session_id != session.id:
+                self._channels.send([session.link], wire.Settled(node, session_id))
+        if not self._sweep_scheduled:
+            self._sweep_scheduled = True
             self._env.call_later(self._config.hello_interval, self._sweep)
 
-    def _path(self) -> Route:
-        """Where this broker is in the tree, for the device to tell its next broker."""
-        return self._tree.root_path[:PATH]
+    def _root_path(self) -> Route:
+        """Return this broker's position in the tree, which the device passes to its next broker."""
+        return self._tree.root_path[:MAX_PATH]
 
-    def _move_in(self, link: LinkId, message: wire.MoveIn) -> None:
-        """All filters have been told, and the routing has told them on: now the former brokers may stop."""
+    def _on_move_in(self, link: LinkId, message: wire.MoveIn) -> None:
+        """Start the handoff. All of the device's filters have been subscribed by now."""
         session = self.links[link]
-        if not session.is_telling:
+        if not session.is_registering:
             self._endpoint.dropped("misplaced")
             return
-        self._take_back(session, [key for key in session.filters if key not in session.told])
+        self._unsubscribe(session, [key for key in session.filters if key not in session.registered])
         session.enter(Phase.SERVED if session.is_served else Phase.FETCHING)
         self.handoffs.begin(session)
 
     def serve(self, session: Session, waited: bool) -> None:
-        """The handoff is over, or has been waited for: from here on events flow and publications come."""
+        """Start delivering events and accepting publications. `waited`: the handoff timed out."""
         if not session.is_served:
-            session.enter(Phase.EARLY if session.is_telling else Phase.SERVED)
+            session.enter(Phase.SERVED_EARLY if session.is_registering else Phase.SERVED)
             if session.link is not None:
                 self._channels.send([session.link], wire.Ready(waited))
-                session.audit.position = self._channels.sent_position(session.link)
-            session.pump()
+                session.digest_check.position = self._channels.sent_position(session.link)
+            session.send_buffered()
 
-    # ---- filters and publications -------------------------------------------------------------------
+    # ---- filters and publications
     def subscriptions(self) -> list[tuple[str, Filter]]:
-        """Every (hop, filter), including those of devices that are away, whose sessions still collect events."""
-        return [(hop, wanted) for hop, session in self.hops.items() for wanted in session.filters.values()]
+        """Return every (hop, filter), including those of absent devices."""
+        return [(hop, subscription) for hop, session in self.hops.items() for subscription in session.filters.values()]
 
     def watch(self, watcher: FilterObserver) -> None:
         self._watcher = watcher
-        for hop, wanted in self.subscriptions():
-            watcher(hop, wanted, True)
+        for hop, subscription in self.subscriptions():
+            watcher(hop, subscription, True)
 
-    def _want(self, link: LinkId, message: wire.Want) -> None:
+    def _on_want(self, link: LinkId, message: wire.Want) -> None:
         session = self.links[link]
-        fresh = [wanted for wanted in message.filters if wanted.hash not in session.filters]
+        new = [subscription for subscription in message.filters if subscription.hash not in session.filters]
         admitted, denied = [], []
-        for wanted in {wanted.hash: wanted for wanted in fresh}.values():
-            if not self._admits(session, wanted):
-                denied.append(wanted.hash)
+        for subscription in {subscription.hash: subscription for subscription in new}.values():
+            if not self._admits(session, subscription):
+                denied.append(subscription.hash)
                 continue
-            session.filters[wanted.hash] = wanted
-            session.filter_bytes += len(wanted.key)
-            self._quota.add(wanted)
-            admitted.append(wanted)
+            session.filters[subscription.hash] = subscription
+            session.filter_bytes += len(subscription.key)
+            self._quota.add(subscription)
+            admitted.append(subscription)
         if admitted:
             self._routing.subscribe_all(session.hop, admitted)
-        for wanted in admitted:
-            self._watcher(session.hop, wanted, True)
-        if session.is_telling:
-            session.told.update(wanted.hash for wanted in message.filters if wanted.hash in session.filters)
+        for subscription in admitted:
+            self._watcher(session.hop, subscription, True)
+        if session.is_registering:
+            session.registered.update(
+                subscription.hash for subscription in message.filters if subscription.hash in session.filters
+            )
         if denied:
             self._endpoint.dropped("too_many_filters")
             self._channels.send([link], wire.Denied(tuple(denied)))
-            session.audit.position = self._channels.sent_position(link)
+            session.digest_check.position = self._channels.sent_position(link)
 
-    def _admits(self, session: Session, wanted: Filter) -> bool:
+    def _admits(self, session: Session, subscription: Filter) -> bool:
         """Return whether one more filter fits. At the broker's limits, larger sessions of absent devices give way."""
         if len(session.filters) >= capacity.FILTERS_PER_CLIENT:
             self._endpoint.limiter.limit_reached(
                 "device_filters", capacity.FILTERS_PER_CLIENT, f"device {session.device}"
             )
             return False
-        while exceeded := self._quota.exceeded_by(wanted):
+        while exceeded := self._quota.exceeded_by(subscription):
             unit, limit = exceeded
             self._endpoint.limiter.limit_reached("session_filters", limit, f"{unit}, device {session.device}")
-            away = (one for one in self.by_device.values() if one.link is None)
-            largest = max([session, *away], key=lambda one: one.filter_bytes)
+            away = (other for other in self.by_device.values() if other.link is None)
+            largest = max([session, *away], key=lambda other: other.filter_bytes)
             if largest is session:
                 return False
             self.end(largest, "room")
         return True
 
-    def _unwant(self, link: LinkId, message: wire.Unwant) -> None:
-        self._take_back(self.links[link], list(message.filters))
+    def _on_unwant(self, link: LinkId, message: wire.Unwant) -> None:
+        self._unsubscribe(self.links[link], list(message.filters))
 
-    def _take_back(self, session: Session, keys: list[bytes]) -> None:
-        gone = {key: session.filters.pop(key) for key in keys if key in session.filters}
-        if gone:
-            self._routing.unsubscribe_all(session.hop, list(gone))
-        for key, wanted in gone.items():
-            session.told.discard(key)
-            session.filter_bytes -= len(wanted.key)
-            self._quota.remove(wanted)
-            self._watcher(session.hop, wanted, False)
+    def _unsubscribe(self, session: Session, keys: list[bytes]) -> None:
+        removed = {key: session.filters.pop(key) for key in keys if key in session.filters}
+        if removed:
+            self._routing.unsubscribe_all(session.hop, list(removed))
+        for key, subscription in removed.items():
+            session.registered.discard(key)
+            session.filter_bytes -= len(subscription.key)
+            self._quota.remove(subscription)
+            self._watcher(session.hop, subscription, False)
 
-    def _publish(self, link: LinkId, message: wire.Publish) -> None:
+    def _on_publish(self, link: LinkId, message: wire.Publish) -> None:
         session, event = self.links[link], message.event
         if type(event) is not wire.Event or not session.is_served:
             self._endpoint.dropped("misplaced")
@@ -281,38 +267,33 @@ class Sessions:
         else:
             self._routing.publish(event)
 
-    # ---- absence ----------------------------------------------------------------------------------
-    def _alive(self, sender: Peer, message: wire.Alive) -> None:
-        session = self.by_device.get(sender.node)
-        if (
-            session is None
-            or session.link is None
-            or session.link_token != message.link_token
-            or session.epoch != sender.epoch
-        ):
+    # ---- absence
+    def _on_alive(self, sender: Peer, message: wire.Alive) -> None:
+        session = self._session_of(sender, message.link_token)
+        if session is None or session.link is None:
             self._endpoint.reply(sender.node, wire.Reset(message.link_token))
-        elif message.digest and self._disagrees(session, session.link, message.digest):
+        elif message.digest and self._is_out_of_sync(session, session.link, message.digest):
             self._endpoint.unicast(sender.node, wire.Reset(message.link_token))
-            self._away(session, "digest")
+            self._mark_away(session, "digest")
         else:
             session.heard_at = session.alive_at = self._env.now()
-            self._endpoint.unicast(sender.node, wire.Served(message.link_token, self._path()))
+            self._endpoint.unicast(sender.node, wire.Served(message.link_token, self._root_path()))
 
-    def _disagrees(self, session: Session, link: LinkId, digest: bytes) -> bool:
-        """Whether the device must attach again. Repetitions of one ALIVE neither count nor cost a digest."""
-        now, state = self._env.now(), session.audit
-        soon = now - state.compared_at < 0.75 * ALIVE_BEACONS * self._config.hello_interval
-        if soon or self._channels.acknowledged_position(link) < state.position:
+    def _is_out_of_sync(self, session: Session, link: LinkId, digest: bytes) -> bool:
+        """Return whether the digests have differed for too long. Retransmissions of ALIVE do not count."""
+        now, check = self._env.now(), session.digest_check
+        retransmitted = now - check.compared_at < 0.75 * ALIVE_BEACONS * self._config.hello_interval
+        if retransmitted or self._channels.acknowledged_position(link) < check.position:
             return False
-        return state.fails(not session.is_telling and digest == audit.digest(session.filters, session.is_served), now)
+        matched = not session.is_registering and digest == state_digest(session.filters, session.is_served)
+        return check.fails(matched, now)
 
-    def _move_out(self, sender: Peer, message: wire.MoveOut) -> None:
-        session = self.by_device.get(sender.node)
-        if session is not None and (session.link_token, session.epoch) == (message.link_token, sender.epoch):
+    def _on_move_out(self, sender: Peer, message: wire.MoveOut) -> None:
+        if session := self._session_of(sender, message.link_token):
             if message.leave:
                 self.end(session, "left")
             else:
-                self._away(session, "moved_out")
+                self._mark_away(session, "moved_out")
         self._endpoint.reply(sender.node, wire.MovedOut(message.link_token))
 
     def link_message(self, link: LinkId, message: wire.Message) -> None:
@@ -328,11 +309,10 @@ class Sessions:
         """Ignore retransmissions: keepalives decide whether a device is away."""
 
     def link_failed(self, link: LinkId, reason: str) -> None:
-        """The channel to a device gave up, or the device reset it."""
-        self._away(self.links[link], reason)
+        self._mark_away(self.links[link], reason)
 
-    def _away(self, session: Session, reason: str) -> None:
-        """Keep what comes for the device, until it is back or asks for it elsewhere."""
+    def _mark_away(self, session: Session, reason: str) -> None:
+        """Close the channel, and buffer the device's events until it attaches again."""
         if session.link is None:
             return
         self._close_channel(session)
@@ -352,36 +332,40 @@ class Sessions:
         return self._env.now() - session.heard_at > SILENT_ALIVES * ALIVE_BEACONS * self._config.hello_interval
 
     def _sweep(self) -> None:
-        """Every beacon interval while there are sessions: who is silent, and whom to forget."""
+        """Time out silent devices, and expire events and sessions. Runs while there are sessions."""
         now, config = self._env.now(), self._config
         for session in list(self.by_device.values()):
             session.buffer.expire(now)
             lapsed = now - session.alive_at > MAX_KEEPALIVE_INTERVALS * config.hello_interval
             if session.link is not None and (lapsed or self._is_silent(session)):
-                self._away(session, "silent")
+                self._mark_away(session, "silent")
             elif session.link is not None and not self._channels.is_open(session.link):
-                self._away(session, "superseded")  # a former owner of the link's id has closed it late
+                self._mark_away(session, "superseded")  # a former owner of the link's id has closed it late
             elif session.link is None and now - session.away_since >= config.client_age:
                 self.end(session, "expired")
-        self._sweeping = bool(self.by_device)
-        if self._sweeping:
+        self._sweep_scheduled = bool(self.by_device)
+        if self._sweep_scheduled:
             self._env.call_later(config.hello_interval, self._sweep)
 
-    # ---- the end of a session -------------------------------------------------------------------------
+    # ---- the end of a session
     def end(self, session: Session, reason: str) -> None:
-        """Forget a device; what waited for it is dropped."""
+        """End a session and drop its buffered events."""
         record_dropped(self._env, session.device, self.release(session, reason), reason)
 
     def release(self, session: Session, reason: str) -> list[Entry]:
-        """End a session and give out what waited for the device."""
-        linked = session.link
+        """End a session and return its buffered events."""
+        link = session.link
         self._close_channel(session)
-        if linked is not None and reason != "left":
-            self._endpoint.unicast(session.device, wire.Reset(linked.link_token))
-        self._take_back(session, list(session.filters))
+        if link is not None and reason != "left":
+            self._endpoint.unicast(session.device, wire.Reset(link.link_token))
+        self._unsubscribe(session, list(session.filters))
         del self.by_device[session.device], self.hops[session.hop]
-        self.handoffs.forget(session)
+        self.handoffs.cancel(session)
         self._env.record(
-            "session_closed", device=session.device, turn=session.turn, reason=reason, events=len(session.buffer)
+            "session_closed",
+            device=session.device,
+            turn=session.attach_sequence,
+            reason=reason,
+            events=len(session.buffer),
         )
         return session.buffer.clear()

@@ -1,15 +1,14 @@
-"""The contracts as data: what a datagram, a message and a record look like, read from the TOML files here.
+"""The schemas of datagrams, messages and records, read from the TOML files in this folder.
 
-The design, "contracts are data": node/wire/__init__.py builds its messages from this, the analysis its tables, the
-scapy layer and the Wireshark dissector their fields. This is the only part of node that the analysis reads,
-so it needs the standard library only and imports nothing of ours.
-
-A mistake in a file is a SchemaError that names the file, the table and the expected value.
+The codec, the analysis tables and the dissectors are all built from them. The analysis imports no other part of the
+node, so this package imports nothing else from Roamcast.
 """
 
 from __future__ import annotations
 
+import re
 import struct
+from collections.abc import Collection
 from functools import cache
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -61,7 +60,7 @@ class MessageSchema(NamedTuple):
 class HeaderSchema(NamedTuple):
     version: int
     magic: bytes
-    max_datagram: int  # bytes, header and tag included
+    max_datagram: int  # bytes, header and MAC included
     max_depth: int
     tag_bytes: int
     port: int
@@ -112,8 +111,8 @@ def parse_type(text: str) -> Type:
     return found
 
 
-def _message_type(text: str, listed: bool = False) -> tuple[Type, str]:
-    """The type that `text` begins with, and the rest. The `?` behind an item of a list is the list's."""
+def _message_type(text: str, in_list: bool = False) -> tuple[Type, str]:
+    """Parse a type at the start of `text`, and return the rest too. A `?` after a list's item applies to the list."""
     if text.startswith("("):
         items: list[Type] = []
         rest = text
@@ -121,7 +120,7 @@ def _message_type(text: str, listed: bool = False) -> tuple[Type, str]:
             item, rest = _message_type(rest[1:])
             items.append(item)
             if not rest.startswith((",", ")")):
-                raise ValueError(f"a tuple goes on with `,` or `)`, not `{rest}`")
+                raise ValueError(f"a tuple continues with `,` or `)`, not `{rest}`")
         found, rest = Type("tuple", len(items), tuple(items)), rest[1:]
     else:
         word = _word(text)
@@ -135,23 +134,20 @@ def _message_type(text: str, listed: bool = False) -> tuple[Type, str]:
             if word == "list":
                 if not rest.startswith(":"):
                     raise ValueError("a list needs a type for its items, as in `list:16:node`")
-                inner, rest = _message_type(rest[1:], listed=True)
+                inner, rest = _message_type(rest[1:], in_list=True)
                 inside = (inner,)
             found = Type(word, int(number), inside)
         elif word in PLAIN:
             found = Type(word)
         else:
-            raise ValueError(f"`{word or text}` is no type; known are {', '.join((*PLAIN, *BOUNDED))}")
-    if rest.startswith("?") and not listed:
+            raise ValueError(f"`{word or text}` is not a type; known are {', '.join((*PLAIN, *BOUNDED))}")
+    if rest.startswith("?") and not in_list:
         found, rest = Type("optional", 0, (found,)), rest[1:]
     return found, rest
 
 
 def _word(text: str) -> str:
-    end = 0
-    while end < len(text) and (text[end].isalnum() or text[end] == "_"):
-        end += 1
-    return text[:end]
+    return re.split(r"\W", text, maxsplit=1)[0]
 
 
 def parse_record_type(text: str) -> RecordType:
@@ -173,7 +169,7 @@ def _record_type(text: str) -> tuple[RecordType, str]:
             inner, rest = _record_type(rest[2 + len(name) :])
             fields.append((name, inner))
             if not rest.startswith((",", "}")):
-                raise ValueError(f"a struct goes on with `,` or `}}`, not `{rest}`")
+                raise ValueError(f"a struct continues with `,` or `}}`, not `{rest}`")
         found, rest = RecordType("struct", fields=tuple(fields)), rest[1:]
     elif text.startswith("list<"):
         inner, rest = _record_type(text[5:])
@@ -189,7 +185,7 @@ def _record_type(text: str) -> tuple[RecordType, str]:
             found = RecordType(word)
         else:
             known = ", ".join((*RECORD_PLAIN, "list<>", "{}", *RECORD_NAMES))
-            raise ValueError(f"`{word or text}` is no type; known are {known}")
+            raise ValueError(f"`{word or text}` is not a type; known are {known}")
     if rest.startswith("?"):
         found, rest = found._replace(nullable=True), rest[1:]
     return found, rest
@@ -198,25 +194,18 @@ def _record_type(text: str) -> tuple[RecordType, str]:
 @cache
 def header() -> HeaderSchema:
     table = read("header.toml")
-    return HeaderSchema(
-        table["version"],
-        table["magic"].encode("ascii"),
-        table["max_datagram"],
-        table["max_depth"],
-        table["tag_bytes"],
-        table["port"],
-        tuple((field["name"], field["struct"], field["doc"]) for field in table["fields"]),
-    )
+    fields = tuple((field["name"], field["struct"], field["doc"]) for field in table["fields"])
+    return HeaderSchema(**table | {"magic": table["magic"].encode("ascii"), "fields": fields})
 
 
 @cache
 def messages() -> dict[str, MessageSchema]:
-    """All messages by their key in messages.toml, in its order."""
+    """Return all messages by name, in the order of messages.toml."""
     return messages_from(read("messages.toml"))
 
 
 def messages_from(tables: dict[str, Any]) -> dict[str, MessageSchema]:
-    """Like `messages`, but from the given tables; SchemaError if one is wrong or two share a code."""
+    """Parse message tables. Raises SchemaError if one is invalid, or if two share a code."""
     found: dict[str, MessageSchema] = {}
     codes: dict[int, str] = {}
     for name, table in tables.items():
@@ -230,14 +219,18 @@ def messages_from(tables: dict[str, Any]) -> dict[str, MessageSchema]:
     return found
 
 
+def check_keys(where: str, table: Collection[str], required: str, optional: str) -> None:
+    """Raise SchemaError for an unknown or missing key. Key names are separated by spaces."""
+    known = sorted(f"{required} {optional}".split())
+    if unknown := set(table) - set(known):
+        raise SchemaError(f"{where} {min(unknown)}: no such key; known are {', '.join(known)}")
+    if missing := set(required.split()) - set(table):
+        raise SchemaError(f"{where} {min(missing)}: is missing")
+
+
 def _message(name: str, table: dict[str, Any]) -> MessageSchema:
     where = f"messages.toml: [{name}]"
-    unknown = set(table) - {"code", "scope", "family", "inside", "doc", "fields"}
-    if unknown:
-        raise SchemaError(f"{where} {min(unknown)}: no such key")
-    for key in ("code", "scope", "family", "doc", "fields"):
-        if key not in table:
-            raise SchemaError(f"{where} {key}: is missing")
+    check_keys(where, table, required="code scope family doc fields", optional="inside")
     if type(table["code"]) is not int or not 0 <= table["code"] <= 255:
         raise SchemaError(f"{where} code: {table['code']!r} is not a number from 0 to 255")
     if table["scope"] not in ("hop", "link"):
@@ -247,11 +240,9 @@ def _message(name: str, table: dict[str, Any]) -> MessageSchema:
         raise SchemaError(f'{where} inside: messages of scope "link" travel in others; say inside = true')
     fields: list[Field] = []
     for entry in table["fields"]:
-        unknown = set(entry) - {"name", "type", "doc", "unit", "omissible"}
-        if unknown or not {"name", "type", "doc"} <= set(entry):
-            raise SchemaError(f"{where} fields: {entry} needs name, type and doc, may have unit, and no more")
+        check_keys(f"{where} fields:", entry, required="name type doc", optional="unit omissible")
         if entry["name"] in [field.name for field in fields]:
-            raise SchemaError(f"{where} fields: {entry['name']} is there twice")
+            raise SchemaError(f"{where} fields: {entry['name']} appears twice")
         try:
             kind = parse_type(entry["type"])
         except ValueError as error:
@@ -264,7 +255,7 @@ def _message(name: str, table: dict[str, Any]) -> MessageSchema:
 
 @cache
 def records() -> dict[str, RecordSchema]:
-    """All record kinds in the order of records.toml. Every record also has t, node and kind."""
+    """Return all record kinds, in the order of records.toml. Every record also has t, node and kind."""
     found = {}
     for kind, table in read("records.toml").items():
         fields = {}
@@ -278,24 +269,24 @@ def records() -> dict[str, RecordSchema]:
 
 
 def record_errors(record: dict[str, Any]) -> list[str]:
-    """The ways in which a record (one decoded line of JSON) violates records.toml; empty if it is valid."""
+    """Return the ways in which a decoded record violates records.toml."""
     kind = record.get("kind")
     schema = records().get(str(kind))
     if schema is None:
-        return [f"kind: {kind!r} is none of records.toml"]
-    wrong = []
+        return [f"kind: {kind!r} is not in records.toml"]
+    errors = []
     if type(record.get("t")) not in (int, float) or type(record.get("node")) is not int:
-        wrong.append(f"{kind}: t (a number) and node (an int) belong in every record")
+        errors.append(f"{kind}: t (a number) and node (an int) belong in every record")
     expected = schema.fields.keys() | {"t", "node", "kind"}
-    wrong += [f"{kind}.{name}: is missing" for name in sorted(expected - {*record, *schema.optional})]
-    wrong += [f"{kind}.{name}: no such field" for name in sorted(record.keys() - expected)]
-    for name, wanted in schema.fields.items():
+    errors += [f"{kind}.{name}: is missing" for name in sorted(expected - {*record, *schema.optional})]
+    errors += [f"{kind}.{name}: no such field" for name in sorted(record.keys() - expected)]
+    for name, declared in schema.fields.items():
         if name in record:
-            wrong += _value_faults(f"{kind}.{name}", record[name], wanted)
-    return wrong
+            errors += _value_errors(f"{kind}.{name}", record[name], declared)
+    return errors
 
 
-_PYTHON: dict[str, tuple[Any, ...]] = {
+_PYTHON_TYPES: dict[str, tuple[Any, ...]] = {
     "int": (int,),
     "float": (int, float),
     "text": (str,),
@@ -305,22 +296,22 @@ _PYTHON: dict[str, tuple[Any, ...]] = {
 }
 
 
-def _value_faults(where: str, value: Any, wanted: RecordType) -> list[str]:
+def _value_errors(where: str, value: Any, declared: RecordType) -> list[str]:
     if value is None:
-        return [] if wanted.nullable else [f"{where}: null, but it must be there"]
-    if not isinstance(value, _PYTHON[wanted.kind]) or (isinstance(value, bool) and wanted.kind != "bool"):
-        return [f"{where}: {value!r} is not {wanted.kind}"]
-    if wanted.kind == "list":
+        return [] if declared.nullable else [f"{where}: must not be null"]
+    if not isinstance(value, _PYTHON_TYPES[declared.kind]) or (isinstance(value, bool) and declared.kind != "bool"):
+        return [f"{where}: {value!r} is not {declared.kind}"]
+    if declared.kind == "list":
         return [
-            fault for i, item in enumerate(value) for fault in _value_faults(f"{where}[{i}]", item, wanted.items[0])
+            error for i, item in enumerate(value) for error in _value_errors(f"{where}[{i}]", item, declared.items[0])
         ]
-    if wanted.kind != "struct":
+    if declared.kind != "struct":
         return []
-    names = dict(wanted.fields)
+    names = dict(declared.fields)
     found = [f"{where}.{name}: no such field" for name in sorted(set(value) - set(names))]
-    for name, inner in wanted.fields:
+    for name, inner in declared.fields:
         if name in value or not inner.nullable:
-            found += _value_faults(f"{where}.{name}", value.get(name), inner)
+            found += _value_errors(f"{where}.{name}", value.get(name), inner)
     return found
 
 

@@ -1,5 +1,4 @@
-"""CBOR in its one canonical form, of Python's own types only: the bounded decoder for all that strangers send or
-recorded."""
+"""A bounded decoder for untrusted CBOR, which accepts only the canonical form of built-in types."""
 
 from __future__ import annotations
 
@@ -14,7 +13,7 @@ _CONTAINER_HEADS = bytes(range(0x80, 0xC0))
 
 
 class _NoTags(Mapping[int, NoReturn]):
-    """Stands for a decoder of every CBOR tag, and refuses: cbor2 has some that make dates or regexes."""
+    """Rejects every CBOR tag, since cbor2 would build dates or regular expressions from some."""
 
     def __getitem__(self, tag: int) -> NoReturn:
         raise ValueError(f"tag {tag}")
@@ -30,37 +29,36 @@ _NO_TAGS = _NoTags()
 
 
 class NotCanonical(Exception):
-    """It is CBOR, in another form than the one that is allowed."""
+    """The input is CBOR, but not in canonical form."""
 
 
 class NotCbor(Exception):
-    """It is no CBOR, or none that is allowed."""
+    """The input is not CBOR, or uses a feature that is not allowed."""
 
 
-def steps(encoded: bytes, most: int) -> int:
-    """What it takes to decode and check these bytes: a step for each item, and NESTED for an array or a map. A step
-    takes about a microsecond. Counting builds nothing, takes any bytes, and stops beyond `most`."""
-    count, at, end = 0, 0, len(encoded)
-    while at < end and count <= most:
-        first = encoded[at]
+def steps(encoded: bytes, limit: int) -> int:
+    """Return the cost of decoding: one step per item, NESTED per array or map. Stops counting beyond `limit`."""
+    count, offset, end = 0, 0, len(encoded)
+    while offset < end and count <= limit:
+        first = encoded[offset]
         kind, size = first >> 5, first & 0x1F
-        at += 1
-        more = 1 << size - 24 if 24 <= size < 28 else 0  # bytes that hold the size instead
+        offset += 1
+        extra = 1 << size - 24 if 24 <= size < 28 else 0  # bytes that hold the size instead
         if kind in _STRINGS:
-            at += int.from_bytes(encoded[at : at + more], "big") if more else size
-        at += more
+            offset += int.from_bytes(encoded[offset : offset + extra], "big") if extra else size
+        offset += extra
         count += NESTED if kind in _CONTAINERS else 1
     return count
 
 
-def exceeds(encoded: bytes, most: int) -> bool:
-    """Whether `steps` is above `most`. Most messages are too short for that, even if each byte were an item."""
+def exceeds(encoded: bytes, limit: int) -> bool:
+    """Return whether `steps` is above `limit`, with a shortcut for short inputs."""
     containers = len(encoded) - len(encoded.translate(None, _CONTAINER_HEADS))
-    return len(encoded) + (NESTED - 1) * containers > most and steps(encoded, most) > most
+    return len(encoded) + (NESTED - 1) * containers > limit and steps(encoded, limit) > limit
 
 
 def loads(encoded: bytes, max_depth: int) -> Any:
-    """The value that these bytes are. Raises NotCbor and NotCanonical, and nothing else."""
+    """Decode a value. Raises only NotCbor and NotCanonical."""
     try:
         value = cbor2.loads(
             encoded,
@@ -70,9 +68,9 @@ def loads(encoded: bytes, max_depth: int) -> Any:
             strict_hashable_types=True,
             semantic_decoders=_NO_TAGS,
         )
-        again = cbor2.dumps(value)
+        reencoded = cbor2.dumps(value)
     except (cbor2.CBORError, ValueError, TypeError, OverflowError) as error:
         raise NotCbor(str(error)) from None
-    if again != encoded:
+    if reencoded != encoded:
         raise NotCanonical
     return value

@@ -1,6 +1,6 @@
 """Generates Python from the schemas, for editors and type checkers.
 
-    python -m roamcast.node.schema.generate    # writes what is not current, and says so
+    python -m roamcast.node.schema.generate    # rewrites outdated files and prints their paths
 
 A test checks that the generated files are current.
 """
@@ -50,7 +50,7 @@ CLASSES: Mapping[str, type[Message]]
 
 
 _KEYS = '''\
-"""Written by `python -m roamcast.node.schema.generate` from schema/config.toml: change it there, and write this again."""
+"""Written by `python -m roamcast.node.schema.generate` from schema/config.toml; do not edit."""
 from __future__ import annotations
 
 from dataclasses import dataclass
@@ -65,16 +65,8 @@ class Keys:
 
 
 def files() -> dict[Path, str]:
-    """What each written file has to say."""
+    """Return the expected text of each generated file."""
     return {NODE / "wire" / "messages.pyi": _messages(), FOLDER / "config_types.py": _keys()}
-
-
-def write() -> list[Path]:
-    """Write those that say something else; gives them."""
-    old = [path for path, text in files().items() if not path.exists() or path.read_text(encoding="utf-8") != text]
-    for path in old:
-        path.write_text(files()[path], encoding="utf-8")
-    return old
 
 
 def _keys() -> str:
@@ -99,7 +91,7 @@ def _messages() -> str:
 
 
 def _class(table: MessageSchema) -> str:
-    """In two: a NamedTuple takes no second base."""
+    """Return the stub of a message: two classes, because a NamedTuple cannot have a second base."""
     fields = [
         f"    {field.name}: {_python(field.type)}{' = ...' * field.omissible}"
         + "  # type: ignore[assignment]" * hasattr(tuple, field.name)  # `index` and `count` hide tuple methods
@@ -118,12 +110,12 @@ def _class(table: MessageSchema) -> str:
     )
 
 
-def _unit(of: Field | config.Key) -> str:
-    return f"{of.unit}: " if of.unit else ""
+def _unit(item: Field | config.Key) -> str:
+    return f"{item.unit}: " if item.unit else ""
 
 
 def _python(kind: Type) -> str:
-    """The annotation for a value of this type, as it is once decoded."""
+    """Return the annotation for a decoded value of this type."""
     if kind.kind == "list":
         return f"tuple[{_python(kind.items[0])}, ...]"
     if kind.kind == "tuple":
@@ -134,5 +126,7 @@ def _python(kind: Type) -> str:
 
 
 if __name__ == "__main__":
-    for path in write():
-        print(path)
+    for path, text in files().items():
+        if not path.exists() or path.read_text(encoding="utf-8") != text:
+            path.write_text(text, encoding="utf-8")
+            print(path)

@@ -1,9 +1,7 @@
-"""Parts that come from outside the checkout: found by entry point or by file, and told apart by the SHA-256 of their
-text.
+"""Loads plugins: routing strategies, reconcilers, mobility models and metrics.
 
-A part is code that runs with the user's rights. So a scenario and a node's file name a part and never a file: code is
-found in an installed package that declares it (entry points of a group), or in files that the user names in an
-environment variable. Models of movement and metrics are found by this, too (mobility/plugins.py).
+A plugin runs with the user's rights, so a scenario can name one but never its file. Code comes only from the entry
+points of installed packages, or from files listed in an environment variable.
 """
 
 from __future__ import annotations
@@ -21,11 +19,10 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, NamedTuple
 
-PluginKind = tuple[str, str, str]
-# group of entry points, variable with files, name in a file
+PluginKind = tuple[str, str, str]  # entry point group, environment variable, module attribute
 PARTS: PluginKind = ("roamcast.parts", "ROAMCAST_PARTS", "PARTS")
 _loading: set[PluginKind] = set()
-_OURS = ("roamcast", "node", "mobility", "topologies", "emulation", "analysis", "cli")
+_OWN_PACKAGES = ("roamcast", "node", "mobility", "topologies", "emulation", "analysis", "cli")
 _LIBRARIES = tuple(
     Path(folder).resolve()
     for folder in (sysconfig.get_path("stdlib"), *site.getsitepackages(), site.getusersitepackages())
@@ -33,11 +30,11 @@ _LIBRARIES = tuple(
 
 
 class PluginError(ImportError):
-    """A part that cannot be loaded; str() is one line with the cure."""
+    """A plugin cannot be loaded. The message says how to fix that."""
 
 
 class Plugin(NamedTuple):
-    """What was found, and where it came from."""
+    """A loaded plugin and its origin."""
 
     name: str  # of the entry point, or of the file
     value: Any
@@ -45,25 +42,23 @@ class Plugin(NamedTuple):
     source: str  # distribution and version, or the file's name
     sha256: str  # of the file
 
-    def told(self) -> dict[str, str]:
-        """For the manifest of a run."""
+    def manifest_entry(self) -> dict[str, str]:
+        """Return the plugin's entry for a run's manifest."""
         return {"name": self.name, "from": self.source, "file": self.file.name, "sha256": self.sha256}
 
     def text(self) -> bytes:
-        """What was loaded. Raises PluginError where the file says something else by now."""
+        """Return the source that was loaded. Raises PluginError if the file has changed since."""
         try:
             text = self.file.read_bytes()
         except OSError as error:
-            raise PluginError(
-                f"{self.file}: cannot be read any more: {error.strerror}; put it back and start again"
-            ) from None
+            raise PluginError(f"{self.file}: {error.strerror}; restore the file and start again") from None
         if hashlib.sha256(text).hexdigest() != self.sha256:
             raise PluginError(f"{self.file}: has changed since it was loaded; start again")
         return text
 
 
 def discover(kind: PluginKind) -> tuple[Plugin, ...]:
-    """All parts of a kind. Raises PluginError."""
+    """Return all plugins of a kind. Raises PluginError."""
     if kind in _loading:
         raise PluginError(
             f"{kind[1]}: a file imports a module that is itself built from the parts, such as the broker; import "
@@ -78,12 +73,10 @@ def discover(kind: PluginKind) -> tuple[Plugin, ...]:
 
 @lru_cache(maxsize=8)
 def load(kind: PluginKind, files: str) -> tuple[Plugin, ...]:
-    """The same, of these files and what is installed; each is loaded once."""
+    """Load the installed plugins and those in `files`, a list like PATH."""
     group, variable, attribute = kind
-    return (
-        *_installed(group),
-        *(_of_file(Path(name), variable, attribute) for name in files.split(os.pathsep) if name),
-    )
+    paths = [Path(name) for name in files.split(os.pathsep) if name]
+    return *_installed(group), *(_load_file(path, variable, attribute) for path in paths)
 
 
 def _installed(group: str) -> Iterator[Plugin]:
@@ -92,7 +85,7 @@ def _installed(group: str) -> Iterator[Plugin]:
         try:
             value = point.load()
             spec = importlib.util.find_spec(point.module)
-        except Exception as error:  # other people's code
+        except Exception as error:
             raise PluginError(
                 f"{source}: {group}: {point.value}: cannot be loaded ({type(error).__name__}: {error}); "
                 "correct or uninstall it"
@@ -101,7 +94,7 @@ def _installed(group: str) -> Iterator[Plugin]:
         yield Plugin(point.name, value, file, source, _digest(file))
 
 
-def _of_file(file: Path, variable: str, attribute: str) -> Plugin:
+def _load_file(file: Path, variable: str, attribute: str) -> Plugin:
     try:
         digest = hashlib.sha256(file.read_bytes()).hexdigest()
     except OSError as error:
@@ -130,18 +123,17 @@ def _digest(file: Path) -> str:
         return ""
 
 
-def source_digest(part: Plugin) -> str:
-    """A digest of what decides the results of a part: its file, its author's modules that this imports, and the version
-    of its package. For a file that stands alone, it is its SHA-256."""
-    version = "" if part.source == part.file.name else part.source
-    if not (more := version + _imported(part.file)):
-        return part.sha256
-    return hashlib.sha256((part.sha256 + more).encode()).hexdigest()
+def source_digest(plugin: Plugin) -> str:
+    """Return a digest of a plugin's file, the author's modules that it imports, and its package version."""
+    version = "" if plugin.source == plugin.file.name else plugin.source
+    if not (dependencies := version + _imported(plugin.file)):
+        return plugin.sha256
+    return hashlib.sha256((plugin.sha256 + dependencies).encode()).hexdigest()
 
 
 @cache
 def _imported(file: Path) -> str:
-    """The digests of the modules that `file` imports, directly or not. Cached, because a process loads them once."""
+    """Return the digests of the modules that `file` imports, directly or indirectly."""
     found: dict[Path, str] = {}
     todo = [start := file.resolve()]
     while todo:
@@ -157,7 +149,7 @@ def _imported(file: Path) -> str:
 
 
 def _imports(tree: ast.AST, path: Path, start: Path) -> Iterator[Path]:
-    """The files that the imports of the module in `path` may mean. By its text, because some run only later."""
+    """Yield the files that a module may import. The analysis is static, to include imports within functions."""
     for node in ast.walk(tree):
         if not isinstance(node, ast.Import | ast.ImportFrom):
             continue
@@ -171,9 +163,9 @@ def _imports(tree: ast.AST, path: Path, start: Path) -> Iterator[Path]:
 
 
 def _folders(name: str, start: Path) -> list[Path]:
-    """The folders that hold a top-level module; none for ours, and for installed ones but that of `start`."""
+    """Return the folders that hold a top-level module, unless it belongs to Roamcast or another library."""
     try:
-        spec = None if name in _OURS else importlib.util.find_spec(name)
+        spec = None if name in _OWN_PACKAGES else importlib.util.find_spec(name)
     except (ImportError, ValueError):
         return []
     if spec is None:
@@ -181,6 +173,6 @@ def _folders(name: str, start: Path) -> list[Path]:
     places = spec.submodule_search_locations or ([spec.origin] if spec.has_location and spec.origin else [])
     return [
         place.parent
-        for place in (Path(one).resolve() for one in places)
+        for place in (Path(name).resolve() for name in places)
         if start.is_relative_to(place) or not any(map(place.is_relative_to, _LIBRARIES))
     ]

@@ -1,4 +1,8 @@
-"""The values that record fields can hold."""
+"""The values that record fields can hold: ranges, text patterns and enumerations. records.toml has the types.
+
+`collect` and the analysis use these to detect damaged logs. No range may be narrower than the values that a hostile
+datagram can make a node record. Values that only older nodes write stay, so that old runs can be analysed.
+"""
 
 from __future__ import annotations
 
@@ -9,15 +13,11 @@ from typing import Any
 
 from roamcast.node.schema import messages
 
-MAX_UPTIME = (
-    1e8  # s, three years: longer than the datagrams of one life last, so no record of a life is of a later time
-)
-TABLE_POLL = 0.1  # s between two looks at a watched table, so a `table_changed` may be this late
-ID, EPOCH = (0, 2**32 - 1), (1, 2**32 - 1)  # of a node, and of one of its lives; node/types.py
-# of whole numbers that no range is for, as beyond 2**53 JSON's may be another's; of others
-COUNT, NUMBER = (0, 2**53), (-1e15, 1e15)
-WORLD_KIND_PREFIXES = ("radio_", "host_")  # how the kinds begin that no node writes
-# who they name
+MAX_UPTIME = 1e8  # s, three years; the packet counter of an incarnation runs out sooner
+TABLE_POLL = 0.1  # s between checks of a watched table, and so the delay of `table_changed`
+ID, EPOCH = (0, 2**32 - 1), (1, 2**32 - 1)
+COUNT, NUMBER = (0, 2**53), (-1e15, 1e15)  # default ranges of integers and floats
+WORLD_KIND_PREFIXES = ("radio_", "host_")  # of the kinds that no node writes
 HOST_FIELDS = frozenset(
     ("from", "to", "host", "neighbor", "other", "leader", "parent", "giver", "broker", "device", "holder")
 )
@@ -29,12 +29,11 @@ RANGES: dict[str, tuple[float, float]] = {
     "depth": (0, 2**16),
     "wall": (0, 1e10),  # s of unix time: the year 2286
     **dict.fromkeys(("seconds", "away", "airtime"), (0, MAX_UPTIME)),  # s
-    # what others state: an attribute's number, an event's time, the estimates for a cycle
+    # values that come from other nodes
     **dict.fromkeys(("n", "published", "cost", "expected"), (-sys.float_info.max, sys.float_info.max)),
 }
 
-# The text forms of node/types.py, as far as a pattern tells; whole texts match. Of a node's own link the ids are in order
-# besides; the links of TOLD are as a message named them.
+# The text forms of node/types.py. A link's ids are in order, except in REPORTED_LINK_FIELDS, which quote a message.
 _ID = r"(0|[1-9][0-9]{0,9})"
 EVENT = rf"{_ID}\.([1-9][0-9]{{0,9}})\.(0|[1-9][0-9]{{0,15}})"
 LINK = rf"{_ID}-{_ID}\.[0-9a-f]{{8}}"
@@ -44,7 +43,7 @@ TEXT_PATTERNS = {"event": EVENT, "x": HEX, **dict.fromkeys(("link", "from", "to"
 
 
 def number_range(name: str, whole: bool) -> tuple[float, float]:
-    """The least and the most that a number in a field of this name can be."""
+    """Return the minimum and maximum of a field with this name. `whole`: the field is an integer."""
     return RANGES.get(name) or (COUNT if whole else NUMBER)
 
 
@@ -53,16 +52,16 @@ LINK_LOST = {
     "one_way": "the neighbor reports that it no longer hears this node",
     "restarted": "the neighbor's node restarted and lost its tables",
     "channel": "the reliable channel gave up: too many retransmissions, or too long without an acknowledgement",
-    "reset": "the far end reported that it does not know the link",
+    "reset": "the peer reported that it does not know the link",
     "malformed": "the channel delivered data that was not a valid message",
     "out_of_sync": "the ends of the channel disagreed about its sequence numbers, as after a forged message",
     "forged": "older nodes: a message on the link was forged",
-    "unanswered": "the far end did not answer a relayed message or a probe",
-    "left": "the far end reported that it closed the link",
-    "overflow": "the channel held more changes of filters than the far end would take soon",
+    "unanswered": "the peer did not answer a relayed message or a probe",
+    "left": "the peer reported that it closed the link",
+    "overflow": "the channel held more changes of filters than the peer would take soon",
     "no_leader": "the parent forwarded no leader beacon, or no RECOLOR, for too long",
-    "no_channel": "a liar gave the link the channel of a device or of an exchange, which was then closed",
-    "other_end": "the far end is already looking for a replacement for this link",
+    "no_channel": "a forged message gave the link the channel of a device or of an exchange, which was then closed",
+    "other_end": "the peer is already looking for a replacement for this link",
     "replaced": "the tree has already replaced this link",
     "superseded": "a newer link took its place: to the same neighbor, or to another at a full broker",
     "crossed": "the link was unusable: each end treated the other as its parent, or neither did",
@@ -74,7 +73,7 @@ LINK_LOST = {
 
 DROPPED = {
     "own": "a datagram with this node's own id",
-    "stale": "a repeated datagram, one from an earlier life of its sender, or one in its name from another address",
+    "stale": "a repeated datagram, one from an earlier incarnation, or one from a conflicting address",
     "oversize": "exceeds the size limit for a datagram or message",
     "short": "cut off",
     "magic": "belongs to another protocol",
@@ -86,17 +85,17 @@ DROPPED = {
     "message": "its body is not a known message",
     "scope": "a message where it is not allowed",
     "field": "a message with a field outside its limits",
-    "authenticated": "has an authentication tag, but this node has no secret",
-    "unauthenticated": "has no authentication tag, but this node has a secret",
-    "forged": "its authentication tag does not match this node's key, the address that it came from, or its addressee",
-    "copy": "older nodes: the copy of a unicast by broadcast: its tag is not for this node, or the unicast has come",
-    "key": "tagged with a key of a number that this node does not have",
-    "unproven": "from a life that has not answered a challenge: a new neighbor's first datagrams, or a replay",
+    "authenticated": "has a MAC, but this node has no secret",
+    "unauthenticated": "has no MAC, but this node has a secret",
+    "forged": "its MAC does not match this node's key, its source address, or its destination",
+    "copy": "older nodes: the copy of a unicast by broadcast: meant for another node, or already received",
+    "key": "authenticated with a key number that this node does not have",
+    "unproven": "from a sender that has not answered a challenge: a new neighbor's first datagrams, or a replay",
     "unsigned": "an event without a signature, at a node with `signatures = true`",
     "unknown_signer": "an event whose publisher, or its key, is not in this node's roster",
     "signed_elsewhere": "an event that was signed under a group key that this node does not have (any more)",
     "bad_signature": "an event that was forged or altered",
-    "unchecked": "older nodes: an event that was not checked, because its giver exceeded the rate of bad signatures",
+    "unchecked": "older nodes: an event that was not checked, because its previous hop exceeded the rate of bad signatures",
     "misplaced": "a known message that this node's protocols do not accept, or not in that place",
     "malformed": "a channel delivered data that was not a valid message",
     "bad_switch": "a SWITCH that did not come from the parent, or has a reserved tag",
@@ -105,7 +104,7 @@ DROPPED = {
     "bad_place": "a PLACED or POINTER that this broker is not waiting for, or with an impossible color",
     "no_exchange": "a PROPOSE or PROPOSED that is not allowed, late, overlaps another, or does not follow the tree",
     "unknown_table": "for a table of the wrapper, or of a color, that this broker does not have, or has just discarded",
-    "bad_cycle": "a LOCK for a path that is none, or that did not come along it",
+    "bad_cycle": "a LOCK for an invalid path, or that did not come along it",
     "unknown_exchange": "a step of a planned exchange that this broker is not locked for (any more)",
     "out_of_turn": "a step of a planned exchange that came twice, too early or over the wrong link",
     "exchanging": "a STOP or filters over a link that is being exchanged, and does not carry them at present",
@@ -113,7 +112,7 @@ DROPPED = {
     "dead_link": "for a link that is not open here",
     "not_neighbor": "relayed by a node that is not (yet) a two-way neighbor",
     "not_relayed": "could not be relayed: the next node did not answer, or too many were waiting or came at once",
-    "incomplete": "parts of an off-tree message whose other parts did not arrive in time",
+    "incomplete": "fragments of an off-tree message whose other fragments did not arrive in time",
     "bad_route": "its route does not pass through this node as it must",
     "bad_path": "its path through the tree is invalid",
     "bad_cost": "a cost that is negative, not a number or absurdly large, or costs that do not fit their path",
@@ -121,7 +120,7 @@ DROPPED = {
     "many_broadcasts": "an optimizer's broadcast over the node's limit per interval",
     "bad_zone": "a zone of interest that is larger than a node would send",
     "bad_discovery": "a DREQ or PREP with an impossible route, zone or associativity",
-    "many_cost_requests": "an optimizer's request over the rate of the neighbor that sent it",
+    "many_cost_requests": "older nodes: an optimizer's request over the rate of the neighbor that sent it",
     "many_discoveries": "a DREQ over its link's rate limit, or a message about zones that found too many waiting",
     "intricate_zone": "zones that took too many steps to measure, and were taken to share nothing",
     "not_parent": "from a node that is not the parent (any more)",
@@ -129,7 +128,7 @@ DROPPED = {
     "late": "a reply to a request that has already ended",
     "unasked": "the answer to a request that was not made, or for a link that is not known",
     "many_offers": "a link to a neighboring tree, beyond the number that a leader considers at once",
-    "many_replacements": "a notice that a lost link was replaced, after three that were answered",
+    "many_replacements": "older nodes: a fourth report that the same link was replaced",
     "many_replies": "a route to a new link, beyond the number that a seeking node considers at once",
     "many_scouts": "a SCOUT beyond the rate at which a broker serves them",
     "bad_signal": "a signal strength that no radio can have; the datagram itself is taken",
@@ -145,12 +144,12 @@ DROPPED = {
     "too_many_filters": "a device's filters over the limit per client",
     "not_its_own": "an event that a device published under another id",
     "too_often": "a request about a device over the forwarding rate limit",
-    "too_much": "more events for a device than its former broker can have held",
+    "too_much": "more events for a device than its previous broker can have held",
 }
 
 
-SHOWN = 16  # characters of an unknown word
-# What ends a channel or a neighbor also ends whatever uses it.
+MAX_SHOWN = 16  # characters of an unknown value
+# A reason for closing a channel or dropping a neighbor also appears in the records of its users.
 _CHANNEL = "channel reset overflow malformed out_of_sync forged"
 _NEIGHBOR = "silent one_way restarted channel"
 _FALLBACK = "link_lost timeout overflow"
@@ -162,8 +161,8 @@ FLOOD_RATE = "flood_rate"  # `name` of the `limit_reached` that the analysis tel
 
 @cache
 def enumerations() -> dict[str, dict[str, frozenset[str]]]:
-    """Kind -> field -> its words. `a.b` is the field b of each item in the list a."""
-    told: dict[str, dict[str, str | Collection[str]]] = {
+    """Return the allowed values by record kind and field. `a.b` is the field b of each item in the list a."""
+    allowed: dict[str, dict[str, str | Collection[str]]] = {
         "event_dropped": {"reason": "link_lost overflow hops"},
         "event_rejected": {"reason": REJECTIONS},
         "neighbor_down": {"reason": _NEIGHBOR},
@@ -193,18 +192,18 @@ def enumerations() -> dict[str, dict[str, frozenset[str]]]:
     }
     return {
         kind: {name: frozenset(known.split() if isinstance(known, str) else known) for name, known in fields.items()}
-        for kind, fields in told.items()
+        for kind, fields in allowed.items()
     }
 
 
-def describe_value(kind: str, field: str, word: str) -> str:
-    """An unknown word, for a note."""
-    return f"{kind}.{field} {word[:SHOWN]!a}"
+def describe_value(kind: str, field: str, value: str) -> str:
+    """Format an unknown value for a warning."""
+    return f"{kind}.{field} {value[:SHOWN]!a}"
 
 
 def unknown_values(record: Mapping[str, Any]) -> Iterator[str]:
-    """The unknown words, `named`, in a record that has the fields of its kind."""
+    """Yield a description of each unknown enumerated value in a well-formed record."""
     for field, known in enumerations().get(record["kind"], {}).items():
         outer, _, inner = field.partition(".")
         found = [item[inner] for item in record[outer]] if inner else [record[outer]]
-        yield from (describe_value(record["kind"], field, word) for word in found if word not in known)
+        yield from (describe_value(record["kind"], field, value) for value in found if value not in known)

@@ -1,11 +1,11 @@
-"""The configuration's `secret`, a passphrase, and what stands for it wherever a configuration is stored."""
+"""The passphrase `secret`, and the placeholder that replaces it in stored configurations."""
 
 from __future__ import annotations
 
 import re
 
-PLACEHOLDER = "emulated"  # a public passphrase: experiments cost and behave the same with it, and real nodes refuse it
-SHORTEST = 16  # characters, below which there is a warning
+PLACEHOLDER = "emulated"  # a public passphrase for experiments, which real nodes refuse
+MIN_LENGTH = 16  # characters, below which there is a warning
 # a path, a shell's variable or its command; random base64 has no dot and is rarely all lower case
 _REFERENCE = re.compile(
     r"(~|\.\.?)?(/[a-z0-9_.-]+)+|[\w./-]+\.(keys?|txt|toml)|\$([A-Z_][A-Z0-9_]*|[a-z_]+|\{\w+\}|\(.+\))"
@@ -23,6 +23,8 @@ def redacted(secret: str) -> str:
 def warning(secret: str) -> str | None:
     if _REFERENCE.fullmatch(secret):
         return "looks like a path or a variable, but this very text is the passphrase; give a key file as `keys`"
-    if is_private(secret) and len(secret) < SHORTEST:
-        return f"has fewer than {SHORTEST} characters, so a stranger may guess it from one datagram; use a longer one"
+    if is_private(secret) and len(secret) < MIN_LENGTH:
+        return (
+            f"has fewer than {MIN_LENGTH} characters, so an outsider may guess it from one datagram; use a longer one"
+        )
     return None

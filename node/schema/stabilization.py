@@ -36,23 +36,23 @@ class Bound(NamedTuple):
 
 
 def timing(values: Mapping[str, Any], brokers: int = 2) -> Timing:
-    """The parameters of a configuration. Unless it states a diameter, the brokers are assumed to form a chain."""
+    """Return the parameters of a configuration. Without a diameter, the brokers are assumed to form a chain."""
     diameter = values["diameter"] or max(brokers - 1, 0)
     return Timing(values["lease"], values["refresh"], diameter, values["hop_delay_min"], values["hop_delay_max"])
 
 
 def general_bound(times: Timing) -> Bound:
-    """For any routing that tolerates resubscription: a wrong entry expires, a client renews, the renewal spreads."""
+    """Return the bound for any routing: a wrong entry expires, a client renews, and the renewal spreads."""
     return Bound(2 * times.lease + times.refresh + times.crossing, "3.1")
 
 
 def renewal_gap(times: Timing) -> Bound:
-    """The longest time between two renewals at the farthest broker. A lease must be longer."""
+    """Return the longest time between two renewals at the farthest broker. A lease must be longer."""
     return Bound(times.refresh + times.diameter * (times.hop_delay_max - times.hop_delay_min), "3.3")
 
 
 def leased_bound(times: Timing, forwarding: str, variant: int = 1) -> Bound:
-    """The stabilization time of leased routing, counted from the last fault."""
+    """Return the stabilization time of leased routing, counted from the last fault."""
     if forwarding == "flooding":
         return Bound(max(2 * times.lease, times.crossing), "3.2")
     if variant == 2 and forwarding in ("covering", "merging"):
@@ -62,7 +62,7 @@ def leased_bound(times: Timing, forwarding: str, variant: int = 1) -> Bound:
 
 
 def rebuild_time(times: Timing, advertised: bool = False) -> Bound:
-    """The longest that the wrapper takes to fill a table (theorem 1). A lease must be longer.
+    """Return the longest time that the wrapper takes to fill a table (theorem 1). A lease must be longer.
 
     SWITCH crosses the tree, a client renews, and the renewal crosses the tree. The subscriptions that a renewed
     advertisement pulls cross it a third time.
@@ -71,18 +71,18 @@ def rebuild_time(times: Timing, advertised: bool = False) -> Bound:
 
 
 def wrapped_bound(times: Timing, advertised: bool = False) -> Bound:
-    """The stabilization time of the wrapper: the second SWITCH after a fault has reached every broker."""
+    """Return the stabilization time of the wrapper: the second SWITCH after a fault has reached every broker."""
     layer = 2 * times.lease + times.crossing
     return Bound(2 * layer, "3.11") if advertised else Bound(layer, "3.10")
 
 
 def colored_bound(times: Timing) -> Bound:
-    """The stabilization time of the colored tree and its routing. The lease is xi, and the diameter bounds h."""
+    """Return the stabilization time of the colored tree and its routing. The lease is xi, and the diameter bounds h."""
     return Bound(4 * times.lease + times.diameter * (2 * times.hop_delay_max - times.hop_delay_min), "4.3")
 
 
 def bound(values: Mapping[str, Any], brokers: int) -> Bound | None:
-    """The stabilization time of so many brokers with this configuration; None if its strategy promises none."""
+    """Return the stabilization time of a network of this size, or None if its strategy promises none."""
     if values["strategy"] == "wrapped":
         return wrapped_bound(timing(values, brokers), values["advertisements"] == "on")
     if values["strategy"] == "colored":
@@ -93,7 +93,7 @@ def bound(values: Mapping[str, Any], brokers: int) -> Bound | None:
 
 
 def lease_errors(values: Mapping[str, Any], brokers: int = 2) -> Iterator[tuple[str, str, str]]:
-    """(key, found, what to do) if a lease could expire between two renewals, or before a table is rebuilt."""
+    """Yield (key, found, advice) if a lease could expire between two renewals, or before a table is rebuilt."""
     if bound(values, brokers) is None or values["forwarding"] == "flooding":  # which only needs refresh <= lease
         return
     times = timing(values, brokers)
@@ -102,28 +102,28 @@ def lease_errors(values: Mapping[str, Any], brokers: int = 2) -> Iterator[tuple[
         gap, risk = rebuild_time(times, values["advertisements"] == "on"), "end before a table is rebuilt"
     if values["strategy"] == "colored":
         if not values["diameter"]:
-            cure = "give the number of brokers minus one, or a smaller number that no path in the tree will exceed"
-            yield "diameter", '0 with node.strategy = "colored", whose timers depend on it', cure
+            advice = "give the number of brokers minus one, or a smaller number that no path in the tree will exceed"
+            yield "diameter", '0 with node.strategy = "colored", whose timers depend on it', advice
             return
         gap, risk = rebuild_time(times)._replace(equation="4.2"), "end before a table is rebuilt"
     if times.lease > round(gap.seconds, 9):
         return
     least = (math.floor(round(gap.seconds * 1000, 6)) + 1) / 1000
     chain = not values["diameter"] and brokers > 2
-    cure = f"use at least {least:.10g}"
+    advice = f"use at least {least:.10g}"
     if (allowed := config.keys()["lease"].range) and least > allowed[1]:
-        cure = "no lease is long enough, so lower node.refresh, node.diameter or node.hop_delay_max"
+        advice = "no lease is long enough, so lower node.refresh, node.diameter or node.hop_delay_max"
     yield (
         "lease",
         f"{times.lease:.10g} s, which can {risk} with node.refresh = {times.refresh:g} s, a "
         f"diameter of {times.diameter} and {times.hop_delay_min:g} to {times.hop_delay_max:g} s per hop (equation "
         f"{gap.equation})",
-        cure + (f", or set node.diameter if the {brokers} brokers never form a chain" if chain else ""),
+        advice + (f", or set node.diameter if the {brokers} brokers never form a chain" if chain else ""),
     )
 
 
 def lease_warnings(values: Mapping[str, Any], brokers: int) -> Iterator[tuple[str, str]]:
-    """(key, consequence) for values that satisfy the equations, but that real links may not keep up with."""
+    """Yield (key, warning) for values that satisfy the equations, but that real links may not keep up with."""
     if bound(values, brokers) is None or values["forwarding"] == "flooding":
         return
     if values["hop_delay_min"] and any(lease_errors({**values, "hop_delay_min": 0.0}, brokers)):

@@ -9,27 +9,29 @@ from typing import Any
 
 
 def loses_precision(text: str) -> bool:
-    """Whether a decimal number says more than the nearest double holds: 9007199254740993.0, which would become
-    another number. 0.1 does not, although its double is a little more: as far as it is written, it is that."""
-    held = float(text)
-    if len(text) <= 15 and 1e-300 < abs(held) < 1e300 or not math.isfinite(held):
-        return False  # 15 digits are always held
+    """Return whether a decimal number differs from the nearest double within the digits given.
+
+    True for 9007199254740993.0, and False for 0.1.
+    """
+    nearest = float(text)
+    if len(text) <= 15 and 1e-300 < abs(nearest) < 1e300 or not math.isfinite(nearest):
+        return False  # 15 digits always fit
     try:
         written = Decimal(text)
-    except InvalidOperation:  # an exponent beyond all that can be calculated with
+    except InvalidOperation:  # a huge exponent
         return True
-    if written == Decimal(repr(held)):
+    if written == Decimal(repr(nearest)):
         return False
     digits = max(len(written.as_tuple().digits), 1)
-    return written != Context(prec=digits).create_decimal(held)
+    return written != Context(prec=digits).create_decimal(nearest)
 
 
 class DuplicateKeyError(ValueError):
-    """An object has a name twice; str() is the name."""
+    """A JSON object repeats a key. The message is that key."""
 
 
 def unique_keys(pairs: Sequence[tuple[str, Any]]) -> dict[str, Any]:
-    """For `object_pairs_hook` of json.loads, which takes the last of two without a word. Raises Twice."""
+    """Build a dict, as `object_pairs_hook` for json.loads. Raises DuplicateKeyError."""
     found: dict[str, Any] = {}
     for name, value in pairs:
         if name in found:

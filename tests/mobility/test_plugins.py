@@ -100,7 +100,8 @@ def test_a_model_from_an_installed_package_has_its_version(parts, monkeypatch):
     plugins.load.cache_clear()
     part = plugins.models()["round"]
     assert (
-        part.told() | {"sha256": ""} == {"name": "round", "from": "walks 1.2", "file": "walks_of_mine.py", "sha256": ""}
+        part.manifest_entry() | {"sha256": ""}
+        == {"name": "round", "from": "walks 1.2", "file": "walks_of_mine.py", "sha256": ""}
         and len(part.sha256) == 64
     )
     plugins.load.cache_clear()

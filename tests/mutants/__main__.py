@@ -128,12 +128,12 @@ TESTS = {
         "tests/node/overlay/test_maodv_histories.py",
     ),
     "roaming": (
-        "tests/node/roaming/test_roaming_rules.py",
+        "tests/node/roaming/test_sessions.py",
         "tests/node/roaming/test_bad_input.py",
-        "tests/node/roaming/test_stop_way.py",
+        "tests/node/roaming/test_stop_routing.py",
         "tests/node/roaming/test_handoff.py",
         "tests/node/roaming/test_client.py",
-        "tests/node/roaming/test_roaming.py",
+        "tests/node/roaming/test_oracle.py",
     ),
     "recovery": (
         "tests/node/recovery/test_recovery_parts.py",

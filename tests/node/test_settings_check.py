@@ -10,7 +10,7 @@ import trio
 
 from roamcast.node import wire
 from roamcast.node.config import NodeConfig
-from roamcast.node.host import daemon
+from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.settings import Settings
 from roamcast.node.host.udp import UdpTransport
 from tests.node.support.radio_world import RadioWorld
@@ -79,7 +79,7 @@ def logged(world, capsys) -> list[str]:
 
     async def feed_records(radio):
         for node in (0, 1):
-            port = daemon.HostEnvironment(Settings(node), radio, 1)
+            port = HostEnvironment(Settings(node), radio, 1)
             for one in (*world.of_kind("settings_differ", node), *world.of_kind("traffic", node)):
                 port.record(**one)
 

@@ -16,7 +16,7 @@ from roamcast.analysis.local import Local
 from roamcast.analysis.routing import Place, Routing
 from roamcast.analysis.summary import Summary
 from roamcast.emulation import records, runner
-from roamcast.node.host import journal
+from roamcast.node.host import journal_replay
 from roamcast.node.host.record_kinds import is_host_record
 from roamcast.node.schema import config
 from roamcast.topologies.validation.stabilization import corruptible_state
@@ -181,8 +181,8 @@ def test_a_damaged_injection_in_a_journal_is_refused(tmp_path):
     lines = [json.loads(line) for line in path.read_text().splitlines()]
     for damage in ({"what": "tabels"}, {"seed": math.inf}, {"share": 10**400}, {"saved": []}, {"saved": {"a": ["="]}}):
         path.write_text("".join(json.dumps(one | damage if one.get("in") == "inject" else one) + "\n" for one in lines))
-        with pytest.raises(journal.JournalError, match="restore the file"):
-            list(journal.replay(path))
+        with pytest.raises(journal_replay.JournalError, match="restore the file"):
+            list(journal_replay.replay(path))
 
 
 def test_messages_are_corrupted_only_while_the_fault_lasts(tmp_path):
@@ -211,7 +211,7 @@ def test_a_restart_brings_back_the_old_table_and_the_journal_replays_it(tmp_path
     assert verdicts(found) == [HEALED, HEALED], found.notes
     assert all(one.tables > 0 for one in found.episodes) and found.episodes[1].what == sorted(EVERYTHING)
     written = [one for one in records.read(path / "nodes" / "1.jsonl") if not is_host_record(one)]
-    replayed = list(journal.replay(path / "journals" / "1.journal"))
+    replayed = list(journal_replay.replay(path / "journals" / "1.journal"))
     if world == "netns":  # the kill can come between an input's entry in the journal and its records
         second = [k for k, one in enumerate(written) if one["kind"] == written[0]["kind"]][1]
         unwritten = slice(second, replayed.index(written[second]))

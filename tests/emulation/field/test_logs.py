@@ -42,7 +42,7 @@ def write_as_node(
     records = FieldRecordLog(path, 0, budget, None)
     for one in node_records(0, 1, epoch, until=until)[: -1 if crash else None]:
         records.append(one.pop("t"), one.pop("kind"), {key: one[key] for key in one if key != "node"})
-        trio.run(records.keep)
+        trio.run(records.commit)
     before = path.read_bytes()
     records.close()
     if crash:

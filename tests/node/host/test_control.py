@@ -1,4 +1,4 @@
-"""What a program at the control socket is told of an event that came late, and what becomes of its last requests."""
+"""The control server and its client, over a Unix socket."""
 
 from __future__ import annotations
 
@@ -16,7 +16,9 @@ from roamcast.node import wire
 from roamcast.node.client import Client, ClientError
 from roamcast.node.host import control_protocol
 from roamcast.node.host.control import ControlServer
-from tests.node.support.field_hosts import environment
+from tests.node.support.field_hosts import (
+    environment,
+)
 from tests.node.support.roaming_world import World
 
 WANTED = 'kind = "a"'
@@ -60,7 +62,7 @@ def at_the_socket(path, ask) -> object:
     return found[0]
 
 
-def test_the_library_tells_what_was_recovered(tmp_path):
+def test_the_client_marks_recovered_events(tmp_path):
     def ask(path):
         with Client(path) as client:
             client.subscribe(WANTED)
@@ -70,7 +72,7 @@ def test_the_library_tells_what_was_recovered(tmp_path):
     assert [(one.attributes["number"], one.recovered) for one in got] == [(1, False), (2, True)]
 
 
-def test_sub_prints_what_was_recovered(tmp_path):
+def test_sub_marks_recovered_events(tmp_path):
     def ask(path):
         with subprocess.Popen(
             [sys.executable, "-P", "-m", "roamcast.cli", "sub", "--control", path, WANTED],
@@ -120,16 +122,16 @@ def after_requests(path, requests: bytes, reads: bool) -> tuple[int, list[dict]]
 
 
 @pytest.mark.parametrize("end", [b"\n", b""])
-def test_a_program_that_leaves_without_reading_has_all_its_requests_carried_out(tmp_path, end):
+def test_requests_are_executed_after_a_disconnect(tmp_path, end):
     assert after_requests(tmp_path / "node.sock", publications(50).rstrip() + end, reads=False) == (50, [])
 
 
-def test_a_program_that_has_ended_its_requests_gets_every_answer(tmp_path):
+def test_a_half_closed_connection_gets_all_replies(tmp_path):
     count, answers = after_requests(tmp_path / "node.sock", publications(1000) + b'{"do": "publ', reads=True)
     assert count == 1000 and [answer["ok"] for answer in answers] == [True] * 1000 + [False]
 
 
-def test_a_slow_program_that_has_ended_its_requests_is_told_of_all_that_it_lost(tmp_path):
+def test_a_half_closed_connection_gets_its_loss_count(tmp_path):
     """Whether the socket is full when the count comes depends on the events' size."""
     broker = World(1, devices=0).sim.brokers[0]
     broker.attach("publisher", lambda event: None)
@@ -163,7 +165,7 @@ def test_a_slow_program_that_has_ended_its_requests_is_told_of_all_that_it_lost(
 
 
 @pytest.mark.parametrize("receives", [False, True])
-def test_an_answer_that_comes_too_late_is_not_taken_for_that_of_the_next_request(tmp_path, receives):
+def test_a_late_reply_is_not_matched_to_the_next_request(tmp_path, receives):
     with socket.socket(socket.AF_UNIX) as listener, ThreadPoolExecutor(1) as pool:
         listener.bind(str(tmp_path / "node.sock"))
         listener.listen()
@@ -186,8 +188,6 @@ def test_an_answer_that_comes_too_late_is_not_taken_for_that_of_the_next_request
                     client.publish({"a": 2})
 
 
-@pytest.mark.parametrize("number", [b"9007199254740993.0", b"1e-400"])
-def test_the_control_socket_rounds_no_number(number):
-    assert control_protocol.decode(b'{"a": 0.10000000000000001}') == {"a": 0.1}
-    with pytest.raises(control_protocol.ProtocolError, match="more digits"):
-        control_protocol.decode(b'{"a": %s}' % number)
+def test_a_client_without_a_node(tmp_path):
+    with pytest.raises(ClientError, match="no node listens here"):
+        Client(tmp_path / "nobody.sock")

@@ -1,4 +1,4 @@
-"""Requests at the control socket that are refused before a node sees them."""
+"""Encoding and validation of the control socket's lines."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from roamcast.node.host import control_protocol
 
 
 @pytest.mark.parametrize(
-    ("request_", "says"),
+    ("request_", "expected"),
     [
         ({"do": "subscribe", "fitler": "*"}, "takes no 'fitler'; it takes filter"),
         ({"do": "subscribe"}, '"subscribe" takes "filter", a text'),
@@ -23,12 +23,37 @@ from roamcast.node.host import control_protocol
         ({"do": "leave"}, '"do" is one of subscribe, unsubscribe, publish, settle, advertise, unadvertise'),
     ],
 )
-def test_requests_that_say_more_or_less_than_they_can_are_refused(request_, says):
+def test_invalid_requests(request_, expected):
     with pytest.raises(control_protocol.ProtocolError) as refused:
         control_protocol.check_request(request_)
-    assert says in str(refused.value)
+    assert expected in str(refused.value)
 
 
-def test_a_key_that_stands_twice_is_refused():
-    with pytest.raises(control_protocol.ProtocolError, match="'a' stands there twice"):
+def test_a_duplicate_key_is_refused():
+    with pytest.raises(control_protocol.ProtocolError, match="'a' appears twice"):
         control_protocol.decode(b'{"do":"publish","attributes":{"a":1,"a":2}}')
+
+
+@pytest.mark.parametrize("number", [b"9007199254740993.0", b"1e-400"])
+def test_the_control_socket_rounds_no_number(number):
+    assert control_protocol.decode(b'{"a": 0.10000000000000001}') == {"a": 0.1}
+    with pytest.raises(control_protocol.ProtocolError, match="more digits"):
+        control_protocol.decode(b'{"a": %s}' % number)
+
+
+def test_attributes_cross_the_socket_unchanged():
+    attributes = {"text": 'say "it"\n\u2028', "n": -0.5, "i": 2**53, "b": False, "raw": bytes(range(256))}
+    line = control_protocol.decode(
+        control_protocol.encode({"attributes": control_protocol.encode_attributes(attributes)})
+    )
+    assert control_protocol.decode_attributes(line["attributes"]) == attributes
+    for bad in (
+        [],
+        {"a": None},
+        {"a": []},
+        {"a": {"bytes": "%"}},
+        {"a": {"byte": "AA=="}},
+        *({"a": {"bytes": text}} for text in ("YR==", "YWJ=", "YQ", "YQ=", "Y Q==", "-_==", "YQ==YQ==")),
+    ):
+        with pytest.raises(control_protocol.ProtocolError):
+            control_protocol.decode_attributes(bad)

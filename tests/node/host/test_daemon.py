@@ -6,7 +6,6 @@ the namespaces, and they are taken down at the end.
 
 from __future__ import annotations
 
-import itertools
 import json
 import random
 import select
@@ -16,20 +15,12 @@ import subprocess
 import sys
 import textwrap
 import time
-from contextlib import closing
 from pathlib import Path
 
 import pytest
-import trio
-from trio.testing import MockClock
 
 from roamcast.node.client import Client, ClientError
-from roamcast.node.host import DaemonError, control_protocol
-from roamcast.node.host.daemon import HostEnvironment
-from roamcast.node.host.epoch import next_epoch
-from roamcast.node.host.logs import RecordLog
-from roamcast.node.host.settings import Settings
-from roamcast.node.host.udp import UdpTransport
+from roamcast.node.host import control_protocol
 from tests.node.support.field_hosts import (
     PATIENCE,
     QUICK,
@@ -225,7 +216,7 @@ def test_garbage_on_both_sockets_changes_nothing(three):
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
-def test_a_journal_of_the_field_replays_on_the_desk(three):
+def test_the_journal_of_a_real_node_replays(three):
     a, b, _ = three
     a.start("--journal", str(a.folder / "1.journal"))
     b.start()
@@ -250,7 +241,7 @@ def test_a_journal_of_the_field_replays_on_the_desk(three):
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
-def test_a_program_that_does_not_read_loses_events_and_is_told(three):
+def test_a_slow_reader_loses_events_and_gets_their_count(three):
     a = three[0]
     a.start()
     a.ready()
@@ -271,7 +262,7 @@ def test_a_program_that_does_not_read_loses_events_and_is_told(three):
 
 @pytest.mark.needs("ip")
 @as_root
-def test_starts_that_cannot_be_are_one_sentence(three, tmp_path):
+def test_startup_errors(three, tmp_path):
     a, b, _ = three
     a.start()
     a.ready()
@@ -281,7 +272,7 @@ def test_starts_that_cannot_be_are_one_sentence(three, tmp_path):
     assert "there is no interface wlan9" in subprocess_fails(b, "wlan9")
     (tmp_path / "file").touch()
     assert "is not a socket" in b.fails("--port", "4711", "--control", str(tmp_path / "file"))
-    assert "cannot be kept" in b.fails("--port", "4711", "--state", str(tmp_path / "file/state"))
+    assert "cannot be locked" in b.fails("--port", "4711", "--state", str(tmp_path / "file/state"))
     assert "did you mean hello_losses" in b.fails("--config", config(tmp_path, "hello_loses = 3"))
     assert "node.ack_delay: found 11; it takes a number from 0 to 10" in b.fails(
         "--config", config(tmp_path, "ack_delay = 11")
@@ -310,102 +301,6 @@ def config(folder: Path, line: str) -> str:
     return str(folder / "bad.toml")
 
 
-# ---- without a network
-
-
-def test_the_epoch_grows_at_every_start_with_and_without_a_clock(tmp_path, monkeypatch, capsys):
-    state = tmp_path / "deep/down/state"
-    first = next_epoch(state, 3)
-    assert abs(first - time.time()) < 60
-    monkeypatch.setattr(time, "time", lambda: 0.0)  # a Pi without a clock
-    assert [next_epoch(state, 3) for _ in range(3)] == [first + 1, first + 2, first + 3]
-    assert next_epoch(tmp_path / "fresh", 3) == 1
-    with pytest.raises(DaemonError, match="the state of node 3"):
-        next_epoch(state, 4)
-    for damaged in ('{"node": 3, "epoch": "x"}', '{"node": 3, "epoch": 900, "epoch": 3}'):
-        state.write_text(damaged)
-        with pytest.raises(DaemonError, match="not a node's state"):
-            next_epoch(state, 3)
-
-
-def test_records_begin_on_a_line_of_their_own(tmp_path):
-    path = tmp_path / "records.jsonl"
-    path.write_bytes(b'{"t":1}\n{"t":2,"torn' + b"x" * 100_000)
-    records = RecordLog(path, 3)
-    records.append(2.5, "node_started", {"epoch": 7, "version": "1"})
-    records.close()
-    assert [json.loads(line) for line in path.read_text().splitlines()] == [
-        {"t": 1},
-        {"t": 2.5, "node": 3, "kind": "node_started", "epoch": 7, "version": "1"},
-    ]
-
-
-def test_a_full_disk_loses_records_and_nothing_else(capsys):
-    records = RecordLog(Path("/dev/full"), 3)
-    for _ in range(2):
-        records.append(1.0, "node_stopped", {"epoch": 1})
-        records.flush()
-    records.close()
-    assert records.lost == 2 and capsys.readouterr().err.count("records are lost") == 1
-
-
-def test_a_loopback_is_told_the_broadcast_address_that_it_can_have():
-    with pytest.raises(DaemonError, match="lo has no broadcast address; give --broadcast 127.255.255.255$"):
-        UdpTransport(Settings(node=1, interface="lo", port=0))
-
-
-@pytest.mark.parametrize(
-    ("address", "heard"),
-    [
-        *((address, False) for address in ("127.0.0.1", "127.0.0.255", "239.1.1.1")),  # a group that no node joins
-        *((address, True) for address in ("127.255.255.255", "255.255.255.255", "224.0.0.1")),
-    ],
-)
-def test_a_broadcast_address_that_is_none_is_said(capsys, address, heard):
-    radio = UdpTransport(Settings(node=1, interface="lo", broadcast=address, port=0))
-    radio.warn()
-    radio.close()
-    assert ("is not a broadcast address of lo" in capsys.readouterr().err) != heard
-
-
-@pytest.mark.parametrize("stalled", range(5))
-def test_a_stall_between_two_readings_at_start_does_not_shift_a_nodes_clock(monkeypatch, stalled):
-    clock, readings = MockClock(), itertools.count()
-
-    def wall():
-        now = 1000.0 + clock.current_time()
-        clock.jump(0.5 if next(readings) == stalled else 0.0)
-        return now
-
-    async def life(radio):
-        with monkeypatch.context() as patch:
-            patch.setattr(time, "time", wall)
-            port = HostEnvironment(Settings(node=1, began=990.0), radio, 1)
-        assert port.tick() == pytest.approx(10.0 + clock.current_time())
-
-    with closing(UdpTransport(Settings(node=1, interface="lo", broadcast="127.255.255.255", port=0))) as radio:
-        trio.run(life, radio, clock=clock)
-
-
-def test_what_the_people_at_the_node_must_mend_is_said_to_them(capsys):
-    async def life():
-        radio = UdpTransport(Settings(node=1, interface="lo", broadcast="127.255.255.255", port=0))
-        try:
-            port = HostEnvironment(Settings(node=1), radio, 1)
-            port.record("identity_conflict", other=7, epochs=[3, 9])
-            port.record("limit_reached", name="datagram_counter", limit=2**32 - 1)
-            port.record("limit_reached", name="neighbors", limit=256)
-            port.record("diameter_exceeded", hops=5)
-        finally:
-            radio.close()
-
-    trio.run(life)
-    said = capsys.readouterr().err.splitlines()
-    assert len(said) == 3 and "two running nodes have the id 7 (boot epochs 3 and 9)" in said[0]
-    assert "start the node again" in said[1]
-    assert "a path of 5 hops" in said[2] and "raise node.diameter" in said[2]
-
-
 @pytest.mark.parametrize(
     "keys, warned",
     [
@@ -422,35 +317,3 @@ def test_a_node_with_leases_and_no_diameter_warns_before_it_starts(tmp_path, key
     done = here("node", "--config", str(file), "--id", "1", "--interface", "lo", "--state", str(file), cwd=tmp_path)
     assert done.returncode == 2
     assert ("node.diameter: not set, so the lease was checked for one hop only" in done.stderr) == warned, done.stderr
-
-
-def test_a_client_without_a_node_says_what_would_do(tmp_path):
-    with pytest.raises(ClientError, match="no node listens here"):
-        Client(tmp_path / "nobody.sock")
-
-
-def test_attributes_cross_the_socket_unchanged():
-    attributes = {"text": 'say "it"\n\u2028', "n": -0.5, "i": 2**53, "b": False, "raw": bytes(range(256))}
-    line = control_protocol.decode(
-        control_protocol.encode({"attributes": control_protocol.encode_attributes(attributes)})
-    )
-    assert control_protocol.decode_attributes(line["attributes"]) == attributes
-    for bad in (
-        [],
-        {"a": None},
-        {"a": []},
-        {"a": {"bytes": "%"}},
-        {"a": {"byte": "AA=="}},
-        *({"a": {"bytes": text}} for text in ("YR==", "YWJ=", "YQ", "YQ=", "Y Q==", "-_==", "YQ==YQ==")),
-    ):
-        with pytest.raises(control_protocol.ProtocolError):
-            control_protocol.decode_attributes(bad)
-
-
-def test_a_nodes_time_does_not_go_back_if_the_run_begins_later():
-    async def life(radio):
-        port = HostEnvironment(Settings(node=1, began=time.time() + 3600), radio, 1)
-        assert port.now() <= port.tick() < 0
-
-    with closing(UdpTransport(Settings(node=1, interface="lo", broadcast="127.255.255.255", port=0))) as radio:
-        trio.run(life, radio)

@@ -1,25 +1,16 @@
-"""The field node on interfaces that change under it, in one network with its own copy, over IPv6; and its file
-node.toml.
-
-Real daemons in network namespaces, as in test_daemon.
-"""
+"""Real nodes with changing interfaces, duplicate ids and IPv6, and their command line."""
 
 from __future__ import annotations
 
 import json
-import os
 import re
 import subprocess
 import sys
-from dataclasses import fields
-from pathlib import Path
 
 import pytest
 
 from roamcast.cli.commands.node import add_arguments
 from roamcast.node.client import Client
-from roamcast.node.config import NodeConfig
-from roamcast.node.host.settings import SettingsError, read
 from tests.node.support.field_hosts import (
     PATIENCE,
     as_root,
@@ -48,7 +39,7 @@ def plug_in(host, number: int, address: str) -> None:
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
-def test_a_device_that_vanishes_and_returns_is_taken_up_again(three):
+def test_a_replugged_interface_is_used_again(three):
     a, b, _ = three
     for host in (a, b):
         host.start()
@@ -102,7 +93,7 @@ def test_an_address_that_changes_is_followed(three):
 @pytest.mark.real_time
 @as_root
 @pytest.mark.parametrize("copied", [False, True], ids=["other-epoch", "copied-card"])
-def test_two_nodes_of_one_identity_are_noticed_by_each(three, tmp_path, copied):
+def test_both_nodes_detect_a_duplicate_id(three, tmp_path, copied):
     a, b, _ = three
     b.node = a.node
     b.socket, b.records = tmp_path / "twin.sock", tmp_path / "twin.jsonl"
@@ -147,7 +138,7 @@ def test_nodes_talk_over_ipv6_without_an_address_given(three):
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root
-def test_a_node_is_all_in_its_file_and_flags_override(three, tmp_path):
+def test_flags_override_the_node_file(three, tmp_path):
     a, _, _ = three
     config = tmp_path / "node.toml"
     a.socket = tmp_path / "made" / "for" / "it.sock"
@@ -227,7 +218,7 @@ BAD = {  # what node.toml says, what the error names
 
 
 @pytest.mark.parametrize("text", BAD)
-def test_an_error_in_the_file_names_file_key_finding_and_cure(tmp_path, text):
+def test_invalid_node_files(tmp_path, text):
     path = tmp_path / "node.toml"
     path.write_text(text)
     from roamcast.cli.commands.node import run
@@ -248,22 +239,7 @@ def _parsed(*arguments: str):
     return parser.parse_args(arguments)
 
 
-def test_a_file_of_another_system_is_read_as_well(tmp_path):
-    (tmp_path / "node.toml").write_bytes(b"\xef\xbb\xbfid = 1\r\ninterface = 'lo'\r\n")
-    assert read(tmp_path / "node.toml").keys == {"node": 1, "interface": "lo"}
-
-
-@pytest.mark.parametrize("key", [item.name for item in fields(NodeConfig) if type(item.default) is str])
-def test_a_text_that_the_node_does_not_know_is_refused(tmp_path, key):
-    (tmp_path / "node.toml").write_text(f'[node]\n{key} = "nonsense"\n')
-    if key == "secret":
-        assert read(tmp_path / "node.toml").config.secret == "nonsense"
-        return
-    with pytest.raises(SettingsError, match=f'node.{key}: found "nonsense"; it takes .* or '):
-        read(tmp_path / "node.toml")
-
-
-def test_a_file_that_is_not_there_and_a_flag_that_cannot_be(tmp_path):
+def test_a_missing_file_and_invalid_flags(tmp_path):
     code, said = command("node", "--config", str(tmp_path / "gone.toml"))
     assert code == 2 and "gone.toml: No such file or directory" in said
     for flags, part in (
@@ -275,101 +251,22 @@ def test_a_file_that_is_not_there_and_a_flag_that_cannot_be(tmp_path):
         assert code == 2 and part in said and said.count("\n") == 1, said
 
 
-@pytest.mark.parametrize(("line", "told"), [
+@pytest.mark.parametrize(("line", "reported"), [
     ("hierarchical = true", 'node.hierarchical: has no effect without node.strategy = "leased" or "wrapped"'),
     ("hello_interval = 60", None),
     ('tree = "none"\nstrategy = "flood"\nmerge_wait = 60',
          'node.merge_wait: has no effect without node.tree = "maodv"'),
 ])  # fmt: skip
-def test_timers_with_which_nothing_happens_are_told_when_a_node_starts(tmp_path, line, told):
+def test_unused_keys_get_a_warning_at_startup(tmp_path, line, reported):
     (tmp_path / "node.toml").write_text(f'id = 1\ninterface = "wlan9"\n[node]\n{line}\n')
     code, said = command("node", "--config", str(tmp_path / "node.toml"))
     *notes, last = said.splitlines()
     assert code == 2 and "there is no interface wlan9" in last
-    assert [note.partition("roamcast: ")[2] for note in notes] == ([told] if told else [])
-
-
-def test_a_scenario_may_stand_in_the_files_place():
-    file = read(Path(__file__).resolve().parents[2] / "topologies" / "park-12.toml")
-    assert file.keys == {} and file.network is None
-
-
-def test_a_scenario_brings_the_rates_of_its_radio_and_says_all_itself(tmp_path):
-    """In a scenario the rates of [node] are by default those of [radio], and a base may say anything."""
-    path = tmp_path / "x.toml"
-    path.write_text("[run]\nduration = 60\n[radio]\nbase_rate = 1e6\ndata_rate = 11e6\n[node]\ndata_rate = 5.5e6\n")
-    config = read(path).config
-    assert (config.base_rate, config.data_rate) == (1e6, 5.5e6)
-    path.write_text('base = "park.toml"\n[run]\nduration = 60\n')
-    with pytest.raises(SettingsError, match="x.toml: base: found 'park.toml'; give a self-contained scenario"):
-        read(path)
-
-
-def test_the_table_radio_is_the_network(tmp_path):
-    path = tmp_path / "node.toml"
-    path.write_text('[radio]\nmesh = "web"\nchannel = 6\naddresses = ["10.7.0.1/24", "fd77::1/64"]\ncountry = "DE"\n')
-    network = read(path).network
-    assert (network.mode, network.name, network.channel, network.country) == ("mesh", "web", 6, "DE")
-    assert network.addresses == ("10.7.0.1/24", "fd77::1/64")
-    path.write_text('[radio]\nibss = "web"\nchannel = 6\ncountry = "Germany"\n')
-    with pytest.raises(SettingsError, match="two capital letters"):
-        read(path)
-
-
-def unit(folder: Path) -> str:
-    (folder / "node.toml").write_text(f'id = 1\ninterface = "wlan0"\nrecords = "{folder}/1.jsonl"\n')
-    return subprocess.run(
-        [sys.executable, "-P", "-m", "roamcast.cli", "node", "--config", str(folder / "node.toml"), "--unit"],
-        env=environment(),
-        capture_output=True,
-        text=True,
-        check=True,
-    ).stdout
-
-
-def test_the_unit_sets_the_radio_up_and_runs_this_node(tmp_path):
-    shown = unit(tmp_path)
-    starts = re.findall(r"^ExecStart(?:Pre=\+|=)(\S+) (.*)$", shown, re.MULTILINE)
-    assert [rest for _, rest in starts] == [
-        f"radio up --config {tmp_path}/node.toml",
-        f"node --config {tmp_path}/node.toml",
-    ]
-    assert all(Path(program).is_file() for program, _ in starts) and "$" not in shown.replace("$MAINPID", "")
-    assert "RestartForceExitStatus=SIGHUP" in shown.splitlines(), "a reload would stop a node without a key file"
-
-
-@pytest.mark.needs("systemd-analyze")
-def test_systemd_finds_the_unit_hardened(tmp_path):
-    path = tmp_path / "roamcast.service"
-    path.write_text(unit(tmp_path))
-    words = ["systemd-analyze", "security", "--offline=true", "--threshold=20", path]  # an exposure of 2.0
-    done = subprocess.run(words, capture_output=True, text=True)
-    assert done.returncode == 0, done.stdout + done.stderr
-    assert {"User=roamcast", "CapabilityBoundingSet="} <= set(path.read_text().splitlines())
-
-
-@pytest.mark.needs("systemd-analyze")
-def test_systemd_reads_paths_with_blanks_and_percent_signs_as_they_are(tmp_path):
-    folder = tmp_path / "100%h my walk"
-    folder.mkdir()
-    path = tmp_path / "roamcast.service"
-    path.write_text(unit(folder))
-    words, debug = ["systemd-analyze", "verify", "--man=no", path], os.environ | {"SYSTEMD_LOG_LEVEL": "debug"}
-    understood = subprocess.run(words, env=debug, capture_output=True, text=True).stdout
-    assert f'node --config "{folder}/node.toml"' in understood and f"ReadWritePaths: {folder} /var" in understood
-
-
-@pytest.mark.needs("systemd-analyze")
-def test_systemd_takes_the_unit(tmp_path):
-    path = tmp_path / "roamcast.service"
-    path.write_text(unit(tmp_path))
-    done = subprocess.run(["systemd-analyze", "verify", "--man=no", path], capture_output=True, text=True)
-    complaints = [line for line in done.stderr.splitlines() if "roamcast" in line]
-    assert done.returncode == 0 and not complaints, done.stderr
+    assert [note.partition("roamcast: ")[2] for note in notes] == ([reported] if reported else [])
 
 
 @pytest.mark.parametrize(
-    ("text", "flags", "says"),
+    ("text", "flags", "expected"),
     [
         ("[radio]\n", [], "radio: found neither ibss nor mesh"),
         ('records = "a"\njournal = "a"\n', [], "journal: found a; it takes another path than records"),
@@ -383,7 +280,7 @@ def test_systemd_takes_the_unit(tmp_path):
         ("", ["--began", "0"], "--began 0: it takes a Unix time within three years"),
     ],
 )
-def test_settings_that_would_do_nothing_or_harm_are_refused(tmp_path, text, flags, says):
+def test_conflicting_settings_are_refused(tmp_path, text, flags, expected):
     (tmp_path / "node.toml").write_text(f'id = 1\ninterface = "lo"\n{text}')
     done = subprocess.run(
         [sys.executable, "-P", "-m", "roamcast.cli", "node", "--config", tmp_path / "node.toml", *flags],
@@ -393,4 +290,4 @@ def test_settings_that_would_do_nothing_or_harm_are_refused(tmp_path, text, flag
         text=True,
         timeout=PATIENCE,
     )
-    assert done.returncode == 2 and says in done.stderr and done.stderr.count("\n") == 1, done.stderr
+    assert done.returncode == 2 and expected in done.stderr and done.stderr.count("\n") == 1, done.stderr

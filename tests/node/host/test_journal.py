@@ -13,8 +13,8 @@ from roamcast.cli.errors import UserError
 from roamcast.node.auth.keys import Key, Keyring
 from roamcast.node.broker import Broker
 from roamcast.node.filters import FilterError
-from roamcast.node.host.journal import JournaledBroker, JournalError, open_journal, replay
-from roamcast.node.host.journaldoubts import code_digest
+from roamcast.node.host.journal import JournaledBroker, code_digest, open_journal
+from roamcast.node.host.journal_replay import JournalError, replay
 from roamcast.node.local_clients import ClientError
 from tests.node.support.radio_world import RadioWorld
 
@@ -75,13 +75,13 @@ def test_a_replay_makes_the_same_records(run, node):
     assert {"node_started", "delivered", "link_gained", "traffic", "node_stopped"} <= kinds
 
 
-def test_both_lives_of_a_node_are_in_its_journal(run):
+def test_both_incarnations_are_journaled(run):
     started = [record["epoch"] for record in replay(run[1] / "3.journal") if record["kind"] == "node_started"]
     assert started == [1, 2]
 
 
-def test_a_line_without_an_end_is_refused_and_not_held():
-    with pytest.raises(JournalError, match="/dev/zero:1: a line of more than 16 MiB is not"):
+def test_an_endless_line_is_refused():
+    with pytest.raises(JournalError, match="/dev/zero:1: not a line"):
         list(replay("/dev/zero"))
 
 
@@ -109,20 +109,9 @@ def test_a_torn_last_line_is_left_out_and_cut_off_when_the_node_returns(run, tmp
         (lambda lines: b'{"t":1.0,"in":"meteor"}\n', "11: unknown input 'meteor'"),
         (lambda lines: b'{"t":1.0,"in":"timer","number":99999}\n', "11: timer 99999 fired"),
         (lambda lines: b"[" * 100_000 + b"\n", "11: not a line"),
-        *(
-            (lambda lines, t=t: b'{"t":' + t + b',"in":"flush"}\n', "11: found t = ")
-            for t in (b'"1"', b"true", b"null", b"NaN", b"Infinity", b"-5", b"[1]", b"1" + b"0" * 400)
-        ),
-        (lambda lines: lines[5], "11: found t = .*missing or out of order"),
-        (lambda lines: lines[0].replace(b'"epoch":1', b'"epoch":1.0'), "11: node 1 in epoch 1.0"),
-        (lambda lines: lines[0].replace(b'"node":1', b'"node":"1"'), "11: node 1 in epoch 1"),
-        (lambda lines: b'{"t":1e5,"in":"timer","number":true}\n', "11: timer True fired"),
-        (
-            lambda lines: lines[0].replace(b'"epoch":1', b'"epoch":0'),
-            "11: node 1 in epoch 0, which is not a valid identity",
-        ),
-        (lambda lines: lines[0].replace(b'"epoch":1', b'"epoch":1' + b"0" * 20), "which is not a valid identity"),
-        (lambda lines: lines[0].replace(b'"hello_up":3', b'"hello_up":[]'), r"11: hello_up of the config is \[\]"),
+        (lambda lines: b'{"t":null,"in":"flush"}\n', "11: damaged line"),
+        (lambda lines: lines[5], "11: found t = .*out of order"),
+        (lambda lines: lines[0].replace(b'"hello_up":3', b'"hello_up":[]'), "11: hello_up of the config is list"),
         (lambda lines: b'{"journal":2}\n', "11: journal format 2, this version reads 1"),
         (lambda lines: lines[0].replace(b'"hello_up"', b'"hello_down"'), "11: written by version .* 'hello_down'"),
     ],
@@ -137,13 +126,13 @@ def test_damage_elsewhere_names_file_and_line(run, tmp_path, damage, found):
 
 
 @pytest.mark.parametrize("code", [{"code": "0" * 16}, {}])
-def test_a_journal_of_other_code_with_the_same_version_gets_a_note(run, tmp_path, code):
+def test_other_code_gets_a_warning(run, tmp_path, code):
     first, *lines = (run[1] / "1.journal").read_text().splitlines(keepends=True)
     header = {key: value for key, value in json.loads(first).items() if key != "code"} | code
-    path, told = tmp_path / "other", []
+    path, reported = tmp_path / "other", []
     path.write_text("".join([json.dumps(header) + "\n", *lines]))
-    list(replay(path, told.append))
-    assert len(told) == 1 and "written by other code" in told[0]
+    list(replay(path, reported.append))
+    assert len(reported) == 1 and "written by other code" in reported[0]
 
 
 @pytest.mark.parametrize(
@@ -165,8 +154,8 @@ def test_inputs_before_a_header_are_damage(tmp_path):
         list(replay(path))
 
 
-def test_an_error_of_the_node_itself_comes_out_as_it_is(run, monkeypatch):
-    def broken(self, datagram, signal, source, broadcast):
+def test_errors_of_the_node_propagate(run, monkeypatch):
+    def broken(self, datagram, signal, source):
         raise KeyError("the fault met in the field")
 
     monkeypatch.setattr("roamcast.node.broker.Broker.datagram_received", broken)
@@ -214,19 +203,19 @@ def test_the_first_difference_is_named(run, records, capsys):
 
 def test_a_difference_has_its_line_and_the_gaps_that_may_explain_it(run, records, capsys):
     lines = records.read_text().splitlines()
-    shell = [
+    host_records = [
         json.dumps({"t": 0.0, "node": 1, "kind": kind, "records": 1}) for kind in ("records_limited", "records_thinned")
     ]
-    records.write_text("\n".join([shell[0], *lines, shell[1]]) + "\n")
+    records.write_text("\n".join([host_records[0], *lines, host_records[1]]) + "\n")
     assert roamcast(run[1] / "1.journal", "--check", records) == 0
-    records.write_text("\n".join([shell[0], *lines[:7], *lines[8:], shell[1]]) + "\n")
+    records.write_text("\n".join([host_records[0], *lines[:7], *lines[8:], host_records[1]]) + "\n")
     assert roamcast(run[1] / "1.journal", "--check", records) == 1
     out = capsys.readouterr().out
     assert f"{records}:9: the first difference" in out and "lacks records (records_limited, records_thinned)" in out
 
 
 @pytest.mark.parametrize("back", [False, True])
-def test_a_life_whose_records_end_before_its_journal_may_have_been_killed(run, records, capsys, back):
+def test_truncated_records_suggest_a_killed_node(run, records, capsys, back):
     lines = records.read_text().splitlines(keepends=True)
     records.write_text("".join(lines[:7] + lines[:1] * back))
     assert roamcast(run[1] / "1.journal", "--check", records) == 1
@@ -235,20 +224,13 @@ def test_a_life_whose_records_end_before_its_journal_may_have_been_killed(run, r
     assert roamcast(run[1] / "1.journal", "--check", records) == 1 and "killed" not in capsys.readouterr().out
 
 
-def test_a_journal_that_is_only_a_part_says_so(run, tmp_path, capsys):
+def test_a_partial_journal_gets_a_warning(run, tmp_path, capsys):
     lines = (run[1] / "1.journal").read_text().splitlines(keepends=True)
     for name in ("1.journal", "1.journal.1"):
         (tmp_path / name).write_text("".join(lines[:50]))
     assert roamcast(tmp_path / "1.journal") == 0
     said = capsys.readouterr().err
-    assert "1.journal:50: ends while the node runs" in said and "earlier lives are in files of their own" in said
-
-
-def test_an_input_with_a_field_twice_is_damage(run, tmp_path):
-    text = (run[1] / "1.journal").read_text()
-    (tmp_path / "twice").write_text(text.replace('"client":"c"', '"client":"d","client":"c"', 1))
-    with pytest.raises(JournalError, match="not a line of a journal"):
-        list(replay(tmp_path / "twice"))
+    assert "1.journal:50: ends while the node runs" in said and "earlier incarnations are in separate files" in said
 
 
 def test_another_key_of_the_same_number_is_refused(tmp_path):
@@ -273,7 +255,7 @@ def test_a_damaged_datagram_of_a_keyed_node_is_not_replayed_as_a_forgery(tmp_pat
     assert list(replay(path, keys=keys))
     before, mark, data = path.read_text().rpartition('"data":"')
     path.write_text(before + mark + data[:12] + ("B" if data[12] == "A" else "A") + data[13:])
-    with pytest.raises(JournalError, match="the datagram's tag is wrong"):
+    with pytest.raises(JournalError, match="the datagram's MAC is wrong"):
         list(replay(path, keys=keys))
 
 
@@ -284,7 +266,7 @@ def test_missing_records_are_a_difference(run, records, capsys):
     assert "recorded: nothing" in capsys.readouterr().out
 
 
-def test_what_cannot_be_used_is_one_sentence(run, tmp_path):
+def test_unusable_files(run, tmp_path):
     bad = tmp_path / "bad.jsonl"
     bad.write_text("x\n")
     journal = run[1] / "1.journal"
@@ -307,7 +289,7 @@ def test_a_file_without_a_whole_line_is_no_journal(tmp_path, capsys, content):
     assert capsys.readouterr().out == ""
 
 
-def test_who_has_no_journal_is_told_what_one_is(tmp_path, records):
+def test_the_error_explains_journals(tmp_path, records):
     for path, found in ((tmp_path / "1.journal", "No such file or directory"), (records, "not a journal")):
         sentence = f"{path.name}(:1)?: {found}; a journal holds .*roamcast run --journal"
         with pytest.raises(UserError, match=sentence) as error:
@@ -315,16 +297,16 @@ def test_who_has_no_journal_is_told_what_one_is(tmp_path, records):
         assert "\n" not in str(error.value)
 
 
-def test_a_line_that_is_missing_from_the_middle_is_said(run, tmp_path):
+def test_a_missing_line_gets_a_warning(run, tmp_path):
     lines = (run[1] / "1.journal").read_text().splitlines(keepends=True)
     gone = max(k for k, line in enumerate(lines[:-1]) if json.loads(line).get("in") == "datagram")
-    path, told = tmp_path / "short", []
+    path, reported = tmp_path / "short", []
     path.write_text("".join(lines[:gone] + lines[gone + 1 : gone + 2]))
-    list(replay(path, told.append))
-    assert told[0].startswith(f"{path}:{gone + 1}: found input ") and "lines are missing" in told[0]
+    list(replay(path, reported.append))
+    assert reported[0].startswith(f"{path}:{gone + 1}: found input ") and "lines are missing" in reported[0]
 
 
-def test_a_config_that_no_node_takes_is_refused(run, tmp_path):
+def test_an_invalid_config_is_refused(run, tmp_path):
     header, *rest = (run[1] / "1.journal").read_text().splitlines(keepends=True)
     edited = json.loads(header)
     edited["config"]["hello_interval"] = -1
@@ -334,7 +316,7 @@ def test_a_config_that_no_node_takes_is_refused(run, tmp_path):
 
 
 @pytest.mark.parametrize("begins", [0.0, -0.04])
-def test_a_keyed_life_that_begins_late_is_replayed_as_it_was(tmp_path, begins):
+def test_the_start_time_of_an_incarnation_is_restored(tmp_path, begins):
     """Its parts look at the clock when they are made, before any input. In real time, that can be before the run."""
     keys = Keyring((Key(0, bytes(32)),), 0)
     with open_journal(tmp_path / "late") as file:
@@ -356,7 +338,16 @@ def test_a_keyed_life_that_begins_late_is_replayed_as_it_was(tmp_path, begins):
 
 
 @pytest.mark.parametrize(("until", "said"), [(5, True), (100, False)])
-def test_until_says_that_it_stops_before_lives_whose_clocks_begin_anew(run, tmp_path, capsys, until, said):
+def test_until_warns_of_skipped_restarts(run, tmp_path, capsys, until, said):
     (tmp_path / "field").write_text((run[1] / "1.journal").read_text() * 2)
     assert roamcast(tmp_path / "field", "--until", until) == roamcast(run[1] / "3.journal", "--until", until) == 0
     assert capsys.readouterr().err.count("restarts the clock") == said
+
+
+def test_each_rotated_journal_is_checked_against_its_own_incarnation(run, tmp_path):
+    marker, records = '{"journal":', tmp_path / "3.jsonl"
+    records.write_text("".join(json.dumps(record) + "\n" for record in originals(run[0], 3)))
+    _, *incarnations = (run[1] / "3.journal").read_text().split(marker)
+    for name, text in zip(("3.journal.1", "3.journal"), incarnations, strict=True):
+        (tmp_path / name).write_text(marker + text)
+        assert roamcast(tmp_path / name, "--check", records) == 0

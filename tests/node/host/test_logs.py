@@ -1,4 +1,4 @@
-"""Records and journals within their disk budget, on a disk that is full, and put together again from their pieces."""
+"""Record logs and journals: rotation, compaction, syncing and full disks."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import json
 import os
 import subprocess
 from collections import Counter
+from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
@@ -13,8 +14,10 @@ import trio
 
 from roamcast.emulation.field.logs import scan
 from roamcast.node.host import log_compaction, logs
-from roamcast.node.host.journal import JournaledBroker, replay
-from roamcast.node.host.logs import FieldRecordLog, JournalFile, rotated_files
+from roamcast.node.host.journal import JournaledBroker
+from roamcast.node.host.journal_replay import replay
+from roamcast.node.host.logs import FieldRecordLog, JournalFile, RecordLog, rotated_files
+from tests.node.support.field_hosts import as_root
 from tests.node.support.radio_world import RadioWorld
 from tests.support.field_logs import lines
 
@@ -24,19 +27,19 @@ pytestmark = pytest.mark.usefixtures("quick_disk")
 
 
 def kept(records: FieldRecordLog) -> None:
-    trio.run(records.keep)
+    trio.run(records.commit)
 
 
 def taken(path) -> int:
     return sum(p.stat().st_size for p in [*rotated_files(path), path])
 
 
-def a_long_life(path, budget: int = BUDGET, rounds: int = 400) -> list[dict]:
+def write_many_records(path, budget: int = BUDGET, rounds: int = 400) -> list[dict]:
     """A node that subscribes twice, takes one subscription back, meets a neighbor and loses it, and publishes much."""
-    records, told = FieldRecordLog(path, 3, budget, None), []
+    records, reported = FieldRecordLog(path, 3, budget, None), []
 
     def record(t: float, kind: str, **fields: object) -> None:
-        told.append({"t": round(t, 6), "node": 3, "kind": kind, **fields})
+        reported.append({"t": round(t, 6), "node": 3, "kind": kind, **fields})
         records.append(t, kind, fields)
 
     record(0.0, "node_started", epoch=7, version="1")
@@ -54,19 +57,19 @@ def a_long_life(path, budget: int = BUDGET, rounds: int = 400) -> list[dict]:
         kept(records)
         assert taken(path) <= budget, "the budget is exceeded"
     records.close()
-    return told
+    return reported
 
 
-def test_what_a_budget_has_room_for_is_read_back_as_it_was_written(tmp_path):
+def test_rotated_records_are_read_back_unchanged(tmp_path):
     path = tmp_path / "3.jsonl"
-    told = a_long_life(path, budget=10**6)
+    reported = write_many_records(path, budget=10**6)
     assert len(rotated_files(path)) >= 2
-    assert [json.loads(line) for line in lines(path)] == told
+    assert [json.loads(line) for line in lines(path)] == reported
 
 
-def test_the_oldest_records_go_and_what_still_stands_stays(tmp_path):
+def test_old_records_are_deleted_but_state_is_kept(tmp_path):
     path = tmp_path / "3.jsonl"
-    told = a_long_life(path)
+    reported = write_many_records(path)
     assert rotated_files(path)[0].suffix != ".1" and taken(path) > BUDGET // 2
     found = [json.loads(line) for line in lines(path)]
     assert [(r["kind"], r["t"] < 1) for r in found[:4]] == [
@@ -76,10 +79,10 @@ def test_the_oldest_records_go_and_what_still_stands_stays(tmp_path):
         ("tree_state", False),
     ]
     assert found[1]["hash"] == "01"
-    assert found[4:] == told[told.index(found[4]) :] and len(found) > 500
+    assert found[4:] == reported[reported.index(found[4]) :] and len(found) > 500
 
 
-def test_cheap_records_go_before_any_publication_does(tmp_path, monkeypatch):
+def test_compaction_precedes_deletion(tmp_path, monkeypatch):
     monkeypatch.setattr(log_compaction, "STEP", 4000)  # several steps to a piece
     path = tmp_path / "3.jsonl"
     records = FieldRecordLog(path, 3, BUDGET, None)
@@ -101,17 +104,17 @@ def test_cheap_records_go_before_any_publication_does(tmp_path, monkeypatch):
     assert sorted(tmp_path.iterdir()) == sorted([*rotated_files(path), path])
 
 
-def test_each_piece_is_whole_by_itself(tmp_path):
+def test_each_segment_is_self_contained(tmp_path):
     path = tmp_path / "3.jsonl"
-    a_long_life(path)
-    for piece in [*rotated_files(path), path]:
-        found = [json.loads(line) for line in piece.read_text().splitlines()]
+    write_many_records(path)
+    for segment in [*rotated_files(path), path]:
+        found = [json.loads(line) for line in segment.read_text().splitlines()]
         assert found[0]["kind"] == "continued" and found[1]["kind"] == "node_started"
         assert found[0]["carried"] == 4  # this life, a subscription, a link, where it stands in its tree
         assert [r["kind"] for r in found[1:5]] == ["node_started", "subscribed", "link_gained", "tree_state"]
 
 
-def test_pieces_of_a_name_are_no_others(tmp_path):
+def test_rotated_files_ignores_similar_names(tmp_path):
     for name in ("1.jsonl.2", "1.jsonl.10", "1.jsonl.1x", "11.jsonl.1", "1.jsonl.", "1_jsonl.3"):
         (tmp_path / name).touch()
     assert [p.name for p in rotated_files(tmp_path / "1.jsonl")] == ["1.jsonl.2", "1.jsonl.10"]
@@ -132,7 +135,7 @@ def small_disk(tmp_path):
 
 
 @as_root
-def test_a_full_disk_is_said_once_and_what_was_recorded_is_kept(small_disk, capsys):
+def test_a_full_disk_warns_once_and_keeps_earlier_records(small_disk, capsys):
     path, ballast = small_disk / "3.jsonl", small_disk / "ballast"
     records = FieldRecordLog(path, 3, None, None)
     records.append(0.5, "node_started", {"epoch": 7, "version": "1"})
@@ -162,7 +165,7 @@ def test_a_full_disk_is_said_once_and_what_was_recorded_is_kept(small_disk, caps
 
 
 @as_root
-def test_where_no_more_files_fit_the_records_go_on_in_the_last(small_disk, capsys):
+def test_logging_continues_if_rotation_fails(small_disk, capsys):
     path = small_disk / "3.jsonl"
     records = FieldRecordLog(path, 3, BUDGET, None)
     records.append(0.0, "node_started", {"epoch": 7, "version": "1"})
@@ -188,7 +191,7 @@ def test_a_full_disk_ends_the_journal_and_nothing_else(small_disk, capsys):
     )
 
 
-def lived(path, budget: int, inputs: int) -> int:
+def run_journaled(path, budget: int, inputs: int) -> int:
     """A life that is journaled; how many inputs are in its file afterwards."""
     journal = JournalFile(path, budget)
     world = RadioWorld(1, seed=3, make=lambda *arguments: JournaledBroker(journal, *arguments))
@@ -198,21 +201,21 @@ def lived(path, budget: int, inputs: int) -> int:
     return len(path.read_text().splitlines()) - 1
 
 
-def test_a_journals_earlier_lives_go_first_and_then_it_ends(tmp_path, capsys):
+def test_old_journals_are_deleted_before_the_current_one_ends(tmp_path, capsys):
     path = tmp_path / "0.journal"
     size = 60_000
-    for life in range(8):
-        lived(path, size, 150)
-        assert taken(path) <= size, life
+    for incarnation in range(8):
+        run_journaled(path, size, 150)
+        assert taken(path) <= size, incarnation
     assert rotated_files(path) and rotated_files(path)[0].suffix != ".1" and capsys.readouterr().err == ""
-    for piece in [*rotated_files(path), path]:
-        assert [r["kind"] for r in replay(piece)][0] == "node_started"
-    before = lived(path, size, 20_000)
+    for segment in [*rotated_files(path), path]:
+        assert [r["kind"] for r in replay(segment)][0] == "node_started"
+    before = run_journaled(path, size, 20_000)
     assert 300 < before < 20_000 and capsys.readouterr().err.count("budget is used up; the journal ends here") == 1
     assert rotated_files(path) == [] and list(replay(path))[0]["kind"] == "node_started"
 
 
-def test_a_sync_that_began_during_a_write_is_not_taken_for_one_of_it(tmp_path, monkeypatch):
+def test_a_concurrent_sync_does_not_cover_a_write(tmp_path, monkeypatch):
     """The thread may come between at any step of a write: what is told to be on disk was synced after the write."""
     path, synced, real = tmp_path / "3.jsonl", [0], os.fsync
 
@@ -240,7 +243,7 @@ def test_a_sync_that_began_during_a_write_is_not_taken_for_one_of_it(tmp_path, m
         records.close()
 
 
-def test_a_slow_disk_is_told_of_once(tmp_path, monkeypatch, capsys):
+def test_a_slow_disk_is_reported_once(tmp_path, monkeypatch, capsys):
     clock = iter([0.0, 0.1, 1.0, 2.5, 3.0, 9.0, 9.0, 9.0])
     monkeypatch.setattr(logs, "time", SimpleNamespace(monotonic=lambda: next(clock)))
     records = FieldRecordLog(tmp_path / "3.jsonl", 3, None, None)
@@ -251,3 +254,24 @@ def test_a_slow_disk_is_told_of_once(tmp_path, monkeypatch, capsys):
     records.close()
     slow = [r for r in map(json.loads, (tmp_path / "3.jsonl").read_text().splitlines()) if r["kind"] == "slow_sync"]
     assert [r["seconds"] for r in slow] == [1.5] and capsys.readouterr().err.count("to sync") == 1
+
+
+def test_a_partial_last_record_is_removed(tmp_path):
+    path = tmp_path / "records.jsonl"
+    path.write_bytes(b'{"t":1}\n{"t":2,"torn' + b"x" * 100_000)
+    records = RecordLog(path, 3)
+    records.append(2.5, "node_started", {"epoch": 7, "version": "1"})
+    records.close()
+    assert [json.loads(line) for line in path.read_text().splitlines()] == [
+        {"t": 1},
+        {"t": 2.5, "node": 3, "kind": "node_started", "epoch": 7, "version": "1"},
+    ]
+
+
+def test_a_full_disk_loses_records_and_nothing_else(capsys):
+    records = RecordLog(Path("/dev/full"), 3)
+    for _ in range(2):
+        records.append(1.0, "node_stopped", {"epoch": 1})
+        records.flush()
+    records.close()
+    assert records.lost == 2 and capsys.readouterr().err.count("records are lost") == 1

@@ -11,6 +11,7 @@ from roamcast.node.client import Client, ClientError
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import daemon
 from roamcast.node.host.control import ControlServer
+from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.settings import Settings
 from roamcast.node.host.udp import UdpTransport
 
@@ -27,7 +28,7 @@ def publish(folder, config, sizes, attributes=None):
                 client.publish(attributes or {"a": 1}, bytes(size))
 
     async def run(radio):
-        port = daemon.HostEnvironment(settings, radio, 1)
+        port = HostEnvironment(settings, radio, 1)
         with closing(ControlServer(folder / "c", daemon.make_broker(settings, port), port.tick)) as control:
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(control.serve)
@@ -51,7 +52,7 @@ def test_oversize_flood_warns_once(capsys):
     settings = Settings(1, "lo", broadcast="127.255.255.255", port=0, config=FLOOD)
 
     async def run(radio):
-        broker = daemon.make_broker(settings, daemon.HostEnvironment(settings, radio, 1))
+        broker = daemon.make_broker(settings, HostEnvironment(settings, radio, 1))
         broker.attach("app", lambda event: None)
         for _ in range(2):
             broker.publish("app", {"a": 1}, bytes(1145))
@@ -63,7 +64,7 @@ def test_oversize_flood_warns_once(capsys):
 
 def test_full_queue_warns_once(capsys):
     async def run(radio):
-        port = daemon.HostEnvironment(Settings(1), radio, 1)
+        port = HostEnvironment(Settings(1), radio, 1)
         for reason in ("link_lost", "overflow", "overflow"):
             port.record("event_dropped", event="1.1.1", link="1-2-3", reason=reason)
 

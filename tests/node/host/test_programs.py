@@ -1,8 +1,4 @@
-"""Programs at the control socket of a real node: many at once, slow ones, greedy ones, and what `ok` says when it is
-killed.
-
-The node runs on the loopback interface, which needs no rights.
-"""
+"""Local programs at a real node on the loopback interface: concurrency, limits and durability."""
 
 from __future__ import annotations
 
@@ -108,33 +104,30 @@ def roamcast(*words: object, **options: object) -> subprocess.CompletedProcess:
     )
 
 
-# ---- what ok says
-
-
 @pytest.mark.parametrize("synced", [False, True])
-def test_a_node_that_is_killed_loses_no_publication_that_it_said_ok_to(node, synced):
+def test_confirmed_publications_survive_a_kill(node, synced):
     node.start()
     node.ready()
-    told: list[str] = []
+    reported: list[str] = []
 
     def publish(number: int) -> None:
         with Client(node.socket) as client:
             for count in range(10_000):
                 try:
-                    told.append(client.publish({"kind": "walk", "from": number, "count": count}, synced=synced))
+                    reported.append(client.publish({"kind": "walk", "from": number, "count": count}, synced=synced))
                 except ClientError:
                     return
 
     with ThreadPoolExecutor(4) as programs:
         for number in range(4):
             programs.submit(publish, number)
-        until(lambda: len(told) > 300, "no publications")
+        until(lambda: len(reported) > 300, "no publications")
         node.end(signal.SIGKILL)
     recorded = [record["event"] for record in node.kinds("published")]
-    assert set(told) <= set(recorded) and len(recorded) == len(set(recorded)) <= len(told) + 4
+    assert set(reported) <= set(recorded) and len(recorded) == len(set(recorded)) <= len(reported) + 4
 
 
-def test_what_a_program_has_received_is_on_record_when_the_node_is_killed(node):
+def test_delivery_records_survive_a_kill(node):
     node.start()
     node.ready()
     got = []
@@ -147,7 +140,7 @@ def test_what_a_program_has_received_is_on_record_when_the_node_is_killed(node):
     assert [record["event"] for record in node.kinds("delivered")][:200] == got
 
 
-def test_synced_means_that_an_fsync_came_between_and_many_share_one(node, tmp_path):
+def test_synced_publications_share_an_fsync(node, tmp_path):
     (tmp_path / "site").mkdir()
     (tmp_path / "site" / "sitecustomize.py").write_text(
         "import os\nreal = os.fsync\ndef fsync(fd):\n    size = os.fstat(fd).st_size\n    real(fd)\n"
@@ -179,7 +172,7 @@ def test_synced_means_that_an_fsync_came_between_and_many_share_one(node, tmp_pa
     assert log.read_text().count("\n") - began < 200  # publications
 
 
-def test_where_no_record_can_be_kept_it_is_said(node):
+def test_unrecorded_publications_are_reported(node):
     node.start(records=False)
     node.ready()
     with Client(node.socket) as client:
@@ -235,7 +228,7 @@ def test_pub_reads_lines_and_sub_ends_by_a_count_or_a_time(node):
         json.loads(line)["event"] for line in done.stdout.splitlines()
     ]
     assert command("sub", "-W", "0.2", 'kind = "never"').returncode == 1
-    for text, told in (
+    for text, reported in (
         ("n:=1\nn\n", "line 2: n: not an attribute"),
         ('{"n": [1]}\n', "line 1: n: found [1]; give a text"),
         ("kind=x\n", "line 1: kind: given twice"),
@@ -245,7 +238,7 @@ def test_pub_reads_lines_and_sub_ends_by_a_count_or_a_time(node):
         ('{"n": NaN}\n', "a finite number"),
     ):
         done = command("pub", "-l", "kind=line", text=text)
-        assert done.returncode == 2 and told in done.stderr and done.stderr.count("\n") == 1, done.stderr
+        assert done.returncode == 2 and reported in done.stderr and done.stderr.count("\n") == 1, done.stderr
     assert command("pub").returncode == 2 and command("sub", "--host", "3", "*").stderr.startswith(
         "roamcast: --host goes with --run"
     )
@@ -257,7 +250,7 @@ def test_pub_reads_lines_and_sub_ends_by_a_count_or_a_time(node):
 # ---- slow readers
 
 
-def test_the_library_tells_of_lost_events_in_their_place(node):
+def test_lost_events_are_reported_in_order(node):
     node.start()
     node.ready()
     lost: list[tuple[int, int]] = []
@@ -282,7 +275,7 @@ def test_the_library_tells_of_lost_events_in_their_place(node):
 # ---- many programs, and greedy ones
 
 
-HEEDS = """
+INTERRUPTED = """
 import signal, sys, threading, time
 from roamcast.node.client import Client
 
@@ -304,12 +297,11 @@ with Client(sys.argv[1]) as client:
     ("name", "wait"),
     [("SIGTERM", "client.receive()"), ("SIGINT", "client.receive(1e6)"), ("SIGINT", "for _ in client: pass")],
 )
-def test_a_signal_is_heeded_that_does_not_end_the_wait_for_an_event(node, name, wait):
-    """As one that comes just before the wait begins. No event comes here."""
+def test_a_signal_interrupts_receive(node, name, wait):
     node.start()
     node.ready()
     waiting = subprocess.run(
-        [sys.executable, "-P", "-c", HEEDS.format(name=name, wait=wait), node.socket],
+        [sys.executable, "-P", "-c", INTERRUPTED.format(name=name, wait=wait), node.socket],
         env=environment(),
         stdout=subprocess.PIPE,
         text=True,
@@ -361,25 +353,25 @@ def test_a_node_that_is_busy_is_waited_for(node, many_files):
     node.start()
     node.ready()
     node.process.send_signal(signal.SIGSTOP)
-    knocking = []
+    connections = []
     try:
-        while len(knocking) < 5000:
+        while len(connections) < 5000:
             one = socket.socket(socket.AF_UNIX)
             one.setblocking(False)
-            knocking.append(one)
+            connections.append(one)
             one.connect(str(node.socket))
     except BlockingIOError:
         pass
     else:
         pytest.skip("this kernel's queue has no end")
-    for one in knocking:  # they keep their places in the queue
+    for one in connections:  # they keep their places in the queue
         one.close()
     threading.Timer(0.5, node.process.send_signal, [signal.SIGCONT]).start()
     with Client(node.socket, timeout=PATIENCE) as client:
         assert client.publish({"kind": "a"}).startswith("1.")
 
 
-def test_who_finds_no_room_is_told_so(node):
+def test_the_connection_limit(node):
     node.start()
     node.ready()
     idle = [Client(node.socket) for _ in range(control.MAX_CONNECTIONS)]
@@ -393,7 +385,7 @@ def test_who_finds_no_room_is_told_so(node):
     assert [record["name"] for record in node.kinds("limit_reached")] == ["control_connections"]
 
 
-def test_filters_are_bounded_in_all_and_the_node_goes_on_while_they_leave(node):
+def test_filters_are_bounded_and_withdrawn_in_batches(node):
     node.start()
     node.ready()
     programs = [Client(node.socket, timeout=PATIENCE) for _ in range(5)]
@@ -424,7 +416,7 @@ def test_filters_are_bounded_in_all_and_the_node_goes_on_while_they_leave(node):
     assert limits == {capacity.FILTERS_PER_CLIENT, capacity.CLIENT_FILTERS.entries}
 
 
-def test_two_nodes_that_start_at_once_over_a_dead_socket_are_one(nodes, tmp_path):
+def test_only_one_node_takes_over_a_stale_socket(nodes, tmp_path):
     for turn in range(3):
         where = tmp_path / f"{turn}.sock"
         with socket.socket(socket.AF_UNIX) as dead:
@@ -469,10 +461,7 @@ def test_a_second_node_on_the_same_files_is_refused(nodes, tmp_path, option):
     assert one.end() == 0 and not list(tmp_path.glob("*.lock"))
 
 
-# ---- what is told
-
-
-def test_settle_says_at_once_that_nobody_has_to_be_told(node):
+def test_settle_without_neighbors(node):
     node.start()
     node.ready()
     with Client(node.socket) as client:
@@ -492,7 +481,7 @@ def test_a_log_on_a_full_disk_stops_no_node(node):
     assert node.end() == 0
 
 
-def test_sub_tells_at_once_of_a_filter_that_can_never_match(node):
+def test_sub_warns_of_an_unsatisfiable_filter(node):
     node.start()
     node.ready()
     program = subprocess.Popen(
@@ -520,3 +509,12 @@ def test_sub_tells_at_once_of_a_filter_that_can_never_match(node):
     program.terminate()
     program.communicate(timeout=PATIENCE)
     assert node.end() == 0
+
+
+def test_a_node_without_a_disk_setting_deletes_data_beyond_the_default_budget(node, tmp_path):
+    old = tmp_path / "1.journal.1"
+    old.touch()
+    os.truncate(old, 1001 * 10**6)  # sparse
+    node.start("--journal", str(tmp_path / "1.journal"))
+    node.ready()
+    assert not old.exists() and node.end() == 0

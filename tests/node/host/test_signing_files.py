@@ -70,7 +70,7 @@ def test_keys_are_random_and_private_and_the_roster_keeps_its_comments(tmp_path)
 
 
 @pytest.mark.parametrize(
-    ("config", "file", "change", "says"),
+    ("config", "file", "change", "expected"),
     [
         (FILES, "", None, "signing_key: found, but node.signatures is false"),
         ('keys = "keys"\n' + ON, "", None, "signing_key: not found"),
@@ -86,18 +86,18 @@ def test_keys_are_random_and_private_and_the_roster_keeps_its_comments(tmp_path)
         (FILES + ON, "roster", f"# 2 {A} # 3 {B}\n4 {C} # was 4 {A}", "no line for node 1"),
     ],
 )
-def test_a_node_does_not_start_with_signatures_that_cannot_work(tmp_path, config, file, change, says):
+def test_a_node_does_not_start_with_signatures_that_cannot_work(tmp_path, config, file, change, expected):
     keyfile.add(tmp_path / "keys")
     sign(tmp_path, "1.key", 1)
     if change is not None:
         (tmp_path / file).chmod(change) if isinstance(change, int) else (tmp_path / file).write_text(change)
     (tmp_path / "node.toml").write_text(f'id = 1\ninterface = "none"\n{config}')
     done = here("node", "--config", "node.toml", cwd=tmp_path)
-    assert done.returncode == 2 and says in done.stderr and done.stderr.count("\n") == 1, done.stderr
+    assert done.returncode == 2 and expected in done.stderr and done.stderr.count("\n") == 1, done.stderr
     assert A not in done.stderr
 
 
-def test_two_keys_of_a_node_never_begin_alike(tmp_path, monkeypatch):
+def test_two_keys_of_a_node_differ_in_their_first_byte(tmp_path, monkeypatch):
     first = signing.emulated_key(1)
     alike = next(
         one for one in map(signing.emulated_key, range(2, 9999)) if signing.public_key(one)[0] == bytes.fromhex(B)[0]
@@ -113,7 +113,7 @@ def test_two_keys_of_a_node_never_begin_alike(tmp_path, monkeypatch):
         roster.read(1, tmp_path / "1.key", tmp_path / "roster")
 
 
-def test_a_real_device_never_signs_with_the_stand_in():
+def test_a_real_device_needs_a_signing_key():
     with pytest.raises(ClientError, match="signing_key: not found"):
         RoamingClient("lo", id=7, config=NodeConfig(secret="only for these tests", signatures=True))
 
@@ -130,7 +130,7 @@ def test_without_the_library_signatures_are_refused_in_a_sentence(tmp_path, monk
 
 def test_a_node_without_signatures_does_not_import_the_library():
     program = (
-        "import sys, node.daemon, node.roaming.client; from tests.node.support.radio_world import RadioWorld; "
+        "import sys, roamcast.node.host.daemon, roamcast.node.roaming.client; from tests.node.support.radio_world import RadioWorld; "
         "RadioWorld(1).run(1); sys.exit('cryptography' in sys.modules)"
     )
     assert subprocess.run([sys.executable, "-c", program], env=ENVIRONMENT, check=False).returncode == 0

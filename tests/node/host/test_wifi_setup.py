@@ -106,7 +106,7 @@ def test_modes_and_channels_of_old_and_new_iw():
 
 
 @pytest.mark.parametrize(
-    ("network", "text", "says"),
+    ("network", "text", "expected"),
     [
         (
             Network("ibss", "manet", 14),
@@ -120,8 +120,8 @@ def test_modes_and_channels_of_old_and_new_iw():
         (Network("ibss", "manet", 1), "Wiphy phy0\n", "does not support IBSS mode"),
     ],
 )
-def test_what_a_radio_or_its_country_forbids_is_one_sentence(network, text, says):
-    with pytest.raises(WirelessError, match=says):
+def test_unavailable_modes_and_channels(network, text, expected):
+    with pytest.raises(WirelessError, match=expected):
         wifi_setup.frequency(network, wifi_setup.parse_phy(text), "US")
 
 
@@ -139,7 +139,7 @@ def test_the_channel_is_a_frequency():
 
 
 @pytest.mark.parametrize(
-    ("network", "says"),
+    ("network", "expected"),
     [
         (Network("ibss", "", 1), "1 to 32"),
         (Network("ibss", "ä" * 17, 1), "34 bytes"),
@@ -151,16 +151,16 @@ def test_the_channel_is_a_frequency():
         (Network("ibss", "manet", 1, country="de"), "two capital letters"),
     ],
 )
-def test_a_network_that_cannot_be(network, says):
-    with pytest.raises(WirelessError, match=says):
+def test_invalid_networks(network, expected):
+    with pytest.raises(WirelessError, match=expected):
         wifi_setup.check(network)
 
 
-def test_no_such_interface_and_one_that_is_no_radio():
+def test_find_interface():
     found = wifi_setup.parse_interfaces(HWSIM)
     with pytest.raises(WirelessError, match="there is no interface wlan9; the radios here are wlan3, wlan0"):
         wifi_setup.find_interface(found, "wlan9", ["lo", "eth0"])
-    with pytest.raises(WirelessError, match="eth0 is no radio; the radios here are wlan3, wlan0"):
+    with pytest.raises(WirelessError, match="eth0 is not a radio; the radios here are wlan3, wlan0"):
         wifi_setup.find_interface(found, "eth0", ["lo", "eth0"])
     with pytest.raises(WirelessError, match="this host has no radio"):
         wifi_setup.find_interface([], "wlan0", ["lo"])
@@ -168,7 +168,7 @@ def test_no_such_interface_and_one_that_is_no_radio():
 
 
 @pytest.mark.parametrize(
-    ("name", "nmcli", "supplicants", "sockets", "says"),
+    ("name", "nmcli", "supplicants", "sockets", "expected"),
     [
         ("wlan0", "wlan0:connected\nlo:unmanaged\n", [], [], "nmcli device set wlan0 managed no"),
         ("wlan0", "wlan0:disconnected\n", [], [], "NetworkManager manages wlan0"),
@@ -182,14 +182,14 @@ def test_no_such_interface_and_one_that_is_no_radio():
         ("wlan0", "", [["-i", "wlan1"]], ["wlan1"], None),
     ],
 )
-def test_whoever_holds_the_interface_is_named_with_the_way_to_end_that(name, nmcli, supplicants, sockets, says):
+def test_manager_conflicts(name, nmcli, supplicants, sockets, expected):
     found = wifi_setup.parse_interfaces(HWSIM)
     holder = wifi_setup.manager_conflict(wifi_setup.find_interface(found, name, []), found, nmcli, supplicants, sockets)
-    assert holder is None if says is None else says in holder
+    assert holder is None if expected is None else expected in holder
 
 
 def test_the_plan_for_ad_hoc_mode():
-    commands = [" ".join(step.command) for step in wifi_setup.up(WLAN0, MANET, 2412) if step.command[0] != "tc"]
+    commands = [" ".join(step.command) for step in wifi_setup.up(WLAN0, MANET, 2412)]
     assert commands == [
         "ip link set dev wlan0 down",
         "ip address flush dev wlan0",
@@ -204,17 +204,13 @@ def test_the_plan_for_ad_hoc_mode():
         "iw dev wlan0 set power_save off",
         "iw dev wlan0 ibss join manet 2412 fixed-freq",
         "ip address replace 169.254.196.116/16 brd + dev wlan0",
-        "ip neigh replace 169.254.255.255 lladdr ff:ff:ff:ff:ff:ff dev wlan0 nud permanent",
-        "ip neigh replace ff02::1 lladdr 33:33:00:00:00:01 dev wlan0 nud permanent",
     ]
     fixed = Network("ibss", "manet", 1, ("10.77.0.1/24", "fd77::1/64"), "02:ca:fe:00:00:01", "DE")
     commands = [" ".join(step.command) for step in wifi_setup.up(WLAN0, fixed, 2412)]
-    assert commands[-5:] == [
+    assert commands[-3:] == [
         "iw dev wlan0 ibss join manet 2412 fixed-freq 02:ca:fe:00:00:01",
         "ip address replace 10.77.0.1/24 brd + dev wlan0",
         "ip address replace fd77::1/64 dev wlan0",
-        "ip neigh replace 10.77.0.255 lladdr ff:ff:ff:ff:ff:ff dev wlan0 nud permanent",
-        "ip neigh replace ff02::1 lladdr 33:33:00:00:00:01 dev wlan0 nud permanent",
     ]
     assert [step.command for step in wifi_setup.country_steps(fixed)] == [("iw", "reg", "set", "DE")]
     assert wifi_setup.country_steps(MANET) == []
@@ -228,8 +224,7 @@ def test_the_plan_for_a_mesh_forwards_nothing_itself():
 @pytest.mark.parametrize(("type_", "leaves"), [("IBSS", "ibss"), ("mesh point", "mesh"), ("managed", None)])
 def test_the_plan_for_down(type_, leaves):
     commands = [" ".join(step.command) for step in wifi_setup.down(WLAN0._replace(type=type_))]
-    assert commands[-7:] == [
-        "tc qdisc delete dev wlan0 root",
+    assert commands[-6:] == [
         "ip link set dev wlan0 down",
         "sysctl -w net/ipv6/conf/wlan0/accept_ra=1",
         "sysctl -w net/ipv4/conf/wlan0/accept_redirects=1",
@@ -237,7 +232,7 @@ def test_the_plan_for_down(type_, leaves):
         "ip address flush dev wlan0",
         "iw dev wlan0 set type managed",
     ]
-    assert commands[:-7] == ([f"iw dev wlan0 {leaves} leave"] if leaves else [])
+    assert commands[:-6] == ([f"iw dev wlan0 {leaves} leave"] if leaves else [])
 
 
 def test_a_link_local_address_is_the_same_each_time_and_in_its_range():
@@ -247,7 +242,7 @@ def test_a_link_local_address_is_the_same_each_time_and_in_its_range():
     assert wifi_setup.link_local("B8:27:EB:00:00:01") == wifi_setup.link_local("b8:27:eb:00:00:01")
 
 
-def test_joined_is_what_iw_says_of_the_link():
+def test_is_joined():
     assert wifi_setup.is_joined("ibss", "Joined IBSS 52:d7:30:53:f0:8c (on wlan1)\n\tSSID: manet\n\tfreq: 2412\n", "")
     assert not wifi_setup.is_joined("ibss", "Not connected.\n", HWSIM)
     assert wifi_setup.is_joined(
@@ -257,18 +252,18 @@ def test_joined_is_what_iw_says_of_the_link():
 
 
 @pytest.mark.parametrize(
-    ("said", "cure"),
+    ("said", "advice"),
     [
         ("RTNETLINK answers: Operation not possible due to RF-kill", "rfkill unblock wifi"),
         ("command failed: Device or resource busy (-16)", "pgrep -a wpa_supplicant"),
         ("command failed: Operation not supported (-95)", "a USB one"),
-        ("", "it says nothing"),
+        ("", "no output"),
     ],
 )
-def test_a_command_that_fails_says_what_would_do(said, cure):
+def test_a_failed_command_gets_advice(said, advice):
     step = Step(("iw", "dev", "wlan0", "set", "type", "ibss"), "")
     assert wifi_setup.explain(step, said).startswith("`iw dev wlan0 set type ibss` failed")
-    assert cure in wifi_setup.explain(step, said)
+    assert advice in wifi_setup.explain(step, said)
 
 
 # ---- the command, with an `iw` that says what a radio here cannot ----------------------------------------
@@ -303,23 +298,22 @@ esac
     return run
 
 
-def test_a_dry_run_says_all_and_does_nothing(radio_command):
+def test_a_dry_run_only_prints(radio_command):
     done = radio_command("up", "wlan0", "--ibss", "manet", "--channel", "1", "--country", "DE", "--dry-run")
     assert done.returncode == 0 and "iw reg set DE" in done.stdout and "ibss join manet 2412 fixed-freq" in done.stdout
     assert not [line for line in done.asked if "set" in line or "join" in line or line.startswith("ip")]
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="setting up a radio needs root")
-def test_a_radio_that_never_joins_is_waited_for_only_so_long(radio_command, tmp_path):
+def test_joining_times_out(radio_command, tmp_path):
     done = radio_command("up", "wlan0", "--ibss", "manet", "--channel", "1", "--wait", "0.5", path=str(tmp_path))
     assert done.returncode == 2 and "wlan0 has not joined manet on channel 1 in 0.5 s" in done.stderr
     assert "iw dev wlan0 set power_save off: not supported (-95); done without" in done.stdout
-    assert "root pfifo: tc is not installed; done without" in done.stdout
     assert [line for line in done.asked if "join" in line] == ["iw dev wlan0 ibss join manet 2412 fixed-freq"]
 
 
-def test_what_is_not_said_or_not_installed(radio_command, tmp_path):
-    for arguments, says in (
+def test_missing_arguments_and_tools(radio_command, tmp_path):
+    for arguments, expected in (
         (("up",), "which interface?"),
         (("up", "wlan0"), "which network?"),
         (("up", "wlan0", "--ibss", "manet"), "which channel?"),
@@ -327,7 +321,7 @@ def test_what_is_not_said_or_not_installed(radio_command, tmp_path):
         (("up", "wlan0", "--mesh", "web", "--channel", "1", "--bssid", "02:00:00:00:00:01"), "no BSSID"),
     ):
         done = radio_command(*arguments)
-        assert done.returncode == 2 and says in done.stderr and done.stderr.count("\n") == 1, done.stderr
+        assert done.returncode == 2 and expected in done.stderr and done.stderr.count("\n") == 1, done.stderr
     done = radio_command("up", "wlan0", "--ibss", "manet", "--channel", "1", path=str(tmp_path / "empty"))
     assert done.returncode == 2 and "iw is not installed here; `apt install iw` installs it" in done.stderr
 

@@ -1,4 +1,4 @@
-"""Who lies about a device, and who misbehaves as one: each is bounded, refused and counted."""
+"""Brokers refuse, bound and count invalid roaming messages."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from roamcast.node.util.ratelimit import LIMITS
 from tests.node.support.roaming_world import APP, DEVICE, World, begun, broker_of, one, published
 
 
-class Liar:
-    """A host that sends what it likes under its id: a radio of the simulator, and no node."""
+class FakeDevice:
+    """A simulated radio that sends arbitrary messages."""
 
     def __init__(self, world: World, host: int, near: int, token: bytes = b"k" * 16, epoch: int = 1) -> None:
         self.world, self.host, self.near, self.token, self.epoch = world, host, near, token, epoch
@@ -37,44 +37,42 @@ class Liar:
     def flush_records(self) -> None:
         """It has none."""
 
-    def say(self, *messages: wire.Message) -> None:
+    def send(self, *messages: wire.Message) -> None:
         self.counter += 1
         self.world.sim.medium.transmit(
             self.radio, self.near, wire.encode(Peer(self.host, self.epoch), self.counter, messages)
         )
         self.world.run(self.pause)
 
-    def tell(self, message: wire.Message) -> None:
-        """In the channel, and nothing of it is ever acknowledged."""
-        self.say(wire.Data(((self.near, self.link_token, self.sequence),), message))
+    def send_on_channel(self, message: wire.Message) -> None:
+        self.send(wire.Data(((self.near, self.link_token, self.sequence),), message))
         self.sequence += 1
 
-    def attach(self, turn: int = 1, holders=(), filters=(), link_token: int = 77) -> str | None:
-        """Why it is refused; None if it hears no answer, as when it says that it is another."""
+    def attach(self, attach_sequence: int = 1, previous_brokers=(), filters=(), link_token: int = 77) -> str | None:
+        """Attach, and return the reason of a refusal, "" on success, or None without a reply."""
         self.link_token, self.sequence = link_token, 0
-        self.say(wire.Attach(link_token, turn, self.token, tuple(holders), ()))
+        self.send(wire.Attach(link_token, attach_sequence, self.token, tuple(previous_brokers), ()))
         answers = [m for m in self.heard if type(m) is wire.Attached and m.link_token == link_token]
         if not answers or not answers[-1].refused:
             if filters:
-                self.tell(wire.Want(tuple(map(parse, filters))))
-            self.tell(wire.MoveIn(len(filters)))
+                self.send_on_channel(wire.Want(tuple(map(parse, filters))))
+            self.send_on_channel(wire.MoveIn(len(filters)))
         return answers[-1].refused if answers else None
 
 
-def liar_world(near: int = 0, **config) -> tuple[World, Liar]:
+def world_with_fake_device(near: int = 0, **config) -> tuple[World, FakeDevice]:
     world = World(4, devices=2, end=300.0, **config)
     world.run(5.0)
-    return world, Liar(world, 5, near)
+    return world, FakeDevice(world, 5, near)
 
 
-def test_an_impostor_gets_nothing_and_disturbs_nothing():
-    """It has another token than the device whose id it takes: the device's own broker knows."""
+def test_another_token_is_refused():
     world = begun()
-    liar = Liar(world, 5, 0)
-    liar.host = DEVICE  # what it says it is
-    world.sim.sources[liar.radio] = world.sim.sources[DEVICE]  # from its own address it would not even be heard
-    liar.counter = 100_000
-    liar.attach(turn=9)
+    fake = FakeDevice(world, 5, 0)
+    fake.host = DEVICE  # what it says it is
+    world.sim.sources[fake.radio] = world.sim.sources[DEVICE]  # from its own address it would not even be heard
+    fake.counter = 100_000
+    fake.attach(attach_sequence=9)
     assert world.drops()["attach_identity"] == 1
     events = published(world, 5)
     world.run(1.0)
@@ -83,10 +81,10 @@ def test_an_impostor_gets_nothing_and_disturbs_nothing():
 
 def test_a_second_device_with_the_same_id_is_recorded_and_does_not_end_the_session():
     world = begun()
-    liar = Liar(world, 5, 3)
-    liar.host = DEVICE
-    liar.counter = 100_000
-    liar.attach(turn=9, holders=[(0, world.sim.brokers[0].sessions.by_device[DEVICE].id, 0)])
+    fake = FakeDevice(world, 5, 3)
+    fake.host = DEVICE
+    fake.counter = 100_000
+    fake.attach(attach_sequence=9, previous_brokers=[(0, world.sim.brokers[0].sessions.by_device[DEVICE].id, 0)])
     world.run(1.0)
     assert one(world, "limit_reached", name="devices_per_id") and not world.kinds("session_closed")
     events = published(world, 5)
@@ -94,16 +92,14 @@ def test_a_second_device_with_the_same_id_is_recorded_and_does_not_end_the_sessi
     assert world.got(DEVICE) == events and broker_of(world) == 0
 
 
-def test_who_has_the_token_takes_the_place_of_the_device():
-    """As with a copy of its state file: the token is all that tells the device from another. The
-    device is turned out, comes back, and goes on beside the other, of whose later turn it is not told."""
+def test_the_token_takes_over_a_session():
     world = begun()
     device = world.sim.brokers[DEVICE]
     held = world.sim.brokers[0].sessions.by_device[DEVICE].id
-    liar = Liar(world, 5, 3, token=device._token)
-    liar.host = DEVICE
-    liar.counter = 100_000
-    liar.attach(turn=9, holders=[(0, held, 0)], filters=['kind = "a"'])
+    fake = FakeDevice(world, 5, 3, token=device._token)
+    fake.host = DEVICE
+    fake.counter = 100_000
+    fake.attach(attach_sequence=9, previous_brokers=[(0, held, 0)], filters=['kind = "a"'])
     world.run(0.3)
     assert one(world, "handed_over", to=3) and DEVICE in world.sim.brokers[3].sessions.by_device
     assert one(world, "moved_out", broker=0)["reason"] == "reset"
@@ -115,81 +111,79 @@ def test_who_has_the_token_takes_the_place_of_the_device():
     assert world.got(DEVICE) == events
 
 
-def test_a_stranger_with_the_token_and_without_the_secret_is_not_heard():
+def test_an_outsider_with_the_token_is_ignored():
     world = begun(secret="of the network")
-    liar = Liar(world, 5, 3, token=world.sim.brokers[DEVICE]._token)
-    liar.datagram_received = lambda *_: None
-    liar.host = DEVICE
-    liar.counter = 100_000
-    liar.attach(turn=9)
+    fake = FakeDevice(world, 5, 3, token=world.sim.brokers[DEVICE]._token)
+    fake.datagram_received = lambda *_: None
+    fake.host = DEVICE
+    fake.counter = 100_000
+    fake.attach(attach_sequence=9)
     assert DEVICE not in world.sim.brokers[3].sessions.by_device and broker_of(world) == 0
     assert world.drops()["unauthenticated"] >= 1
 
 
-def test_each_alive_is_answered_once_and_a_strange_one_by_a_reset():
-    """No more goes out than came in, and nothing is remembered."""
-    world, liar = liar_world()
-    liar.attach()
-    for link_token in [liar.link_token] * 20 + [5] * 20:
-        liar.say(wire.Alive(link_token))
-    assert sum(type(message) is wire.Served for message in liar.heard) == 20
-    assert sum(type(message) is wire.Reset and message.link_token == 5 for message in liar.heard) == 20
+def test_alive_gets_served_or_reset():
+    world, fake = world_with_fake_device()
+    fake.attach()
+    for link_token in [fake.link_token] * 20 + [5] * 20:
+        fake.send(wire.Alive(link_token))
+    assert sum(type(message) is wire.Served for message in fake.heard) == 20
+    assert sum(type(message) is wire.Reset and message.link_token == 5 for message in fake.heard) == 20
 
 
-def test_only_its_broker_answers_a_device():
-    """What another says, or of another channel, does not count: the device leaves a broker that is deaf."""
+def test_served_from_another_node_is_ignored():
     world = begun()
-    liar = Liar(world, 5, 0)
-    liar.near = DEVICE
+    fake = FakeDevice(world, 5, 0)
+    fake.near = DEVICE
     world.hear(DEVICE, [0])
     world.sim.medium.neighborhood.restore(DEVICE, 5)
-    link_token = world.sim.brokers[DEVICE]._at.link_token
+    link_token = world.sim.brokers[DEVICE]._attachment.link_token
     world.sim.medium._lossless = False
     world.sim.medium._link_loss[DEVICE, 0] = 1.0
     for _ in range(50):
-        liar.say(wire.Served(link_token, ()))
+        fake.send(wire.Served(link_token, ()))
     assert one(world, "moved_out")["reason"] == "unanswered"
 
 
-def test_nobody_is_a_broker_that_is_heard():
-    world, liar = liar_world()
-    liar.host = 1  # a neighbor of broker 0
-    world.sim.sources[liar.radio] = world.sim.sources[1]
-    liar.counter = 100_000
-    liar.attach()
+def test_a_neighboring_broker_cannot_attach():
+    world, fake = world_with_fake_device()
+    fake.host = 1  # a neighbor of broker 0
+    world.sim.sources[fake.radio] = world.sim.sources[1]
+    fake.counter = 100_000
+    fake.attach()
     assert world.drops()["attach_identity"] == 1 and not world.sim.brokers[0].sessions.by_device
 
 
-def test_a_device_that_publishes_as_another_is_not_heeded():
-    world, liar = liar_world()
+def test_a_device_cannot_publish_under_another_id():
+    world, fake = world_with_fake_device()
     world.subscribe(3, 'kind = "mine"')
     world.run(1.0)
-    liar.attach()
+    fake.attach()
     for source, epoch, hops in ((3, 1, 0), (5, 2, 0), (5, 1, 3)):
-        liar.tell(wire.Publish(wire.Event(source, epoch, 1, 0.0, hops, {"kind": "mine"}, b"")))
-    liar.tell(wire.Publish(wire.Ready(False)))
+        fake.send_on_channel(wire.Publish(wire.Event(source, epoch, 1, 0.0, hops, {"kind": "mine"}, b"")))
+    fake.send_on_channel(wire.Publish(wire.Ready(False)))
     assert world.drops()["not_its_own"] == 3 and world.drops()["misplaced"] == 1 and not world.got(3)
 
 
 def test_a_flood_of_filters_is_bounded():
     """More filters than a client may have: the rest is refused, once in the records."""
-    world, liar = liar_world()
-    liar.attach()
+    world, fake = world_with_fake_device()
+    fake.attach()
     for part in range(20):
-        liar.tell(wire.Want(tuple(parse(f"n = {64 * part + k}") for k in range(64))))
+        fake.send_on_channel(wire.Want(tuple(parse(f"n = {64 * part + k}") for k in range(64))))
     assert len(world.sim.brokers[0].sessions.by_device[5].filters) == 1024
     assert world.drops()["too_many_filters"] == 4
     assert one(world, "limit_reached")["limit"] == 1024 and len(world.kinds("limit_reached")) == 1
 
 
 def test_a_device_that_never_acknowledges_costs_a_bounded_buffer():
-    world, liar = liar_world(client_buffer=8192)
-    liar.attach(filters=['kind = "a"'])
+    world, fake = world_with_fake_device(client_buffer=8192)
+    fake.attach(filters=['kind = "a"'])
     world.run(1.0)
     for k in range(100):
         world.sim.brokers[3].publish(APP, {"kind": "a"}, bytes(200))
         if k % 10 == 9:
-            liar.attach(turn=2 + k, link_token=100 + k, filters=['kind = "a"'])
+            fake.attach(attach_sequence=2 + k, link_token=100 + k, filters=['kind = "a"'])
     world.run(8.0)
     session = world.sim.brokers[0].sessions.by_device[5]
     assert session.link is None and session.buffer.bytes <= 8192
@@ -200,27 +194,24 @@ def test_a_device_that_never_acknowledges_costs_a_bounded_buffer():
     assert not world.sim.brokers[0].sessions.by_device
 
 
-def test_a_device_at_two_brokers_is_at_the_later_one():
-    """It does not tell the second of the first: the STOP finds that, and what the first held is dropped."""
-    world, liar = liar_world()
-    liar.attach(filters=['kind = "a"'])
+def test_an_unlisted_session_is_closed():
+    world, fake = world_with_fake_device()
+    fake.attach(filters=['kind = "a"'])
     world.run(1.0)
-    other = Liar(world, 5, 3)
+    other = FakeDevice(world, 5, 3)
     other.counter = 1000
-    other.attach(turn=2, filters=['kind = "a"'])
+    other.attach(attach_sequence=2, filters=['kind = "a"'])
     world.run(1.0)
     assert 5 not in world.sim.brokers[0].sessions.by_device and 5 in world.sim.brokers[3].sessions.by_device
     assert one(world, "session_closed")["reason"] == "unclaimed"
 
 
-def test_a_device_at_two_brokers_in_one_turn_is_at_either_for_no_longer_than_it_is_heard():
-    """No STOP is later than the other: both brokers refuse, count and hold what comes, each within its bounds; who is
-    not heard there any more is forgotten."""
-    world, liar = liar_world(client_age=12.0, client_buffer=8192)
-    liar.attach(filters=['kind = "a"'])
-    other = Liar(world, 5, 3)
+def test_conflicting_sessions_are_bounded_and_expire():
+    world, fake = world_with_fake_device(client_age=12.0, client_buffer=8192)
+    fake.attach(filters=['kind = "a"'])
+    other = FakeDevice(world, 5, 3)
     other.counter = 1000
-    other.attach(filters=['kind = "a"'], holders=[(0, 99, 0)])
+    other.attach(filters=['kind = "a"'], previous_brokers=[(0, 99, 0)])
     world.run(1.0)
     assert world.drops()["late"] >= 1 and all(5 in world.sim.brokers[host].sessions.by_device for host in (0, 3))
     for _ in range(100):
@@ -232,29 +223,29 @@ def test_a_device_at_two_brokers_in_one_turn_is_at_either_for_no_longer_than_it_
     assert not any(len(world.sim.brokers[host].routing.table) for host in range(4))
 
 
-def test_an_old_turn_is_refused():
-    _, liar = liar_world()
-    assert liar.attach(turn=5) == ""
-    assert liar.attach(turn=4, link_token=1) == "moved"
+def test_an_old_attach_sequence_is_refused():
+    _, fake = world_with_fake_device()
+    assert fake.attach(attach_sequence=5) == ""
+    assert fake.attach(attach_sequence=4, link_token=1) == "moved"
 
 
 @pytest.mark.parametrize("token", [b"k" * 16, b"x" * 16], ids=["same token", "other token"])
 def test_a_silent_session_does_not_lock_the_device_out(token):
-    world, liar = liar_world()
-    liar.attach(turn=2**32 - 1, filters=['kind = "a"'])
-    liar.token = token
-    assert liar.attach(link_token=1)
+    world, fake = world_with_fake_device()
+    fake.attach(attach_sequence=2**32 - 1, filters=['kind = "a"'])
+    fake.token = token
+    assert fake.attach(link_token=1)
     world.run(7.0)
-    assert 5 in world.sim.brokers[0].sessions.by_device and liar.attach(link_token=2) == ""
+    assert 5 in world.sim.brokers[0].sessions.by_device and fake.attach(link_token=2) == ""
 
 
 @pytest.mark.parametrize(("limit", "value"), [("entries", 3), ("encoded_bytes", 3 * len(parse("n = 1").key))])
 def test_a_full_broker_denies_filters_until_the_larger_session_is_absent(monkeypatch, limit, value):
     monkeypatch.setattr(capacity, "DEVICE_FILTERS", capacity.DEVICE_FILTERS._replace(**{limit: value}))
-    world, liar = liar_world()
+    world, fake = world_with_fake_device()
     world.hear(DEVICE, [0])
     world.run(3.0)
-    liar.attach(filters=["n = 1", "n = 2", "n = 3"])
+    fake.attach(filters=["n = 1", "n = 2", "n = 3"])
     world.subscribe(DEVICE, "n = 4")
     world.run(0.2)
     held = world.sim.brokers[0].sessions.by_device
@@ -263,7 +254,7 @@ def test_a_full_broker_denies_filters_until_the_larger_session_is_absent(monkeyp
     assert held[DEVICE].filters and one(world, "session_closed", device=5)["reason"] == "room"
 
 
-def test_more_devices_than_a_broker_serves():
+def test_max_devices():
     world = World(2, devices=3, end=200.0, max_devices=2)
     for device in world.devices:
         world.subscribe(device, 'kind = "a"')
@@ -288,14 +279,13 @@ def forged(sequence: int = 1) -> wire.Event:
     return wire.Event(3, 1, sequence, 0.0, 0, {"kind": "a"}, b"")
 
 
-def test_a_broker_that_answers_for_a_device_that_it_never_had():
-    """Unasked, for another request, by one that is no holder, behind the end: nothing counts."""
-    world, liar = liar_world()
+def test_unrequested_handed_is_dropped():
+    world, fake = world_with_fake_device()
     broker = world.sim.brokers[0]
     link = next(iter(broker.routing.links))
     broker.link_message(link, handed(1, 1))  # nobody asked
-    liar.attach(holders=[(3, 99, 0)], filters=['kind = "a"'])
-    asked = next(iter(broker.sessions.handoffs._open[5].requests))
+    fake.attach(previous_brokers=[(3, 99, 0)], filters=['kind = "a"'])
+    asked = next(iter(broker.sessions.handoffs._active[5].requests))
     world.run(0.5)
     broker.link_message(link, handed(asked + 7, 3, events=[forged()]))
     broker.link_message(link, handed(asked, 1, events=[forged()]))
@@ -306,18 +296,18 @@ def test_a_broker_that_answers_for_a_device_that_it_never_had():
 
 
 def test_an_answer_with_a_wrong_route_or_too_many_events_is_refused(monkeypatch):
-    monkeypatch.setattr(handoff.Handoffs, "_asked", lambda *_: None)  # the holder stays silent
-    world, liar = liar_world()
+    monkeypatch.setattr(handoff.Handoffs, "_apply_stop", lambda *_: None)  # the holder stays silent
+    world, fake = world_with_fake_device()
     broker = world.sim.brokers[0]
     link = next(iter(broker.routing.links))
-    liar.attach(holders=[(1, 99, 0)], filters=['kind = "a"'])
-    asked = next(iter(broker.sessions.handoffs._open[5].requests))
+    fake.attach(previous_brokers=[(1, 99, 0)], filters=['kind = "a"'])
+    asked = next(iter(broker.sessions.handoffs._active[5].requests))
     broker.link_message(link, handed(asked, 1, events=[wire.Ready(True)]))
     assert world.drops()["misplaced"] == 1
     for route in ((), (0,), (1,), (2, 0), (1, 1, 0), (0, 1, 0)):
         broker.link_message(link, handed(asked, 1, events=[forged()])._replace(route=route))
     assert world.drops()["bad_route"] == 6
-    assert not broker.sessions.by_device[5].buffer and broker.sessions.handoffs._open[5].open
+    assert not broker.sessions.by_device[5].buffer and broker.sessions.handoffs._active[5].pending
     # more than a holder can have is not taken in for ever
     for serial in range(0, 400, 50):
         events = tuple(wire.Event(3, 1, serial + k + 1, 0.0, 0, {"kind": "a"}, bytes(1000)) for k in range(50))
@@ -327,8 +317,8 @@ def test_an_answer_with_a_wrong_route_or_too_many_events_is_refused(monkeypatch)
     assert broker.sessions.by_device[5].buffer.bytes <= broker.config.client_buffer
 
 
-def test_stops_with_a_loop_or_by_the_hundred_go_nowhere():
-    world, _ = liar_world()
+def test_stop_is_validated_and_rate_limited():
+    world, _ = world_with_fake_device()
     broker = world.sim.brokers[1]
     link = LinkId(*next(one for one in broker.routing.links if one.other_end(1) == 0))
 
@@ -356,10 +346,9 @@ def test_stops_with_a_loop_or_by_the_hundred_go_nowhere():
     )
 
 
-def test_what_belongs_to_brokers_is_not_taken_from_a_device():
-    """No tree message, no subscription, no STOP over the channel of a device."""
-    world, liar = liar_world()
-    liar.attach()
+def test_broker_messages_from_a_device_are_dropped():
+    world, fake = world_with_fake_device()
+    fake.attach()
     for message in (
         wire.Sub((parse("n = 1"),), None),
         wire.Leader(5, 1, 1, 0, False, (5,)),
@@ -367,17 +356,11 @@ def test_what_belongs_to_brokers_is_not_taken_from_a_device():
         wire.Stop(5, 1, 9, 1, b"p" * 16, (), (5,), ()),
         handed(1, 1),
     ):
-        liar.tell(message)
+        fake.send_on_channel(message)
     assert world.drops()["misplaced"] == 5 and not len(world.sim.brokers[0].routing.table)
 
 
-def test_defaults_say_what_the_page_says():
-    config = NodeConfig()
-    assert (config.client_buffer, config.client_age, config.handoff_wait) == (131072, 60.0, 2.0)
-
-
-def test_where_no_device_comes_nothing_is_drawn_for_one():
-    """Or runs of a seed would differ from those of a node that knew no devices."""
+def test_sessions_draw_no_random_numbers_without_devices():
     endpoint = SimpleNamespace(local=Peer(0, 1), config=NodeConfig(), env=SimpleNamespace(random=Random(1)))
     before = endpoint.env.random.getstate()
     sessions.Sessions(endpoint, None, None, None, None)

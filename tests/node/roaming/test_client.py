@@ -19,14 +19,14 @@ from roamcast.node import wire
 from roamcast.node.client import ClientError
 from roamcast.node.config import NodeConfig
 from roamcast.node.host import DaemonError
-from roamcast.node.host.locks import FileLock
+from roamcast.node.host.files import file_lock
 from roamcast.node.host.udp import SAMPLE
-from roamcast.node.roaming.client import RoamingClient, _identity
+from roamcast.node.roaming.client import RoamingClient, _load_identity
 from tests.node.support.field_hosts import as_root
 from tests.support.namespace import elsewhere
 
 
-def test_it_says_what_is_wrong(tmp_path):
+def test_bad_interface_and_missing_id(tmp_path):
     with pytest.raises(ClientError, match="there is no interface nosuch0; there are lo"):
         RoamingClient("nosuch0", id=70)
     with pytest.raises(ClientError, match="give its id, too"):
@@ -34,7 +34,7 @@ def test_it_says_what_is_wrong(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("given", "told"),
+    ("given", "reported"),
     [
         ({"config": NodeConfig(roam_margin=30)}, "config.roam_margin: found 30; it takes a number from 0 to 1"),
         ({"config": NodeConfig(retransmission="false")}, "config.retransmission: found str; it takes bool"),
@@ -46,22 +46,22 @@ def test_it_says_what_is_wrong(tmp_path):
         ({"id": 7, "records": "a", "state": "./a"}, "state: found ./a; it takes another path than records"),
     ],
 )
-def test_it_refuses_what_a_node_refuses(tmp_path, monkeypatch, given, told):
+def test_invalid_settings(tmp_path, monkeypatch, given, reported):
     monkeypatch.chdir(tmp_path)
-    with pytest.raises(ClientError, match=told):
+    with pytest.raises(ClientError, match=reported):
         RoamingClient("nosuch0", **given)
     assert list(tmp_path.iterdir()) == []
 
 
-def test_it_has_a_nodes_doubts(caplog):
+def test_configuration_warnings_are_logged(caplog):
     with pytest.raises(ClientError, match="no interface"):
         RoamingClient("nosuch0", config=NodeConfig(secret="/etc/roamcast/group.key", roam_dwell=3))
-    [told] = caplog.messages
-    assert told.startswith("config.secret: looks like a path")
+    [reported] = caplog.messages
+    assert reported.startswith("config.secret: looks like a path")
 
 
 @as_root
-def test_it_tells_of_events_that_it_takes_with_it_and_of_its_failure(caplog):
+def test_unsent_events_and_failures_are_reported(caplog):
     def walk() -> None:
         tap = kernel.open_tap(addresses.INTERFACE, addresses.INDEX)
         netlink.set_up(7)
@@ -79,33 +79,28 @@ def test_it_tells_of_events_that_it_takes_with_it_and_of_its_failure(caplog):
     assert elsewhere(walk) == "ClientError: the device has failed: no more"
 
 
-def test_a_device_is_known_again_by_its_state(tmp_path):
+def test_the_state_file_keeps_the_identity(tmp_path):
     state = tmp_path / "device.json"
-    epoch, key = _identity(70, state)
-    assert _identity(70, state) == (epoch + 1, key) and len(key) == 16
+    epoch, key = _load_identity(70, state)
+    assert _load_identity(70, state) == (epoch + 1, key) and len(key) == 16
     assert (tmp_path / "device.json.key").stat().st_mode & 0o777 == 0o600
-    assert _identity(70, None)[1] != _identity(70, None)[1]
+    assert _load_identity(70, None)[1] != _load_identity(70, None)[1]
     (tmp_path / "device.json.key").write_bytes(b"short")
     with pytest.raises(DaemonError, match="not the token of a device"):
-        _identity(70, state)
+        _load_identity(70, state)
     with pytest.raises(DaemonError, match="the state of node 70, not of 71"):
-        _identity(71, state)
+        _load_identity(71, state)
 
 
 @pytest.mark.parametrize("option", ["state", "records"])
-def test_a_file_that_another_has_is_refused(tmp_path, option):
-    lock = FileLock(tmp_path / "file")
-    with pytest.raises(
-        ClientError, match=f"another running node uses this file; stop it or choose another path for --{option}"
-    ):
+def test_a_locked_file_is_refused(tmp_path, option):
+    with file_lock(tmp_path / "file"), pytest.raises(ClientError, match=f"another running node .* for --{option}"):
         RoamingClient("lo", id=7, **{option: tmp_path / "file"})
-    lock.release()
     assert list(tmp_path.iterdir()) == []
 
 
 @as_root
-def test_a_signal_is_heeded_that_does_not_end_the_wait_for_an_event():
-    """As one that comes just before the wait begins. No event comes here."""
+def test_a_signal_interrupts_receive():
 
     def strike() -> None:
         time.sleep(0.3)
@@ -126,7 +121,7 @@ def test_a_signal_is_heeded_that_does_not_end_the_wait_for_an_event():
 
 
 @as_root
-def test_it_records_its_clock_and_datagrams_as_a_node_does_and_no_refused_event(tmp_path):
+def test_host_records_are_written(tmp_path):
     def walk() -> None:
         tap = kernel.open_tap(addresses.INTERFACE, addresses.INDEX)
         netlink.set_up(7)
@@ -135,7 +130,7 @@ def test_it_records_its_clock_and_datagrams_as_a_node_does_and_no_refused_event(
             with pytest.raises(ClientError, match="payload: found str"):
                 client.publish({"a": 2}, "refused")
             for _ in range(SAMPLE):  # no broker is there to be asked
-                client._do(lambda: client._device.endpoint.broadcast(wire.Leave(1)))
+                client._call(lambda: client._device.endpoint.broadcast(wire.Leave(1)))
         os.close(tap)
 
     elsewhere(walk)

@@ -1,5 +1,4 @@
-"""The handoff, case by case: announced, unannounced, out of reach, at a broker that restarted; and the choice of a
-broker."""
+"""Handoffs in a simulated network: announced, unannounced, across partitions and after restarts."""
 
 from __future__ import annotations
 
@@ -12,10 +11,9 @@ from roamcast.node import wire
 from roamcast.node.config import NodeConfig
 from roamcast.node.link.endpoint import MAX_DATAGRAMS
 from roamcast.node.roaming.buffer import Entry
-from roamcast.node.roaming.keepalive import ALIVE_BEACONS, MAX_TRIES
-from roamcast.node.roaming.session import RECENT, Phase, Session
+from roamcast.node.roaming.session import MAX_RECENT, Phase, Session
 from roamcast.node.wire.events import BufferedEvent
-from tests.node.support.roaming_world import APP, DEVICE, World, begun, broker_of, one, published
+from tests.node.support.roaming_world import APP, DEVICE, begun, broker_of, one, published
 
 
 def test_an_announced_move(monkeypatch):
@@ -40,7 +38,7 @@ def test_an_announced_move(monkeypatch):
     assert not world.sim.brokers[0].routing.table.filters_of(f"@{DEVICE}")
 
 
-def test_a_device_that_vanishes_and_turns_up_at_the_same_broker():
+def test_a_session_is_resumed():
     world = begun()
     published(world, 3)
     world.hear(DEVICE, [])
@@ -51,7 +49,7 @@ def test_a_device_that_vanishes_and_turns_up_at_the_same_broker():
     assert one(world, "session_opened")["resumed"] and not world.kinds("handoff")
 
 
-def test_a_broker_that_restarts_has_lost_what_it_held():
+def test_a_restarted_broker_has_lost_its_buffer():
     """It answers that it knows nothing: no wait, and only the events in its memory are gone."""
     world = begun()
     first = published(world, 3)
@@ -71,7 +69,7 @@ def test_a_broker_that_restarts_has_lost_what_it_held():
     assert one(world, "let_in")["seconds"] < 0.5
 
 
-def test_an_old_broker_out_of_reach_is_waited_for_so_long_and_its_events_come_late():
+def test_events_from_a_partitioned_broker_arrive_late():
     """The network is parted: new routes' events at once after handoff_wait, the rest when the parts meet again."""
     world = begun(handoff_wait=1.5)
     published(world, 3, host=0)
@@ -97,7 +95,7 @@ def test_an_old_broker_out_of_reach_is_waited_for_so_long_and_its_events_come_la
     assert late == set(map(str, kept))
 
 
-def test_a_program_on_a_device_is_told_which_events_came_late():
+def test_late_events_are_marked_recovered():
     world = begun(handoff_wait=1.5)
     usual, late = [], []
     device = world.sim.brokers[DEVICE]
@@ -125,13 +123,13 @@ def test_an_old_broker_that_is_never_reached_is_given_up():
     world.hear(DEVICE, [3])
     world.run(40.0)
     assert one(world, "handoff", holder=0)["outcome"] == "abandoned"
-    assert world.sim.brokers[DEVICE]._holders == [world.sim.brokers[DEVICE]._at.holding]
+    assert world.sim.brokers[DEVICE]._sessions == [world.sim.brokers[DEVICE]._attachment.remote]
     assert one(world, "session_closed", reason="expired")
     asked = one(world, "handoff", holder=0)["asked"]
     assert asked <= 6  # ever more seldom
 
 
-def test_it_moves_on_in_the_midst_of_a_handoff():
+def test_a_move_during_a_handoff():
     """From 0 to 3 while the network is parted, and on to 2 and back: what 0 and 3 hold comes all the same."""
     world = begun()
     world.hear(DEVICE, [])
@@ -147,7 +145,7 @@ def test_it_moves_on_in_the_midst_of_a_handoff():
     world.hear(DEVICE, [2])
     world.run(25.0)
     assert set(world.got(DEVICE)) == {*at_0, *at_3} and len(world.got(DEVICE)) == 40
-    assert world.sim.brokers[DEVICE]._holders == [world.sim.brokers[DEVICE]._at.holding]
+    assert world.sim.brokers[DEVICE]._sessions == [world.sim.brokers[DEVICE]._attachment.remote]
 
 
 def test_publications_wait_for_a_broker_and_go_out_once():
@@ -167,7 +165,7 @@ def test_publications_wait_for_a_broker_and_go_out_once():
     assert world.got(3) == mine and device.unsent == 0
 
 
-def test_a_publication_that_was_not_acknowledged_is_one_event_by_two_brokers():
+def test_a_publication_resent_through_another_broker_is_delivered_once():
     """The broker had it, the device does not know, and sends it by the next one."""
     world = begun()
     for host in (0, 3):
@@ -184,7 +182,7 @@ def test_a_publication_that_was_not_acknowledged_is_one_event_by_two_brokers():
 
 
 @pytest.mark.parametrize("recovery", ["push", "subscriber_pull", "publisher_pull", "combined"])
-def test_with_a_recovery_nothing_of_a_device_seems_lost(recovery):
+def test_recovery_sees_no_gaps_in_events_of_a_device(recovery):
     """Its events carry no numbers: each broker would count them with its own, and the next one anew."""
     world = begun(hears=(2,), recovery=recovery)
     world.subscribe(3, 'kind = "mine"')
@@ -246,7 +244,7 @@ def test_a_device_that_stays_away_is_forgotten():
     assert not world.sim.brokers[0].sessions.by_device and not world.sim.brokers[3].routing.table.filters_of("@4")
 
 
-def test_a_device_that_stops_in_order_is_forgotten_at_once():
+def test_a_clean_stop_ends_the_session():
     world = begun()
     world.sim.stop(DEVICE)
     world.run(1.0)
@@ -255,7 +253,7 @@ def test_a_device_that_stops_in_order_is_forgotten_at_once():
 
 
 @pytest.mark.parametrize("place", [0, 3])
-def test_a_device_that_starts_again_is_a_new_client_with_the_old_name(place):
+def test_a_restarted_device_gets_a_new_session(place):
     """At the same broker or at another one: what waited for its earlier life is dropped, and nothing comes twice."""
     world = begun()
     first = published(world, 3)
@@ -274,7 +272,7 @@ def test_a_device_that_starts_again_is_a_new_client_with_the_old_name(place):
     assert set(map(str, waiting)) <= dropped <= set(map(str, first + waiting))  # the last may not be acknowledged
 
 
-def test_a_broker_that_stops_in_order_tells_its_devices():
+def test_a_stopping_broker_resets_its_devices():
     world = begun(hears=(0, 1))
     first = broker_of(world)
     world.sim.stop(first)
@@ -282,7 +280,7 @@ def test_a_broker_that_stops_in_order_tells_its_devices():
     assert one(world, "moved_out")["reason"] == "reset" and broker_of(world) == 1 - first
 
 
-def test_the_stop_is_not_sent_over_a_link_that_has_not_been_told_all():
+def test_a_link_with_held_filters_is_not_synchronized():
     world = begun()
     broker = world.sim.brokers[1]
     link = next(iter(broker.routing.links))
@@ -292,137 +290,7 @@ def test_the_stop_is_not_sent_over_a_link_that_has_not_been_told_all():
     assert link in broker.routing.synchronized_links()
 
 
-# ---- the choice of a broker -------------------------------------------------------------------------------
-def test_it_goes_to_whom_it_hears_best_and_says_goodbye():
-    world = World(4, end=300.0, delay=0.0)
-    world.sim.medium._lossless = False
-    world.sim.medium._link_loss[0, DEVICE] = 0.6
-    world.run(5.0)
-    world.hear(DEVICE, [0])
-    world.run(15.0)
-    assert broker_of(world) == 0
-    world.hear(DEVICE, [0, 2])
-    world.run(15.0)
-    assert broker_of(world) == 2
-    assert one(world, "moved_out", reason="better")["announced"]
-
-
-def test_it_does_not_flap_between_two_lossy_brokers():
-    """Ten minutes between two brokers of which three beacons in ten get lost each."""
-    world = World(2, end=700.0, delay=0.0)
-    world.sim.medium._lossless = False
-    for broker in world.brokers:
-        world.sim.medium._link_loss[broker, 2] = world.sim.medium._link_loss[2, broker] = 0.3
-    world.run(5.0)
-    world.hear(2, [0, 1])
-    world.run(600.0)
-    assert len(world.kinds("moved_out")) <= 6
-
-
-def test_a_broker_that_does_not_answer_is_left_alone_for_a_while():
-    """A one-way link: its beacons come, nothing goes back."""
-    world = World(2, end=300.0)
-    world.sim.medium._lossless = False
-    world.sim.medium._link_loss[2, 0] = 1.0
-    world.run(5.0)
-    world.hear(2, [0])
-    world.run(60.0)
-    asked = sum(
-        row["messages"]
-        for _, host, _, fields in world.kinds("traffic")
-        if host == 2
-        for row in fields["sent"]
-        if row["type"] == "ATTACH"
-    )
-    assert broker_of(world, 2) is None and 4 <= asked <= 4 * 6
-    world.hear(2, [0, 1])
-    world.run(4.0)
-    assert broker_of(world, 2) == 1
-
-
-# ---- whether the broker is still there --------------------------------------------------------------------
-def sent_by(world: World, host: int, kind: str) -> int:
-    """Messages of this kind that the host has sent."""
-    world.sim.brokers[host].flush_records()
-    return sum(
-        row["messages"]
-        for _, node, _, fields in world.kinds("traffic")
-        if node == host
-        for row in fields["sent"]
-        if row["type"] == kind
-    )
-
-
-def test_the_broker_answers_each_alive():
-    world = begun(delay=0.0)
-    world.run(60.0)
-    asked, answered = sent_by(world, DEVICE, "ALIVE"), sent_by(world, 0, "SERVED")
-    assert asked == answered and 28 <= asked <= 34  # every 2 s since it is attached
-    assert not world.kinds("moved_out")
-
-
-@pytest.mark.parametrize("beacons", [1, 2, 4, 12, 60])
-def test_a_broker_out_of_range_is_given_up_at_once(beacons):
-    """However few beacons were heard: the fewer, the more answers are waited for. There is another to go to."""
-    world = begun(hears=())
-    world.hear(DEVICE, [0])
-    world.run(0.5 * (2 + beacons))
-    assert broker_of(world) == 0
-    world.hear(DEVICE, [0, 1])
-    world.run(2.0)
-    world.hear(DEVICE, [1])
-    gone = world.clock.time
-    world.run(3.0)
-    assert broker_of(world) == 1
-    left = next(record for record in world.kinds("moved_out") if record[0] > gone)
-    assert left[3]["reason"] == "unanswered" and left[0] - gone < 0.5 * 1.35 + 0.25 + 1.0
-
-
-def test_a_broker_that_hears_nothing_any_more_is_left_though_it_is_heard():
-    """A link that has become one-way: its beacons and its events come, and nothing goes back."""
-    world = begun(hears=(0, 1), delay=0.0)
-    at = broker_of(world)
-    world.run(10.0)
-    world.sim.medium._lossless = False
-    world.sim.medium._link_loss[DEVICE, at] = 1.0
-    cut = world.clock.time
-    world.run(2 * ALIVE_BEACONS * 0.5)
-    assert broker_of(world) == 1 - at
-    left = one(world, "moved_out", broker=at)
-    assert left["reason"] == "unanswered"
-    assert next(t for t, _, kind, _ in world.records if kind == "moved_out") - cut < 1.1 * ALIVE_BEACONS * 0.5 + 1.4
-    world.run(60.0)
-    assert broker_of(world) == 1 - at  # it does not come back to who does not hear it
-
-
-def test_a_question_is_asked_so_often_at_most(monkeypatch):
-    """Where nearly everything gets lost no number of lost answers is rare: it ends all the same."""
-    world = begun(delay=0.0)
-    monkeypatch.setattr(world.sim.brokers[DEVICE]._beacons, "odds", lambda *_: 1.0)
-    before = sent_by(world, DEVICE, "ALIVE")
-    world.sim.medium._lossless = False
-    world.sim.medium._link_loss[DEVICE, 0] = 1.0
-    world.run(8.0)
-    assert one(world, "moved_out")["reason"] == "unanswered"
-    assert sent_by(world, DEVICE, "ALIVE") - before == MAX_TRIES
-
-
-@pytest.mark.parametrize("loss", [0.1, 0.3, 0.5])
-def test_lost_answers_are_no_reason_to_leave(loss):
-    """Ten minutes with one broker, which is there all the time."""
-    world = World(1, end=700.0, delay=0.0)
-    world.sim.medium._lossless = False
-    world.sim.medium._link_loss[0, 1] = world.sim.medium._link_loss[1, 0] = loss
-    world.run(2.0)
-    world.hear(1, [0])
-    world.run(600.0)
-    assert len([record for record in world.kinds("moved_out") if record[3]["reason"] == "unanswered"]) <= 1
-
-
-# ---- what a life takes with it is said -----------------------------------------------------------
-
-
-def test_a_device_that_stops_says_what_it_published_and_no_broker_has():
+def test_a_stopping_device_records_unsent_events():
     world = begun()
     world.hear(DEVICE, [])
     world.run(6.0)
@@ -432,7 +300,7 @@ def test_a_device_that_stops_says_what_it_published_and_no_broker_has():
     assert dropped == [(str(event), "stopped") for event in events]
 
 
-def test_a_broker_that_stops_says_what_it_held_for_devices():
+def test_a_stopping_broker_records_buffered_events():
     """For one that is out of reach, and for one that is elsewhere and has not fetched it."""
     world = begun()
     world.hear(DEVICE, [])
@@ -442,13 +310,13 @@ def test_a_broker_that_stops_says_what_it_held_for_devices():
     assert dropped == [(str(event), "broker_stopped") for event in away]
 
 
-def test_a_broker_that_stops_says_what_it_held_for_another_broker():
+def test_a_stopping_broker_records_unfetched_events():
     world = begun()
     world.hear(DEVICE, [])
     world.run(6.0)
     events = published(world, 3)
     handoffs = world.sim.brokers[0].sessions.handoffs
-    handoffs._part = lambda *arguments: None  # its answer does not come through
+    handoffs._send_batch = lambda *arguments: None  # its answer does not come through
     world.hear(DEVICE, [2])
     world.run(4.0)
     assert DEVICE in handoffs._stopped
@@ -456,7 +324,7 @@ def test_a_broker_that_stops_says_what_it_held_for_another_broker():
     assert [record["event"] for *_, record in world.kinds("buffer_dropped")] == [str(event) for event in events]
 
 
-def test_a_device_that_has_sent_all_datagrams_of_its_life_falls_silent_and_says_so():
+def test_a_device_stops_sending_at_its_counter_limit():
     world = begun()
     world.sim.brokers[DEVICE].endpoint.counter = MAX_DATAGRAMS - 2
     world.run(10.0)
@@ -465,24 +333,27 @@ def test_a_device_that_has_sent_all_datagrams_of_its_life_falls_silent_and_says_
     assert limits == [("datagram_counter", MAX_DATAGRAMS)]
 
 
-def test_an_event_that_is_merged_again_stands_among_the_latest():
+def test_a_merge_refreshes_the_duplicate_history():
     env = SimpleNamespace(now=lambda: 0.0, record=lambda kind, **fields: None, random=Random(1))
     session = Session(SimpleNamespace(env=env, config=NodeConfig()), None, DEVICE, 1, b"k" * 16)
-    events = [wire.Event(1, 1, sequence, 0.0, 0, {}, b"") for sequence in range(RECENT + 1)]
-    for event in events[:RECENT]:
+    events = [wire.Event(1, 1, sequence, 0.0, 0, {}, b"") for sequence in range(MAX_RECENT + 1)]
+    for event in events[:MAX_RECENT]:
         assert session.deliver(event)
     session.merge([Entry(BufferedEvent(events[0]))])
-    assert session.deliver(events[RECENT]) and not session.deliver(events[0]) and session.deliver(events[1])
+    assert session.deliver(events[MAX_RECENT]) and not session.deliver(events[0]) and session.deliver(events[1])
 
 
 @pytest.mark.parametrize(
     ("back", "phases"),
     [
-        (0.2, [Phase.FETCHING, Phase.TELLING, Phase.EARLY, Phase.SERVED]),  # the wait ends between ATTACH and MOVE_IN
-        (0.5, [Phase.FETCHING, Phase.TELLING, Phase.FETCHING, Phase.SERVED]),
+        (
+            0.2,
+            [Phase.FETCHING, Phase.REGISTERING, Phase.SERVED_EARLY, Phase.SERVED],
+        ),  # the wait ends between ATTACH and MOVE_IN
+        (0.5, [Phase.FETCHING, Phase.REGISTERING, Phase.FETCHING, Phase.SERVED]),
     ],
 )
-def test_a_device_that_comes_back_while_its_former_broker_is_asked(back, phases, monkeypatch):
+def test_reattachment_during_a_handoff(back, phases, monkeypatch):
     """It is served once, whatever of its two attachments the end of the wait falls into."""
     world, seen = begun(), []
     enter = Session.enter
@@ -508,19 +379,19 @@ def test_a_device_that_comes_back_while_its_former_broker_is_asked(back, phases,
     assert [name for _, name in world.delivered[DEVICE]] == events
 
 
-def test_a_device_that_leaves_is_not_attached_again_by_an_answer_that_was_late():
+def test_a_late_attached_is_ignored():
     world = begun()
     device = world.sim.brokers[DEVICE]
-    at = device._at
+    at = device._attachment
     device.move_out()
-    device._hop[wire.Attached](at.broker, wire.Attached(at.link_token, at.holding.session, "", ()))
+    device._hop_handlers[wire.Attached](at.broker, wire.Attached(at.link_token, at.remote.session, "", ()))
     assert device.broker is None and len(world.kinds("moved_in")) == 1
     world.run(2.0)
-    assert device.broker is None and device._at is None
+    assert device.broker is None and device._attachment is None
 
 
 @pytest.mark.parametrize("then", ["moves on", "comes back", "leaves"])
-def test_what_one_former_broker_has_handed_over_is_kept_while_another_is_waited_for(then):
+def test_fetched_events_are_kept_while_another_broker_is_awaited(then):
     """That one has discarded it, and the device no longer names it."""
     world = begun(handoff_wait=20.0)
     world.crash(0)

@@ -69,7 +69,7 @@ def records(values):
 
 
 @pytest.mark.parametrize("chosen", choices(), ids=lambda chosen: ",".join(chosen.values()))
-def test_keys_that_are_said_to_have_no_effect_have_none(chosen):
+def test_unused_keys_have_no_effect(chosen):
     values = asdict(NodeConfig(**LEASES | chosen))
     idle = {key: another(config.keys()[key], values[key]) for keys, _ in config.unused_keys(values) for key in keys}
     if "order" in dict(NodeConfig(**values | {"order": "fifo"}).warnings()):
@@ -100,12 +100,12 @@ def test_a_scenario_and_a_field_node_have_the_same_warnings(park, values, messag
     assert of_node.startswith(message) and of_scenario.startswith(f"node.{of_node}")
 
 
-def test_a_field_node_says_when_it_uses_no_rate():
+def test_an_unused_rate_gets_a_warning():
     assert "data_rate" in dict(NodeConfig(data_rate=1e7, multicast=False).warnings())
     assert not list(NodeConfig(data_rate=1e7).warnings())
 
 
-def test_a_field_node_says_that_clients_decide_when_they_move():
+def test_device_settings_on_a_broker_get_a_warning():
     assert dict(NodeConfig(roam_margin=0.5, roam_dwell=9.0).warnings()).keys() == {"roam_margin", "roam_dwell"}
 
 
@@ -120,13 +120,13 @@ def test_a_beacon_interval_beyond_what_a_beacon_can_state_keeps_its_neighbors():
     assert len(world.of_kind("neighbor_up")) == 2 and not world.of_kind("neighbor_down")
 
 
-def test_a_node_does_not_take_the_name_of_a_scenarios_root_for_its_id(park):
+def test_a_root_given_by_name_is_refused(park):
     park.write_text('[hosts]\nnames = ["1", "2"]\nnumbers = "names"\n[node]\nroot = 1')
     with pytest.raises(settings.SettingsError, match="node.root: found 1 with hosts.numbers"):
         settings.read(park)
 
 
-def test_a_roaming_client_does_not_pass_over_its_address():
+def test_a_roaming_client_refuses_interface_with_address():
     with pytest.raises(ClientError, match="address: found together with interface"):
         RoamingClient("wlan9", address="10.77.0.1")
 
@@ -138,12 +138,12 @@ def test_a_roaming_client_does_not_pass_over_its_address():
         *((text, False) for text in ("/9j4AAQSkZJRgABAQ/EASABIAAD2wBDA", "$2b$12$R9h/cIPz0gi.URNNX3kh2O")),
     ],
 )
-def test_a_secret_is_no_reference_to_one(text, warned):
+def test_a_secret_that_looks_like_a_reference(text, warned):
     message = dict(NodeConfig(secret=text).warnings()).get("secret", "")
     assert bool(message) == warned and text not in message
 
 
-def test_each_choice_that_is_not_built_is_idle():
+def test_reconcile_is_unused_without_tables():
     """Whatever the strategy, a reconciliation is the broker's, or else said to have no effect."""
     keys = config.keys()
     for strategy, tree in itertools.product(keys["strategy"].choices, keys["tree"].choices):
@@ -154,11 +154,11 @@ def test_each_choice_that_is_not_built_is_idle():
             assert idle.count("reconcile") <= 1 >= idle.count("digest")
 
 
-def test_a_real_node_says_that_it_keeps_no_order_by_itself():
+def test_order_without_exchanges_gets_a_warning():
     assert "order" in dict(NodeConfig(order="causal").warnings())
     assert "order" not in dict(NodeConfig(order="causal", make_before_break="on").warnings())
 
 
 @pytest.mark.parametrize("text", ["roamcast-walk.keys", "/home/pi/Documents/walk.keys", "keys/park-walk.keys"])
-def test_the_name_of_a_key_file_is_hardly_a_passphrase(text):
+def test_a_secret_that_looks_like_a_key_file(text):
     assert "looks like a path" in secret.warning(text)

@@ -79,7 +79,7 @@ def test_types_of_fields(text, expected):
         "int",
     ],
 )
-def test_no_types_of_fields(text):
+def test_invalid_field_types(text):
     with pytest.raises(ValueError):
         schema.parse_type(text)
 
@@ -120,9 +120,9 @@ def test_types_of_records():
         ({"code": True}, "code: True is not a number"),
         ({"scope": "tree"}, r"scope: 'tree' is neither \"hop\" nor \"link\""),
         ({"scope": "link"}, 'inside: messages of scope "link" travel in others; say inside = true'),
-        ({"fields": [{"name": "a", "type": "u8"}]}, "needs name, type and doc"),
-        ({"fields": [{"name": "a", "type": "u8", "doc": "x", "size": 3}]}, "and no more"),
-        ({"fields": [{"name": "a", "type": "u8", "doc": "x"}] * 2}, "a is there twice"),
+        ({"fields": [{"name": "a", "type": "u8"}]}, "fields: doc: is missing"),
+        ({"fields": [{"name": "a", "type": "u8", "doc": "x", "size": 3}]}, "fields: size: no such key"),
+        ({"fields": [{"name": "a", "type": "u8", "doc": "x"}] * 2}, "a appears twice"),
         (
             {"fields": [{"name": "a", "type": "text", "doc": "x"}]},
             r"\[PING\] a: type 'text': `text` needs a bound, as in `text:16`",
@@ -167,16 +167,16 @@ COMMON = {"t": 1.5, "node": 3}
         },
     ],
 )
-def test_right_records(record):
+def test_valid_records(record):
     assert schema.record_errors(COMMON | record) == []
 
 
 @pytest.mark.parametrize(
     ("record", "fault"),
     [
-        ({"kind": "nonsense"}, "kind: 'nonsense' is none of records.toml"),
+        ({"kind": "nonsense"}, "kind: 'nonsense' is not in records.toml"),
         ({"kind": "link_abandoned"}, "link_abandoned.rid: is missing"),
-        ({"kind": "link_abandoned", "rid": None}, "link_abandoned.rid: null, but it must be there"),
+        ({"kind": "link_abandoned", "rid": None}, "link_abandoned.rid: must not be null"),
         ({"kind": "link_abandoned", "rid": 3}, "link_abandoned.rid: 3 is not text"),
         ({"kind": "link_abandoned", "rid": "x", "why": 1}, "link_abandoned.why: no such field"),
         (
@@ -203,9 +203,9 @@ def test_right_records(record):
         ),
         (
             {"kind": "published", "client": "c", "event": "e", "bytes": 1, "attributes": [{"name": "a"}]},
-            "published.attributes[0].value: null, but it must be there",
+            "published.attributes[0].value: must not be null",
         ),
     ],
 )
-def test_wrong_records(record, fault):
+def test_invalid_records(record, fault):
     assert schema.record_errors(COMMON | record) == [fault]

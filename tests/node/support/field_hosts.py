@@ -18,7 +18,7 @@ import pytest
 
 from roamcast.node.client import Client, ClientError
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 QUICK = "[node]\nhello_interval = 0.1\nleader_interval = 0.2\nsecret = 'only for these tests'\n"
 PATIENCE = 300.0  # s; a machine under load is slow
 _PORTS = itertools.count()

@@ -1,9 +1,6 @@
-"""A world for devices and brokers: the simulator, with a script in place of the movement.
+"""A simulated network of brokers and devices, in which a test cuts and restores the radio links.
 
-All hosts stand at one place; who hears whom is a matter of links cut and restored. So a test says at each moment
-which brokers a device hears and which links the brokers have among themselves, and the rest is the real
-thing: medium, channels, MAODV, routing. Every frame takes `delay` s, so that what passes each other on its way
-really does.
+Every frame takes `delay` seconds, so that messages can cross.
 """
 
 from __future__ import annotations
@@ -106,7 +103,7 @@ class World:
 
         sessions.hops = Watched()
 
-    # ---- what a script does ---------------------------------------------------------------------------
+    # ---- actions
     def run(self, seconds: float) -> None:
         self.clock.run(self.clock.time + seconds)
 
@@ -165,7 +162,7 @@ class World:
 
         self.clock.call_at(self.clock.time + seconds, again)
 
-    # ---- what came of it -------------------------------------------------------------------------------
+    # ---- results
     def kinds(self, *kinds: str) -> list[tuple[float, int, str, dict]]:
         return [record for record in self.records if record[2] in kinds]
 
@@ -193,11 +190,11 @@ class World:
 def in_memory(broker: Broker) -> Iterable[tuple[int, EventId]]:
     """(device, event) of all that a broker holds for devices."""
     for device, session in broker.sessions.by_device.items():
-        yield from ((device, EventId(*held.event[:3])) for held in session.buffer.events())
+        yield from ((device, EventId(*held.event[:3])) for held in session.buffer._entries)
     for device, stopped in broker.sessions.handoffs._stopped.items():
         yield from ((device, EventId(*one.event[:3])) for one in stopped.events)
-    for device, handoff in broker.sessions.handoffs._open.items():
-        for holder in handoff.holders.values():
+    for device, handoff in broker.sessions.handoffs._active.items():
+        for holder in handoff.transfers.values():
             yield from ((device, EventId(*one.event[:3])) for one in holder.events)
 
 
@@ -206,7 +203,7 @@ DEVICE = 4
 
 
 def begun(hears=(0,), **config) -> World:
-    """A row of four brokers, a device that wants kind a and hears some of them, and another host."""
+    """Return a chain of four brokers and two devices. DEVICE subscribes to kind a, and hears these brokers."""
     world = World(4, devices=2, end=600.0, **config)
     world.subscribe(DEVICE, 'kind = "a"')
     world.run(5.0)

@@ -203,7 +203,7 @@ def test_each_walk_of_a_thinned_segment_knows_what_it_lost(tmp_path):
         return [*before, *[cheap] * (day + 2), stop]
 
     cards = write(tmp_path / "in", **{f"n{node}": life(node, 900, 0) + life(node, 7, 1) for node in (0, 1)})
-    list(compact(cards / "0.jsonl", tmp_path / "scratch"))
+    list(compact(cards / "0.jsonl"))
     for number, lost in ((1, [2]), (2, [3])):
         result = collect([cards], tmp_path / f"run{number}", NodeConfig(), number)
         assert [one["records"] for one in written(result.path)[0] if one["kind"] == "records_thinned"] == lost
@@ -214,5 +214,5 @@ def test_a_thinned_segment_is_not_taken_for_a_cut_one(tmp_path):
     cards = write(tmp_path / "in", n0=[*before, record(30, 0, "duplicate", event="1.1.1", link=None)])
     piece = (cards / "0.jsonl").rename(cards / "0.jsonl.1")
     write(cards, n0=[record(30, 0, "continued", piece=2, carried=1), before[0], stop])
-    list(compact(piece, tmp_path / "scratch"))
+    list(compact(piece))
     assert collect([cards], tmp_path / "run", NodeConfig()).notes == []

@@ -1,4 +1,4 @@
-"""The receive queue of a real node, and how it shares the processor with timers."""
+"""The UDP transport: its receive queue, time slices and broadcast address."""
 
 from __future__ import annotations
 
@@ -12,11 +12,15 @@ import pytest
 import trio
 import trio.testing
 
-from roamcast.node.host.daemon import HostEnvironment
+from roamcast.node.host import DaemonError
+from roamcast.node.host.environment import HostEnvironment
 from roamcast.node.host.record_kinds import is_host_record
 from roamcast.node.host.settings import Settings
 from roamcast.node.host.udp import TIME_SLICE, UdpTransport
-from tests.node.support.field_hosts import PATIENCE, own_port
+from tests.node.support.field_hosts import (
+    PATIENCE,
+    own_port,
+)
 
 
 @pytest.fixture
@@ -47,7 +51,7 @@ def test_slow_datagrams_and_slow_timers_do_not_starve_each_other(radio):
         port.call_later(0.0, lambda: handle("timer"))
         async with trio.open_nursery() as nursery:
             nursery.start_soon(port.run_timers)
-            nursery.start_soon(port.hear, SimpleNamespace(datagram_received=lambda *_: handle("datagram")))
+            nursery.start_soon(port.receive_datagrams, SimpleNamespace(datagram_received=lambda *_: handle("datagram")))
             await trio.testing.wait_all_tasks_blocked()
             nursery.cancel_scope.cancel()
 
@@ -70,15 +74,34 @@ def test_a_full_queue_drops_the_newest_datagrams_and_records_that_once(radio, mo
     assert received == [0, 1, 2] and record["name"] == "receive_queue" and is_host_record(record)
 
 
-def test_the_echoes_of_a_long_burst_do_not_pass_for_a_twin():
+def test_echoes_of_own_broadcasts_are_ignored():
     radio = UdpTransport(Settings(1, "lo", broadcast="127.255.255.255", port=own_port()))
     try:
         for number in range(100):  # as answers to a request for lost events go, before the next turn
             radio.broadcast(number.to_bytes(40))
         radio._socket.sendto(b"stranger", (radio.address, radio._socket.getsockname()[1]))
         broker = SimpleNamespace(is_established=lambda _: False, datagram_received=lambda *_: False)
-        while not radio.heard and select.select([radio._socket], [], [], PATIENCE)[0]:
+        while not radio.received and select.select([radio._socket], [], [], PATIENCE)[0]:
             radio.read(SimpleNamespace(tick=lambda: 0.0), broker)
     finally:
         radio.close()
-    assert (radio.called, radio.heard) == (100, 1)
+    assert (radio.broadcasts_sent, radio.received) == (100, 1)
+
+
+def test_loopback_needs_a_broadcast_address():
+    with pytest.raises(DaemonError, match="lo has no broadcast address; give --broadcast 127.255.255.255$"):
+        UdpTransport(Settings(node=1, interface="lo", port=0))
+
+
+@pytest.mark.parametrize(
+    ("address", "heard"),
+    [
+        *((address, False) for address in ("127.0.0.1", "127.0.0.255", "239.1.1.1")),  # a group that no node joins
+        *((address, True) for address in ("127.255.255.255", "255.255.255.255", "224.0.0.1")),
+    ],
+)
+def test_a_wrong_broadcast_address_gets_a_warning(capsys, address, heard):
+    radio = UdpTransport(Settings(node=1, interface="lo", broadcast=address, port=0))
+    radio.warn()
+    radio.close()
+    assert ("is not a broadcast address of lo" in capsys.readouterr().err) != heard

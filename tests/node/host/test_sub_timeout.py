@@ -37,5 +37,5 @@ def test_events_that_still_wait_when_the_time_is_over_are_counted(node, monkeypa
     args = argparse.Namespace(control=node.socket, live=None, host=None, filters=["*"], count=None, seconds=0.0)
     with contextlib.redirect_stderr(Busy()) as said, contextlib.redirect_stdout(io.StringIO()) as printed:
         sub_command.run(args)
-    [_, told] = said.getvalue().splitlines()
-    assert f" {50 - len(printed.getvalue().splitlines())} events not printed" in told
+    [_, reported] = said.getvalue().splitlines()
+    assert f" {50 - len(printed.getvalue().splitlines())} events not printed" in reported

@@ -1,5 +1,4 @@
-"""STOP goes along the tree from the new broker to the former one, at the same cost in a network of any size; through
-all of it where that way is not known, or is none any more (node/roaming/handoff.py)."""
+"""STOP follows the tree path to the previous broker, and is flooded if that path is unknown or broken."""
 
 from __future__ import annotations
 
@@ -48,15 +47,15 @@ TERNARY = [((n - 1) // 3, n) for n in range(1, 40)]
     ("count", "links", "start", "goal", "way"),
     [(4, None, 0, 2, 2), (14, None, 0, 2, 2), (14, None, 12, 9, 3), (40, TERNARY, 37, 39, 2), (40, TERNARY, 13, 39, 6)],
 )
-def test_stop_costs_the_way_between_the_two_brokers(count, links, start, goal, way):
+def test_stop_follows_the_tree_path(count, links, start, goal, way):
     world, stops = moved(count, links, start, goal)
     assert len(stops) == way and one(world, "handoff", holder=start)["asked"] == 1
 
 
-def test_without_a_path_it_goes_to_all():
+def test_stop_is_flooded_without_a_path():
     def forget(world, device):
-        for holding in world.sim.brokers[device]._holders:
-            holding.path = ()
+        for remote in world.sim.brokers[device]._sessions:
+            remote.path = ()
 
     _, stops = moved(14, meanwhile=forget)
     assert len(stops) == 13
@@ -70,24 +69,24 @@ def rewired(world, device):
     world.run(6.0)
 
 
-def test_a_way_that_has_changed_is_told_at_once_and_it_goes_to_all():
+def test_stop_is_flooded_at_once_if_the_path_is_broken():
     world, stops = moved(6, start=5, goal=3, meanwhile=rewired)
     assert [bool(stop.tree_path) for stop in stops] == [True] + [False] * 5
     done = one(world, "handoff", holder=5)
     assert done["asked"] == 2 and done["seconds"] < world.sim.brokers[3].config.handoff_wait / 2
 
 
-def test_the_device_hears_where_its_broker_is_while_it_is_attached():
+def test_keepalives_update_the_root_path():
     world = World(6, delay=0.002)
     world.run(12.0)
     world.hear(6, [5])
     world.run(4.0)
-    before = world.sim.brokers[6]._holders[-1].path
+    before = world.sim.brokers[6]._sessions[-1].path
     rewired(world, 6)
-    assert before == (5, 4, 3, 2, 1, 0) and world.sim.brokers[6]._holders[-1].path == (5, 0)
+    assert before == (5, 4, 3, 2, 1, 0) and world.sim.brokers[6]._sessions[-1].path == (5, 0)
 
 
-def test_the_path_in_a_tree():
+def test_tree_path():
     assert tree_path((3, 2, 1, 0), (5, 4, 2, 1, 0)) == (3, 2, 4, 5)
     assert tree_path((2, 1, 0), (5, 4, 2)) == (2, 4, 5) and tree_path((5, 4, 2), (2, 1, 0)) == (5, 4, 2)
     assert tree_path((1, 0), (9, 8)) == tree_path((1, 0), ()) == ()

@@ -1,4 +1,4 @@
-"""A device whose programs together want more than its channel holds, or its broker takes at once."""
+"""A device with more filters than its channel or broker can hold."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ MANY = [f"x = {number}" for number in range(2100)]
 @pytest.mark.parametrize(
     ("filters", "queue"), [(LONG, 262144), (LONG[:40], 4096), (MANY, 262144)], ids=["long", "short queue", "many"]
 )
-def test_it_stays_attached_and_each_filter_is_admitted_or_denied(filters, queue, attached):
+def test_each_filter_is_admitted_or_denied_without_detaching(filters, queue, attached):
     world = World(1, delay=0.002, channel_queue=queue)
     broker, device, denied = world.sim.brokers[0], world.sim.brokers[DEVICE], []
     device.on_denied = lambda client, wanted: denied.append(wanted.hash)

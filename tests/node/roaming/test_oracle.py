@@ -20,12 +20,13 @@ from hypothesis import strategies as st
 from roamcast.node.filters import parse
 from roamcast.node.roaming import handoff, sessions
 from roamcast.node.roaming.buffer import Buffer
-from roamcast.node.roaming.session import Phase as Turn
+from roamcast.node.roaming.session import Phase as SessionPhase
 from roamcast.node.routing.duplicates import SeenEvents
 from tests.node.support.roaming_world import World, in_memory
+from tests.support.examples import examples
 
 BROKERS, DEVICE = 4, 4
-WANTED = 'kind = "a"', 'kind = "b"'
+FILTERS = 'kind = "a"', 'kind = "b"'
 QUIET = 40.0  # s: four STOPs after the last cut, at least
 COUNTED = 1.5  # s after a subscription until it must be known everywhere
 
@@ -55,7 +56,7 @@ def play(history, seed: int = 1, **config) -> World:
     world = World(BROKERS, seed=seed, end=400.0, **config)
     for host in (0, BROKERS - 1):
         world.subscribe(host, 'kind = "mine"')
-    for wanted in WANTED:
+    for wanted in FILTERS:
         world.subscribe(DEVICE, wanted)
     world.run(4.0)
     world.hear(DEVICE, [0])
@@ -87,24 +88,24 @@ def act(world: World, what: str, value) -> None:
     elif what in ("move_out", "move_in"):
         getattr(device, what)()
     elif what in ("subscribe", "unsubscribe"):
-        getattr(world, what)(DEVICE, WANTED[1])
+        getattr(world, what)(DEVICE, FILTERS[1])
     elif what in ("crash", "start"):
         getattr(world, what)(value)
     else:
         getattr(world, what)((value, value + 1))
 
 
-def wrongs(world: World, whole_tree: bool) -> list[str]:
-    """Everything that a correct system would not have done."""
+def violations(world: World, whole_tree: bool) -> list[str]:
+    """Return all violations of the properties above."""
     return [*safety(world), *custody(world), *liveness(world), *(no_loss(world) if whole_tree else ())]
 
 
 def safety(world: World):
     for host in (*world.brokers, DEVICE):
         got = world.got(host)
-        lives = 1 if host == DEVICE else max(1, sum(r[3]["host"] == host for r in world.kinds("host_up")))
+        incarnations = 1 if host == DEVICE else max(1, sum(r[3]["host"] == host for r in world.kinds("host_up")))
         for event in set(got):
-            if got.count(event) > lives:  # a broker that crashed has forgotten what its own client had
+            if got.count(event) > incarnations:  # a broker that crashed has forgotten what its own client had
                 yield f"{event} came {got.count(event)} times to {host}"
         for t, event in world.delivered[host]:
             if event not in world.published or world.published[event][0] > t:
@@ -121,7 +122,7 @@ def custody(world: World):
     dropped = {fields["event"] for _, _, _, fields in world.kinds("buffer_dropped")}
     for _, broker, device, event in world.taken:
         lost = event not in got and str(event) not in dropped and (device, event) not in world.crashed_with
-        if lost and event.source != DEVICE and wanted_throughout(world, event, world.published[event][0]):
+        if lost and event.source != DEVICE and subscribed_throughout(world, event, world.published[event][0]):
             yield f"{event}, which broker {broker} had taken, did not come"
     for broker in world.brokers:
         for device, event in in_memory(world.sim.brokers[broker]):
@@ -129,7 +130,7 @@ def custody(world: World):
                 yield f"{event} for {device} is held by {broker} at the end"
 
 
-def wanted_throughout(world: World, event, since: float) -> bool:
+def subscribed_throughout(world: World, event, since: float) -> bool:
     return any(
         begin <= since and until == float("inf") and parse(text).matches(world.published[event][2])
         for begin, until, text in world.held[DEVICE]
@@ -139,7 +140,7 @@ def wanted_throughout(world: World, event, since: float) -> bool:
 def liveness(world: World):
     for event, hosts in zip(world.last, ([DEVICE], [DEVICE], [0, BROKERS - 1]), strict=True):
         for host in hosts:
-            if event not in world.got(host) and (host != DEVICE or wanted_throughout(world, event, world.calm)):
+            if event not in world.got(host) and (host != DEVICE or subscribed_throughout(world, event, world.calm)):
                 yield f"{event}, published when all was quiet, did not come to {host}"
 
 
@@ -148,7 +149,7 @@ def no_loss(world: World):
         events = [
             event
             for event, (t, host, _) in world.published.items()
-            if host == source and wanted_throughout(world, event, t - COUNTED)
+            if host == source and subscribed_throughout(world, event, t - COUNTED)
         ]
         got = [event for event in world.got(DEVICE) if event.source == source]
         if missing := set(events) - set(got):
@@ -163,7 +164,7 @@ def no_loss(world: World):
 
 # A history takes a third of a second; to shrink one that fails takes minutes, and it is short as it is.
 SETTINGS = settings(
-    max_examples=15,
+    max_examples=examples(15),
     deadline=None,
     suppress_health_check=list(HealthCheck),
     phases=(Phase.explicit, Phase.reuse, Phase.generate),
@@ -173,13 +174,13 @@ SETTINGS = settings(
 @given(walks, st.integers(0, 3))
 @SETTINGS
 def test_a_walking_device_loses_nothing(history, seed):
-    assert wrongs(play(history, seed), whole_tree=True) == []
+    assert violations(play(history, seed), whole_tree=True) == []
 
 
 @given(histories, st.integers(0, 3))
 @SETTINGS
-def test_crashes_and_partitions_lose_only_what_died_with_a_broker(history, seed):
-    assert wrongs(play(history, seed), whole_tree=False) == []
+def test_crashes_and_partitions_lose_only_buffered_events(history, seed):
+    assert violations(play(history, seed), whole_tree=False) == []
 
 
 TIMES = {"lease": 2.0, "refresh": 1.0, "hop_delay_max": 0.1}
@@ -196,7 +197,7 @@ ROUTINGS = [
 def test_handoffs_lose_nothing_with_other_routing(config):
     """The pauses are out of step with the lease, so the handoffs meet the wrapper in different phases."""
     world = play([(3.7, ("hear", {broker})) for broker in (3, 0, 2, 1)], **config)
-    assert wrongs(world, whole_tree=True) == [] and len(world.kinds("handoff")) >= 3
+    assert violations(world, whole_tree=True) == [] and len(world.kinds("handoff")) >= 3
 
 
 @pytest.mark.slow
@@ -204,11 +205,11 @@ def test_handoffs_lose_nothing_with_other_routing(config):
 @given(walks, histories, st.integers(0, 3))
 @SETTINGS
 def test_random_histories_with_other_routing(config, walk, history, seed):
-    assert wrongs(play(walk, seed, **config), whole_tree=True) == []
-    assert wrongs(play(history, seed, **config), whole_tree=False) == []
+    assert violations(play(walk, seed, **config), whole_tree=True) == []
+    assert violations(play(history, seed, **config), whole_tree=False) == []
 
 
-# ---- the tests bite: each of these mistakes is found -----------------------------------------------------------
+# ---- seeded bugs that the oracle must find
 def stop_before_the_subscriptions(monkeypatch):
     """The STOP does not travel behind the subscriptions that it fences."""
     opened = sessions.Sessions._open
@@ -219,29 +220,29 @@ def stop_before_the_subscriptions(monkeypatch):
 
     def move_in(self, link, message):
         session = self.links[link]
-        session.enter(Turn.SERVED if session.is_served else Turn.FETCHING)
+        session.enter(SessionPhase.SERVED if session.is_served else SessionPhase.FETCHING)
 
     monkeypatch.setattr(sessions.Sessions, "_open", early)
-    monkeypatch.setattr(sessions.Sessions, "_move_in", move_in)
+    monkeypatch.setattr(sessions.Sessions, "_on_move_in", move_in)
 
 
 def forgets_what_it_has_handed(monkeypatch):
     """A former broker forgets its events with the first part, before the new one says that it has them."""
-    part = handoff.Handoffs._part
+    part = handoff.Handoffs._send_batch
 
     def once(self, stopped, *rest):
         part(self, stopped, *rest)
         stopped.events = []
 
-    monkeypatch.setattr(handoff, "PART_EVENTS", 2)
-    monkeypatch.setattr(handoff.Handoffs, "_part", once)
+    monkeypatch.setattr(handoff, "BATCH_EVENTS", 2)
+    monkeypatch.setattr(handoff.Handoffs, "_send_batch", once)
 
 
 def remembers_no_event(monkeypatch):
     """The device does not know what it has had."""
     monkeypatch.setattr(SeenEvents, "add_if_new", lambda *_: True)
     monkeypatch.setattr(
-        Buffer, "put_before", lambda self, earlier, now: [self.add(event.held, now) for event in earlier] and 0
+        Buffer, "put_before", lambda self, earlier, now: [self.add(event.buffered, now) for event in earlier] and 0
     )
 
 
@@ -250,7 +251,7 @@ def appends_what_it_fetched(monkeypatch):
 
     def put_behind(self, earlier, now):
         for event in earlier:
-            self.add(event.held, now)
+            self.add(event.buffered, now)
         return 0
 
     monkeypatch.setattr(Buffer, "put_before", put_behind)
@@ -269,11 +270,11 @@ TO_AND_FRO = [
 
 
 @pytest.mark.parametrize("mutate", MUTANTS)
-def test_a_mistake_is_found(mutate, monkeypatch):
+def test_the_oracle_finds_a_seeded_bug(mutate, monkeypatch):
     """By one of a dozen walks that differ in their pauses; none of them finds anything without the mistake."""
 
     def found(k: int) -> bool:
-        return bool(wrongs(play([(1.0 + 0.137 * k, move) for move in TO_AND_FRO]), whole_tree=True))
+        return bool(violations(play([(1.0 + 0.137 * k, move) for move in TO_AND_FRO]), whole_tree=True))
 
     assert not found(5)
     mutate(monkeypatch)
@@ -282,13 +283,13 @@ def test_a_mistake_is_found(mutate, monkeypatch):
 
 @pytest.mark.slow
 @given(walks, st.integers(0, 100))
-@settings(SETTINGS, max_examples=250)
+@settings(SETTINGS, max_examples=500)
 def test_many_walks(history, seed):
-    assert wrongs(play(history, seed), whole_tree=True) == []
+    assert violations(play(history, seed), whole_tree=True) == []
 
 
 @pytest.mark.slow
 @given(histories, st.integers(0, 100))
-@settings(SETTINGS, max_examples=250)
+@settings(SETTINGS, max_examples=500)
 def test_many_histories(history, seed):
-    assert wrongs(play(history, seed), whole_tree=False) == []
+    assert violations(play(history, seed), whole_tree=False) == []

@@ -1,0 +1,95 @@
+"""The clock and the operator warnings of a real host."""
+
+from __future__ import annotations
+
+import itertools
+import json
+import time
+from contextlib import closing
+from types import SimpleNamespace
+
+import pytest
+import trio
+import trio.testing
+from trio.testing import MockClock
+
+from roamcast.node.host.environment import HostEnvironment
+from roamcast.node.host.settings import Settings
+from roamcast.node.host.udp import UdpTransport
+
+
+@pytest.mark.parametrize("stalled", range(5))
+def test_a_stall_between_two_readings_at_start_does_not_shift_a_nodes_clock(monkeypatch, stalled):
+    clock, readings = MockClock(), itertools.count()
+
+    def wall():
+        now = 1000.0 + clock.current_time()
+        clock.jump(0.5 if next(readings) == stalled else 0.0)
+        return now
+
+    async def incarnation(radio):
+        with monkeypatch.context() as patch:
+            patch.setattr(time, "time", wall)
+            port = HostEnvironment(Settings(node=1, began=990.0), radio, 1)
+        assert port.tick() == pytest.approx(10.0 + clock.current_time())
+
+    with closing(UdpTransport(Settings(node=1, interface="lo", broadcast="127.255.255.255", port=0))) as radio:
+        trio.run(incarnation, radio, clock=clock)
+
+
+def test_operator_warnings(capsys):
+    async def incarnation():
+        radio = UdpTransport(Settings(node=1, interface="lo", broadcast="127.255.255.255", port=0))
+        try:
+            port = HostEnvironment(Settings(node=1), radio, 1)
+            port.record("identity_conflict", other=7, epochs=[3, 9])
+            port.record("limit_reached", name="datagram_counter", limit=2**32 - 1)
+            port.record("limit_reached", name="neighbors", limit=256)
+            port.record("diameter_exceeded", hops=5)
+        finally:
+            radio.close()
+
+    trio.run(incarnation)
+    said = capsys.readouterr().err.splitlines()
+    assert len(said) == 3 and "two running nodes have the id 7 (boot epochs 3 and 9)" in said[0]
+    assert "start the node again" in said[1]
+    assert "a path of 5 hops" in said[2] and "raise node.diameter" in said[2]
+
+
+def test_a_nodes_time_does_not_go_back_if_the_run_begins_later():
+    async def incarnation(radio):
+        port = HostEnvironment(Settings(node=1, began=time.time() + 3600), radio, 1)
+        assert port.now() <= port.tick() < 0
+
+    with closing(UdpTransport(Settings(node=1, interface="lo", broadcast="127.255.255.255", port=0))) as radio:
+        trio.run(incarnation, radio)
+
+
+@pytest.mark.parametrize("asleep", [0, 300])
+def test_the_first_record_after_a_sleep_is_the_clock(tmp_path, monkeypatch, asleep):
+    clock, slept = trio.testing.MockClock(), []
+    machine = SimpleNamespace(time=lambda: clock.current_time() + sum(slept), monotonic=clock.current_time)
+    monkeypatch.setattr("roamcast.node.host.environment.time", machine)  # a test cannot put the machine to sleep
+
+    async def incarnation(radio):
+        port = HostEnvironment(Settings(1, records=tmp_path / "r"), radio, 1)
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(port.watch_clock)
+            await trio.testing.wait_all_tasks_blocked()
+            slept.append(asleep)
+            for counter in (1, 2):
+                clock.jump(0.25)
+                port.tick()
+                port.record("datagram_sent", counter=counter)
+            nursery.cancel_scope.cancel()
+        port.records.close()
+
+    with closing(UdpTransport(Settings(1, "lo", broadcast="127.255.255.255", port=0))) as radio:
+        trio.run(incarnation, radio, clock=clock)
+    records = map(json.loads, (tmp_path / "r").read_text().splitlines())
+    assert [(one["t"], one.get("wall")) for one in records if one["kind"] != "machine_clock"] == [
+        (0, 0),
+        *[(0.25, 300.25)] * bool(asleep),
+        (0.25, None),
+        (0.5, None),
+    ]

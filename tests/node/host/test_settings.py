@@ -1,0 +1,67 @@
+"""Reading node.toml."""
+
+from __future__ import annotations
+
+from dataclasses import fields
+from pathlib import Path
+
+import pytest
+
+from roamcast.node.config import NodeConfig
+from roamcast.node.host import settings
+from roamcast.node.host.settings import SettingsError, read
+
+
+@pytest.mark.parametrize(
+    ("line", "reported"),
+    [
+        ('base_rate = "x"', "radio.base_rate: found 'x'"),
+        ("data_rate = -1", "radio.data_rate: found -1"),
+    ],
+)
+def test_an_invalid_rate_names_its_table(tmp_path, line, reported):
+    (tmp_path / "s.toml").write_text(f"[run]\n[radio]\n{line}\n")
+    with pytest.raises(settings.SettingsError, match=reported):
+        settings.read(tmp_path / "s.toml")
+
+
+def test_byte_order_mark_and_crlf(tmp_path):
+    (tmp_path / "node.toml").write_bytes(b"\xef\xbb\xbfid = 1\r\ninterface = 'lo'\r\n")
+    assert read(tmp_path / "node.toml").keys == {"node": 1, "interface": "lo"}
+
+
+@pytest.mark.parametrize("key", [item.name for item in fields(NodeConfig) if type(item.default) is str])
+def test_an_unknown_choice_is_refused(tmp_path, key):
+    (tmp_path / "node.toml").write_text(f'[node]\n{key} = "nonsense"\n')
+    if key == "secret":
+        assert read(tmp_path / "node.toml").config.secret == "nonsense"
+        return
+    with pytest.raises(SettingsError, match=f'node.{key}: found "nonsense"; it takes .* or '):
+        read(tmp_path / "node.toml")
+
+
+def test_a_scenario_can_replace_the_node_file():
+    file = read(Path(__file__).resolve().parents[3] / "topologies" / "park-12.toml")
+    assert file.keys == {} and file.network is None
+
+
+def test_a_scenario_supplies_its_radio_rates(tmp_path):
+    """In a scenario the rates of [node] are by default those of [radio], and a base may say anything."""
+    path = tmp_path / "x.toml"
+    path.write_text("[run]\nduration = 60\n[radio]\nbase_rate = 1e6\ndata_rate = 11e6\n[node]\ndata_rate = 5.5e6\n")
+    config = read(path).config
+    assert (config.base_rate, config.data_rate) == (1e6, 5.5e6)
+    path.write_text('base = "park.toml"\n[run]\nduration = 60\n')
+    with pytest.raises(SettingsError, match="x.toml: base: found 'park.toml'; give a self-contained scenario"):
+        read(path)
+
+
+def test_the_table_radio_is_the_network(tmp_path):
+    path = tmp_path / "node.toml"
+    path.write_text('[radio]\nmesh = "web"\nchannel = 6\naddresses = ["10.7.0.1/24", "fd77::1/64"]\ncountry = "DE"\n')
+    network = read(path).network
+    assert (network.mode, network.name, network.channel, network.country) == ("mesh", "web", 6, "DE")
+    assert network.addresses == ("10.7.0.1/24", "fd77::1/64")
+    path.write_text('[radio]\nibss = "web"\nchannel = 6\ncountry = "Germany"\n')
+    with pytest.raises(SettingsError, match="two capital letters"):
+        read(path)

@@ -1,0 +1,67 @@
+"""The unit that `roamcast node --unit` prints."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.node.support.field_hosts import (
+    environment,
+)
+
+
+def unit(folder: Path) -> str:
+    (folder / "node.toml").write_text(f'id = 1\ninterface = "wlan0"\nrecords = "{folder}/1.jsonl"\n')
+    return subprocess.run(
+        [sys.executable, "-P", "-m", "roamcast.cli", "node", "--config", str(folder / "node.toml"), "--unit"],
+        env=environment(),
+        capture_output=True,
+        text=True,
+        check=True,
+    ).stdout
+
+
+def test_the_unit_sets_the_radio_up_and_runs_this_node(tmp_path):
+    shown = unit(tmp_path)
+    starts = re.findall(r"^ExecStart(?:Pre=\+|=)(\S+) (.*)$", shown, re.MULTILINE)
+    assert [rest for _, rest in starts] == [
+        f"radio up --config {tmp_path}/node.toml",
+        f"node --config {tmp_path}/node.toml",
+    ]
+    assert all(Path(program).is_file() for program, _ in starts) and "$" not in shown.replace("$MAINPID", "")
+    assert "RestartForceExitStatus=SIGHUP" in shown.splitlines(), "a reload would stop a node without a key file"
+
+
+@pytest.mark.needs("systemd-analyze")
+def test_systemd_finds_the_unit_hardened(tmp_path):
+    path = tmp_path / "roamcast.service"
+    path.write_text(unit(tmp_path))
+    words = ["systemd-analyze", "security", "--offline=true", "--threshold=20", path]  # an exposure of 2.0
+    done = subprocess.run(words, capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert {"User=roamcast", "CapabilityBoundingSet="} <= set(path.read_text().splitlines())
+
+
+@pytest.mark.needs("systemd-analyze")
+def test_systemd_reads_paths_with_blanks_and_percent_signs_as_they_are(tmp_path):
+    folder = tmp_path / "100%h my walk"
+    folder.mkdir()
+    path = tmp_path / "roamcast.service"
+    path.write_text(unit(folder))
+    words, debug = ["systemd-analyze", "verify", "--man=no", path], os.environ | {"SYSTEMD_LOG_LEVEL": "debug"}
+    understood = subprocess.run(words, env=debug, capture_output=True, text=True).stdout
+    assert f'node --config "{folder}/node.toml"' in understood and f"ReadWritePaths: {folder} /var" in understood
+
+
+@pytest.mark.needs("systemd-analyze")
+def test_systemd_takes_the_unit(tmp_path):
+    path = tmp_path / "roamcast.service"
+    path.write_text(unit(tmp_path))
+    done = subprocess.run(["systemd-analyze", "verify", "--man=no", path], capture_output=True, text=True)
+    complaints = [line for line in done.stderr.splitlines() if "roamcast" in line]
+    assert done.returncode == 0 and not complaints, done.stderr

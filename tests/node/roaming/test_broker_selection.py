@@ -1,0 +1,88 @@
+"""A device's choice of a broker."""
+
+from __future__ import annotations
+
+from roamcast.node.roaming.broker_selection import MAX_BACKOFF, MIN_BACKOFF
+from tests.node.support.roaming_world import DEVICE, World, begun, broker_of, one
+
+
+def test_a_device_moves_to_a_better_broker():
+    world = World(4, end=300.0, delay=0.0)
+    world.sim.medium._lossless = False
+    world.sim.medium._link_loss[0, DEVICE] = 0.6
+    world.run(5.0)
+    world.hear(DEVICE, [0])
+    world.run(15.0)
+    assert broker_of(world) == 0
+    world.hear(DEVICE, [0, 2])
+    world.run(15.0)
+    assert broker_of(world) == 2
+    assert one(world, "moved_out", reason="better")["announced"]
+
+
+def test_no_flapping_between_lossy_brokers():
+    """Ten minutes between two brokers of which three beacons in ten get lost each."""
+    world = World(2, end=700.0, delay=0.0)
+    world.sim.medium._lossless = False
+    for broker in world.brokers:
+        world.sim.medium._link_loss[broker, 2] = world.sim.medium._link_loss[2, broker] = 0.3
+    world.run(5.0)
+    world.hear(2, [0, 1])
+    world.run(600.0)
+    assert len(world.kinds("moved_out")) <= 6
+
+
+def test_an_unresponsive_broker_is_avoided():
+    """A one-way link: its beacons come, nothing goes back."""
+    world = World(2, end=300.0)
+    world.sim.medium._lossless = False
+    world.sim.medium._link_loss[2, 0] = 1.0
+    world.run(5.0)
+    world.hear(2, [0])
+    world.run(60.0)
+    asked = sum(
+        row["messages"]
+        for _, host, _, fields in world.kinds("traffic")
+        if host == 2
+        for row in fields["sent"]
+        if row["type"] == "ATTACH"
+    )
+    assert broker_of(world, 2) is None and 4 <= asked <= 4 * 6
+    world.hear(2, [0, 1])
+    world.run(4.0)
+    assert broker_of(world, 2) == 1
+
+
+def test_margin_and_dwell_time():
+    device = begun(hears=(0, 1)).sim.brokers[DEVICE]
+    beacons, now = device._selector, device.env.now()
+    here, other = (beacons._candidates[node] for node in (device.broker, 1 - device.broker))
+    for one in (here, other):
+        one.slots, one.entry.beacons = 16, 0xFFFF
+    beacons._better_since = here.peer.node, now - device.config.roam_dwell
+    assert beacons.better(here.peer.node) is None, "no better"
+    here.entry.beacons = 0
+    assert beacons.better(here.peer.node) is None, "just now"
+    beacons._better_since = here.peer.node, now - device.config.roam_dwell
+    assert beacons.better(here.peer.node) == other.peer
+
+
+def test_backoff_doubles_and_replays_are_rejected():
+    device = begun().sim.brokers[DEVICE]
+    beacons, now = device._selector, device.env.now()
+    pauses = []
+    for _ in range(6):
+        beacons.back_off(0)
+        pauses.append(beacons._candidates[0].avoid_until - now)
+    assert pauses == [MIN_BACKOFF * 2**tries for tries in range(5)] + [MAX_BACKOFF]
+    peer, source = beacons._candidates[0].peer, beacons._candidates[0].entry.source
+    assert beacons.accept(peer, 1 << 20, source) and not beacons.accept(peer, 1 << 20, source)
+
+
+def test_a_restarted_broker_is_left_at_once():
+    world = begun()
+    device = world.sim.brokers[DEVICE]
+    incarnation = device._attachment.broker
+    device._selector.accept(incarnation._replace(epoch=incarnation.epoch + 1), 1, world.sim.sources[incarnation.node])
+    device._poll()
+    assert world.kinds("moved_out")[-1][3]["reason"] == "restarted"
