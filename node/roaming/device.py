@@ -330,9 +330,8 @@ class Device:
         attachment.remote.path = message.path
         others = [entry for entry in self._sessions if entry is not attachment.remote]
         # A broker has one session per device, which has taken over the events of any earlier one.
-        self._sessions = [*(entry for entry in others if entry.broker != sender.node), attachment.remote][
-            -MAX_PREVIOUS_BROKERS:
-        ]
+        kept = [entry for entry in others if entry.broker != sender.node]
+        self._sessions = [*kept, attachment.remote][-MAX_PREVIOUS_BROKERS:]
         attachment.enter(Phase.ATTACHED)
         attachment.since = self.env.now()
         self.links.open(attachment.link, self.uplink)

@@ -95,7 +95,7 @@ DROPPED = {
     "unknown_signer": "an event whose publisher, or its key, is not in this node's roster",
     "signed_elsewhere": "an event that was signed under a group key that this node does not have (any more)",
     "bad_signature": "an event that was forged or altered",
-    "unchecked": "older nodes: an event that was not checked, because its previous hop exceeded the rate of bad signatures",
+    "unchecked": "older nodes: an unchecked event, whose previous hop exceeded the rate of bad signatures",
     "misplaced": "a known message that this node's protocols do not accept, or not in that place",
     "malformed": "a channel delivered data that was not a valid message",
     "bad_switch": "a SWITCH that did not come from the parent, or has a reserved tag",
@@ -198,7 +198,7 @@ def enumerations() -> dict[str, dict[str, frozenset[str]]]:
 
 def describe_value(kind: str, field: str, value: str) -> str:
     """Format an unknown value for a warning."""
-    return f"{kind}.{field} {value[:SHOWN]!a}"
+    return f"{kind}.{field} {value[:MAX_SHOWN]!a}"
 
 
 def unknown_values(record: Mapping[str, Any]) -> Iterator[str]:

@@ -132,7 +132,8 @@ TESTS = {
         "tests/node/roaming/test_bad_input.py",
         "tests/node/roaming/test_stop_routing.py",
         "tests/node/roaming/test_handoff.py",
-        "tests/node/roaming/test_client.py",
+        "tests/node/roaming/test_keepalive.py",
+        "tests/node/roaming/test_broker_selection.py",
         "tests/node/roaming/test_oracle.py",
     ),
     "recovery": (

@@ -17,8 +17,8 @@ _BY_FILE = {
         ("advertisement tables are not recorded", "self._routing.advertisement_snapshot()", "{}"),
     ],
     "node/roaming/sessions": [
-        ("a session's new filter is not recorded", "self._watcher(session.hop, wanted, True)", "pass"),
-        ("a session's withdrawal is not recorded", "self._watcher(session.hop, wanted, False)", "pass"),
+        ("a session's new filter is not recorded", "self._watcher(session.hop, subscription, True)", "pass"),
+        ("a session's withdrawal is not recorded", "self._watcher(session.hop, subscription, False)", "pass"),
     ],
     "node/local_clients": [("an advertisement never ends", "self._observer(PUBLISHERS, advertisement, False)", "pass")],
     "analysis/routing": [

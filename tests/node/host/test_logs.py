@@ -17,7 +17,6 @@ from roamcast.node.host import log_compaction, logs
 from roamcast.node.host.journal import JournaledBroker
 from roamcast.node.host.journal_replay import replay
 from roamcast.node.host.logs import FieldRecordLog, JournalFile, RecordLog, rotated_files
-from tests.node.support.field_hosts import as_root
 from tests.node.support.radio_world import RadioWorld
 from tests.support.field_logs import lines
 

@@ -130,7 +130,8 @@ def test_without_the_library_signatures_are_refused_in_a_sentence(tmp_path, monk
 
 def test_a_node_without_signatures_does_not_import_the_library():
     program = (
-        "import sys, roamcast.node.host.daemon, roamcast.node.roaming.client; from tests.node.support.radio_world import RadioWorld; "
+        "import sys, roamcast.node.host.daemon, roamcast.node.roaming.client; "
+        "from tests.node.support.radio_world import RadioWorld; "
         "RadioWorld(1).run(1); sys.exit('cryptography' in sys.modules)"
     )
     assert subprocess.run([sys.executable, "-c", program], env=ENVIRONMENT, check=False).returncode == 0

@@ -57,8 +57,8 @@ def test_margin_and_dwell_time():
     device = begun(hears=(0, 1)).sim.brokers[DEVICE]
     beacons, now = device._selector, device.env.now()
     here, other = (beacons._candidates[node] for node in (device.broker, 1 - device.broker))
-    for one in (here, other):
-        one.slots, one.entry.beacons = 16, 0xFFFF
+    for candidate in (here, other):
+        candidate.slots, candidate.entry.beacons = 16, 0xFFFF
     beacons._better_since = here.peer.node, now - device.config.roam_dwell
     assert beacons.better(here.peer.node) is None, "no better"
     here.entry.beacons = 0
