@@ -220,6 +220,8 @@ class _Incarnation:
                 data, source = decode_bytes("data", line["data"]), decode_bytes("source", line.get("source", ""))
                 if broker.endpoint.mac_error(data, source) in ("forged", "key"):  # these are never journaled
                     raise ValueError("the datagram's MAC is wrong")
+                if not isinstance(line.get("signal", 0), int):
+                    raise ValueError("the signal is not a whole number")
                 return partial(broker.datagram_received, data, line.get("signal"), source)
             case "junk":
                 return partial(self._count_dropped, dict(line["dropped"]))

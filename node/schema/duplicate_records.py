@@ -21,7 +21,7 @@ DELIVERY_KINDS = frozenset({"delivered", "undelivered"})
 # These carry the time of a later record.
 LOG_WRITER_KINDS = ("records_lost", "records_thinned", "slow_sync", "continued")
 
-Position = TypeVar("Place")
+Position = TypeVar("Position")
 
 
 class DuplicateDetector(Generic[Position]):

@@ -141,9 +141,7 @@ def test_parts_from_outside_run_and_run_again_from_the_very_same_text(folder):
     assert done.returncode == 0 and records(folder / "two") == records(run), done.stderr
     done = roamcast(folder, "replay", "one/journals/3.journal", "--check", "one/nodes/3.jsonl", parts=copies)
     assert done.returncode == 0 and "all the same" in done.stdout, done.stdout + done.stderr
-    assert "came from outside the checkout, and is not here" in refused(
-        roamcast(folder, "replay", "one/journals/3.journal", parts="")
-    )
+    assert "is a plugin that is not loaded" in refused(roamcast(folder, "replay", "one/journals/3.journal", parts=""))
     done = roamcast(folder, "run", "one/scenario.toml", parts="")
     assert done.returncode == 2 and 'node.strategy: found "near"; expected "subscription"' in done.stderr
     assert "parts.near: found a plug-in that is not installed" in done.stderr
@@ -159,18 +157,18 @@ def test_parts_from_outside_run_and_run_again_from_the_very_same_text(folder):
         (
             ('"told", "tables"', '"told", "chairs"'),
             "near.py",
-            "[strategy.near] supplies: found 'chairs', which is none; known are links, ends",
+            "[strategy.near] supplies: found 'chairs', which is unknown; known are links, ends",
         ),
         (
             ('"keys": ["replay_window"]', '"keys": ["window"]'),
             "near.py",
-            "[strategy.near] keys: found 'window', which is none",
+            "[strategy.near] keys: found 'window', which is unknown",
         ),
         (('"doc": "as', '"dok": "as'), "near.py", "near.py: [strategy.near] dok: no such key; known are doc"),
         (
             ('{"strategy"', '{"tree"'),
             "near.py",
-            'near.py: found \'tree\' in PARTS; an outside part can be a "strategy" or "reconcile"',
+            'near.py: found \'tree\' in PARTS; a plugin can be a "strategy" or "reconcile"',
         ),
         (('"near":', '"flood":'), "near.py", "near.py: flood: a node.strategy has that name already; give it another"),
         (
@@ -247,7 +245,7 @@ def test_a_field_node_has_parts_from_outside_or_says_what_is_wrong(folder):
     said = refused(roamcast(folder, "node", "--config", "node.toml", parts=""))
     assert (
         'node.strategy: found "near"; it takes "subscription"' in said
-        and "one from outside, whose file ROAMCAST_PARTS names" in said
+        and "a plugin, whose file ROAMCAST_PARTS names" in said
     )
     text = (folder / "near.py").read_text()
     (folder / "near.py").write_text(text.replace("(self, event, in_link)", "(self, event)"))
@@ -275,11 +273,11 @@ import pathlib
 from roamcast import topologies
 from roamcast.emulation import runner
 from roamcast.emulation.studies import study
-from roamcast.node.schema import outside
+from roamcast.node.schema import plugins
 scenario = topologies.load("near.toml", {"run.duration": 2, "run.deadline": 1, "run.grace": 0, "hosts.count": 2})
 for number in "12":
     pathlib.Path("helper.py").write_text(f"A = {number}")
-    outside._imported.cache_clear()
+    plugins._imported.cache_clear()
     print(study._key(study._tables(scenario)))
     runner.run(scenario, pathlib.Path(number))
 """
@@ -300,14 +298,14 @@ def test_sweeps_and_manifests_see_a_change_in_a_module_that_a_strategy_imports(f
 REPLAYS = """
 import pathlib
 from roamcast.node import journal
-from roamcast.node.schema import outside
+from roamcast.node.schema import plugins
 from tests.node.support.radio_world import RadioWorld
 file = journal.open_journal("0.journal")
 RadioWorld(1, strategy="near", make=lambda *given: journal.JournaledBroker(file, *given)).stop(0)
 list(journal.replay("0.journal", print))
 print("same")
 pathlib.Path("helper.py").write_text("FARTHEST = 1")
-outside._imported.cache_clear()
+plugins._imported.cache_clear()
 list(journal.replay("0.journal", print))
 """
 

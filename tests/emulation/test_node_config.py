@@ -191,7 +191,7 @@ GOOD = {
         ("pause", {"default": 3.0}, r"\[pause\] default: 3.0 is not what the key takes"),
         ("pause", {"default": 1}, r"\[pause\] default: 1 is not what the key takes"),
         ("tree", {"default": "elm"}, r"\[tree\] default: 'elm' is not what the key takes"),
-        ("pause", {"at_most": "rest"}, r"\[pause\] names the key rest, which is none"),
+        ("pause", {"at_most": "rest"}, r"\[pause\] names the key rest, which is unknown"),
         ("tree", {"choices": {"oak": {"doc": "an oak", "keys": ["rest"]}}}, r"\[tree\] names the key rest"),
         (
             "tree",
