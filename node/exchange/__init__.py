@@ -1,12 +1,12 @@
-"""The planned exchange of one tree link by another, and what it may call.
+"""The planned exchange: replace a working tree link by another, without losing or duplicating events.
 
-jaeger-self-managing-thesis, section 4.4.2 (advanced coordinated reconfiguration).
+Source: jaeger-self-managing-thesis, section 4.4.2 (advanced coordinated reconfiguration).
 
-    coordinated  the part that a core builds: locks, takes its messages, and lets channels run out
-    participant       one broker's part in one exchange, from LOCK to UNLOCK or the fallback
-    colors       which of the two links an event may cross, and the events that wait for their order
-    interceptor         between the routing and the channels
-    attempts     the initiator's request, and its random pauses
+    coordinator        accepts requests, grants locks and dispatches messages
+    participant        one broker's state machine, from LOCK to UNLOCK or the fallback
+    colors             decides which link an event may cross, and queues events to keep their order
+    interceptor        passes the routing's outgoing messages to the participant
+    make_before_break  requests exchanges for fading radio links
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from roamcast.node.wire.events import AnyEvent
 
 
 class Routing(Protocol):
-    """What an exchange asks of subscription forwarding; see node/routing/subscription.py."""
+    """The operations that an exchange needs from subscription forwarding; see node/routing/subscription.py."""
 
     blocked_link: LinkId | None
     reconfiguring: bool
@@ -47,7 +47,7 @@ class Routing(Protocol):
 
 
 class Context(NamedTuple):
-    """The collaborators that an exchange may call. The routing owns the table; an exchange only reads it."""
+    """The components that an exchange may call. The table is read-only."""
 
     endpoint: LocalNode
     channels: ManagedChannels

@@ -1,15 +1,14 @@
-"""Make before break: a tree link whose quality falls is exchanged for a better one while it still works.
+"""Make before break: exchange a fading tree link for a better one while it still works.
 
-The exchange is that of jaeger-self-managing-thesis, section 4.4; using it for fading radio links is ours. The child end
-of a weak link (`quality`) broadcasts a SCOUT with its root path. A neighbor on the other side of the weak link that
-hears it clearly better answers with a SPARE: the cycle that their link would close, from the two root paths. If none
-answers, a second SCOUT also travels REACH hops down the child's subtree, so that the new link may start there. The
-child picks the best spare link, and its near end starts the exchange. A parent that misses a child's beacons says so
-(FADING), because the child cannot hear that.
+The exchange is from jaeger-self-managing-thesis, section 4.4; its use for fading radio links is ours.
 
-Nothing here can harm the tree: the exchange checks the cycle, and a link that breaks first is repaired as usual. Two
-rules prevent flapping: a spare link must be BETTER than the weak one, and each search for one link doubles the pause
-before the next.
+1. The child end of a weak link broadcasts SCOUT with its root path. A parent that misses the child's beacons prompts
+   this with FADING, because the child cannot detect that loss.
+2. A neighbor outside the child's subtree with a clearly better link replies with SPARE: the cycle that it would close.
+3. Without a reply, a second SCOUT also travels down the subtree, so that the new link may start there.
+4. The child picks the best spare link. Its end in the subtree starts the exchange, on TAKE_SPARE if it is a descendant.
+
+Hysteresis and exponential backoff prevent flapping. A link that breaks first is repaired as usual.
 """
 
 from __future__ import annotations
@@ -33,21 +32,20 @@ from roamcast.node.types import LinkId, NodeId, Peer, Route, is_valid_route_reco
 from roamcast.node.util.containers import ExpiringSet
 from roamcast.node.util.timers import PeriodicTimer
 
-BETTER = 0.3  # quality by which a spare link must exceed the weak one: 3 dB
-USABLE = -0.3  # quality that a spare link needs in any case
-HOP = 0.1  # quality that one hop more to the leader must make up for
-REACH = 3  # hops below the weak link at which a spare link may start
-CYCLE = 64  # brokers in a cycle
-SPARES = 16  # answers that are kept
-WAIT = 0.02  # s for answers, and as much again for each hop of reach
-JITTER = 0.004  # s, so that those who heard one broadcast do not all send at once
-LONGEST_PAUSE = 16  # beacon intervals between two searches for one link
-PASSED = 32  # scouts that were passed on and are remembered
-PERCENT = 100  # qualities travel in hundredths, counted down from 1
+HYSTERESIS = 0.3  # quality by which a spare link must exceed the weak one: 3 dB
+MIN_QUALITY = -0.3  # of a spare link
+HOP_PENALTY = 0.1  # quality per additional hop to the leader
+MAX_REACH = 3  # hops below the weak link at which a spare link may start
+MAX_CYCLE = 64  # brokers
+MAX_SPARES = 16  # replies per search
+REPLY_TIMEOUT = 0.02  # s per hop of the search
+JITTER = 0.004  # s, so that the receivers of a broadcast do not collide
+MAX_BACKOFF = 16  # beacon intervals between two searches for one link
+MAX_FORWARDED = 32  # remembered SCOUTs
 
 
 class Tree(TreeView, Protocol):
-    """This node's place in the tree."""
+    """This node's position in the tree."""
 
     @property
     def root_path(self) -> Route: ...
@@ -58,30 +56,29 @@ class Tree(TreeView, Protocol):
 
 
 @dataclass(slots=True)
-class _Watched:
-    """A tree link, and when this node may next act on it."""
+class _Backoff:
+    """The earliest time (s) of the next search for a tree link, and the delay after it."""
 
-    link: LinkId
     due: float = 0.0
-    pause: int = 1  # beacon intervals
+    delay: int = 1  # beacon intervals
 
 
 @dataclass(slots=True)
 class _Search:
-    """The search for a spare for the link to the parent."""
+    """A search for a replacement of the link to the parent."""
 
     link: LinkId
     quality: Quality
     reach: int = 0
-    spares: list[tuple[float, Route]] = field(default_factory=list)  # merit, cycle
+    spares: list[tuple[float, Route]] = field(default_factory=list)  # score, cycle
 
     @property
-    def least(self) -> float:
-        return max(self.quality.value + BETTER, USABLE)
+    def min_quality(self) -> float:
+        return max(self.quality.value + HYSTERESIS, MIN_QUALITY)
 
 
 class MakeBeforeBreak:
-    """Watches this node's tree links, and serves the searches of others."""
+    """Monitors this node's tree links, and replies to the searches of other nodes."""
 
     def __init__(
         self,
@@ -96,63 +93,64 @@ class MakeBeforeBreak:
         self._tree, self._qualities, self._exchanger = tree, qualities, exchanger
         self._env, self._local = endpoint.env, endpoint.local.node
         self._interval = endpoint.config.hello_interval
-        self._watched: dict[LinkId, _Watched] = {}  # the tree links at the last look
+        self._backoffs: dict[LinkId, _Backoff] = {}  # the tree links at the last check
         self._search: _Search | None = None
         self._request = self._env.random.getrandbits(16)
-        self._passed: ExpiringSet[tuple[NodeId, int]] = ExpiringSet(PASSED)
-        self.hop_handlers: HopHandlers = {wire.Scout: self._scout}
+        self._forwarded: ExpiringSet[tuple[NodeId, int]] = ExpiringSet(MAX_FORWARDED)
+        self.hop_handlers: HopHandlers = {wire.Scout: self._scout_received}
         self.routed_handlers: RoutedHandlers = {
-            wire.Fading: self._fading,
-            wire.Spare: self._spare,
-            wire.TakeSpare: self._take,
+            wire.Fading: self._fading_received,
+            wire.Spare: self._spare_received,
+            wire.TakeSpare: self._take_spare_received,
         }
 
     def start(self) -> None:
-        PeriodicTimer(self._env, self._interval, self._look).set(self._env.random.random())
+        PeriodicTimer(self._env, self._interval, self._check_links).set(self._env.random.random())
 
-    # ---- the ends of a weak link ------------------------------------------------------------------
-    def _look(self) -> None:
+    # ---- the ends of a weak link ----
+    def _check_links(self) -> None:
         parent = self._tree.status().parent
-        self._watched = {link: self._watched.get(link) or _Watched(link) for link in self._tree.links.values()}
-        for link, watched in self._watched.items():
-            far, quality = link.other_end(self._local), self._qualities.of_link(link)
-            if quality.value >= BETTER and self._env.now() >= watched.due + watched.pause * self._interval:
-                watched.pause = 1
-            elif quality.value < 0 and far == parent:
-                self._begin(watched, quality)
-            elif quality.value < 0 and quality.cause != "signal" and self._is_due(watched):
-                self._source_router.send((self._local, far), wire.Fading(link.link_token, _packed(quality.value)))
+        self._backoffs = {link: self._backoffs.get(link) or _Backoff() for link in self._tree.links.values()}
+        for link, backoff in self._backoffs.items():
+            peer, quality = link.other_end(self._local), self._qualities.of_link(link)
+            if quality.value >= HYSTERESIS and self._env.now() >= backoff.due + backoff.delay * self._interval:
+                backoff.delay = 1
+            elif quality.value < 0 and peer == parent:
+                self._start_search(link, quality)
+            elif quality.value < 0 and quality.cause != "signal" and self._try_attempt(backoff):
+                self._source_router.send(
+                    (self._local, peer), wire.Fading(link.link_token, _encode_quality(quality.value))
+                )
 
-    def _is_due(self, watched: _Watched) -> bool:
-        """Whether the link's pause is over; if so, a longer one begins."""
+    def _try_attempt(self, backoff: _Backoff) -> bool:
+        """Return whether the backoff has expired, and if so start a longer one."""
         now = self._env.now()
-        if now < watched.due:
+        if now < backoff.due:
             return False
-        watched.due = now + (watched.pause - 0.5) * self._interval  # between two looks, so that none is just too early
-        watched.pause = min(2 * watched.pause, LONGEST_PAUSE)
+        backoff.due = now + (backoff.delay - 0.5) * self._interval  # halfway between two checks
+        backoff.delay = min(2 * backoff.delay, MAX_BACKOFF)
         return True
 
-    def _fading(self, route: Route, message: wire.Fading) -> None:
-        watched = self._watched.get(LinkId.between(self._local, route[0], message.link_token))
-        if len(route) != 2 or watched is None:
+    def _fading_received(self, route: Route, message: wire.Fading) -> None:
+        link = LinkId.between(self._local, route[0], message.link_token)
+        if len(route) != 2 or link not in self._backoffs:
             self._endpoint.dropped("dead_link")
         elif route[0] == self._tree.status().parent:
-            self._begin(watched, Quality(min(_unpacked(message.flaw), 0.0), "parent"))
+            self._start_search(link, Quality(min(_decode_quality(message.flaw), 0.0), "parent"))
 
-    def _begin(self, watched: _Watched, quality: Quality) -> None:
+    def _start_search(self, link: LinkId, quality: Quality) -> None:
         idle = self._search is None and not self._exchanger.busy and not self._tree.status().seeking
-        if idle and self._is_due(watched):
-            self._search = _Search(watched.link, quality)
+        if idle and self._try_attempt(self._backoffs[link]):
+            self._search = _Search(link, quality)
             self._request = (self._request + 1) & 0xFFFF
-            self._ask(self._search)
+            self._send_scout(self._search)
 
-    def _ask(self, search: _Search) -> None:
-        self._endpoint.broadcast(
-            wire.Scout(self._request, self._tree.root_path, 0, search.reach, _packed(search.least))
-        )
-        self._env.call_later(WAIT * (1 + search.reach), lambda: self._choose(search))
+    def _send_scout(self, search: _Search) -> None:
+        flaw = _encode_quality(search.min_quality)
+        self._endpoint.broadcast(wire.Scout(self._request, self._tree.root_path, 0, search.reach, flaw))
+        self._env.call_later(REPLY_TIMEOUT * (1 + search.reach), lambda: self._select_spare(search))
 
-    def _spare(self, route: Route, message: wire.Spare) -> None:
+    def _spare_received(self, route: Route, message: wire.Spare) -> None:
         cycle, search, old = message.cycle, self._search, len(route) - 2
         if search is None or message.request != self._request:
             self._endpoint.dropped("late")
@@ -162,17 +160,17 @@ class MakeBeforeBreak:
             or len(set(cycle)) != len(cycle)
         ):
             self._endpoint.dropped("bad_route")
-        elif len(search.spares) >= SPARES:
+        elif len(search.spares) >= MAX_SPARES:
             self._endpoint.dropped("many_replies")
         else:
-            search.spares.append((_unpacked(message.flaw) - HOP * (message.depth + old), cycle))
+            search.spares.append((_decode_quality(message.flaw) - HOP_PENALTY * (message.depth + old), cycle))
 
-    def _choose(self, search: _Search) -> None:
+    def _select_spare(self, search: _Search) -> None:
         parent = self._tree.status().parent
         intact = parent is not None and self._tree.links[parent] == search.link
         if intact and not search.spares and not search.reach and len(self._tree.links) > 1:
-            search.reach = REACH
-            self._ask(search)
+            search.reach = MAX_REACH
+            self._send_scout(search)
             return
         self._search = None
         cycle = max(search.spares)[1] if intact and search.spares else None
@@ -190,54 +188,55 @@ class MakeBeforeBreak:
         else:
             self._exchanger.exchange(cycle, 0)
 
-    # ---- the others -------------------------------------------------------------------------------
-    def _scout(self, sender: Peer, message: wire.Scout) -> None:
+    # ---- other nodes ----
+    def _scout_received(self, sender: Peer, message: wire.Scout) -> None:
         path, status = message.path, self._tree.status()
         if self._local in path[:2] or sender.node not in self._neighbors.two_way or status.seeking:
             return
-        if not is_valid_route_record(path[::-1], -1, sender.node) or not message.below <= message.reach <= REACH:
+        if not is_valid_route_record(path[::-1], -1, sender.node) or not message.below <= message.reach <= MAX_REACH:
             self._endpoint.dropped("bad_route")
         elif sender.node == status.parent:
-            self._pass_on(message)
+            self._forward_scout(message)
         elif sender.node not in self._tree.links:
-            self._offer(sender.node, message, status.depth)
+            self._offer_spare(sender.node, message, status.depth)
 
-    def _pass_on(self, message: wire.Scout) -> None:
+    def _forward_scout(self, message: wire.Scout) -> None:
         path, below = self._tree.root_path, message.below + 1
-        reached = below <= message.reach and below + 1 < len(path)
-        if reached and self._passed.add_if_new((path[below], message.request), self._env.now()):
-            self._serve(lambda: self._endpoint.broadcast(message._replace(path=path, below=below)))
+        in_reach = below <= message.reach and below + 1 < len(path)
+        if in_reach and self._forwarded.add_if_new((path[below], message.request), self._env.now()):
+            self._send_with_jitter(lambda: self._endpoint.broadcast(message._replace(path=path, below=below)))
 
-    def _offer(self, near: NodeId, message: wire.Scout, depth: int) -> None:
-        """Answer if the link to `near` is good enough, and the cycle that it closes includes the weak link."""
-        way, cycle = message.path[: message.below + 2], tree_path(message.path, self._tree.root_path)
-        if len(way) < message.below + 2 or cycle[: len(way)] != way or len(cycle) > CYCLE:
+    def _offer_spare(self, neighbor: NodeId, message: wire.Scout, depth: int) -> None:
+        """Reply if the link to `neighbor` is good enough, and the cycle that it closes includes the weak link."""
+        prefix, cycle = message.path[: message.below + 2], tree_path(message.path, self._tree.root_path)
+        if len(prefix) < message.below + 2 or cycle[: len(prefix)] != prefix or len(cycle) > MAX_CYCLE:
             return
-        quality = self._qualities.of_neighbor(near).value
-        if quality >= _unpacked(message.flaw):
-            spare = wire.Spare(message.request, cycle, _packed(quality), min(depth, 0xFF))
-            self._serve(lambda: self._source_router.send((self._local, *way[:-1]), spare))
+        quality = self._qualities.of_neighbor(neighbor).value
+        if quality >= _decode_quality(message.flaw):
+            spare = wire.Spare(message.request, cycle, _encode_quality(quality), min(depth, 0xFF))
+            self._send_with_jitter(lambda: self._source_router.send((self._local, *prefix[:-1]), spare))
 
-    def _serve(self, action: Callable[[], None]) -> None:
+    def _send_with_jitter(self, action: Callable[[], None]) -> None:
         if self._endpoint.limiter.allow("scout_replies"):
             self._env.call_later(self._env.random.random() * JITTER, action)
         else:
             self._endpoint.dropped("many_scouts")
 
-    def _take(self, route: Route, message: wire.TakeSpare) -> None:
+    def _take_spare_received(self, route: Route, message: wire.TakeSpare) -> None:
         cycle, old = message.cycle, len(route) - 1
         if cycle[: old + 1] != route[::-1] or len(cycle) < old + 2 or len(set(cycle)) != len(cycle):
             self._endpoint.dropped("bad_route")
-        elif (route[0], message.request) not in self._passed:
+        elif (route[0], message.request) not in self._forwarded:
             self._endpoint.dropped("unasked")
         else:
-            del self._passed[route[0], message.request]
+            del self._forwarded[route[0], message.request]
             self._exchanger.exchange(cycle, old)
 
 
-def _packed(quality: float) -> int:
-    return min(max(round((1.0 - quality) * PERCENT), 0), 0xFF)
+def _encode_quality(quality: float) -> int:
+    """Return the `flaw` field: hundredths below a perfect quality of 1."""
+    return min(max(round((1.0 - quality) * 100), 0), 0xFF)
 
 
-def _unpacked(flaw: int) -> float:
-    return 1.0 - flaw / PERCENT
+def _decode_quality(flaw: int) -> float:
+    return 1.0 - flaw / 100

@@ -1,24 +1,19 @@
-"""The interface of a reconciliation protocol: it receives the tree's notices and controls the routing.
+"""Reconciliation protocols, which update the routing tables when the tree loses or gains a link.
 
-cugola-frey-murphy-picco-dynamic-topology, sections III-B and IV. Subscription forwarding compares the filters that each
-link should have with those already sent (routing/forwarding.py); the former are a function of the table. A protocol
-changes only which filters are held back on a new link and how long the entries of a lost link stay; it never touches
-the hops of local clients.
+Source: cugola-frey-murphy-picco-dynamic-topology, sections III-B and IV. Numbers in brackets are the steps of the
+paper's figures. The protocols are `strawman`, `timed`, `notified`, `informed` and `path`. They share these mechanisms:
 
-Each protocol is a class without a base class, in one file with its pseudo-code: strawman, timed, notified, informed,
-path. Shared behavior is in helper classes, one per file. A protocol owns its helpers and passes them callbacks:
+    pending      deferred unsubscriptions of lost links       timed, notified, informed, path
+    flush        FLUSH, behind a new link's subscriptions     notified, informed, path
+    activation   ACTIVATE, from an old end to a new end       informed, path
+    reservation  mutual exclusion of reconfiguration paths    path
 
-    pending      deferred unsubscriptions for lost links                 timed, notified, informed, path
-    flush        FLUSH, sent after a new link's subscriptions            notified, informed, path
-    old_end      ACTIVATE, as sent by the endpoint of a lost link        informed, path
-    new_end      holds back all filters until ACTIVATE, and some         informed, path
-                 until T_s; uses `words` for multipart ACTIVATEs
-    reservation  a broker's turn in one reconfiguration path             path
+The routing computes each link's announcements from its table. A protocol decides only which filters are held back on
+a new link, and when the filters of a lost link are withdrawn.
 
-All their state is keyed by the lost link's incarnation (`reconfiguration_id`) or by the new link's, and is discarded with it. A
-neighbor that returns before a timer expires is therefore treated as a separate case.
-
-A protocol calls only its `Context`.
+The *old ends* are the brokers of the lost link, and the *new ends* those of its replacement. The *near* side started
+the repair. The paper's reconfiguration id, rId, is the id of the lost link, so most functions call it `lost`. A
+neighbor that returns has a new link id, and no earlier timer affects it.
 """
 
 from __future__ import annotations
@@ -31,45 +26,39 @@ from roamcast.node.interfaces import Channels, LinkHandlers, LocalNode, RoutedHa
 from roamcast.node.routing.table import FilterHash, SubscriptionTable
 from roamcast.node.types import LinkId, NodeId
 
-# reconfiguration path: near old end, ..., near new end, far new end, ..., far old end
-Path = tuple[NodeId, ...]
+Path = tuple[NodeId, ...]  # near old end, ..., near new end, far new end, ..., far old end
 
 OLD_ENDS = ("old_near", "old_far")
 NEW_ENDS = ("new_near", "new_far")
-ANNOUNCED = 64  # links that are to open
+MAX_RECONFIGURATIONS = 64  # entries in each table of unfinished reconfigurations
 
 
 class Replacement(NamedTuple):
-    """The reconfiguration that a link about to open belongs to."""
+    """The link that a new link replaces, and the reconfiguration path if the tree knows it."""
 
-    reconfiguration_id: LinkId
+    lost: LinkId
     path: Path | None
 
 
 class AllFilters:
-    """Contains every filter, including future ones."""
-
-    def __init__(self, local: bool) -> None:
-        """With `local`, it also contains the filters of local clients."""
-        self.local = local
+    """A set that contains every filter, including future ones."""
 
     def __contains__(self, key: FilterHash) -> bool:
         return True
 
 
-ALL_FILTERS = AllFilters(local=True)
-REMOTE_FILTERS = AllFilters(local=False)
+ALL_FILTERS = AllFilters()
+REMOTE_FILTERS = AllFilters()  # the routing exempts the filters of local clients from every set but ALL_FILTERS
 
 
 class LinkRouting(Protocol):
-    """The link operations of every routing strategy (node/routing/strategy.py): the two in figure 2."""
+    """The two operations of figure 2, which every routing strategy has."""
 
     def add_link(self, link: LinkId, held: Iterable[FilterHash] | AllFilters = ()) -> None:
-        """A link opened: send it all needed filters, except those `held` back until `release`."""
+        """Announce the table's filters on a new link, except those `held` back until `release`."""
 
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
-        """A link closed: remove its filters from the table. With `keep`, the subscriptions forwarded to other links
-        because of them are not withdrawn until `let_go`."""
+        """Remove a link's entries. With `keep`, defer the resulting unsubscriptions until `withdraw_deferred`."""
 
 
 class Routing(LinkRouting, Protocol):
@@ -87,7 +76,7 @@ class Routing(LinkRouting, Protocol):
     def flush(self) -> None: ...
     def after_announcements(self, action: Callable[[], object]) -> None: ...
 
-    # a FLUSH that rides on subscriptions
+    # piggybacked FLUSH
     def begin_piggyback(self, reconfiguration_id: LinkId) -> None: ...
     def end_piggyback(self) -> set[LinkId]: ...
 
@@ -97,7 +86,7 @@ class Routing(LinkRouting, Protocol):
     def assume_announced(self, link: LinkId, filters: Iterable[Filter]) -> None: ...
     def prune(self, link: LinkId) -> None: ...
     def remove_entries(self, link: LinkId, keys: Iterable[FilterHash]) -> None: ...
-    def take_withdrawals(self, link: LinkId, most: int) -> tuple[FilterHash, ...]: ...
+    def take_withdrawals(self, link: LinkId, limit: int) -> tuple[FilterHash, ...]: ...
     def note_sent(self, link: LinkId) -> None: ...
     def send_snapshot(self, link: LinkId, asked: bool = False) -> None: ...
 
@@ -106,35 +95,33 @@ R_co = TypeVar("R_co", bound=LinkRouting, covariant=True)
 
 
 class Context(NamedTuple, Generic[R_co]):
-    """The collaborators that a protocol may call. The routing owns the table; a protocol only reads it."""
+    """The components that a protocol may call. The table is read-only."""
 
     endpoint: LocalNode
     channels: Channels
-    source_router: SourceRouting  # the papers' "out of band"; it may get lost
+    source_router: SourceRouting  # the paper's out-of-band channel; unreliable
     routing: R_co
     table: SubscriptionTable
 
 
 class Reconciler(Protocol):
+    """A reconciliation protocol. The broker passes it every change of the tree."""
+
     link_handlers: LinkHandlers
     routed_handlers: RoutedHandlers
 
     def lost(self, link: LinkId) -> None: ...
     def gained(self, link: LinkId) -> None: ...
     def replaced(self, reconfiguration_id: LinkId, lost: LinkId, new: LinkId, path: Path | None, role: str) -> None:
-        """Link `new` replaces `lost`.
+        """Note that `new` replaces `lost`. Called after `lost` at the old ends, and before `gained` at the new ends.
 
-        `role` is this node's role: old_near (the seeker), old_far, new_near, new_far or on_path. A node with several
-        roles gets one call for each. Called after `lost` at the old ends, and before `gained` at the new ends.
+        `role` is old_near, old_far, new_near, new_far or on_path. A broker with several roles gets one call for each.
         """
 
     def abandoned(self, reconfiguration_id: LinkId) -> None:
-        """This link will not be replaced."""
+        """Note that the lost link will not be replaced."""
 
 
-def crossing(path: Path, new: LinkId) -> int | None:
-    """The index of the near new end, where the path crosses the new link; None if it does not cross it."""
-    for at in range(len(path) - 1):
-        if {path[at], path[at + 1]} == {new.low, new.high}:
-            return at
-    return None
+def head_end_index(path: Path, new: LinkId) -> int | None:
+    """Return the index of the near new end, or None if the path does not cross the new link."""
+    return next((i for i in range(len(path) - 1) if {path[i], path[i + 1]} == {new.low, new.high}), None)

@@ -1,9 +1,7 @@
-"""Deferred unsubscriptions: lost links whose entries wait until the protocol or a timer processes them.
+"""Deferred unsubscriptions: the `pending` table.
 
-cugola-frey-murphy-picco-dynamic-topology, section IV-A.1 and figure 7; numbers in brackets are the figure's. The
-entries of a lost link leave the table at once and wait here as figure 7's `pending`. So they are not sent over a new
-link that shares this dispatcher, and do not count when others subscribe or unsubscribe meanwhile. A timer touches only
-the entries of the link that was lost, never those of a newer link to the same neighbor.
+Source: cugola-frey-murphy-picco-dynamic-topology, section IV-A.1 and figure 7. The entries of a lost link leave the
+routing table immediately, so they are never announced on a new link. Only their unsubscriptions wait.
 """
 
 from __future__ import annotations
@@ -12,66 +10,58 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from roamcast.node.environment import Timer
-from roamcast.node.reconcile import Context, Routing
+from roamcast.node.reconcile import MAX_RECONFIGURATIONS, Context, Routing
 from roamcast.node.types import LinkId
 
-MAX_PENDING = 64  # lost links that wait; beyond them the oldest is processed
 
-
-class Lost(NamedTuple):
-    """A lost link whose unsubscriptions are not processed yet."""
-
-    since: float
+class _Entry(NamedTuple):
+    lost_at: float  # s
     timer: Timer
 
 
 class Pending:
+    """The lost links whose unsubscriptions are deferred. On overflow, the oldest is processed early."""
+
     def __init__(self, ctx: Context[Routing]) -> None:
         self._env, self._routing = ctx.endpoint.env, ctx.routing
-        self._lost: dict[LinkId, Lost] = {}  # by the lost link, which is the reconfiguration's id
+        self._entries: dict[LinkId, _Entry] = {}
 
     def __iter__(self) -> Iterator[LinkId]:
-        return iter(self._lost)
+        return iter(self._entries)
 
     def __len__(self) -> int:
-        return len(self._lost)
+        return len(self._entries)
 
-    def defer(self, link: LinkId, wait: float, leaf_too: bool = False) -> None:
-        """manageBrokenLink(n, rId): move the link's entries from the table to here, for the given time.
-
-        A leaf dispatcher has nobody to send unsubscriptions to, and nothing to defer.
-        """
-        leaf = all(other == link for other in self._routing.links)
-        self._routing.remove_link(link, keep=leaf_too or not leaf)
-        kept = len(self._routing.deferred_filters(link))
-        if not kept or link in self._lost:
+    def defer(self, lost: LinkId, delay: float, even_at_leaf: bool = False) -> None:
+        """manageBrokenLink(n, rId): remove the link, and unsubscribe its filters after `delay` seconds."""
+        is_leaf = all(link == lost for link in self._routing.links)  # no neighbor is left to send UNSUB to
+        self._routing.remove_link(lost, keep=even_at_leaf or not is_leaf)
+        count = len(self._routing.deferred_filters(lost))
+        if not count or lost in self._entries:
             return
-        if len(self._lost) >= MAX_PENDING:
-            self.process(next(iter(self._lost)), "timer")
-        self._env.record("unsubscriptions_deferred", rid=str(link), filters=kept)
-        self._lost[link] = Lost(self._env.now(), self._start(link, wait))  # [1]
+        if len(self._entries) >= MAX_RECONFIGURATIONS:
+            self.process(next(iter(self._entries)), "timer")
+        self._env.record("unsubscriptions_deferred", rid=str(lost), filters=count)
+        self._entries[lost] = _Entry(self._env.now(), self._start_timer(lost, delay))  # [1]
 
-    def restart(self, reconfiguration_id: LinkId, wait: float) -> None:
-        """Replace the running timer with this delay, counted from the loss."""
-        lost = self._lost.get(reconfiguration_id)
-        if lost is not None:
-            lost.timer.cancel()
-            left = lost.since + wait - self._env.now()
-            self._lost[reconfiguration_id] = lost._replace(timer=self._start(reconfiguration_id, max(left, 0.0)))
+    def restart(self, lost: LinkId, delay: float) -> None:
+        """Reschedule the unsubscriptions for `delay` seconds after the loss."""
+        if entry := self._entries.get(lost):
+            entry.timer.cancel()
+            remaining = entry.lost_at + delay - self._env.now()
+            self._entries[lost] = entry._replace(timer=self._start_timer(lost, max(remaining, 0.0)))
 
-    def process(self, reconfiguration_id: LinkId, cause: str) -> None:
-        """unsubTimerExpires(n, rId): processUnsubFrom(n, p) for every <n, p> of pending[rId]."""
-        if self.take(reconfiguration_id, cause):
-            self._routing.withdraw_deferred(reconfiguration_id)  # [3]
+    def process(self, lost: LinkId, cause: str) -> None:
+        """unsubTimerExpires(n, rId): run processUnsubFrom(n, p) for every <n, p> in pending[rId]."""
+        if self.remove(lost, cause):
+            self._routing.withdraw_deferred(lost)  # [3]
 
-    def take(self, reconfiguration_id: LinkId, cause: str) -> bool:
-        """Return whether the entries were pending; the caller must now process them."""
-        lost = self._lost.pop(reconfiguration_id, None)
-        if lost is None:
-            return False
-        lost.timer.cancel()
-        self._env.record("unsubscriptions_processed", rid=str(reconfiguration_id), cause=cause)
-        return True
+    def remove(self, lost: LinkId, cause: str) -> bool:
+        """Stop the link's timer, and return whether it was pending. The caller must withdraw its filters."""
+        if entry := self._entries.pop(lost, None):
+            entry.timer.cancel()
+            self._env.record("unsubscriptions_processed", rid=str(lost), cause=cause)
+        return entry is not None
 
-    def _start(self, reconfiguration_id: LinkId, wait: float) -> Timer:
-        return self._env.call_later(wait, lambda: self.process(reconfiguration_id, "timer"))
+    def _start_timer(self, lost: LinkId, delay: float) -> Timer:
+        return self._env.call_later(delay, lambda: self.process(lost, "timer"))

@@ -1,216 +1,174 @@
-"""RESERVE walks a reconfiguration path: a broker takes part in one reconfiguration at a time, until it is over.
+"""Reservation of a reconfiguration path, so that each broker joins one reconfiguration at a time.
 
-The protocol of cugola-frey-murphy-picco-dynamic-topology, section IV-C, does not withstand overlapping
-reconfigurations. Here RESERVE goes along the path first, each broker of it that is free takes part, and RESERVED comes
-back from the last, or from the first that refuses, with its reason. If a link of the path is lost, or nothing comes for
-`path_wait`, its brokers pass BROKEN to both sides and give up.
-
-While a broker takes part, a new link of its that is told nothing yet waits for the course and not for ACTIVATE.
+The protocol of cugola-frey-murphy-picco-dynamic-topology, section IV-C, does not tolerate overlapping paths. We
+therefore send RESERVE along the path first. RESERVED returns from the last broker, or with a reason from the first
+that refuses. A broker that loses a link of the path, or receives nothing for `path_wait`, sends BROKEN both ways.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import LinkHandlers
-from roamcast.node.reconcile import Context, Path, Routing, crossing
-from roamcast.node.reconcile.new_end import NewEnd
+from roamcast.node.reconcile import Context, Path, Routing, head_end_index
+from roamcast.node.reconcile.activation import NewEnd
 from roamcast.node.types import LinkId, route_index
 
+GRANTED = ""  # in place of a reason for refusal
 
-class Course:
-    """A reconfiguration as a broker of its path sees it, while it takes part."""
 
-    __slots__ = ("at", "begun", "new", "next", "path", "prev", "reconfiguration_id", "timer", "turn")
+@dataclass(slots=True)
+class PathState:
+    """One broker's state in a reconfiguration."""
 
-    def __init__(
-        self, reconfiguration_id: LinkId, new: LinkId, path: Path, at: int, turn: int, prev: LinkId | None
-    ) -> None:
-        self.reconfiguration_id, self.new, self.path = reconfiguration_id, new, path
-        self.at = at  # of this broker in the path
-        self.turn = turn  # of the near new end
-        self.prev = prev  # links toward either end of the path; None beyond it
-        self.next: LinkId | None = None
-        self.begun = False  # REC was here
-        self.timer: Timer | None = None
+    lost: LinkId
+    new: LinkId
+    path: Path
+    index: int  # of this broker in the path
+    head_end: int  # index of the near new end
+    prev: LinkId | None  # towards the initiator
+    next: LinkId | None = None  # set when RESERVE is forwarded
+    begun: bool = False  # REC has arrived
+    timer: Timer | None = None
 
-    def last(self) -> bool:
-        return self.at + 1 == len(self.path)
+    def is_last(self) -> bool:
+        return self.index + 1 == len(self.path)
 
-    def on_head(self) -> bool:
-        return self.at <= self.turn
+    def is_on_head(self) -> bool:
+        return self.index <= self.head_end
 
     def is_far_new_end(self) -> bool:
-        return self.at == self.turn + 1
+        return self.index == self.head_end + 1
 
 
 class Reservation:
-    """Of one broker. `reserved(course)` and `refused(reconfiguration_id, new, path, reason)` are called at the initiator;
-    `broken(course, links, reason)` wherever a path breaks, with those of its links that are left here."""
+    """One broker's reservation; true while it is held.
+
+    `on_reserved(state)` and `on_refused(lost, new, path, reason)` are called at the initiator.
+    `on_broken(state, links, reason)` is called at any broker, with its remaining links of the path.
+    """
 
     def __init__(
         self,
         ctx: Context[Routing],
         new_end: NewEnd,
-        reserved: Callable[[Course], None],
-        refused: Callable[[LinkId, LinkId, Path, str], None],
-        broken: Callable[[Course, list[LinkId], str], None],
+        on_reserved: Callable[[PathState], None],
+        on_refused: Callable[[LinkId, LinkId, Path, str], None],
+        on_broken: Callable[[PathState, list[LinkId], str], None],
     ) -> None:
-        self._channels, self._routing = ctx.channels, ctx.routing
-        self._env, self._config = ctx.endpoint.env, ctx.endpoint.config
-        self._local = ctx.endpoint.local.node
-        self._new_end = new_end
-        self._reserved, self._refused, self._broken = reserved, refused, broken
-        self.course: Course | None = None
+        self._channels, self._routing, self._new_end = ctx.channels, ctx.routing, new_end
+        self._env, self._config, self._local = ctx.endpoint.env, ctx.endpoint.config, ctx.endpoint.local.node
+        self._on_reserved, self._on_refused, self._on_broken = on_reserved, on_refused, on_broken
+        self.state: PathState | None = None
         self.link_handlers: LinkHandlers = {
             wire.Reserve: self._reserve_received,
             wire.Reserved: self._reserved_received,
             wire.Broken: self._broken_received,
         }
 
-    def __len__(self) -> int:
-        """Reconfigurations that the broker takes part in: one or none."""
-        return int(self.course is not None)
+    def __bool__(self) -> bool:
+        return self.state is not None
 
-    # ---- the links of the path ----------------------------------------------------------------------
-    def opened(self, link: LinkId) -> None:
-        """A new link is told nothing yet; RESERVE may have waited for it."""
-        if self.course is not None and self.course.new == link:
-            self._reserve_next(self.course)
+    def state_of(self, reconfiguration_id: tuple[int, int, int]) -> PathState | None:
+        """Return the state if this reconfiguration holds the reservation."""
+        return self.state if self.state and self.state.lost == reconfiguration_id else None
 
-    def lost(self, link: LinkId) -> None:
-        course = self.course
-        if course is not None and link in (course.prev, course.next):
-            self._break(course, "link", None)
-        elif course is not None and link == course.reconfiguration_id and course.last() and not course.begun:
-            self.back(course, wire.Reserved(course.reconfiguration_id, ""))  # it had waited for this
+    def link_opened(self, link: LinkId) -> None:
+        if self.state and self.state.new == link:
+            self.reserve_next(self.state)
 
-    def forth(self, course: Course, message: wire.Message) -> None:
-        """Send to the next broker of the path."""
-        if course.next is not None:
-            self._channels.send([course.next], message)
+    def link_lost(self, link: LinkId) -> None:
+        state = self.state
+        if state and link in (state.prev, state.next):
+            self._break(state, "link")
+        elif state and link == state.lost and state.is_last() and not state.begun:
+            self._reply(state, GRANTED)  # postponed in `_reserve_received`
 
-    def back(self, course: Course, message: wire.Message) -> None:
-        """Send to the broker before this one."""
-        if course.prev is not None:
-            self._channels.send([course.prev], message)
-
-    # ---- taking part ----------------------------------------------------------------------------------
-    def begin(self, course: Course) -> None:
-        """At the initiator."""
-        self.take_part(course)
-        self._reserve_next(course)
-
-    def take_part(self, course: Course) -> None:
-        self.course = course
+    def acquire(self, state: PathState) -> None:
+        """Reserve this broker. The path's timeout replaces the new link's timeout for ACTIVATE until `release`."""
+        self.state = state
         self._routing.reconfiguring = True
-        self._new_end.pause(course.new)  # the course's own timer runs
-        self.wait_on(course)
+        self._new_end.stop_timer(state.new)
+        self.restart_timer(state)
 
-    def wait_on(self, course: Course) -> None:
-        """Something came: the wait begins anew."""
-        if course.timer is not None:
-            course.timer.cancel()
-        course.timer = self._env.call_later(self._config.path_wait, lambda: self._break(course, "timeout", None))
+    def restart_timer(self, state: PathState) -> None:
+        if state.timer is not None:
+            state.timer.cancel()
+        state.timer = self._env.call_later(self._config.path_wait, lambda: self._break(state, "timeout"))
 
-    def leave(self, course: Course) -> None:
-        """This broker's part is over; a new link that is told nothing yet waits for ACTIVATE again."""
-        if course.timer is not None:
-            course.timer.cancel()
-        if self.course is course:
-            self.course = None
+    def release(self, state: PathState) -> None:
+        if state.timer is not None:
+            state.timer.cancel()
+        if self.state is state:
+            self.state = None
             self._routing.reconfiguring = False
-        self._new_end.resume(course.new)
+        self._new_end.restart_timer(state.new)
 
-    # ---- RESERVE ----------------------------------------------------------------------------------------
-    def _reserve_next(self, course: Course) -> None:
-        """Pass RESERVE on; at the near new end once the new link is open."""
-        if course.at == course.turn:
-            if course.new not in self._routing.links:
+    def reserve_next(self, state: PathState) -> None:
+        """Send RESERVE to the next broker. The near new end waits until the new link is open."""
+        if state.index == state.head_end:
+            if state.new not in self._routing.links:
                 return
-            course.next = course.new
-            self.take_part(course)
+            state.next = state.new
+            self.acquire(state)  # opening the link has started its timeout
         else:
-            onward = course.path[course.at + 1]
-            course.next = next(
-                (
-                    link
-                    for link in self._routing.links
-                    if link.other_end(self._local) == onward and link != course.reconfiguration_id
-                ),
-                None,
-            )
-        if course.next is None:
-            self._answer(course, "gone")
+            links = (link for link in self._routing.links if link.other_end(self._local) == state.path[state.index + 1])
+            state.next = next((link for link in links if link != state.lost), None)
+        if state.next is None:
+            self._reply(state, "gone")
         else:
-            self.forth(course, wire.Reserve(course.reconfiguration_id, course.new, course.path))
+            self._channels.send([state.next], wire.Reserve(state.lost, state.new, state.path))
 
     def _reserve_received(self, link: LinkId, message: wire.Reserve) -> None:
-        reconfiguration_id, new, path = LinkId(*message.reconfiguration_id), LinkId(*message.new), message.path
-        at = route_index(path, self._local, link.other_end(self._local))
-        turn = crossing(path, new)
-        if (
-            turn is None
-            or not at
-            or (at == turn + 1) != (link == new)
-            or {path[0], path[-1]} != {reconfiguration_id.low, reconfiguration_id.high}
-        ):
-            self._channels.send([link], wire.Reserved(reconfiguration_id, "unknown"))
+        lost, new, path = LinkId(*message.reconfiguration_id), LinkId(*message.new), message.path
+        index, head_end = route_index(path, self._local, link.other_end(self._local)), head_end_index(path, new)
+        joins_old_ends = {*path[:1], *path[-1:]} == {lost.low, lost.high}
+        if head_end is None or not index or (index == head_end + 1) != (link == new) or not joins_old_ends:
+            self._channels.send([link], wire.Reserved(lost, "unknown"))
         elif self._routing.reconfiguring:
-            self._channels.send([link], wire.Reserved(reconfiguration_id, "busy"))
+            self._channels.send([link], wire.Reserved(lost, "busy"))
         else:
-            course = Course(reconfiguration_id, new, path, at, turn, link)
-            self.take_part(course)
-            if not course.last():
-                self._reserve_next(course)
-            elif reconfiguration_id not in self._routing.links:
-                self._channels.send([link], wire.Reserved(reconfiguration_id, ""))
+            state = PathState(lost, new, path, index, head_end, link)
+            self.acquire(state)
+            if not state.is_last():
+                self.reserve_next(state)
+            elif lost not in self._routing.links:  # the far old end must detect the loss first
+                self._reply(state, GRANTED)
 
-    def _answer(self, course: Course, refused: str) -> None:
-        """Pass the answer to RESERVE back; at the initiator, act on it."""
-        if refused:
-            self.leave(course)
-        if course.prev is not None:
-            self.back(course, wire.Reserved(course.reconfiguration_id, refused))
-        elif refused:
-            self._refused(course.reconfiguration_id, course.new, course.path, refused)
+    def _reply(self, state: PathState, refusal: str) -> None:
+        if refusal:
+            self.release(state)
+        if state.prev is not None:
+            self._channels.send([state.prev], wire.Reserved(state.lost, refusal))
+        elif refusal:
+            self._on_refused(state.lost, state.new, state.path, refusal)
         else:
-            self._env.record("path_reserved", rid=str(course.reconfiguration_id), path=list(course.path))
-            self._reserved(course)
+            self._env.record("path_reserved", rid=str(state.lost), path=list(state.path))
+            self._on_reserved(state)
 
     def _reserved_received(self, link: LinkId, message: wire.Reserved) -> None:
-        course = self.course
-        if (
-            course is not None
-            and course.reconfiguration_id == message.reconfiguration_id
-            and course.next == link
-            and not course.begun
-        ):
-            self.wait_on(course)
-            self._answer(course, message.refused)
+        state = self.state_of(message.reconfiguration_id)
+        if state and state.next == link and not state.begun:
+            self.restart_timer(state)
+            self._reply(state, message.refused)
 
-    # ---- BROKEN -------------------------------------------------------------------------------------------
     def _broken_received(self, link: LinkId, message: wire.Broken) -> None:
-        course = self.course
-        if (
-            course is not None
-            and course.reconfiguration_id == message.reconfiguration_id
-            and link in (course.prev, course.next)
-        ):
-            course.begun = course.begun or message.begun
-            self._break(course, "told", link)
-        elif message.begun:  # this broker's part was over; the link is compared all the same
+        state = self.state_of(message.reconfiguration_id)
+        if state and link in (state.prev, state.next):
+            state.begun |= message.begun
+            self._break(state, "told", link)
+        elif message.begun:  # this broker has finished, but the sender's entries may be stale
             self._routing.send_snapshot(link, asked=True)
 
-    def _break(self, course: Course, reason: str, teller: LinkId | None) -> None:
-        if self.course is not course:
+    def _break(self, state: PathState, reason: str, in_link: LinkId | None = None) -> None:
+        if self.state is not state:
             return
-        self._env.record("path_broken", rid=str(course.reconfiguration_id), begun=course.begun, reason=reason)
-        self.leave(course)
-        links = [link for link in (course.prev, course.next) if link is not None and link in self._routing.links]
-        onward = [link for link in links if link != teller]
-        if onward:
-            self._channels.send(onward, wire.Broken(course.reconfiguration_id, course.begun))
-        self._broken(course, links, reason)
+        self._env.record("path_broken", rid=str(state.lost), begun=state.begun, reason=reason)
+        self.release(state)
+        links = [link for link in (state.prev, state.next) if link is not None and link in self._routing.links]
+        if out_links := [link for link in links if link != in_link]:
+            self._channels.send(out_links, wire.Broken(state.lost, state.begun))
+        self._on_broken(state, links, reason)

@@ -1,8 +1,6 @@
-"""Strawman: every lost link is unsubscribed at once, every new link is told everything at once.
+"""Strawman: unsubscribe a lost link's filters immediately, and announce all filters on a new link immediately.
 
-cugola-frey-murphy-picco-dynamic-topology, section III-B and figure 2. Numbers in brackets are the
-figure's. Needs nothing of the tree but the two ends' own notices, and never looks at how a
-lost and a new link belong together.
+Source: cugola-frey-murphy-picco-dynamic-topology, section III-B and figure 2.
 """
 
 from __future__ import annotations
@@ -19,15 +17,15 @@ class Strawman:
         self.routed_handlers: RoutedHandlers = {}
 
     def lost(self, link: LinkId) -> None:
-        """removeLinkTo(n): processUnsubFrom(n, p) for every entry of the link."""
+        """removeLinkTo(n): run processUnsubFrom(n, p) for every entry of the link."""
         self._routing.remove_link(link)  # [1]
 
     def gained(self, link: LinkId) -> None:
-        """addLinkTo(n): SUB(p) for every filter in the table."""
+        """addLinkTo(n): send SUB(p) for every filter in the table."""
         self._routing.add_link(link)  # [2]
 
     def replaced(self, reconfiguration_id: LinkId, lost: LinkId, new: LinkId, path: Path | None, role: str) -> None:
-        """Steps 1 and 2 did all there is to do, in whatever order they came."""
+        """Do nothing: lost and new links are handled independently."""
 
     def abandoned(self, reconfiguration_id: LinkId) -> None:
-        """Likewise."""
+        """Do nothing: no unsubscription is pending."""

@@ -1,8 +1,7 @@
-"""Timed deferred unsubscription: what a lost link wanted is withdrawn T_u later.
+"""Timed deferred unsubscription: unsubscribe a lost link's filters after the delay T_u.
 
-cugola-frey-murphy-picco-dynamic-topology, section IV-A.1 and figure 7; numbers in brackets are the figure's.
-Subscriptions that a new link brings meet a tree that is still dense, and so travel not far (observation 1).
-Needs nothing of the tree but the two ends' own notices. What waits is `pending`.
+Source: cugola-frey-murphy-picco-dynamic-topology, section IV-A.1 and figure 7. The subscriptions of the new link meet
+tables that still hold the old entries, so they stop after few hops (observation 1).
 """
 
 from __future__ import annotations
@@ -15,22 +14,21 @@ from roamcast.node.types import LinkId
 
 class Timed:
     def __init__(self, ctx: Context[Routing]) -> None:
-        self._routing = ctx.routing
-        self._unsubscription_timer = ctx.endpoint.config.unsubscription_timer
+        self._routing, self._config = ctx.routing, ctx.endpoint.config
         self.pending = Pending(ctx)
         self.link_handlers: LinkHandlers = {}
         self.routed_handlers: RoutedHandlers = {}
 
     def lost(self, link: LinkId) -> None:
-        """removeLinkTo(n): when T_u expires, the link's entries are unsubscribed."""
-        self.pending.defer(link, self._unsubscription_timer)  # [1], [3]
+        """removeLinkTo(n): unsubscribe the link's entries when T_u expires."""
+        self.pending.defer(link, self._config.unsubscription_timer)  # [1], [3]
 
     def gained(self, link: LinkId) -> None:
-        """addLinkTo(n): SUB(p) for every filter in the table, which holds nothing of lost links."""
+        """addLinkTo(n): send SUB(p) for every filter in the table, which excludes pending entries."""
         self._routing.add_link(link)  # [2]
 
     def replaced(self, reconfiguration_id: LinkId, lost: LinkId, new: LinkId, path: Path | None, role: str) -> None:
-        """This protocol does not look at how a lost and a new link belong together."""
+        """Do nothing: lost and new links are handled independently."""
 
     def abandoned(self, reconfiguration_id: LinkId) -> None:
-        """Nor at what the tree tries: the timer runs."""
+        """Do nothing: T_u keeps running."""

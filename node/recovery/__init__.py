@@ -1,17 +1,11 @@
-"""The interface of a recovery algorithm: it caches events, detects missing ones, and gets them from other nodes.
+"""Epidemic recovery: brokers cache events, detect missing ones, and fetch them from other caches by gossip.
 
-costa-epidemic-reliability, sections 4 and 5. There are four algorithms, each in one file with its pseudo-code from
-figures 2 and 3: push, subscriber_pull, publisher_pull, and combined (one of the two pulls in each round). They share
-these helpers: cache, lost, counters, covered, answers, interval, digest.
+Source: costa-epidemic-reliability, sections 4 and 5. The algorithms are `push`, `subscriber_pull`, `publisher_pull` and
+`combined`; `gossip` and `pull` hold their base classes. A *pattern* is the paper's term for a subscription filter, and
+is identified by its hash, `key`.
 
-**Interfaces.** Other parts call the Protocol `Recovery`. An algorithm calls only its `Context`, so it works with
-any core that provides them. It never sees a datagram, a link's channel or the radio. The radio, the simulator and the
-papers' overlay differ only in how they carry and lose these messages.
-
-**Event tags.** As in figure 3, a pull needs the publisher's sequence number for each pattern that an event matches.
-Publisher pull also needs the dispatchers that the event has visited. Both travel in TAGGED_EVENT, whose first fields
-are those of EVENT, so routing accepts either. With push or none, an event is a plain EVENT and costs nothing extra.
-Local clients always get plain EVENTs.
+Pull needs the publisher's sequence number for each pattern that an event matches, and publisher pull also needs the
+event's route. Both travel in TAGGED_EVENT, which extends EVENT. Push uses plain events, as do local clients.
 """
 
 from __future__ import annotations
@@ -28,13 +22,13 @@ from roamcast.node.wire.events import AnyEvent
 
 
 class Context(NamedTuple):
-    """The collaborators that recovery may call. It only reads the routing's table and memory of events."""
+    """The components that an algorithm may call. `table` and `seen` are read-only, and any message may get lost."""
 
     endpoint: LocalNode
-    channels: Channels  # gossip and counters, over tree links. May get lost
-    source_router: SourceRouting  # may get lost. A neighbor is a route of two
+    channels: Channels  # for gossip and counters
+    source_router: SourceRouting  # for requests and replies
     table: SubscriptionTable
-    seen: SeenEvents  # what came here over the tree, or began here
+    seen: SeenEvents  # events published here or received over the tree
     delivery: RecoveryDelivery
     tree_links: Callable[[], Collection[LinkId]] = tuple  # returns the open links; needed only with covering
 
@@ -44,26 +38,24 @@ class Recovery(Protocol):
     routed_handlers: RoutedHandlers
 
     def start(self) -> None:
-        """Called when the node starts; begins the gossip rounds."""
+        """Start the gossip rounds."""
 
     def process_event(
-        self, event: AnyEvent, arrival: LinkId | None, clients: list[str], published_at: float | None = None
+        self, event: AnyEvent, in_link: LinkId | None, clients: list[str], published_at: float | None = None
     ) -> tuple[AnyEvent, list[str]]:
-        """Called once per event, when it is published here (`arrival` is None) or first arrives over a tree link.
+        """Cache a new event, and return the event to forward and those of its `clients` that still need it.
 
-        `clients` are its local recipients; `published_at` is its publication time (s) if it arrives late. Returns the event to
-        forward instead (tagged at its source; elsewhere, with its route extended by one hop) and the clients to deliver
-        it to: none if it was already recovered.
+        `in_link` is None for a local publication. `published_at` (s) is given only for late events.
         """
 
     def link_subscribed(self, link: LinkId, key: bytes) -> None:
-        """The filter with this hash was added to the table for a tree link."""
+        """Note a new table entry for a tree link."""
 
-    def link_unsubscribed(self, wanted: Filter) -> None:
-        """This filter was removed from the table for a tree link; other entries for it may remain."""
+    def link_unsubscribed(self, pattern: Filter) -> None:
+        """Note that a tree link's entry was removed. Other entries for the pattern may remain."""
 
     def client_subscribed(self, key: bytes) -> None:
-        """The filter with this hash was added to the table for a local client."""
+        """Note a new table entry for a local client."""
 
     def client_unsubscribed(self, key: bytes) -> None:
-        """No local client subscribes to the filter with this hash any more."""
+        """Note that the pattern has lost its last local subscriber."""

@@ -1,58 +1,46 @@
-"""The event cache: what passed through this node and may be asked for, within bytes and for a time.
+"""The event cache, bounded in bytes and in time.
 
-costa-epidemic-reliability, section 4 (Cache) and section 5 (which events to discard). The policy: every event that
-passes is kept; when room is needed those go first for which this node is neither source nor subscriber, and among
-equals the oldest ("fifo") or any ("random", so that an event does not leave all caches at about the same time).
+Source: costa-epidemic-reliability, section 4 (Cache) and section 5 (eviction). Events in transit are evicted before
+those published or delivered here. Random eviction keeps an event from leaving all caches at the same time.
 
-An event is given out for `lifetime` from its publication, not from its arrival. Otherwise caches could renew it from
-each other for ever, if a forger keeps the nodes from remembering it.
+An event is served for `lifetime` from its publication, so that caches cannot renew it from each other forever.
 """
 
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from itertools import takewhile
 from random import Random
 from typing import NamedTuple
 
-from roamcast.node import wire
 from roamcast.node.filters import Filter
-from roamcast.node.types import Epoch, EventId, NodeId
+from roamcast.node.recovery.counters import EventTag, tags_of
+from roamcast.node.types import EventId
 from roamcast.node.util.containers import BoundedDict
-from roamcast.node.wire.events import AnyEvent, EventKey, id_of, key_of, size_of
+from roamcast.node.wire.events import AnyEvent, id_of, size_of
 
-SCANS = 1024  # filters whose events are remembered
-FOUND = 1 << 16  # events of all of them together; a member can have each filter match the whole cache
-
-Number = tuple[bytes, NodeId, Epoch, int]  # filter's hash, source, its epoch, number among its events for the filter
+MAX_SCANS = 1024  # patterns whose matches are memoized
+MAX_MATCHES = 1 << 16  # memoized matches of all patterns together
 
 
-def key_of_number(number: Number) -> EventKey:
-    """The salt of the filter's hash would not keep a tuple's hash from colliding."""
-    return number[0] + key_of(*number[1:])
-
-
-class Entry(NamedTuple):
+class _Entry(NamedTuple):
     event: AnyEvent
     size: int  # bytes
-    added: float  # s
-    serial: int
-    published_at: float  # s; published, about
+    added_at: float  # s
+    serial: int  # counts insertions
+    published_at: float  # s, estimated
 
 
 class Cache:
-    """Events by their id, and by the numbers that they carry."""
+    """Events by id, tag and pattern. `lifetime` is in seconds, and `eviction` is "fifo" or "random"."""
 
-    def __init__(self, most: int, lifetime: float, eviction: str, now: Callable[[], float], chance: Random) -> None:
-        """`most`: bytes; `lifetime`: s; `eviction`: "fifo" or "random"."""
-        self._most, self._lifetime = most, lifetime
-        self._now = now
-        self._entries: OrderedDict[EventKey, Entry] = OrderedDict()
-        self._numbered: dict[EventKey, EventKey] = {}
-        self._others = _Pool(eviction, chance)  # neither published nor subscribed here: they go first
-        self._ours = _Pool(eviction, chance)
-        self._scans: BoundedDict[bytes, tuple[int, dict[EventKey, EventId]]] = BoundedDict(SCANS)
+    def __init__(self, max_bytes: int, lifetime: float, eviction: str, now: Callable[[], float], rng: Random) -> None:
+        self.max_bytes, self._lifetime, self._now = max_bytes, lifetime, now
+        self._entries: OrderedDict[EventId, _Entry] = OrderedDict()  # oldest first
+        self._by_tag: dict[EventTag, EventId] = {}
+        self._transit, self._local = _EvictionPool(eviction, rng), _EvictionPool(eviction, rng)
+        self._scans: BoundedDict[bytes, tuple[int, list[EventId]]] = BoundedDict(MAX_SCANS)  # last serial, matches
         self._serial = 0
         self.bytes = 0
 
@@ -60,112 +48,88 @@ class Cache:
         self._expire()
         return len(self._entries)
 
-    def add(self, event: AnyEvent, ours: bool, published_at: float | None = None) -> None:
-        """Keep an event; `ours` when it was published here or a local client wants it. `published_at`: when it was published
-        (s), about; None: just now."""
-        name, size = key_of(*event[:3]), size_of(event)
-        if name in self._entries or size > self._most:
+    def add(self, event: AnyEvent, local: bool, published_at: float | None = None) -> None:
+        """Store an event, which is `local` if published or delivered here. `published_at` (s) defaults to now."""
+        event_id, size, now = id_of(event), size_of(event), self._now()
+        if event_id in self._entries or size > self.max_bytes:
             return
         self._expire()
-        while self.bytes + size > self._most:
-            if not ours and not self._others:
-                return  # it would be the first to go
-            self._drop((self._others or self._ours).victim())
+        while self.bytes + size > self.max_bytes:
+            if not local and not self._transit:
+                return
+            self._remove((self._transit or self._local).victim())
         self._serial += 1
-        now = self._now()
-        self._entries[name] = Entry(event, size, now, self._serial, now if published_at is None else published_at)
-        (self._ours if ours else self._others).add(name)
+        self._entries[event_id] = _Entry(event, size, now, self._serial, now if published_at is None else published_at)
+        (self._local if local else self._transit).add(event_id)
         self.bytes += size
-        for number in _numbers(event):
-            self._numbered[number] = name
+        for tag in tags_of(event):
+            self._by_tag[tag] = event_id
 
-    def get(self, name: EventId) -> AnyEvent | None:
+    def get(self, event_id: EventId | None) -> AnyEvent | None:
         self._expire()
-        return self._given(key_of(*name))
-
-    def _given(self, name: EventKey) -> AnyEvent | None:
-        entry = self._entries.get(name)
+        entry = None if event_id is None else self._entries.get(event_id)
         return None if entry is None or entry.published_at < self._now() - self._lifetime else entry.event
 
-    def published_at(self, name: EventId) -> float | None:
-        """When an event that is kept was published (s), about."""
-        entry = self._entries.get(key_of(*name))
-        return entry.published_at if entry is not None else None
+    def get_by_tag(self, tag: EventTag) -> AnyEvent | None:
+        return self.get(self._by_tag.get(tag))
 
-    def numbered(self, number: Number) -> AnyEvent | None:
-        """The event that carries this number."""
-        self._expire()
-        name = self._numbered.get(key_of_number(number))
-        return self._given(name) if name is not None else None
+    def published_at(self, event_id: EventId) -> float | None:
+        """Return the estimated publication time (s), or None if the event is not cached."""
+        entry = self._entries.get(event_id)
+        return None if entry is None else entry.published_at
 
-    def matching(self, wanted: Filter) -> list[EventId]:
-        """Of all events that match, the oldest first. Each event is held against each filter once only."""
+    def matching(self, pattern: Filter) -> list[EventId]:
+        """Return the ids of the matching events, oldest first. Only events added since the last call are tested."""
         self._expire()
-        before, found = self._scans.get(wanted.hash, (0, {}))
-        # an event that went and came again since then is among the fresh ones
-        found = {
-            name: one for name, one in found.items() if (kept := self._entries.get(name)) and kept.serial <= before
-        }
-        fresh = list(takewhile(lambda item: item[1].serial > before, reversed(self._entries.items())))
-        for name, entry in reversed(fresh):
-            if wanted.matches(entry.event.attributes):
-                found[name] = id_of(entry.event)
-        self._scans.put(wanted.hash, (self._serial, found))
-        excess = sum([len(one) for _, one in self._scans.values()]) - max(FOUND, len(found))
+        entries = self._entries
+        scanned, matches = self._scans.get(pattern.hash, (0, []))
+        matches = [event_id for event_id in matches if (entry := entries.get(event_id)) and entry.serial <= scanned]
+        added = list(takewhile(lambda item: item[1].serial > scanned, reversed(entries.items())))
+        matches += [event_id for event_id, new in reversed(added) if pattern.matches(new.event.attributes)]
+        self._scans.put(pattern.hash, (self._serial, matches))
+        excess = sum([len(ids) for _, ids in self._scans.values()]) - max(MAX_MATCHES, len(matches))
         while excess > 0:
             excess -= len(self._scans.popitem(last=False)[1][1])
-        oldest = self._now() - self._lifetime
-        return [one for name, one in found.items() if self._entries[name].published_at >= oldest]
+        cutoff = self._now() - self._lifetime
+        return [event_id for event_id in matches if entries[event_id].published_at >= cutoff]
 
     def _expire(self) -> None:
-        """Entries stand in the order in which they came."""
-        before = self._now() - self._lifetime
-        while self._entries:
-            name = next(iter(self._entries))
-            if self._entries[name].added >= before:
-                break
-            self._drop(name)
+        cutoff = self._now() - self._lifetime
+        while self._entries and self._entries[oldest := next(iter(self._entries))].added_at < cutoff:
+            self._remove(oldest)
 
-    def _drop(self, name: EventKey) -> None:
-        event = self._entries[name].event
-        self.bytes -= self._entries.pop(name).size
-        (self._ours if name in self._ours else self._others).remove(name)
-        for number in _numbers(event):
-            if self._numbered.get(number) == name:
-                del self._numbered[number]
+    def _remove(self, event_id: EventId) -> None:
+        entry = self._entries.pop(event_id)
+        self.bytes -= entry.size
+        (self._local if event_id in self._local else self._transit).remove(event_id)
+        for tag in tags_of(entry.event):
+            if self._by_tag.get(tag) == event_id:
+                del self._by_tag[tag]
 
 
-def _numbers(event: AnyEvent) -> Iterable[EventKey]:
-    if type(event) is not wire.TaggedEvent:
-        return ()
-    return [key_of_number((key, event.source, event.epoch, number)) for key, number in event.counters]
+class _EvictionPool:
+    """A set that finds its oldest or a random member in constant time."""
 
-
-class _Pool:
-    """Events that may make room, in the order in which they came, and drawn from in constant time."""
-
-    def __init__(self, eviction: str, chance: Random) -> None:
-        self._chance = chance if eviction == "random" else None
-        self._places: OrderedDict[EventKey, int] = OrderedDict()
-        self._list: list[EventKey] = []
+    def __init__(self, eviction: str, rng: Random) -> None:
+        self._rng = rng if eviction == "random" else None
+        self._indices: OrderedDict[EventId, int] = OrderedDict()
+        self._members: list[EventId] = []
 
     def __len__(self) -> int:
-        return len(self._list)
+        return len(self._members)
 
-    def __contains__(self, name: EventKey) -> bool:
-        return name in self._places
+    def __contains__(self, event_id: EventId) -> bool:
+        return event_id in self._indices
 
-    def add(self, name: EventKey) -> None:
-        self._places[name] = len(self._list)
-        self._list.append(name)
+    def add(self, event_id: EventId) -> None:
+        self._indices[event_id] = len(self._members)
+        self._members.append(event_id)
 
-    def victim(self) -> EventKey:
-        if self._chance is None:
-            return next(iter(self._places))
-        return self._list[self._chance.randrange(len(self._list))]
+    def victim(self) -> EventId:
+        return next(iter(self._indices)) if self._rng is None else self._members[self._rng.randrange(len(self))]
 
-    def remove(self, name: EventKey) -> None:
-        place, last = self._places.pop(name), self._list.pop()
-        if last != name:
-            self._list[place] = last
-            self._places[last] = place
+    def remove(self, event_id: EventId) -> None:
+        index, last = self._indices.pop(event_id), self._members.pop()
+        if last != event_id:
+            self._members[index] = last
+            self._indices[last] = index

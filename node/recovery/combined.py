@@ -1,7 +1,6 @@
-"""Combined pull: at each round one of the two pulls, by a given probability.
+"""Combined pull: each round uses subscriber pull with probability `gossip_subscribers`, else publisher pull.
 
-costa-epidemic-reliability, section 5 (subscriber-based and publisher-based pull are dual and complementary). Where the
-one drawn has nobody to ask (no other subscriber, no route), the other has its turn.
+Source: costa-epidemic-reliability, section 5. If the chosen algorithm has nobody to ask, the round uses the other.
 """
 
 from __future__ import annotations
@@ -13,6 +12,6 @@ from roamcast.node.recovery.subscriber_pull import SubscriberPull
 class Combined(SubscriberPull, PublisherPull):
     def start_round(self) -> bool:
         pulls = [SubscriberPull, PublisherPull]
-        if self._chance.random() >= self._config.gossip_subscribers:
+        if self._rng.random() >= self._config.gossip_subscribers:
             pulls.reverse()
         return any(pull.start_round(self) for pull in pulls)

@@ -1,12 +1,11 @@
-"""Counters per (source, epoch, filter hash): how a subscriber notices what it has not received.
+"""Sequence counters per pattern and publisher, whose gaps reveal lost events.
 
-costa-epidemic-reliability, section 4.2 (sequence numbers per source and pattern, attached at the source), and what the
-paper leaves open, as the design has it: at most 16 numbers an event; a subscriber's first number is its baseline; and
-a source goes on counting a filter that was withdrawn for as long as caches keep events, or what is
-published while the network is in two parts could not be missed in the other.
+Source: costa-epidemic-reliability, section 4.2. We add three rules:
 
-A counter begins at the source's count of its own events, of which each adds at most one to it. So a counter that was
-forgotten and begins again never goes back.
+- The first number that a subscriber sees is its baseline; earlier events are not losses.
+- A publisher counts a withdrawn pattern for one more cache lifetime, so that a partition leaves a gap.
+- Brokers announce their latest numbers (COUNTERS). In the paper, only the next event reveals a loss, which is slow for
+  rare events and never happens for the last one.
 """
 
 from __future__ import annotations
@@ -14,119 +13,190 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Callable, Mapping
 
+from roamcast.node import wire
+from roamcast.node.environment import Timer
 from roamcast.node.filters import Attributes, Filter
+from roamcast.node.recovery import Context
 from roamcast.node.routing.duplicates import STALE_AFTER
-from roamcast.node.types import Epoch, NodeId
+from roamcast.node.types import Epoch, LinkId, NodeId
 from roamcast.node.util.containers import BoundedDict
+from roamcast.node.wire.events import AnyEvent
 
-ATTACHED = 16  # numbers of one event (schema/messages.toml)
-COUNTED = 8192  # filters that a source counts
-WITHDRAWN = 1024  # of them withdrawn
-MAX_WITHDRAWN_BYTES = 131072  # encoded size of the withdrawn filters
-HEARD = 16384  # counters of all sources that are remembered
-GAP = 256  # numbers missed at once; more are not looked for
+MAX_TAGS = 16  # per event (schema/messages.toml)
+MAX_COUNTED = 8192  # patterns per publisher
+MAX_WITHDRAWN, MAX_WITHDRAWN_BYTES = 1024, 131072  # withdrawn patterns that are still counted
+MAX_COUNTERS = 16384  # per CounterTable
+MAX_GAP = 256  # only the last numbers of a longer gap count as losses
 
-Counter = tuple[bytes, NodeId, Epoch]  # filter's hash, source, its epoch
+ANNOUNCE_DELAY = 0.25  # gossip intervals
+MAX_UNSENT = 1 << 18  # counters on all links; beyond that, only the next event reveals a loss
+MESSAGE_PATTERNS, MESSAGE_SOURCES = 32, 64  # limits of COUNTERS (schema/messages.toml)
+MESSAGE_COUNTERS = 100  # at most three datagrams
+BATCH_MESSAGES = 8  # per link
+
+CounterId = tuple[bytes, NodeId, Epoch]  # pattern, publisher, epoch
+EventTag = tuple[bytes, NodeId, Epoch, int]  # a counter and its number for one event
 
 
-class Published:
-    """The source's side: how many of this node's events matched each filter that somebody else wants."""
+def tags_of(event: AnyEvent) -> list[EventTag]:
+    if type(event) is not wire.TaggedEvent:
+        return []
+    return [(key, event.source, event.epoch, number) for key, number in event.counters]
+
+
+class PublisherCounters:
+    """Numbers this node's events per pattern. A withdrawn pattern is counted for `lifetime` more seconds."""
 
     def __init__(self, lifetime: float, now: Callable[[], float]) -> None:
-        """`lifetime`: s that a withdrawn filter is counted."""
         self._lifetime, self._now = lifetime, now
-        self._numbers: BoundedDict[bytes, int] = BoundedDict(COUNTED)
-        self._withdrawn: OrderedDict[bytes, tuple[Filter, float]] = OrderedDict()  # the earliest first
+        self._numbers: BoundedDict[bytes, int] = BoundedDict(MAX_COUNTED)
+        self._withdrawn: OrderedDict[bytes, tuple[Filter, float]] = OrderedDict()  # with expiry time, earliest first
         self._withdrawn_bytes = 0
-        self._count = 0
+        self._last_sequence = 0
 
     def current(self, key: bytes) -> int:
-        """The number of the last event for this filter."""
-        number = self._numbers.get(key)
-        if number is None:
-            number = self._count
-            self._numbers.put(key, number)
-        return number
+        """Return the number of the pattern's last event."""
+        if key not in self._numbers:  # start at the count of all events, so an evicted counter never decreases
+            self._numbers.put(key, self._last_sequence)
+        return self._numbers[key]
 
-    def withdrawn(self, wanted: Filter) -> None:
-        """The filter has left the table, or a part of it."""
-        self._forget(wanted.hash)
-        while len(self._withdrawn) == WITHDRAWN or self._withdrawn_bytes + len(wanted.key) > MAX_WITHDRAWN_BYTES:
-            self._forget(next(iter(self._withdrawn)))
-        self._withdrawn[wanted.hash] = wanted, self._now() + self._lifetime
-        self._withdrawn_bytes += len(wanted.key)
+    def withdraw(self, pattern: Filter) -> None:
+        self._discard_withdrawn(pattern.hash)
+        while len(self._withdrawn) == MAX_WITHDRAWN or self._withdrawn_bytes + len(pattern.key) > MAX_WITHDRAWN_BYTES:
+            self._discard_withdrawn(next(iter(self._withdrawn)))
+        self._withdrawn[pattern.hash] = pattern, self._now() + self._lifetime
+        self._withdrawn_bytes += len(pattern.key)
 
-    def _forget(self, key: bytes) -> None:
+    def _discard_withdrawn(self, key: bytes) -> None:
         if key in self._withdrawn:
             self._withdrawn_bytes -= len(self._withdrawn.pop(key)[0].key)
 
-    def attach(self, sequence: int, attributes: Attributes, live: list[bytes]) -> tuple[tuple[bytes, int], ...]:
-        """Count an event; `live`: hashes of the filters that it matches and that are in the table. Of more than fit
-        some are counted, others with the next event."""
-        now = self._now()
-        while self._withdrawn and (key := next(iter(self._withdrawn))) and self._withdrawn[key][1] < now:
-            self._forget(key)
-        keys, known = list(live), set(live)
-        for key, (wanted, _) in self._withdrawn.items():
-            if key not in known and wanted.matches(attributes):
-                keys.append(key)
-        if len(keys) > ATTACHED:
-            start = sequence * ATTACHED % len(keys)
-            keys = (keys + keys)[start : start + ATTACHED]
-        counters = []
+    def count(self, sequence: int, attributes: Attributes, subscribed: list[bytes]) -> tuple[tuple[bytes, int], ...]:
+        """Count an event that matches the `subscribed` patterns, and return its (pattern, number) pairs."""
+        while self._withdrawn and self._withdrawn[oldest := next(iter(self._withdrawn))][1] < self._now():
+            self._discard_withdrawn(oldest)
+        keys, known = list(subscribed), set(subscribed)
+        keys += [key for key, (old, _) in self._withdrawn.items() if key not in known and old.matches(attributes)]
+        if len(keys) > MAX_TAGS:  # round robin
+            start = sequence * MAX_TAGS % len(keys)
+            keys = (keys + keys)[start : start + MAX_TAGS]
         for key in keys:
-            number = self.current(key) + 1
-            self._numbers.put(key, number)
-            counters.append((key, number))
-        self._count = sequence
-        return tuple(counters)
+            self._numbers.put(key, self.current(key) + 1)
+        self._last_sequence = sequence
+        return tuple([(key, self._numbers[key]) for key in keys])
 
 
-class Numbers:
-    """The highest number heard of each counter; what was not heard of for longest is forgotten."""
+class CounterTable:
+    """The highest known number of each counter, with least-recently-used eviction."""
 
-    def __init__(self, now: Callable[[], float] = float) -> None:
+    def __init__(self, now: Callable[[], float]) -> None:
         self._now = now
-        self._highest: OrderedDict[Counter, int] = OrderedDict()
-        self._of: dict[bytes, dict[Counter, None]] = {}  # by filter
-        self._since: dict[Counter, float] = {}  # s, when the highest was first heard
+        self._highest: OrderedDict[CounterId, int] = OrderedDict()
+        self._by_pattern: dict[bytes, dict[CounterId, None]] = {}
+        self._updated_at: dict[CounterId, float] = {}  # s
 
-    def get(self, counter: Counter) -> int | None:
+    def get(self, counter: CounterId) -> int | None:
         return self._highest.get(counter)
 
-    def of(self, key: bytes) -> Mapping[Counter, None]:
-        """A live view of the counters of a filter."""
-        return self._of.get(key, {})
+    def of_pattern(self, key: bytes) -> Mapping[CounterId, None]:
+        return self._by_pattern.get(key, {})
 
-    def heard(self, counter: Counter, number: int) -> range | None:
-        """Numbers skipped on the way to this one; empty for the first, which is the baseline; None for a number that
-        is not new. One that is far behind is new too: of the two the higher was forged, or the source forgot."""
+    def update(self, counter: CounterId, number: int) -> range | None:
+        """Store a new number and return the numbers that it skipped, or return None for an old number.
+
+        The first number is a baseline and skips none. So is one far below the highest, which was probably forged.
+        """
         highest = self._highest.pop(counter, None)
-        if highest is not None and highest - GAP < number <= highest:
+        if highest is not None and highest - MAX_GAP < number <= highest:
             self._highest[counter] = highest
             return None
-        self._highest[counter], self._since[counter] = number, self._now()
-        if highest is None:
-            self._of.setdefault(counter[0], {})[counter] = None
-            if len(self._highest) > HEARD:
-                self._forget(next(iter(self._highest)))
-        if highest is None or number <= highest:
-            return range(0)
-        return range(max(highest + 1, number - GAP), number)
+        self._highest[counter], self._updated_at[counter] = number, self._now()
+        if highest is not None:
+            return range(max(highest + 1, number - MAX_GAP), number)
+        self._by_pattern.setdefault(counter[0], {})[counter] = None
+        if len(self._highest) > MAX_COUNTERS:
+            self._remove(next(iter(self._highest)))
+        return range(0)
 
-    def refute(self, counter: Counter, number: int, published_at: float) -> None:
-        """An event with this number was published at `published_at` (s). Whoever named as high a one long before made it up."""
-        if 0 < number <= self._highest.get(counter, 0) and published_at - self._since[counter] >= STALE_AFTER:
+    def rewind_if_forged(self, counter: CounterId, number: int, published_at: float) -> None:
+        """Rewind a counter that reached an event's number long before the event was published (s)."""
+        if 0 < number <= self._highest.get(counter, 0) and published_at - self._updated_at[counter] >= STALE_AFTER:
             self._highest[counter] = number - 1
 
-    def forget(self, key: bytes) -> None:
-        """All counters of a filter."""
-        for counter in list(self.of(key)):
-            self._forget(counter)
+    def remove_pattern(self, key: bytes) -> None:
+        for counter in list(self.of_pattern(key)):
+            self._remove(counter)
 
-    def _forget(self, counter: Counter) -> None:
-        del self._highest[counter], self._since[counter]
-        own = self._of[counter[0]]
-        del own[counter]
-        if not own:
-            del self._of[counter[0]]
+    def _remove(self, counter: CounterId) -> None:
+        del self._highest[counter], self._updated_at[counter], self._by_pattern[counter[0]][counter]
+        if not self._by_pattern[counter[0]]:
+            del self._by_pattern[counter[0]]
+
+
+class CounterAnnouncer:
+    """Sends the `latest` numbers in batches. `links_for(key)` returns the links that subscribe to a pattern."""
+
+    def __init__(self, ctx: Context, links_for: Callable[[bytes], list[LinkId]], latest: CounterTable) -> None:
+        self._endpoint, self._env, self._channels = ctx.endpoint, ctx.endpoint.env, ctx.channels
+        self._links_for, self._latest = links_for, latest
+        self._unsent: dict[LinkId, dict[CounterId, None]] = {}
+        self._timer: Timer | None = None
+        self._send_at = 0.0
+
+    def announce_pattern(self, link: LinkId, key: bytes) -> None:
+        """Queue all counters of a pattern for a link that has just subscribed to it."""
+        if not self._is_full():
+            self._unsent.setdefault(link, {}).update(self._latest.of_pattern(key))
+            self._schedule(ANNOUNCE_DELAY)
+
+    def announce(self, counter: CounterId, in_link: LinkId | None, intervals: float = ANNOUNCE_DELAY) -> None:
+        """Send a counter to the subscribed links except `in_link`, within this many gossip intervals."""
+        if self._is_full():
+            return
+        for link in self._links_for(counter[0]):
+            if link != in_link:
+                self._unsent.setdefault(link, {})[counter] = None
+                self._schedule(intervals)
+
+    def _is_full(self) -> bool:
+        if full := sum(map(len, self._unsent.values())) >= MAX_UNSENT:
+            self._endpoint.limiter.limit_reached("pending_counters", MAX_UNSENT)
+        return full
+
+    def _schedule(self, intervals: float) -> None:
+        delay = intervals * self._endpoint.config.gossip_interval
+        if self._timer is not None:
+            if self._send_at <= self._env.now() + delay:
+                return
+            self._timer.cancel()
+        self._send_at = self._env.now() + delay
+        self._timer = self._env.call_later(delay, self._send_batch)
+
+    def _send_batch(self) -> None:
+        unsent, self._unsent, self._timer = self._unsent, {}, None
+        for link, counters in unsent.items():
+            subscribed = {key for key in {counter[0] for counter in counters} if link in self._links_for(key)}
+            remaining = [counter for counter in counters if counter[0] in subscribed]
+            for _ in range(BATCH_MESSAGES):
+                remaining = self._send_message(link, remaining)
+            if remaining:
+                self._unsent[link] = dict.fromkeys(remaining)
+        if self._unsent:
+            self._schedule(ANNOUNCE_DELAY)
+
+    def _send_message(self, link: LinkId, counters: list[CounterId]) -> list[CounterId]:
+        """Send the counters that fit one message, and return the rest."""
+        groups: dict[bytes, list[tuple[NodeId, Epoch, int]]] = {}
+        remaining, capacity = [], MESSAGE_COUNTERS
+        for counter in counters:
+            key, source, epoch = counter
+            if (number := self._latest.get(counter)) is None:
+                continue
+            if capacity and (len(groups[key]) < MESSAGE_SOURCES if key in groups else len(groups) < MESSAGE_PATTERNS):
+                groups.setdefault(key, []).append((source, epoch, number))
+                capacity -= 1
+            else:
+                remaining.append(counter)
+        if groups:
+            self._channels.send([link], wire.Counters(tuple((key, tuple(rows)) for key, rows in groups.items())))
+        return remaining

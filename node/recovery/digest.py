@@ -1,8 +1,7 @@
-"""Digests: identifiers of events in a gossip message, grouped by what they have in common, and bounded.
+"""Digests: the event identifiers in a gossip message.
 
-costa-epidemic-reliability, figures 2 and 3 (digest). An identifier is a tuple that ends with a number; those that agree
-in all the rest share an entry. A digest fits a datagram together with the longest route, whoever made it; one
-that names more is not of a node that plays by the rules, and is refused before it is looked through.
+Source: costa-epidemic-reliability, figures 2 and 3. An identifier is a tuple that ends with a sequence number.
+Identifiers with the same prefix form a group, `(*prefix, numbers)`. A digest fits a datagram with the longest route.
 """
 
 from __future__ import annotations
@@ -11,45 +10,43 @@ from collections.abc import Iterable, Iterator, Sequence
 from random import Random
 from typing import Any
 
-GROUPS = 40  # of one digest
-BYTES = 760  # of one digest at most
-GROUP, HASHED_GROUP = 16, 20  # bytes of a group's head at most: of a source and its epoch, and of a filter's hash
-NUMBER = 5  # bytes of a number at most
-MOST = BYTES // NUMBER  # identifiers in one digest
+MAX_GROUPS = 40
+MAX_BYTES = 760
+SOURCE_PREFIX_BYTES, HASH_PREFIX_BYTES, NUMBER_BYTES = 16, 20, 5  # largest encodings
+MAX_IDENTIFIERS = MAX_BYTES // NUMBER_BYTES
 
-Item = tuple[Any, ...]  # ends with a number
-Digest = tuple[Item, ...]  # each the head of some items and the tuple of their numbers
+Identifier = tuple[Any, ...]
+Digest = tuple[tuple[Any, ...], ...]
 
 
-def grouped(items: Iterable[Item]) -> Digest:
-    """The identifiers that fit, the first ones first."""
-    groups: dict[Item, list[int]] = {}
-    room = BYTES
-    for *head, number in items:
-        key = tuple(head)
-        if key not in groups and len(groups) == GROUPS:
-            continue
-        room -= NUMBER + (0 if key in groups else HASHED_GROUP if type(key[0]) is bytes else GROUP)
-        if room < 0:
+def pack(identifiers: Iterable[Identifier]) -> Digest:
+    """Return a digest of as many identifiers as fit, preferring the first."""
+    groups: dict[tuple[Any, ...], list[int]] = {}
+    size = 0
+    for identifier in identifiers:
+        prefix = identifier[:-1]
+        if prefix not in groups:
+            if len(groups) == MAX_GROUPS:
+                continue
+            size += HASH_PREFIX_BYTES if type(prefix[0]) is bytes else SOURCE_PREFIX_BYTES
+        size += NUMBER_BYTES
+        if size > MAX_BYTES:
             break
-        groups.setdefault(key, []).append(number)
-    return tuple((*key, tuple(numbers)) for key, numbers in groups.items())
+        groups.setdefault(prefix, []).append(identifier[-1])
+    return tuple((*prefix, tuple(numbers)) for prefix, numbers in groups.items())
 
 
-def items(digest: Digest) -> Iterator[Item]:
-    for *head, numbers in digest:
-        for number in numbers:
-            yield (*head, number)
+def unpack(digest: Digest) -> Iterator[Identifier]:
+    return ((*prefix, number) for *prefix, numbers in digest for number in numbers)
 
 
 def too_large(digest: Digest) -> bool:
-    return len(digest) > GROUPS or sum(len(entry[-1]) for entry in digest) > MOST
+    return len(digest) > MAX_GROUPS or sum(len(group[-1]) for group in digest) > MAX_IDENTIFIERS
 
 
-def chosen(found: Sequence[Item], chance: Random) -> Sequence[Item]:
-    """Of more than a digest holds: the newest for one half of it, any of the others for the rest. `found`: oldest
-    first."""
-    if len(found) <= MOST:
-        return found[::-1]
-    newest, others = found[-(MOST // 2) :], found[: -(MOST // 2)]
-    return [*newest[::-1], *chance.sample(others, min(MOST - len(newest), len(others)))]
+def select(oldest_first: Sequence[Identifier], rng: Random) -> Sequence[Identifier]:
+    """Return the identifiers newest first. If they exceed a digest, fill its second half with a random sample."""
+    if len(oldest_first) <= MAX_IDENTIFIERS:
+        return oldest_first[::-1]
+    half = MAX_IDENTIFIERS // 2
+    return [*reversed(oldest_first[-half:]), *rng.sample(oldest_first[:-half], MAX_IDENTIFIERS - half)]

@@ -1,189 +1,187 @@
-"""What the four algorithms share: rounds, the way of gossip over the tree, answers given and answers got.
+"""The base class of all recovery algorithms: gossip rounds, gossip routing and replies.
 
-costa-epidemic-reliability, section 4 (the common structure: startGossipRound by a timer, handleGossipMsg). Where the
-paper leaves it open: gossip goes "towards one or more subscribers" by one of the links that want its pattern, drawn at
-random, and each of the others with probability 1/2; it carries its route, so that answers find back and
-nothing goes in a circle; a round that has nothing to say sends nothing; an answer counts only if it was asked for.
+Source: costa-epidemic-reliability, section 4 (startGossipRound, handleGossipMsg). Our gossip records its route, which
+prevents loops and leads replies back. A round with an empty digest sends nothing, and unsolicited replies are dropped.
 """
 
 from __future__ import annotations
+
+from random import Random
 
 from roamcast.node import wire
 from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter, covers
 from roamcast.node.interfaces import LinkHandlers, RoutedHandlers
 from roamcast.node.recovery import Context
-from roamcast.node.recovery.answers import Answers
 from roamcast.node.recovery.cache import Cache
 from roamcast.node.recovery.digest import Digest, too_large
-from roamcast.node.recovery.interval import Interval
+from roamcast.node.recovery.lost import Loss
+from roamcast.node.recovery.replies import ReplyQueue
 from roamcast.node.routing.duplicates import RecoveredEvents, SeenEvents
 from roamcast.node.types import EventId, LinkId, NodeId, Route, is_valid_route_record
 from roamcast.node.util.ratelimit import Limit, Rate
 from roamcast.node.wire.events import AnyEvent, id_of, record_fields
 
-FARTHEST = 64  # ids in a route (schema/messages.toml)
-HANDLED = 256  # messages of one neighbor in a gossip interval; more are turned away
+MAX_ROUTE = 64  # node ids (schema/messages.toml)
+MAX_MESSAGES = 256  # per neighbor and gossip interval
+BACKOFF_FACTOR = 1.5  # per idle round
+MAX_BACKOFF = 16  # times the base interval
+JITTER = 0.1  # fraction of the interval
+
+
+class GossipInterval:
+    """The seconds between rounds. An adaptive interval grows while nothing is missing (section 5, after PlanetP)."""
+
+    def __init__(self, base: float, adaptive: bool, rng: Random) -> None:
+        self._base = self._current = base
+        self._adaptive, self._rng = adaptive, rng
+
+    def next_delay(self) -> float:
+        return self._current * self._rng.uniform(1 - JITTER, 1 + JITTER)
+
+    def back_off(self) -> None:
+        if self._adaptive:
+            self._current = min(self._current * BACKOFF_FACTOR, self._base * MAX_BACKOFF)
+
+    def reset(self) -> bool:
+        """Restore the base interval, and return whether the interval was longer."""
+        was_longer, self._current = self._current > self._base, self._base
+        return was_longer
 
 
 class Gossip:
-    """The common part; see node/recovery/__init__.py for what it offers and calls. An algorithm adds
-    `start_round() -> bool`, whether it sent anything, and `asked_for(event)`."""
+    """Implements `Recovery`. A subclass adds `start_round`, `_resolve_loss` and its message handlers."""
 
     def __init__(self, ctx: Context) -> None:
         self._endpoint, self._channels, self._source_router, self._table, self._seen, self._delivery, _ = ctx
-        self._local = self._endpoint.local.node
-        self._env, self._config = env, config = self._endpoint.env, self._endpoint.config
-        self._chance = env.random
+        self._env, self._config = env, config = ctx.endpoint.env, ctx.endpoint.config
+        self._local, self._rng = ctx.endpoint.local.node, env.random
         self.cache = Cache(config.cache_bytes, config.cache_lifetime, config.cache_eviction, env.now, env.random)
-        self._answers = Answers(self._endpoint, self._source_router)
-        # apart from what the tree brought: that must be passed on whatever was recovered
+        self._replies = ReplyQueue(ctx.endpoint, ctx.source_router)
+        # Separate from `seen`: a recovered event must still be forwarded when it arrives over the tree.
         self._recovered = SeenEvents(env.now, True) if config.signatures else RecoveredEvents(env.now)
-        self._interval = Interval(config.gossip_interval, config.gossip_adaptive, env.random)
+        self._interval = GossipInterval(config.gossip_interval, config.gossip_adaptive, env.random)
         self._timer: Timer | None = None
-        self._useful = False  # something was missing, here or elsewhere, since the last round
-        rate = Rate(burst=HANDLED, per_second=HANDLED / config.gossip_interval)
+        self._idle = True  # no event was missing, here or elsewhere, since the last round
+        rate = Rate(burst=MAX_MESSAGES, per_second=MAX_MESSAGES / config.gossip_interval)
         self._endpoint.limiter.configure("gossip_messages", Limit(per_neighbor=rate))
         self.link_handlers: LinkHandlers = {}
-        self.routed_handlers: RoutedHandlers = {wire.GossipAnswer: self._answered}
+        self.routed_handlers: RoutedHandlers = {wire.GossipAnswer: self._reply_received}
 
-    # ---- rounds ---------------------------------------------------------------------------------
+    def start_round(self) -> bool:
+        """startGossipRound: send one gossip message, or return False if there is none to send."""
+        raise NotImplementedError
+
+    def _resolve_loss(self, event: AnyEvent) -> Loss | None:
+        """Stop requesting an event. Return its loss, or None if the event was not requested."""
+        raise NotImplementedError
+
+    # ---- rounds ----
     def start(self) -> None:
         self._schedule_round()
 
     def _schedule_round(self) -> None:
-        self._timer = self._env.call_later(self._interval.draw(), self._round)
+        self._timer = self._env.call_later(self._interval.next_delay(), self._run_round)
 
-    def _round(self) -> None:
-        if not self._useful:
-            self._interval.idle()
-        self._useful = False
+    def _run_round(self) -> None:
+        if self._idle:
+            self._interval.back_off()
+        self._idle = True
         self.start_round()
         self._schedule_round()
 
-    def busy(self) -> None:
-        """There is something to recover: the next round is not farther than the shortest interval."""
-        self._useful = True
-        if self._interval.busy() and self._timer is not None:
+    def _reset_backoff(self) -> None:
+        self._idle = False
+        if self._interval.reset() and self._timer is not None:
             self._timer.cancel()
             self._schedule_round()
 
-    def start_round(self) -> bool:
-        raise NotImplementedError
-
-    # ---- what the routing tells; a pull has more to do in them -----------------------------------------
+    # ---- input from the routing ----
     def process_event(
-        self, event: AnyEvent, arrival: LinkId | None, clients: list[str], published_at: float | None = None
+        self, event: AnyEvent, in_link: LinkId | None, clients: list[str], published_at: float | None = None
     ) -> tuple[AnyEvent, list[str]]:
-        self.cache.add(event, arrival is None or bool(clients), published_at)
-        return event, self._not_recovered(event, arrival, clients, published_at)
+        self._store(event, in_link is None or bool(clients), published_at)
+        if clients and self._recovered.has(*event[:4], published_at):
+            self._env.record("duplicate", **record_fields(event), link=str(in_link))
+            return event, []
+        return event, clients
 
     def link_subscribed(self, link: LinkId, key: bytes) -> None: ...
-    def link_unsubscribed(self, wanted: Filter) -> None: ...
+    def link_unsubscribed(self, pattern: Filter) -> None: ...
     def client_subscribed(self, key: bytes) -> None: ...
     def client_unsubscribed(self, key: bytes) -> None: ...
 
-    def _not_recovered(
-        self, event: AnyEvent, arrival: LinkId | None, clients: list[str], published_at: float | None
-    ) -> list[str]:
-        """The clients, unless they have had this event from a cache."""
-        if clients and self._recovered.has(*event[:4], published_at):
-            self._env.record("duplicate", **record_fields(event), link=str(arrival))
-            return []
-        return clients
+    def _store(self, event: AnyEvent, local: bool, published_at: float | None) -> None:
+        self.cache.add(event._replace(route=()) if type(event) is wire.TaggedEvent else event, local, published_at)
 
-    # ---- the way of gossip -------------------------------------------------------------------------------
-    def subscribed(self, key: bytes) -> bool:
-        """Whether a local client wants this pattern (with covering: one that it covers, or that covers it)."""
-        return any(map(self._table.is_local, self._patterns(key)))
+    # ---- gossip routing ----
+    def _is_subscribed(self, key: bytes) -> bool:
+        return any(map(self._table.is_local, self._related_patterns(key)))
 
-    def towards(self, key: bytes, route: Route) -> list[LinkId]:
-        """One or more of the links that want the pattern, none of them to who is in the route; none if there are
-        none."""
-        hops = dict.fromkeys(hop for pattern in self._patterns(key) for hop in self._table.hops_of(pattern))
+    def _choose_links(self, key: bytes, route: Route) -> list[LinkId]:
+        """Return links "towards one or more subscribers": one at random, and each other with probability 1/2."""
+        hops = dict.fromkeys(hop for related in self._related_patterns(key) for hop in self._table.hops_of(related))
         links = [hop for hop in hops if type(hop) is LinkId and hop.other_end(self._local) not in route]
-        if not links or len(route) >= FARTHEST:
+        if not links or len(route) >= MAX_ROUTE:
             return []
-        first = links[int(self._chance.random() * len(links))]
-        return [link for link in links if link is first or self._chance.random() < 0.5]
+        first = links[int(self._rng.random() * len(links))]
+        return [link for link in links if link is first or self._rng.random() < 0.5]
 
-    def _filter_of(self, key: bytes) -> Filter | None:
+    def _pattern(self, key: bytes) -> Filter | None:
         return self._table.filter(key) if self._table.hops_of(key) else None
 
-    def _patterns(self, key: bytes) -> list[bytes]:
-        if self._config.forwarding == "covering" and (pattern := self._filter_of(key)) is not None:
-            # what a filter covers was not told where that filter was, so its events are to be had under its name
-            return [key, *(other.hash for other in self._related(pattern))]
-        return [key]
-
-    def _related(self, wanted: Filter) -> list[Filter]:
-        """Return the other filters of the table that cover `wanted` or are covered by it."""
+    def _related_patterns(self, key: bytes) -> list[bytes]:
+        """Return the pattern and, with covering, the wider and narrower ones, whose subscribers share its events."""
+        if self._config.forwarding != "covering" or (pattern := self._pattern(key)) is None:
+            return [key]
         index = self._table.cover
-        candidates = self._table.distinct() if index is None else index.wider(wanted)[0] + index.narrower(wanted)[0]
-        return [one for one in candidates if one.hash != wanted.hash and (covers(wanted, one) or covers(one, wanted))]
+        candidates = self._table.distinct() if index is None else index.wider(pattern)[0] + index.narrower(pattern)[0]
+        others = (other for other in candidates if other.hash != key)
+        return [key, *(other.hash for other in others if covers(pattern, other) or covers(other, pattern))]
 
-    def came_well(self, link: LinkId, route: Route, digest: Digest) -> bool:
-        """Whether gossip from this link may be listened to; what may not is counted."""
+    def _accept_gossip(self, link: LinkId, route: Route, digest: Digest) -> bool:
         if not is_valid_route_record(route, self._local, link.other_end(self._local)):
             self._endpoint.dropped("bad_route")
             return False
-        return self.in_bounds(route[-1], digest)
+        return self._accept(route[-1], digest)
 
-    def in_bounds(self, sender: NodeId, digest: Digest) -> bool:
-        """Whether a digest from this neighbor is looked through."""
-        if not self.may_ask(sender):
+    def _accept(self, neighbor: NodeId, digest: Digest = ()) -> bool:
+        """Return whether a message is within the limits, and count it as dropped otherwise."""
+        if not self._endpoint.limiter.allow("gossip_messages", neighbor):
+            self._endpoint.dropped("flooded")
             return False
         if too_large(digest):
             self._endpoint.dropped("digest")
             return False
         return True
 
-    def may_ask(self, sender: NodeId) -> bool:
-        """Whether this neighbor has sent no more than is handled."""
-        allowed = self._endpoint.limiter.allow("gossip_messages", sender)
-        if not allowed:
-            self._endpoint.dropped("flooded")
-        return allowed
-
-    # ---- answers ---------------------------------------------------------------------------------------
-    def has_received(self, name: EventId, published_at: float | None = None) -> bool:
-        """isReceived of figure 2. `published_at`: when it was published (s); if unknown, as early as caches go back."""
+    # ---- replies ----
+    def has_received(self, event_id: EventId, published_at: float | None = None) -> bool:
+        """isReceived of figure 2. `published_at` (s) defaults to one cache lifetime ago."""
         published_at = self._env.now() - self._config.cache_lifetime if published_at is None else published_at
-        cached = self.cache.published_at(name) is not None  # forged numbers can push each other out of the other two
-        return cached or self._seen.contains(*name, published_at) or self._recovered.contains(*name)
+        cached = self.cache.published_at(event_id) is not None  # forged ids can displace it from the duplicate filters
+        return cached or self._seen.contains(*event_id, published_at) or self._recovered.contains(*event_id)
 
-    def answer(self, route: Route, event: AnyEvent) -> None:
-        """Send a cached event along a route, this node's id first."""
-        self.busy()
+    def _reply(self, route: Route, event: AnyEvent) -> None:
+        self._reset_backoff()
         published_at = self.cache.published_at(id_of(event))
-        self._answers.put(route, event, self._env.now() if published_at is None else published_at)
+        self._replies.put(route, event, self._env.now() if published_at is None else published_at)
 
-    def asked_for(self, event: AnyEvent) -> tuple[float, int] | None:
-        """Since when an event was missed and how many rounds asked for it; None if none did."""
-        raise NotImplementedError
-
-    def _answered(self, route: Route, message: wire.GossipAnswer) -> None:
+    def _reply_received(self, route: Route, message: wire.GossipAnswer) -> None:
         event = message.event
         if not isinstance(event, (wire.Event, wire.TaggedEvent)):
             self._endpoint.dropped("misplaced")
             return
-        asked = self.asked_for(event)
+        loss = self._resolve_loss(event)
         published_at = self._env.now() - message.age / 1000
         if self.has_received(id_of(event), published_at):
             self._endpoint.dropped("late")
-        elif asked is None:
+        elif loss is None:
             self._endpoint.dropped("unasked")
         else:
             self._recovered.add_if_new(*event[:4], published_at)
-            hops = min(event.hop_count + len(route) - 1, 255)
-            event = event._replace(hop_count=hops)  # also for whoever recovers it from here
-            self.cache.add(event._replace(route=()) if type(event) is wire.TaggedEvent else event, True, published_at)
-            since, rounds = asked
-            self._env.record(
-                "event_recovered",
-                **record_fields(event),
-                giver=route[0],
-                rounds=rounds,
-                seconds=round(self._env.now() - since, 6),
-            )
+            event = event._replace(hop_count=min(event.hop_count + len(route) - 1, 255))
+            self._store(event, True, published_at)
+            fields, seconds = record_fields(event), round(self._env.now() - loss.detected_at, 6)
+            self._env.record("event_recovered", **fields, giver=route[0], rounds=loss.rounds, seconds=seconds)
             self._delivery.deliver_recovered(event, published_at)

@@ -1,106 +1,75 @@
-"""The Lost buffer: events that a local client should have had and that did not come.
+"""The lost buffer: the tags of the events that local clients have missed.
 
-costa-epidemic-reliability, section 4.2 and figure 3 (LostBuffer). An entry is what is known of such an event: a filter,
-the source with its epoch, and the number among the source's events for that filter. It leaves when the event comes,
-by whatever way, or when patience ends. Bounded: the oldest entry makes room.
+Source: costa-epidemic-reliability, section 4.2 and figure 3 (LostBuffer).
 """
 
 from __future__ import annotations
 
-from collections import OrderedDict
+import math
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 
-from roamcast.node.recovery.cache import Number, key_of_number
+from roamcast.node.recovery.counters import EventTag
 from roamcast.node.types import Epoch, NodeId
-from roamcast.node.wire.events import EventKey
+from roamcast.node.util.containers import BoundedDict
 
-MOST = 4096  # entries
+MAX_LOSSES = 4096
 
 
+@dataclass(slots=True)
 class Loss:
-    """Since when an event is missed, in s, and how many rounds have asked for it."""
+    """The state of one missing event."""
 
-    __slots__ = ("number", "rounds", "since")
-
-    def __init__(self, number: Number, since: float) -> None:
-        self.number = number
-        self.since = since
-        self.rounds = 0
+    detected_at: float  # s
+    rounds: int = 0  # gossip messages that named the event
+    requested_at: float = -math.inf  # s; push only
 
 
-class Lost:
-    def __init__(self, patience: float, now: Callable[[], float]) -> None:
-        """`patience`: s that an entry is kept."""
-        self._patience, self._now = patience, now
-        # oldest first. A plain dict that loses its first entries is slow to find the next one
-        self._entries: OrderedDict[EventKey, Loss] = OrderedDict()
-        self._of: dict[bytes, dict[EventKey, Loss]] = {}  # the same by filter
-        self.given_up = 0
+class LostBuffer:
+    """Losses, oldest first. An entry stays until its event arrives, `timeout` seconds pass, or it is evicted."""
+
+    def __init__(self, timeout: float, now: Callable[[], float]) -> None:
+        self._timeout, self._now = timeout, now
+        self._losses: BoundedDict[EventTag, Loss] = BoundedDict(MAX_LOSSES)
 
     def __len__(self) -> int:
         self._expire()
-        return len(self._entries)
+        return len(self._losses)
 
-    def __contains__(self, number: Number) -> bool:
-        return key_of_number(number) in self._entries
+    def add(self, tag: EventTag) -> None:
+        self._expire()
+        if tag not in self._losses:
+            self._losses.put(tag, Loss(self._now()))
 
-    def add(self, number: Number) -> None:
-        self._expire()  # one whose patience has ended is a new loss when it is noticed again
-        if (key := key_of_number(number)) not in self._entries:
-            if len(self._entries) >= MOST:
-                self._give_up(next(iter(self._entries)))
-            self._entries[key] = self._of.setdefault(number[0], {})[key] = Loss(number, self._now())
-
-    def found(self, numbers: Iterable[Number]) -> tuple[float, int] | None:
-        """The event with these numbers is here: since when it was missed and how many rounds asked for it; None
-        if it was not missed."""
-        gone = [self._take(key) for key in map(key_of_number, numbers) if key in self._entries]
-        if not gone:
-            return None
-        return min(loss.since for loss in gone), max(loss.rounds for loss in gone)
+    def resolve(self, tags: Iterable[EventTag]) -> Loss | None:
+        """Remove the tags of a received event. Return their combined loss, or None if the event was not missing."""
+        if losses := [self._losses.pop(tag) for tag in tags if tag in self._losses]:
+            return Loss(min(loss.detected_at for loss in losses), max(loss.rounds for loss in losses))
+        return None
 
     def patterns(self) -> list[bytes]:
-        """Hashes of filters with lost events, each once."""
         self._expire()
-        return list(dict.fromkeys(loss.number[0] for loss in self._entries.values()))
+        return list(dict.fromkeys(tag[0] for tag in self._losses))
 
     def publishers(self) -> list[tuple[NodeId, Epoch]]:
-        """Sources of lost events, each once."""
         self._expire()
-        return list(dict.fromkeys(loss.number[1:3] for loss in self._entries.values()))
+        return list(dict.fromkeys(tag[1:3] for tag in self._losses))
 
-    def of_pattern(self, key: bytes) -> list[Number]:
-        return [loss.number for loss in self._of.get(key, {}).values()]
+    def of_pattern(self, key: bytes) -> list[EventTag]:
+        return [tag for tag in self._losses if tag[0] == key]
 
-    def of_publisher(self, source: NodeId, epoch: Epoch) -> list[Number]:
-        return [loss.number for loss in self._entries.values() if loss.number[1:3] == (source, epoch)]
+    def of_publisher(self, source: NodeId, epoch: Epoch) -> list[EventTag]:
+        return [tag for tag in self._losses if tag[1:3] == (source, epoch)]
 
-    def asked(self, numbers: Iterable[Number]) -> None:
-        """A gossip round asks for these."""
-        for number in numbers:
-            self._entries[key_of_number(number)].rounds += 1
+    def count_round(self, requested: Iterable[EventTag]) -> None:
+        for tag in requested:
+            self._losses[tag].rounds += 1
 
-    def forget(self, key: bytes) -> None:
-        """Nobody wants this filter any more."""
-        for number in self.of_pattern(key):
-            self._take(key_of_number(number))
+    def remove_pattern(self, key: bytes) -> None:
+        for tag in self.of_pattern(key):
+            del self._losses[tag]
 
     def _expire(self) -> None:
-        before = self._now() - self._patience
-        while self._entries:
-            key = next(iter(self._entries))
-            if self._entries[key].since >= before:
-                break
-            self._give_up(key)
-
-    def _give_up(self, key: EventKey) -> None:
-        self._take(key)
-        self.given_up += 1
-
-    def _take(self, key: EventKey) -> Loss:
-        loss = self._entries.pop(key)
-        own = self._of[loss.number[0]]
-        del own[key]
-        if not own:
-            del self._of[loss.number[0]]
-        return loss
+        cutoff = self._now() - self._timeout
+        while self._losses and next(iter(self._losses.values())).detected_at < cutoff:
+            self._losses.popitem(last=False)

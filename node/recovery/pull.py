@@ -1,8 +1,7 @@
-"""What the pulls share: events tagged at their source, losses noticed by the tags, the buffer of what is lost.
+"""The base class of the pull algorithms: event tagging and loss detection.
 
-costa-epidemic-reliability, section 4.2. A loss is noticed when a number is higher than the one expected: in an
-event that came, or in a neighbor's advertisement. It is asked for from the next gossip round on, with what else was
-lost meanwhile (the paper's footnote 6).
+Source: costa-epidemic-reliability, section 4.2. A gap in a counter, seen in an event or in COUNTERS, adds entries to
+the lost buffer. The next gossip round requests them together (the paper's footnote 6).
 """
 
 from __future__ import annotations
@@ -10,31 +9,28 @@ from __future__ import annotations
 from roamcast.node import wire
 from roamcast.node.filters import Filter
 from roamcast.node.recovery import Context
-from roamcast.node.recovery.adverts import Adverts
-from roamcast.node.recovery.cache import Number
-from roamcast.node.recovery.counters import Counter, Numbers, Published
+from roamcast.node.recovery.counters import CounterAnnouncer, CounterId, CounterTable, PublisherCounters, tags_of
 from roamcast.node.recovery.covered import CoveredPatterns
-from roamcast.node.recovery.gossip import FARTHEST, Gossip
-from roamcast.node.recovery.lost import Lost
-from roamcast.node.types import LinkId, is_valid_route_record
+from roamcast.node.recovery.gossip import MAX_ROUTE, Gossip
+from roamcast.node.recovery.lost import Loss, LostBuffer
+from roamcast.node.types import LinkId, Route, is_valid_route_record
 from roamcast.node.wire.events import AnyEvent
 
-NOTICED = 1024  # losses in one input, and those of one counter more
+MAX_LOSS_BURST = 1024  # losses detected at one instant; later numbers reveal the remaining gaps
 
 
 class Pull(Gossip):
-    routes = False  # whether events record the brokers that they meet
+    records_routes = False  # whether events record the brokers that they visit
 
     def __init__(self, ctx: Context) -> None:
         super().__init__(ctx)
-        config, now = self._config, self._env.now
-        self.lost = Lost(config.lost_patience, now)
-        self._published = Published(config.cache_lifetime, now)
-        self._latest = Numbers(now)  # of whatever passes here
-        self._expected = Numbers(now)  # of what local clients want
-        self._noticed, self._noticed_at = 0, 0.0
-        self._covered = CoveredPatterns(ctx, self._covered_pattern_added, self.link_unsubscribed)
-        self._adverts = Adverts(self._endpoint, self._channels, self._covered.links_for, self._latest)
+        self.lost = LostBuffer(self._config.lost_patience, self._env.now)
+        self._published = PublisherCounters(self._config.cache_lifetime, self._env.now)
+        self._latest = CounterTable(self._env.now)  # all patterns, for announcements
+        self._expected = CounterTable(self._env.now)  # local patterns, for loss detection
+        self._burst_size, self._burst_at = 0, 0.0
+        self._covered = CoveredPatterns(ctx, self._covered_pattern_added, self._published.withdraw)
+        self._announcer = CounterAnnouncer(ctx, self._covered.links_for, self._latest)
         self.link_handlers |= {wire.Counters: self._counters_received}
         self.link_handlers |= self._covered.link_handlers
 
@@ -42,142 +38,122 @@ class Pull(Gossip):
         super().start()
         self._covered.start()
 
-    def _filter_of(self, key: bytes) -> Filter | None:
+    def _pattern(self, key: bytes) -> Filter | None:
         pattern = self._covered.get(key)
-        return super()._filter_of(key) if pattern is None else pattern
+        return super()._pattern(key) if pattern is None else pattern
 
-    # ---- events on their way -----------------------------------------------------------------------
+    # ---- events ----
     def process_event(
-        self, event: AnyEvent, arrival: LinkId | None, clients: list[str], published_at: float | None = None
+        self, event: AnyEvent, in_link: LinkId | None, clients: list[str], published_at: float | None = None
     ) -> tuple[AnyEvent, list[str]]:
-        if (
-            arrival is None and event.source == self._local
-        ):  # a device's are not counted: its next broker would start anew
-            event = self._tagged(event)
+        # A roaming device's events stay untagged, because its next broker could not continue the counters.
+        if in_link is None and event.source == self._local:
+            event = self._tag(event)
         elif type(event) is wire.TaggedEvent:
-            # An event can outlive the link that brought it, during a planned exchange.
-            event = event._replace(route=()) if arrival is None else self._met(event, arrival)
-            for numbers in (self._latest, self._expected):
-                for key, number in event.counters:
-                    numbers.refute(
-                        (key, event.source, event.epoch),
-                        number,
-                        self._env.now() if published_at is None else published_at,
-                    )
-            self._take(event, arrival)
-        self.cache.add(
-            event._replace(route=()) if type(event) is wire.TaggedEvent else event,
-            arrival is None or bool(clients),
-            published_at,
-        )
-        return event, self._not_recovered(event, arrival, clients, published_at)
+            if event.route:
+                event = event._replace(route=self._extend_route(event, in_link))
+            time = self._env.now() if published_at is None else published_at
+            for key, number in event.counters:
+                for counters in (self._latest, self._expected):
+                    counters.rewind_if_forged((key, event.source, event.epoch), number, time)
+            self.lost.resolve(tags_of(event))
+            self._update_counters(event, in_link)
+        return super().process_event(event, in_link, clients, published_at)
 
-    def _tagged(self, event: AnyEvent) -> wire.TaggedEvent:
-        """An event of this node with the numbers that others will miss it by."""
-        table = self._table
-        matching = table.matching(event.attributes)
-        live = [key for key in matching if any(type(hop) is LinkId for hop in table.hops_of(key))]
-        live = sorted(self._covered.matching(event.attributes).union(live))
-        counters = self._published.attach(event.sequence, event.attributes, live)
+    def _tag(self, event: AnyEvent) -> wire.TaggedEvent:
+        """Return the event with a sequence number for each matching pattern of a remote subscriber."""
+        matching = self._table.matching(event.attributes)
+        remote = [key for key in matching if any(type(hop) is LinkId for hop in self._table.hops_of(key))]
+        patterns = sorted(self._covered.matching(event.attributes).union(remote))
+        counters = self._published.count(event.sequence, event.attributes, patterns)
         for key, number in counters:
-            self._heard((key, event.source, event.epoch), number, None)
-        return wire.TaggedEvent(*event[:7], counters, (self._local,) if self.routes else (), event.signature)
+            self._update_latest((key, event.source, event.epoch), number, None)
+        return wire.TaggedEvent(*event[:7], counters, (self._local,) if self.records_routes else (), event.signature)
 
-    def _met(self, event: wire.TaggedEvent, arrival: LinkId) -> wire.TaggedEvent:
-        """The event with this broker on its route; with none if that is not the way it can have come."""
-        route = event.route
-        if not route:
-            return event
-        if route[0] != event.source or not is_valid_route_record(route, self._local, arrival.other_end(self._local)):
+    def _extend_route(self, event: wire.TaggedEvent, in_link: LinkId | None) -> Route:
+        """Return the event's route including this broker, or an empty route if it is invalid or too long."""
+        if in_link is None:  # a planned exchange has removed the link
+            return ()
+        route, sender = (*event.route, self._local), in_link.other_end(self._local)
+        if route[0] != event.source or not is_valid_route_record(event.route, self._local, sender):
             self._endpoint.dropped("bad_route")
-            return event._replace(route=())
-        if len(route) < FARTHEST:
-            self.learned(event.source, route)
-        return event._replace(route=(*route, self._local) if len(route) < FARTHEST else ())
+        elif len(route) <= MAX_ROUTE:
+            self._learn_route(route)
+            return route
+        return ()
 
-    def learned(self, source: int, route: tuple[int, ...]) -> None:
-        """The way that an event of this source came, up to the neighbor that sent it."""
+    def _learn_route(self, route: Route) -> None:
+        """Note a route from a publisher to this broker."""
 
-    def _take(self, event: wire.TaggedEvent, arrival: LinkId | None) -> None:
-        """Note the numbers of an event that is here now."""
-        self.lost.found(_numbers(event))
+    # ---- loss detection ----
+    def _update_counters(self, event: wire.TaggedEvent, in_link: LinkId | None) -> None:
         for key, number in event.counters:
             counter = key, event.source, event.epoch
-            self._heard(counter, number, arrival)
-            self._notice(counter, number, number)
+            self._update_latest(counter, number, in_link)
+            self._detect_losses(counter, number, received=True)
 
-    # ---- losses ------------------------------------------------------------------------------------
-    def _heard(self, counter: Counter, number: int, arrival: LinkId | None) -> None:
-        """Over links that retransmit, the event itself tells its number to all who want it."""
-        if self._latest.heard(counter, number) is not None and not self._config.retransmission:
-            self._adverts.grown(counter, arrival, soon=False)
+    def _update_latest(self, counter: CounterId, number: int, in_link: LinkId | None) -> None:
+        # With retransmission, the event itself is certain to carry the number to the subscribed links.
+        if self._latest.update(counter, number) is not None and not self._config.retransmission:
+            self._announcer.announce(counter, in_link, intervals=1.0)
 
     def _counters_received(self, link: LinkId, message: wire.Counters) -> None:
-        if not self.may_ask(link.other_end(self._local)):
+        if not self._accept(link.other_end(self._local)):
             return
         for key, rows in message.latest:
             for source, epoch, number in rows:
                 counter = key, source, epoch
-                if source == self._local or self._latest.heard(counter, number) is None:
-                    continue
-                self._adverts.grown(counter, link, soon=True)
-                self._notice(counter, number, number + 1)
+                if source != self._local and self._latest.update(counter, number) is not None:
+                    self._announcer.announce(counter, link)
+                    self._detect_losses(counter, number, received=False)
 
-    def _notice(self, counter: Counter, number: int, end: int) -> None:
-        """A number of a counter is known: what a local client wants of it and did not get, below `end`, is lost."""
-        if (now := self._env.now()) != self._noticed_at:
-            self._noticed, self._noticed_at = 0, now
-        if self._noticed >= NOTICED or not self._table.is_local(counter[0]):  # what comes next shows the rest
+    def _detect_losses(self, counter: CounterId, number: int, received: bool) -> None:
+        """Add the gap before `number` to the lost buffer, and `number` itself unless its event was `received`."""
+        if (now := self._env.now()) != self._burst_at:
+            self._burst_size, self._burst_at = 0, now
+        if self._burst_size >= MAX_LOSS_BURST or not self._table.is_local(counter[0]):
             return
-        known = self._expected.get(counter) is not None
-        skipped = self._expected.heard(counter, number)
-        if not known or skipped is None:
-            return  # the baseline; nothing new
-        missed = (*skipped, *range(number, end))
-        for one in missed:
-            self.lost.add((*counter, one))
-        if missed:
-            self.busy()
-        self._noticed += len(missed)
+        is_baseline = self._expected.get(counter) is None
+        gap = self._expected.update(counter, number)
+        if is_baseline or gap is None:
+            return
+        for missing in gap if received else (*gap, number):
+            self.lost.add((*counter, missing))
+            self._burst_size += 1
+            self._reset_backoff()
 
-    # ---- what the routing tells -----------------------------------------------------------------------
+    def _resolve_loss(self, event: AnyEvent) -> Loss | None:
+        if type(event) is not wire.TaggedEvent or (loss := self.lost.resolve(tags_of(event))) is None:
+            return None
+        self._update_counters(event, None)
+        self._reset_backoff()
+        return loss
+
+    # ---- subscriptions ----
     def link_subscribed(self, link: LinkId, key: bytes) -> None:
         self._covered.entry_added(key)
         for pattern in (key, *self._covered.covered_by(key)):
-            self._send_counters(link, pattern)
+            self._send_baseline(link, pattern)
+
+    def link_unsubscribed(self, pattern: Filter) -> None:
+        self._published.withdraw(pattern)
 
     def client_subscribed(self, key: bytes) -> None:
         """Take the numbers known here as the baseline, because no neighbor will repeat them."""
         self._covered.entry_added(key)
-        for counter in self._latest.of(key):
+        for counter in self._latest.of_pattern(key):
             if self._expected.get(counter) is None:
-                self._expected.heard(counter, self._latest.get(counter) or 0)
+                self._expected.update(counter, self._latest.get(counter) or 0)
+
+    def client_unsubscribed(self, key: bytes) -> None:
+        self._expected.remove_pattern(key)
+        self.lost.remove_pattern(key)
 
     def _covered_pattern_added(self, key: bytes) -> None:
         for link in self._covered.links_for(key):
-            self._send_counters(link, key)
+            self._send_baseline(link, key)
 
-    def _send_counters(self, link: LinkId, key: bytes) -> None:
-        """Where this node's own counter stands is told with the others': the baseline of a new subscriber."""
-        self._latest.heard((key, *self._endpoint.local), self._published.current(key))
-        self._adverts.told(link, key)
-
-    def link_unsubscribed(self, wanted: Filter) -> None:
-        self._published.withdrawn(wanted)
-
-    def client_unsubscribed(self, key: bytes) -> None:
-        self._expected.forget(key)
-        self.lost.forget(key)
-
-    def asked_for(self, event: AnyEvent) -> tuple[float, int] | None:
-        if type(event) is not wire.TaggedEvent:
-            return None
-        found = self.lost.found(_numbers(event))
-        if found is not None:
-            self._take(event, None)
-            self.busy()
-        return found
-
-
-def _numbers(event: wire.TaggedEvent) -> list[Number]:
-    return [(key, event.source, event.epoch, number) for key, number in event.counters]
+    def _send_baseline(self, link: LinkId, key: bytes) -> None:
+        """Announce all counters of a pattern, including this node's own."""
+        self._latest.update((key, *self._endpoint.local), self._published.current(key))
+        self._announcer.announce_pattern(link, key)

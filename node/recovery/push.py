@@ -1,103 +1,75 @@
-"""Push: proactive gossip with positive digests.
+"""Push: proactive gossip with positive digests. Brokers announce their cached events, and subscribers request them.
 
-costa-epidemic-reliability, section 4.1 and figure 2. Nothing is noticed and nothing is tagged: who has events tells
-their identifiers, and who lacks them asks. The names of the figure's actions are in the comments.
+Source: costa-epidemic-reliability, section 4.1 and figure 2.
 """
 
 from __future__ import annotations
 
-import math
-from collections import OrderedDict
-
 from roamcast.node import wire
 from roamcast.node.recovery import Context
-from roamcast.node.recovery.digest import chosen, grouped, items
+from roamcast.node.recovery.digest import Digest, pack, select, unpack
 from roamcast.node.recovery.gossip import Gossip
+from roamcast.node.recovery.lost import MAX_LOSSES, Loss
 from roamcast.node.types import EventId, LinkId, Route
+from roamcast.node.util.containers import BoundedDict
 from roamcast.node.wire.events import AnyEvent, id_of
 
-DRAWS = 8  # patterns tried in a round until one has cached events and a subscriber elsewhere
-REMEMBERED = 4096  # events asked for
-ARRIVING = 10.0  # s between two requests for one event while long answers arrive
-
-
-class Missed:
-    """An event that gossip has named and that is not here."""
-
-    __slots__ = ("asked_at", "named", "since")
-
-    def __init__(self, since: float, asked_at: float) -> None:
-        self.since = since
-        self.named = 0  # gossip messages that named it
-        self.asked_at = asked_at
+MAX_DRAWS = 8  # patterns tried per round, until one has cached events and a remote subscriber
+FRAGMENTED_REPLY_TIMEOUT = 10.0  # s
 
 
 class Push(Gossip):
     def __init__(self, ctx: Context) -> None:
         super().__init__(ctx)
-        # Those asked for lately last. By the id's text, whose hash is salted: a member can give all tuples one hash.
-        self._missed: OrderedDict[str, Missed] = OrderedDict()
+        self._requested: BoundedDict[EventId, Loss] = BoundedDict(MAX_LOSSES)
         self.link_handlers |= {wire.PushGossip: self._gossip_received}
         self.routed_handlers |= {wire.GossipRequest: self._request_received}
 
     def start_round(self) -> bool:
-        # startGossipRound: a pattern from the whole table, not only of local clients
-        table = self._table
-        patterns = list(table)
-        for key, wanted in self._chance.sample(patterns, min(DRAWS, len(patterns))):
-            links = self.towards(key, (self._local,))
-            found = self.cache.matching(wanted) if links else []
-            if found:
-                digest = grouped(chosen(found, self._chance))
-                self._channels.send(links, wire.PushGossip((self._local,), key, digest))
+        """startGossipRound: announce the cached events of a random pattern, local or not."""
+        patterns = list(self._table)
+        for key, pattern in self._rng.sample(patterns, min(MAX_DRAWS, len(patterns))):
+            links = self._choose_links(key, (self._local,))
+            if links and (cached := self.cache.matching(pattern)):
+                self._channels.send(links, wire.PushGossip((self._local,), key, pack(select(cached, self._rng))))
                 return True
         return False
 
     def _gossip_received(self, link: LinkId, message: wire.PushGossip) -> None:
-        # handleGossipMsg
-        if not self.came_well(link, message.route, message.digest):
+        """handleGossipMsg"""
+        if not self._accept_gossip(link, message.route, message.digest):
             return
-        if self.subscribed(message.pattern):
-            missing = [name for name in map(EventId._make, items(message.digest)) if not self.has_received(name)]
-            wanted = self._to_ask(missing)
-            if wanted:
-                back = (self._local, *message.route[::-1])
-                self._source_router.send(back, wire.GossipRequest(grouped(wanted)))
-        if self._chance.random() < self._config.gossip_forward:
-            links = self.towards(message.pattern, (*message.route, self._local))
-            if links:
-                self._channels.send(links, message._replace(route=(*message.route, self._local)))
+        route = (*message.route, self._local)
+        if self._is_subscribed(message.pattern):
+            self._request_missing(route[::-1], message.digest)
+        if self._rng.random() < self._config.gossip_forward and (links := self._choose_links(message.pattern, route)):
+            self._channels.send(links, message._replace(route=route))
 
     def _request_received(self, route: Route, message: wire.GossipRequest) -> None:
-        # handleReqMsg
-        if not self.in_bounds(route[-2], message.digest):
-            return
-        for name in map(EventId._make, items(message.digest)):
-            event = self.cache.get(name)
-            if event is not None:
-                self.answer(route[::-1], event)
+        """handleReqMsg"""
+        if self._accept(route[-2], message.digest):
+            for event_id in map(EventId._make, unpack(message.digest)):
+                if event := self.cache.get(event_id):
+                    self._reply(route[::-1], event)
 
-    def _to_ask(self, missing: list[EventId]) -> list[EventId]:
-        """Those that no other gossiper is being asked for; an answer takes less than half an interval. Long ones
-        take more, and each further gossiper would send them all once more, so their parts put off asking again."""
-        now, pause = self._env.now(), self._config.gossip_interval / 2
-        again = max(pause, ARRIVING) if now - self._source_router.last_fragment_at < pause else pause
-        wanted = []
-        for name in missing:
-            missed = self._missed.get(key := str(name))
-            if missed is None:
-                missed = self._missed[key] = Missed(now, -math.inf)
-            missed.named += 1
-            if now - missed.asked_at >= again:
-                missed.asked_at = now
-                self._missed.move_to_end(key)  # those not asked for lately make room
-                wanted.append(name)
-        while len(self._missed) > REMEMBERED:
-            self._missed.popitem(last=False)
-        return wanted
+    def _request_missing(self, route: Route, digest: Digest) -> None:
+        """Request the digest's missing events, except those for which another request is outstanding."""
+        now, timeout = self._env.now(), self._config.gossip_interval / 2
+        if now - self._source_router.last_fragment_at < timeout:  # large replies are still arriving
+            timeout = max(timeout, FRAGMENTED_REPLY_TIMEOUT)
+        due: dict[EventId, Loss] = {}
+        for event_id in map(EventId._make, unpack(digest)):
+            if not self.has_received(event_id):
+                loss = self._requested.get(event_id) or Loss(now)
+                loss.rounds += 1
+                if now - loss.requested_at >= timeout:
+                    due[event_id] = loss
+        for event_id, loss in due.items():
+            loss.requested_at = now
+            self._requested.put(event_id, loss)
+        if due:
+            self._source_router.send(route, wire.GossipRequest(pack(due)))
 
-    def asked_for(self, event: AnyEvent) -> tuple[float, int] | None:
-        missed = self._missed.pop(str(id_of(event)), None)
-        if missed is None or self._env.now() - missed.asked_at > self._config.lost_patience:
-            return None
-        return missed.since, missed.named
+    def _resolve_loss(self, event: AnyEvent) -> Loss | None:
+        loss = self._requested.pop(id_of(event), None)
+        return loss if loss and self._env.now() - loss.requested_at <= self._config.lost_patience else None

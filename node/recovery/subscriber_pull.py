@@ -1,14 +1,14 @@
-"""Subscriber pull: reactive gossip with negative digests, steered towards subscribers of the pattern.
+"""Subscriber pull: reactive gossip with negative digests, routed towards other subscribers of the pattern.
 
-costa-epidemic-reliability, section 4.2 and figure 3, left. What a broker answers it takes out of the digest before it
-passes the gossip on; the figure passes it on whole, and every cache on the way would send the same event.
+Source: costa-epidemic-reliability, section 4.2 and figure 3, left. Unlike the figure, a broker removes the events that
+it has sent from the digest. Otherwise every cache on the route would send them again.
 """
 
 from __future__ import annotations
 
 from roamcast.node import wire
 from roamcast.node.recovery import Context
-from roamcast.node.recovery.digest import grouped, items
+from roamcast.node.recovery.digest import pack, unpack
 from roamcast.node.recovery.pull import Pull
 from roamcast.node.types import LinkId
 
@@ -19,33 +19,27 @@ class SubscriberPull(Pull):
         self.link_handlers |= {wire.SubscriberPull: self._gossip_received}
 
     def start_round(self) -> bool:
-        # startGossipRound: a pattern of a local client, of those with lost events
-        for key in self._chance.sample(patterns := self.lost.patterns(), len(patterns)):
-            links = self.towards(key, (self._local,))
-            if links:
-                numbers = self.lost.of_pattern(key)
-                digest = grouped(number[1:] for number in reversed(numbers))
-                self.lost.asked((key, *item) for item in items(digest))
+        """startGossipRound: request the lost events of a random local pattern."""
+        for key in self._rng.sample(patterns := self.lost.patterns(), len(patterns)):
+            if links := self._choose_links(key, (self._local,)):
+                digest = pack(tag[1:] for tag in reversed(self.lost.of_pattern(key)))
+                self.lost.count_round((key, *identifier) for identifier in unpack(digest))
                 self._channels.send(links, wire.SubscriberPull((self._local,), key, digest))
                 return True
         return False
 
     def _gossip_received(self, link: LinkId, message: wire.SubscriberPull) -> None:
-        # handleGossipMsg
-        route, key = message.route, message.pattern
-        if not self.came_well(link, route, message.lost):
+        """handleGossipMsg: a subscriber forwards with probability P_forward, and any other broker always."""
+        if not self._accept_gossip(link, message.route, message.lost):
             return
-        left = []
-        for source, epoch, number in items(message.lost):
-            event = self.cache.numbered((key, source, epoch, number))
-            if event is not None:
-                self.answer((self._local, *route[::-1]), event)
+        route, key = (*message.route, self._local), message.pattern
+        remaining = []
+        for identifier in unpack(message.lost):
+            if event := self.cache.get_by_tag((key, *identifier)):
+                self._reply(route[::-1], event)
             else:
-                left.append((source, epoch, number))
-        if not left:
+                remaining.append(identifier)
+        if not remaining or (self._is_subscribed(key) and self._rng.random() >= self._config.gossip_forward):
             return
-        # a broker on the way passes it on always, a subscriber with probability P_forward
-        if not self.subscribed(key) or self._chance.random() < self._config.gossip_forward:
-            links = self.towards(key, (*route, self._local))
-            if links:
-                self._channels.send(links, wire.SubscriberPull((*route, self._local), key, grouped(left)))
+        if links := self._choose_links(key, route):
+            self._channels.send(links, wire.SubscriberPull(route, key, pack(remaining)))
