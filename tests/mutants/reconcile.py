@@ -2,409 +2,100 @@
 
 from __future__ import annotations
 
-from tests.mutants import Mutant
+from tests.mutants import listed
 
 
-def _in(file: str, name: str, old: str, new: str, does: str, equivalent: str = "") -> Mutant:
-    return Mutant(name, f"node/reconcile/{file}.py", old, new, does, equivalent)
+def _swap(fault: str, first: str, second: str, indent: int = 8) -> tuple[str, str, str]:
+    """Return a mutant that swaps two adjacent statements."""
+    separator = "\n" + " " * indent
+    return fault, first + separator + second, second + separator + first
 
 
-MUTANTS = [
-    # ---- FLUSH
-    _in(
-        "notified",
-        "flush first",
-        "self._routing.add_link(link)  # [2]\n        self.flush.send(link, replacement)  # [3]",
-        "self.flush.send(link, replacement)\n        self._routing.add_link(link)",
-        "FLUSH goes ahead of the new link's subscriptions and fences nothing",
-    ),
-    _in(
-        "new_end",
-        "flush before release",
-        "self._routing.release(link, still=tagged)  # [4]\n        self._flush.send(link, waiting.replacement)  # [5]",
-        "self._flush.send(link, waiting.replacement)\n        self._routing.release(link, still=tagged)",
-        "likewise in informed link activation",
-    ),
-    _in(
-        "flush",
-        "flush back to its sender",
-        "if link != arrival and link not in ridden]",
-        "if link not in ridden]",
-        "FLUSH returns to where it came from",
-    ),
-    _in(
-        "flush",
-        "flush on a link that it rode",
-        "if link != arrival and link not in ridden]",
-        "if link != arrival]",
-        "FLUSH is sent again where it went on the back of a SUB",
-    ),
-    _in(
-        "flush",
-        "flush more than once",
-        "return self._flushed.add_if_new(reconfiguration_id)",
-        "return True",
-        "each FLUSH is passed on, though one was here before",
-    ),
-    _in(
-        "flush",
-        "flush confined backward",
-        "2 * here - path.index(came)",
-        "path.index(came)",
-        "FLUSH along the path finds no next broker and goes everywhere",
-    ),
-    _in(
-        "flush",
-        "flush goes on at the old end",
-        "return  # an old end: this was the way",
-        "confined = links; onward = here",
-        "an old end passes FLUSH on beyond the path",
-    ),
-    _in(
-        "flush",
-        "repeated rider dropped",
-        "if not self.add_if_new(reconfiguration_id):\n            self._routing.handle_sub(link, message.filters, message.since)",
-        "if not self.add_if_new(reconfiguration_id):",
-        "the subscriptions on which a second FLUSH rides are lost",
-    ),
-    _in(
-        "flush",
-        "no arrival of a rider",
-        "self._routing.end_piggyback())  # [4]\n        self._arrived(reconfiguration_id)  # [5]",
-        "self._routing.end_piggyback())",
-        "an old end does not notice a FLUSH that rides",
-    ),
-    _in(
-        "flush",
-        "process, then spread",
-        "self.spread(reconfiguration_id, message.path, link)  # [4]\n            self._arrived(reconfiguration_id)",
-        "self._arrived(reconfiguration_id)\n            self.spread(reconfiguration_id, message.path, link)",
-        "unsubscriptions go ahead of the FLUSH that lets them go",
-    ),
-    *[
-        _in(
-            file,
-            f"flush before the loss, {file}",
-            "if link in self.flush:  # this end",
-            "if False:  #",
-            "a FLUSH that came before this end noticed the loss is forgotten",
-        )
-        for file in ("notified", "informed", "path")
+def _flush_mutants(protocol: str) -> list[tuple[str, str, str]]:
+    return [
+        (f"{protocol}: a FLUSH before the loss is ignored", "if link in self.flush.seen:", "if False:"),
+        (f"{protocol}: an abandoned link waits for T_u", 'self.pending.process(reconfiguration_id, "abandoned")', "pass"),
+    ]
+
+
+_FILES = {  # file -> (fault, old text, new text)
+    "strawman": [("the strawman never unsubscribes", "remove_link(link)", "remove_link(link, keep=True)")],
+    "timed": [
+        ("timed announces nothing", "add_link(link)", "add_link(link, [key for key, _ in self._routing.table])"),
+        ("T_u is zero", "self._config.unsubscription_timer", "0.0"),
     ],
-    # ---- what waits
-    _in(
-        "pending",
-        "restart from now",
-        "left = lost.since + wait - self._env.now()",
-        "left = wait",
-        "T_u is counted anew after a refused path",
-    ),
-    _in(
-        "pending",
-        "a leaf defers",
-        "keep=leaf_too or not leaf",
-        "keep=True",
-        "a leaf waits, and unsubscribes over its next link",
-    ),
-    _in(
-        "pending",
-        "a leaf of two",
-        "leaf = all(other == link for other in self._routing.links)",
-        "leaf = len(self._routing.links) <= 2",
-        "who has one more neighbor counts as a leaf",
-    ),
-    _in(
-        "pending",
-        "never processed",
-        "self._routing.withdraw_deferred(reconfiguration_id)  # [3]",
-        "pass",
-        "the entries of a lost link are never withdrawn",
-    ),
-    _in(
-        "pending",
-        "t_u left running",
-        'lost.timer.cancel()\n        self._env.record("unsubscriptions_processed"',
-        'self._env.record("unsubscriptions_processed"',
-        "the timer runs on behind FLUSH",
-        "it finds nothing that waits: a lost link is lost once",
-    ),
-    _in(
-        "pending",
-        "one more waits",
-        "if len(self._lost) >= MAX_PENDING:",
-        "if len(self._lost) > MAX_PENDING:",
-        "the bound is off by one",
-    ),
-    _in(
-        "strawman",
-        "strawman keeps",
-        "self._routing.remove_link(link)  # [1]",
-        "self._routing.remove_link(link, keep=True)",
-        "what a lost link wanted is never withdrawn",
-    ),
-    _in(
-        "timed",
-        "timed tells nothing",
-        "self._routing.add_link(link)  # [2]",
-        "self._routing.add_link(link, [key for key, _ in self._routing.table])",
-        "a new link is told nothing",
-    ),
-    _in(
-        "timed",
-        "t_u of nothing",
-        "self.pending.defer(link, self._unsubscription_timer)",
-        "self.pending.defer(link, 0.0)",
-        "T_u expires at once, as in the strawman",
-    ),
-    *[
-        _in(
-            file,
-            f"abandoned, {file}",
-            'self.pending.process(reconfiguration_id, "abandoned")',
-            "pass",
-            "an end that gives up waits for T_u all the same",
-        )
-        for file in ("notified", "informed", "path")
+    "notified": [
+        *_flush_mutants("notified"),
+        _swap("FLUSH precedes SUB", "self._routing.add_link(link)  # [2]", "self.flush.send(link, replacement)  # [3]"),
     ],
-    # ---- ACTIVATE
-    _in(
-        "old_end",
-        "P is all that was kept",
-        " if not self._routing.is_needed(reconfiguration_id, wanted.hash)]",
-        "]",
-        "what others want too is held back until T_s",
-    ),
-    _in(
-        "old_end",
-        "nothing overtaken",
-        "self._overtaken.pop(reconfiguration_id, None) or self.only(reconfiguration_id)",
-        "self.only(reconfiguration_id)",
-        "P is empty where FLUSH or T_u came before the tree's notice",
-    ),
-    _in(
-        "old_end",
-        "ACTIVATE to the other side",
-        "path[: turn + 1] if me == path[0]",
-        "path[:turn + 2] if me == path[0]",
-        "an old end tells the new end beyond the new link",
-    ),
-    _in(
-        "informed",
-        "a shared end tells all",
-        'self.new_end.activate(link, self.old_end.only(reconfiguration_id), "shared")',
-        'self.new_end.activate(link, (), "shared")',
-        "an end of both links holds nothing back",
-        "its table has lost the lost link's entries already, so nothing of P that others do not want is left there",
-    ),
-    _in(
-        "informed",
-        "no ear for an early ACTIVATE",
-        "self.new_end.listen(reconfiguration_id)",
-        "pass",
-        "an ACTIVATE that came before the link is not heard",
-    ),
-    _in(
-        "informed",
-        "local filters wait",
-        "self._config.activate_wait, REMOTE_FILTERS)",
-        "self._config.activate_wait)",
-        "a new link is not told of the own clients' filters before ACTIVATE",
-    ),
-    _in(
-        "informed",
-        "no path waits",
-        'self.new_end.activate(link, (), "no_path")',
-        "pass",
-        "where no path is known the link waits for an ACTIVATE that cannot come",
-    ),
-    _in(
-        "new_end",
-        "local filters tagged",
-        " and not self._table.is_local(key)]",
-        "]",
-        "filters of local clients are held back, too",
-        "the routing holds back no filter of a local client",
-    ),
-    _in(
-        "new_end",
-        "unwanted tagged",
-        "if self._routing.is_needed(link, key) and not",
-        "if not",
-        "what nobody wants is held back, and told late to whoever wants it anew",
-    ),
-    _in(
-        "new_end",
-        "T_s does nothing",
-        'self._env.record("subscriptions_released", link=str(link))\n        self._routing.release(link)',
-        'self._env.record("subscriptions_released", link=str(link))',
-        "tagged filters are never told",
-    ),
-    _in(
-        "new_end",
-        "T_s of a lost link",
-        "if tagged is not None:\n            tagged.cancel()",
-        "if False:\n            pass",
-        "T_s runs on when its link is lost",
-    ),
-    _in(
-        "new_end",
-        "no end of the wait",
-        'self._env.call_later(wait, lambda: self.activate(link, (), "timeout"))',
-        "self._env.call_later(wait, lambda: None)",
-        "a link waits for ACTIVATE for ever",
-    ),
-    _in(
-        "new_end",
-        "ACTIVATE of strangers",
-        "route[0] not in reconfiguration_id[:2] or not",
-        "not",
-        "who is no end of the lost link may say P",
-    ),
-    _in(
-        "new_end",
-        "a part beyond the last",
-        " or not message.index < message.count:",
-        ":",
-        "a part with a number too high counts",
-    ),
-    _in(
-        "words",
-        "one part too few",
-        "if len(word) < message.count:",
-        "if len(word) < message.count - 1:",
-        "a link is activated before all of P is here",
-    ),
-    # ---- the reservation
-    _in(
-        "reservation",
-        "busy takes part",
-        'elif self._routing.reconfiguring:\n            self._channels.send([link], wire.Reserved(reconfiguration_id, "busy"))',
-        'elif False:\n            self._channels.send([link], wire.Reserved(reconfiguration_id, "busy"))',
-        "a broker takes part in two reconfigurations at once",
-    ),
-    _in(
-        "reservation",
-        "reserved before the loss",
-        "elif reconfiguration_id not in self._routing.links:",
-        "else:",
-        "the far old end answers before it has noticed the loss",
-    ),
-    _in(
-        "reservation",
-        "no answer after the loss",
-        'self.back(course, wire.Reserved(course.reconfiguration_id, ""))  # it had waited',
-        "pass  #",
-        "a far old end that notices late never answers",
-    ),
-    _in("reservation", "broken alone", "if onward:", "if False:", "who gives a path up does not tell the others"),
-    _in(
-        "reservation",
-        "the last link is no part",
-        "if course is not None and link in (course.prev, course.next):\n            self._break",
-        "if course is not None and link == course.prev:\n            self._break",
-        "the loss of the next link does not break a path",
-    ),
-    _in(
-        "reservation",
-        "no resume",
-        "self._new_end.resume(course.new)",
-        "pass",
-        "a link that a path left untold waits far too long",
-    ),
-    _in(
-        "reservation",
-        "over the lost link",
-        " and link != course.reconfiguration_id), None",
-        "), None",
-        "RESERVE may take the lost link itself, where its loss is not known yet",
-        "the near old end knows the loss, or nothing would be replaced, and no broker beside it is an end of the "
-        "lost link",
-    ),
-    # ---- REC
-    _in(
-        "path",
-        "no snapshots after a break",
-        "self._routing.send_snapshot(link)\n",
-        "pass\n",
-        "links of a broken path are not compared",
-    ),
-    _in(
-        "path",
-        "REC astray without snapshot",
-        "self._routing.send_snapshot(link, asked=True)",
-        "pass",
-        "a path given up here does not get its sender's table compared",
-    ),
-    _in(
-        "path",
-        "REC astray forgets",
-        "self._routing.remove_entries(link, message.remove)",
-        "pass",
-        "Pdel of a path given up here does not count",
-    ),
-    _in(
-        "path",
-        "P'del by UNSUB",
-        "withdrawn = routing.take_withdrawals(onward, MAX_REMOVE)",
-        "pass",
-        "what REC carries goes by UNSUB instead",
-    ),
-    _in(
-        "path",
-        "Pdel ignored",
-        "routing.remove_entries(prev, remove)  # subTab[n] - Pdel",
-        "pass",
-        "what the previous broker withdraws by REC stays",
-    ),
-    _in(
-        "path",
-        "RECACK after REC",
-        "self._channels.send([link], wire.RecAck(course.reconfiguration_id))  # [1c]\n            self._rec_on_head(course, "
-        "message.add, message.remove)",
-        "self._rec_on_head(course, message.add, message.remove)\n            self._channels.send([link], "
-        "wire.RecAck(course.reconfiguration_id))",
-        "RECACK follows the corrections, which are then ignored",
-    ),
-    _in(
-        "path",
-        "refusal forgotten",
-        "if self._refusals.pop(reconfiguration_id, None) == path:",
-        "if False:",
-        "PATH_REFUSED that overtook the tree's notice is lost",
-    ),
-    _in(
-        "path",
-        "the far old end is not told",
-        "self._source_router.send(path, wire.PathRefused(reconfiguration_id))",
-        "pass",
-        "after a refusal the far old end waits for REC",
-    ),
-    _in(
-        "path",
-        "no step 8",
-        "self.new_end.tell_all(course.new)\n        self.reservation.leave(course)",
-        "self.reservation.leave(course)",
-        "the far new end tells the new link nothing",
-    ),
-    _in(
-        "path",
-        "no step 4",
-        "self._routing.prune(course.new)\n        self._routing.flush()",
-        "pass",
-        "the far new end does not unsubscribe what nobody there wants of Padd",
-    ),
-    _in(
-        "path",
-        "too large for a REC",
-        "elif _is_large(filters, self._config.forwarding):",
-        "elif False:",
-        "more filters than a REC carries",
-    ),
-    _in(
-        "path",
-        "the wait goes on",
-        "self.pending.restart(reconfiguration_id, self._config.unsubscription_timer)\n        if new in",
-        "if new in",
-        "after a refusal unsubscriptions wait for as long as for REC",
-    ),
-]
+    "informed": [
+        *_flush_mutants("informed"),
+        ("a shared end holds nothing back", "self.old_end.exclusive_filters(lost)", "()"),
+        ("an early ACTIVATE is ignored", "self.new_end.activate_if_informed(lost)", "pass"),
+        ("local filters wait for ACTIVATE", "activate_wait, REMOTE_FILTERS)", "activate_wait)"),
+        ("a link without a path waits for ACTIVATE", 'self.new_end.activate(link, (), "no_path")', "pass"),
+    ],
+    "flush": [
+        ("FLUSH returns to its sender", "link != in_link and ", ""),
+        ("a piggybacked FLUSH is sent again", " and link not in piggybacked", ""),
+        ("no FLUSH is remembered", "SeenSet(MAX_SEEN)", "SeenSet(0)"),
+        ("FLUSH follows the path backwards", "2 * index - path.index(previous)", "path.index(previous)"),
+        ("FLUSH continues past the old end", "return  # this is an old end", "next_index = index"),
+        ("a SUB with a repeated FLUSH is lost", "self._routing.handle_sub(", "is_new and self._routing.handle_sub("),
+        ("a piggybacked FLUSH has no effect", "end_piggyback())\n            self._on_flush(lost)", "end_piggyback())"),
+        _swap("UNSUB precedes FLUSH", "self.forward(lost, message.path, link)", "self._on_flush(lost)", 12),
+    ],
+    "pending": [
+        ("T_u restarts from now", "entry.lost_at + delay - self._env.now()", "delay"),
+        ("a leaf defers", "keep=even_at_leaf or not is_leaf", "keep=True"),
+        ("two links make a leaf", "all(link == lost for link in self._routing.links)", "len(self._routing.links) <= 2"),
+        ("pending entries are never withdrawn", "self._routing.withdraw_deferred(lost)", "pass"),
+        ("T_u is not cancelled", "entry.timer.cancel()\n            self._env.record", "self._env.record"),
+        ("the limit is off by one", ">= MAX_RECONFIGURATIONS", "> MAX_RECONFIGURATIONS"),
+    ],
+    "activation": [
+        _swap("FLUSH precedes step 4", "self._routing.release(link, tagged)  # [4]", "self._flush.send(link, waiting.replacement)  # [5]"),
+        ("P includes filters with other subscribers", " if not self._routing.is_needed(lost, key)", ""),
+        ("P is empty after an early FLUSH", "self._saved.pop(lost, None) or ", ""),
+        ("ACTIVATE goes to the other side", "path[: head_end + 1]", "path[: head_end + 2]"),
+        ("local filters are tagged", " and not self._table.is_local(key)", ""),
+        ("filters without subscribers are tagged", "self._routing.is_needed(link, key) and ", ""),
+        ("tagged filters are never announced", "self._routing.release(link)  # [7]", "pass"),
+        ("T_s outlives its link", ".pop(link).cancel()", ".pop(link)"),
+        ("a link waits for ACTIVATE forever", 'self.activate(link, (), "timeout")', "None"),
+        ("any broker may send ACTIVATE", "route[0] not in (lost.low, lost.high) or ", ""),
+        ("any fragment index is accepted", " or message.index >= message.count", ""),
+        ("the last fragment is not awaited", "len(self.fragments) >=", "len(self.fragments) + 1 >="),
+    ],
+    "reservation": [
+        ("reservations overlap", "elif self._routing.reconfiguring:", "elif False:"),
+        ("RESERVED precedes the loss", "elif lost not in self._routing.links:", "else:"),
+        ("a postponed RESERVED is never sent", "self._reply(state, GRANTED)  # postponed", "pass  #"),
+        ("BROKEN is not sent", "self._channels.send(out_links,", "(out_links,"),
+        ("losing the next link breaks no path", "state.next):\n            self._break", "):\n            self._break"),
+        ("the timeout for ACTIVATE is not restarted", "self._new_end.restart_timer(state.new)", "pass"),
+        ("RESERVE may take the lost link", " if link != state.lost", ""),
+    ],
+    "path": [
+        *_flush_mutants("path"),
+        ("no snapshots follow a broken path", "self._routing.send_snapshot(link)\n", "pass\n"),
+        ("no snapshot follows an unexpected REC", "self._routing.send_snapshot(link, asked=True)", "pass"),
+        ("Pdel of an unexpected REC is ignored", "self._routing.remove_entries(link, message.remove)", "pass"),
+        ("P'del is sent as UNSUB", "routing.take_withdrawals(out_link, MAX_REMOVE)", "()"),
+        ("Pdel is ignored", "routing.remove_entries(in_link, remove)", "pass"),
+        _swap("RECACK follows the corrections", "self._channels.send([link], wire.RecAck(state.lost))  # [1c]", "self._rec_on_head(state, message.add, message.remove)", 12),
+        ("an early PATH_REFUSED is ignored", "self._refusals.pop(reconfiguration_id, None) == path", "False"),
+        ("PATH_REFUSED is not sent", "self._source_router.send(path, wire.PathRefused(lost))", "pass"),
+        ("step 8 is skipped", "self.new_end.announce_all(state.new)  # [8]", "pass"),
+        ("step 4 is skipped", "self._routing.prune(state.new)  # [4]\n            self._routing.flush()", "pass"),
+        ("Padd may have any size", "not self._fits_rec(self._routing.deferred_filters(lost))", "False"),
+        ("the fallback does not restore T_u", "self.pending.restart(lost, self._config.unsubscription_timer)", "pass"),
+    ],
+}
+_EQUIVALENT = {
+    "T_u is not cancelled": "the timer finds no entry, because a link is lost only once",
+    "a shared end holds nothing back": "the lost link's entries have left its table, so no filter of P is needed",
+    "local filters are tagged": "the routing never holds back a tagged filter of a local client",
+    "RESERVE may take the lost link": "only the initiator could use that link, and it has already detected the loss",
+}
+MUTANTS = [mutant._replace(equivalent=_EQUIVALENT.get(mutant.name, "")) for mutant in listed(_FILES, "node/reconcile/")]
