@@ -103,7 +103,7 @@ SEALED = (
     "tests/node/support/histories.py",
     "tests/node/reconcile/test_mutations.py",
     "tests/node/reconcile/test_oracle.py",
-    "tests/node/test_reconcile*.py",
+    "tests/node/reconcile/test_protocols.py",
 )
 ACYCLIC = ("cli", "emulation", "mobility", "topologies")
 

@@ -14,8 +14,7 @@ COUNTER_BYTES = 21  # a filter's hash and sequence number
 
 AnyEvent: TypeAlias = "wire.Event | wire.TaggedEvent"
 EventVersion: TypeAlias = bytes
-EventKey: TypeAlias = bytes
-_VERSION, _KEY = struct.Struct("!IIId"), struct.Struct("!IIQ")
+_VERSION = struct.Struct("!IIId")
 
 
 def id_of(event: AnyEvent) -> EventId:
@@ -39,11 +38,6 @@ def carried_event_id(message: wire.Message) -> str | None:
 def version_of(event: AnyEvent) -> EventVersion:
     """Return the id and publication time as a compact key. A forger can predict the id, but not the time."""
     return _VERSION.pack(*event[:4])
-
-
-def key_of(source: int, epoch: int, number: int) -> EventKey:
-    """Return a compact key for an event's id, or for its sequence number under a filter."""
-    return _KEY.pack(source, epoch, number)
 
 
 def age_of(published_at: float, now: float) -> int:

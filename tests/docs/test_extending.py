@@ -194,7 +194,7 @@ def test_parts_from_outside_run_and_run_again_from_the_very_same_text(folder):
             "hasty.py",
             "hasty.py: hasty: Hasty has no routed_handlers",
         ),
-        (("around.station.config", "around.config"), "hasty.py", "a node with it cannot start (AttributeError:"),
+        (("ctx.endpoint.config", "ctx.config"), "hasty.py", "a node with it cannot start (AttributeError:"),
         (
             ('"needs": ["links"]', '"excludes": ["links"]'),
             "near.py",

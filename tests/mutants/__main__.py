@@ -71,13 +71,12 @@ FOLDERS = {
 # The tests of each group, quick ones first: they run until one fails.
 TESTS = {
     "reconcile": (
-        "tests/node/reconcile/test_reconcile_rules.py",
+        "tests/node/reconcile/test_protocols.py",
         "tests/node/reconcile/test_strawman.py",
         "tests/node/reconcile/test_figures.py",
         "tests/node/reconcile/test_path.py",
         "tests/node/routing/test_new_links.py",
         "tests/node/routing/test_backfill.py",
-        "tests/node/reconcile/test_reconcile.py",
         "tests/node/routing/test_transient.py",
         "tests/node/reconcile/test_oracle.py",
     ),
@@ -120,7 +119,7 @@ TESTS = {
     "turn": ("tests/node/overlay/test_reroot.py",),
     "fading": ("tests/node/exchange/test_make_before_break.py",),
     "optimize": ("tests/node/optimize/test_heuristics.py", "tests/node/optimize/test_bloom.py"),
-    "exchange": ("tests/node/exchange/test_exchange.py", "tests/node/exchange/test_exchange_histories.py"),
+    "exchange": ("tests/node/exchange/test_exchange.py", "tests/node/exchange/test_oracle.py"),
     "colored": ("tests/node/stabilizing/test_colored.py", "tests/node/stabilizing/test_colored_histories.py"),
     "trees": (
         "tests/node/overlay/test_maodv_rules.py",
@@ -137,7 +136,7 @@ TESTS = {
         "tests/node/roaming/test_oracle.py",
     ),
     "recovery": (
-        "tests/node/recovery/test_recovery_parts.py",
+        *(f"tests/node/recovery/test_{name}.py" for name in ("lost", "digest", "counters", "cache")),
         "tests/node/recovery/test_algorithms.py",
         "tests/node/recovery/test_bad_input.py",
         "tests/node/util/test_containers.py",

@@ -40,20 +40,24 @@ MUTANTS = listed(
             ("retries are ignored", "retries / WEAK_RETRIES", "0"),
             ("one retry is a warning", "trend.weight + FEW_MESSAGES", "trend.weight + 1e-9"),
         ],
-        "fading": [
-            ("no hysteresis", "self.quality.value + BETTER", "self.quality.value"),
-            ("good links are exchanged", "quality.value < 0 and far == parent", "quality.value < 1 and far == parent"),
-            ("the pause does not grow", "min(2 * watched.pause, LONGEST_PAUSE)", "1"),
-            ("the pause never shrinks", "watched.pause = 1\n", "pass\n"),
+        "exchange/make_before_break": [
+            ("no hysteresis", "self.quality.value + HYSTERESIS", "self.quality.value"),
+            (
+                "good links are exchanged",
+                "quality.value < 0 and peer == parent",
+                "quality.value < 1 and peer == parent",
+            ),
+            ("the backoff does not grow", "min(2 * backoff.delay, MAX_BACKOFF)", "1"),
+            ("the backoff never shrinks", "backoff.delay = 1\n", "pass\n"),
             ("the parent keeps quiet", 'quality.cause != "signal"', "False"),
             ("the subtree is not asked", "not search.reach and", "False and"),
             ("a scout goes any distance", "= below <= message.reach and", "="),
             ("the worst spare wins", "max(search.spares)", "min(search.spares)"),
-            ("depth is ignored", "HOP * (message.depth + old)", "0"),
-            ("the weak link need not be on the cycle", " or cycle[: len(way)] != way", ""),
+            ("depth is ignored", "HOP_PENALTY * (message.depth + old)", "0"),
+            ("the weak link need not be on the cycle", " or cycle[: len(prefix)] != prefix", ""),
             ("every scout is served", 'if self._endpoint.limiter.allow("scout_replies"):', "if True:"),
-            ("every spare is kept", "len(search.spares) >= SPARES", "False"),
-            ("anybody may start an exchange", "(route[0], message.request) not in self._passed", "False"),
+            ("every spare is kept", "len(search.spares) >= MAX_SPARES", "False"),
+            ("anybody may start an exchange", "(route[0], message.request) not in self._forwarded", "False"),
         ],
     }
 )

@@ -36,7 +36,7 @@ class Literal(SubscriptionForwarding):
         super().__init__(ctx)
         self._moving = False  # entries move from the table to `pending`, without messages
 
-    # ---- a link goes, figure 7's manageBrokenLink and unsubTimerExpires
+    # ---- lost links: figure 7's manageBrokenLink and unsubTimerExpires
     def remove_link(self, link: LinkId, keep: bool = False) -> None:
         self._moving = keep
         super().remove_link(link, keep)
@@ -64,7 +64,7 @@ class Literal(SubscriptionForwarding):
     def remove_entry(self, hop: Hop, key: FilterHash) -> bool:
         return False if self._moving and self.stays else super().remove_entry(hop, key)
 
-    # ---- a link comes
+    # ---- new links
     def release(self, link: LinkId, still: Iterable[FilterHash] = ()) -> None:
         """Figure 9's steps 4 and 7: `still` are its taggedSubs, and nothing else is held back."""
         held = self.overrides.release(link)
@@ -78,20 +78,20 @@ class Literal(SubscriptionForwarding):
         self.flush()
 
     def on_needed(self, link: LinkId, subscription: Filter, since: float | None = None) -> None:
-        if not self._silent(link):
+        if not self._is_inactive(link):
             self.links[link].to_sub[subscription.hash] = subscription
             self.unsent[link] = self.links[link]
 
     def on_unneeded(self, link: LinkId, key: FilterHash) -> None:
-        if not self._moving and not self._silent(link):
+        if not self._moving and not self._is_inactive(link):
             self.links[link].to_unsub[key] = None
             self.unsent[link] = self.links[link]
 
     def on_local_subscriber(self, subscription: Filter, since: float | None) -> None:
         """Do nothing: figure 9 holds back tagged subscriptions even for local subscribers."""
 
-    def _silent(self, link: LinkId) -> bool:
-        """Before ACTIVATE the paper's new link is not there."""
+    def _is_inactive(self, link: LinkId) -> bool:
+        """Return whether the link awaits ACTIVATE. In the paper, it does not exist until then."""
         return self.overrides.holds_everything(link)
 
     # ---- events

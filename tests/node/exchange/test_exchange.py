@@ -1,4 +1,4 @@
-"""The planned exchange, case by case: its participant, locks that meet, the fallback, and bad input."""
+"""The planned exchange: normal operation, competing locks, the fallback and bad input."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from itertools import pairwise
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.exchange.attempts import ATTEMPTS
+from roamcast.node.exchange.coordinator import MAX_ATTEMPTS
 from roamcast.node.exchange.participant import MAX_EARLY
 from roamcast.node.filters import parse
 from roamcast.node.routing.simple import with_owners
@@ -57,7 +57,7 @@ class Line(ExchangeWorld):
         return not any(core.exchange.busy or set(core.channels) != set(core.routing.links) for core in cores)
 
 
-def test_an_exchange_takes_the_messages_of_its_course_and_no_others():
+def test_message_counts():
     world = Line()
     outcome = world.exchange(CYCLE, OLD)
     assert outcome == [] and world.cores[0].exchange.busy
@@ -80,29 +80,29 @@ def test_a_stronger_order_makes_events_wait_longer():
         for old in range(5):
             world = Line(order=order)
             world.exchange(CYCLE, old)
-            due = world.stream()
+            expected = world.stream()
             world.settle()
-            assert {node: sorted(got) if order == "none" else got for node, got in world.got.items()} == due
+            assert {node: sorted(got) if order == "none" else got for node, got in world.got.items()} == expected
             waited[-1] += sum(one["queued_seconds"] for one in world.of_kind("exchange_ended"))
     assert waited[0] < waited[1] < waited[2]
 
 
-def test_a_subscription_that_crosses_the_old_link_late_is_relayed_and_works_before_the_end():
+def test_late_subscription_on_the_old_link_is_relayed():
     world = Line()
-    world.swallows = lambda sender, receiver, message: message.name == "SEPARATOR" and {sender, receiver} == {2, 3}
+    world.discards = lambda sender, receiver, message: message.name == "SEPARATOR" and {sender, receiver} == {2, 3}
     world.exchange(CYCLE, OLD)
     world.until(lambda: world.sent[-1][:2] == (2, 1) and world.sent[-1][2].name == "RELAYED")
     world.cores[3].clients.attach("late", world.got[7].append)
-    wanted = world.cores[3].clients.subscribe("late", "y = 1")
+    subscription = world.cores[3].clients.subscribe("late", "y = 1")
     world.run(1)
-    assert world.cores[2].table.hops_of(wanted.hash).keys() == {world.cores[2].tree.link_to(1)}
+    assert world.cores[2].table.hops_of(subscription.hash).keys() == {world.cores[2].tree.link_to(1)}
     assert not world.cores[2].table.filters_of(world.link(2, 3))
     world.cores[6].clients.publish("out", {"y": 1})
     world.run(1)
     assert len(world.got[7]) == 1 and world.cores[0].exchange.busy
 
 
-def test_two_locks_that_meet_both_back_off_and_one_of_them_wins():
+def test_competing_locks_back_off_until_one_wins():
     world = Line()
     outcomes = world.exchange(CYCLE, OLD), world.exchange(CYCLE[::-1], OLD)
     world.until(lambda: len([one for one in world.of_kind("exchange_ended") if one["initiator"]]) == 2)
@@ -113,11 +113,11 @@ def test_two_locks_that_meet_both_back_off_and_one_of_them_wins():
 
 def test_an_initiator_gives_up_on_a_cycle_that_stays_locked():
     world = Line()
-    world.swallows = lambda sender, receiver, message: receiver == 5
+    world.discards = lambda sender, receiver, message: receiver == 5
     world.exchange((3, 4, 5), 0)
     outcome, second = world.exchange((1, 2, 3), 0), world.exchange((1, 2, 3, 4), 0)
     world.settle()
-    assert outcome == second == ["busy"] and len(world.of_kind("exchange_started", 1)) == ATTEMPTS
+    assert outcome == second == ["busy"] and len(world.of_kind("exchange_started", 1)) == MAX_ATTEMPTS
     assert world.edges() == BEFORE and world.is_idle()
 
 
@@ -125,7 +125,7 @@ def test_an_initiator_gives_up_on_a_cycle_that_stays_locked():
     ("cycle", "old"),
     [((0, 1), 0), ((0, 1, 2), 2), ((0, 1, 2), -1), ((0, 2, 3), 0), ((0, 1, 3), 0), ((0, 1, 2, 1), 0), ((0,), 0)],
 )
-def test_a_request_for_no_path_changes_nothing(cycle, old):
+def test_invalid_cycle_changes_nothing(cycle, old):
     world = Line()
     outcome = world.exchange(cycle, old)
     world.settle()
@@ -142,26 +142,26 @@ def test_the_tree_may_refuse(node, method):
     assert outcome == ["refused"] and world.edges() == BEFORE and world.is_idle()
 
 
-# ---- what the print assumes away -------------------------------------------------------------------------
+# ---- failures, which the thesis excludes
 @pytest.mark.parametrize("number", range(45))
 def test_any_lost_message_ends_in_the_fallback_and_loses_no_event(number):
     """A channel is FIFO, so no later step passes there either; but here it does not even fail."""
     world, seen = Line(order="causal", replay_window=10), []
 
-    def swallows(sender, receiver, message):
+    def discards(sender, receiver, message):
         seen.extend([(sender, receiver)] * (message.family == "exchange"))
         return message.family == "exchange" and seen[number : number + 1] == [(sender, receiver)]
 
-    world.swallows = swallows
-    outcome, due = world.exchange(CYCLE, OLD), world.stream(20, 0.03)
+    world.discards = discards
+    outcome, expected = world.exchange(CYCLE, OLD), world.stream(20, 0.03)
     world.run(7)
-    world.mend()
+    world.reconnect()
     world.settle()
     assert len(seen) > number and len(outcome) == 1 and world.is_idle()
-    assert {node: sorted(got) for node, got in world.got.items()} == due
+    assert {node: sorted(got) for node, got in world.got.items()} == expected
 
 
-def test_the_fallback_tells_the_old_link_what_was_relayed_or_withheld():
+def test_fallback_resynchronizes_the_old_link():
     world, _ = stalled(replay_window=10)
     world.cores[7].clients.unsubscribe("in", "x >= 0 and to = 7")
     world.cores[1].link_message(world.link(1, 6), wire.Sub((parse("x >= 0 and to = 6"),), 100))
@@ -183,37 +183,37 @@ def test_a_lost_link_of_the_cycle_ends_all_locks_without_a_timer(a, b):
 def queueing(**config):
     """An exchange in which events wait at broker 5 for a SEPARATOR that does not come."""
     world = Line(order="fifo", **config)
-    world.swallows = lambda sender, receiver, message: (sender, receiver, message.name) == (4, 5, "SEPARATOR")
+    world.discards = lambda sender, receiver, message: (sender, receiver, message.name) == (4, 5, "SEPARATOR")
     outcome = world.exchange(CYCLE, OLD)
     world.until(lambda: world.cores[1].exchange.participant and world.cores[1].exchange.participant.colors.gray)
     return world, outcome
 
 
-def test_events_that_wait_are_released_by_the_fallback_without_any_replay():
+def test_fallback_releases_queued_events():
     world, outcome = queueing()
-    due = world.stream(10)
+    expected = world.stream(10)
     world.run(1)
     assert world.got[7] == []
     world.settle()
-    assert world.got[7] == due[7] and outcome != ["done"]
+    assert world.got[7] == expected[7] and outcome != ["done"]
     assert [one["events"] for one in world.of_kind("order_given_up", 5)] == [10]
 
 
-def test_a_full_queue_gives_up_the_order_and_no_event():
+def test_full_queue_abandons_order_without_loss():
     world, _ = queueing(channel_queue=4096)
-    due = world.stream(40)
+    expected = world.stream(40)
     world.run(1)
     (record,) = world.of_kind("order_given_up")
-    assert world.got[7] == due[7] and record["reason"] == "queue_full" and 10 < record["events"] <= 4096 / 200
+    assert world.got[7] == expected[7] and record["reason"] == "queue_full" and 10 < record["events"] <= 4096 / 200
 
 
 @pytest.mark.parametrize("node", CYCLE)
-def test_a_locked_broker_that_vanishes_keeps_nobody_locked(node):
+def test_crashed_broker_leaves_no_lock(node):
     world = Line()
     world.exchange(CYCLE, OLD)
-    world.swallows = lambda sender, receiver, message: receiver == 0  # LOCK does not return
+    world.discards = lambda sender, receiver, message: receiver == 0  # LOCK does not return
     world.until(lambda: world.cores[5].exchange.busy)
-    world.swallows = lambda sender, receiver, message: receiver == node  # not even a channel notices
+    world.discards = lambda sender, receiver, message: receiver == node  # not even a channel notices
     world.kill(node, noticed=False)
     world.run(world.config.exchange_wait + 1)
     assert not any(world.cores[other].exchange.busy for other in world.living())
@@ -222,12 +222,12 @@ def test_a_locked_broker_that_vanishes_keeps_nobody_locked(node):
     assert {one["outcome"] for one in world.of_kind("exchange_ended")} == {"timeout"}
 
 
-def test_a_broker_that_fell_back_tells_its_tree_of_a_commit_beside_it():
+def test_aborted_broker_reports_a_missed_commit():
     world, missed = Line(), []
     world.cores[1].tree.missed = missed.append
     world.exchange(CYCLE, OLD)
     world.until(lambda: world.of_kind("exchange_ended", 2))
-    world.cores[1].exchange.participant.abort("timeout", begun=True)
+    world.cores[1].exchange.participant.abort("timeout")
     world.settle()
     assert [plan.inward for plan in missed] == [2] and world.is_idle()
     assert world.edges() == sorted(set(BEFORE) - {(2, 3)})
@@ -243,24 +243,24 @@ def test_an_event_that_a_closing_channel_has_acknowledged_is_delivered():
     assert world.got[7] == [1]
 
 
-# ---- other parts -----------------------------------------------------------------------------------------
+# ---- other components
 def stalled(name="SEPARATOR", **config):
     """An exchange in which no message of this name arrives, and the link token."""
     world = Line(**config)
-    world.swallows = lambda sender, receiver, message: message.name == name
+    world.discards = lambda sender, receiver, message: message.name == name
     world.exchange(CYCLE, OLD)
     world.run(1)
     return world, world.cores[0].exchange.participant.plan.new
 
 
-def test_a_roaming_fence_does_not_overtake_the_filters_that_are_withheld():
+def test_handoff_stop_does_not_overtake_withheld_filters():
     world, new = stalled()
     for node, link, stopped in ((3, world.link(2, 3), True), (5, new, True), (4, world.link(3, 4), False)):
         assert world.cores[node].exchange.received(link, STOP) == stopped
     assert world.drops == {"exchanging": 2}
 
 
-def test_messages_of_the_tree_wait_for_the_commit_but_not_without_limit():
+def test_early_tree_messages_wait_in_a_bounded_queue():
     for count, outcome in ((MAX_EARLY, "done"), (MAX_EARLY + 1, "overflow")):
         world, heard = Line(), []
         core = world.cores[5]
@@ -274,7 +274,7 @@ def test_messages_of_the_tree_wait_for_the_commit_but_not_without_limit():
         assert heard == [True] * (count if outcome == "done" else 0)
 
 
-def test_a_request_for_replay_that_was_withheld_is_made_over_the_new_link():
+def test_withheld_backfill_request_uses_the_new_link():
     world = Line(replay_window=10)
     world.exchange(CYCLE, OLD)
     world.until(
@@ -288,13 +288,13 @@ def test_a_request_for_replay_that_was_withheld_is_made_over_the_new_link():
 
 @pytest.mark.parametrize("forwarding", ["simple", "identity", "covering"])
 @pytest.mark.parametrize("publisher", [0, 1, 2, 6], ids=["new end", "middle", "old end", "off the cycle"])
-def test_a_long_replay_towards_the_old_link_continues_over_the_new_link(publisher, forwarding):
+def test_long_backfill_continues_over_the_new_link(publisher, forwarding):
     world = Line(replay_window=10, forwarding=forwarding, reconcile="strawman")
     world.cut(4, 7)
     world.run(1)
     clients = world.cores[publisher].clients
     clients.attach("source", print)
-    for x in range(60):  # twenty portions
+    for x in range(60):  # twenty batches
         clients.publish("source", {"x": x, "to": 7}, bytes(4000))
     world.script.join(4, 7)
     world.until(lambda: world.got[7])
@@ -305,7 +305,7 @@ def test_a_long_replay_towards_the_old_link_continues_over_the_new_link(publishe
     assert sorted(world.got[7]) == list(range(60))
 
 
-def test_a_replay_requested_during_an_exchange_includes_the_black_events_under_way():
+def test_backfill_includes_black_events_in_flight():
     world = Line(replay_window=10, reconcile="strawman")
     world.cores[0].clients.attach("in", lambda event: None)
     world.cores[0].clients.subscribe("in", "to = 7")  # attracts black events to the new end
@@ -316,9 +316,9 @@ def test_a_replay_requested_during_an_exchange_includes_the_black_events_under_w
         lambda: world.cores[1].exchange.participant and world.cores[1].exchange.participant.phase.name == "RELAYED"
     )
     world.script.join(5, 7)
-    world.ways[world.link(0, 1), 0][1] = world.time + 0.5  # this side stays black while the other gets ready
+    world.directions[world.link(0, 1), 0][1] = world.time + 0.5  # this side stays black while the other gets ready
     world.run(0.4)
-    world.ways[world.link(0, 1), 1][1] = world.time + 1  # the event is overtaken by the request over the new link
+    world.directions[world.link(0, 1), 1][1] = world.time + 1  # the event is overtaken by the request over the new link
     world.cores[6].clients.publish("out", {"x": 0, "to": 7})
     world.settle()
     assert outcome == ["done"] and world.got[7] == [0]
@@ -330,25 +330,25 @@ def test_the_deepest_relayed_message_fits_the_wire():
     assert wire.decode(wire.encode(Peer(1, 1), 1, [data])).messages == (data,)
 
 
-# ---- bad input -------------------------------------------------------------------------------------------
+# ---- bad input
 @pytest.mark.parametrize(
     ("cycle", "old"),
     [((), 0), ((0, 1), 0), ((1, 2, 3), 0), ((2, 1, 0), 0), ((0, 2, 3), 0), ((0, 1, 2, 0), 0), ((0, 1, 2), 200)],
 )
-def test_a_lock_for_a_path_that_is_none_is_counted_and_locks_nothing(cycle, old):
+def test_lock_with_an_invalid_cycle_is_refused(cycle, old):
     world = Line()
     world.cores[1].link_message(world.link(0, 1), wire.Lock(7, cycle, old))
     assert world.drops == {"bad_cycle": 1} and world.is_idle()
     assert world.sent == [(1, 0, wire.Abort(7, "no_path", False))]
 
 
-def test_a_lock_that_its_initiator_never_sent_changes_no_table():
+def test_forged_lock_changes_no_table():
     world = Line()
     before = [dict(core.table.by_hop()).keys() for core in world.cores]
     world.cores[1].link_message(world.link(0, 1), wire.Lock(7, CYCLE, OLD))
-    due = world.stream()
+    expected = world.stream()
     world.settle()
-    assert world.got == due and world.edges() == BEFORE and world.is_idle()
+    assert world.got == expected and world.edges() == BEFORE and world.is_idle()
     assert before == [core.table.by_hop().keys() for core in world.cores]
 
 
@@ -367,44 +367,47 @@ def forgeries(link_token):
 
 
 @pytest.mark.parametrize("at", [0.0, 0.05, 0.1, 0.15, 0.2])
-def test_forged_steps_from_beside_the_cycle_or_of_another_exchange_have_no_effect(at):
+def test_messages_from_outside_the_exchange_are_dropped(at):
     world = Line(order="causal")
-    outcome, due, forged = world.exchange(CYCLE, OLD), world.stream(), 0
+    outcome, expected, forged = world.exchange(CYCLE, OLD), world.stream(), 0
     link_token = world.cores[0].exchange.participant.plan.new.link_token
     world.run(at)
-    for node, sender, said in (
+    for node, sender, token in (
         (1, 6, link_token),
         (4, 7, link_token),
         (2, 1, link_token + 1),
         (0, 1, link_token + 1),
         (6, 1, link_token),
     ):
-        for message in forgeries(said):
+        for message in forgeries(token):
             world.cores[node].link_message(world.link(node, sender), message)
             forged += 1
     world.settle()
-    assert outcome == ["done"] and world.got == due
+    assert outcome == ["done"] and world.got == expected
     assert world.drops["unknown_exchange"] + world.drops["out_of_turn"] == forged == world.drops.total()
 
 
-def test_steps_of_a_neighbor_on_the_cycle_are_refused_before_their_turn():
+def test_premature_messages_are_dropped():
     world, new = stalled("BEGIN")
     link_token, forged = new.link_token, 0
     for node in CYCLE:
         participant = world.cores[node].exchange.participant
-        for link in (participant.place.inward, participant.place.outward):
+        for link in (participant.links.inward, participant.links.outward):
             steps = [wire.Separator(link_token, True), wire.Separator(link_token, False), wire.Unlock(link_token)]
             steps += [wire.End(link_token, ())] * (link != new) + [wire.Abort(link_token, "\x1b[2J", True)]
             for message in (*steps, wire.Relayed(link_token, EVENT), wire.Lock(link_token, CYCLE, OLD)):
                 world.cores[node].link_message(link, message)
                 forged += 1
         assert not (
-            participant.colors.gray or participant.colors.returned or participant.colors.crossed or participant.unlocked
+            participant.colors.gray
+            or participant.colors.own_side_drained
+            or participant.colors.other_side_drained
+            or participant.unlocked
         )
     assert world.drops == {"out_of_turn": forged}
 
 
-def test_a_step_that_comes_twice_counts_once():
+def test_duplicate_messages_are_dropped():
     world = Line(order="causal")
     transmit = world.transmit
 
@@ -413,9 +416,9 @@ def test_a_step_that_comes_twice_counts_once():
             transmit(sender, link, message)
 
     world.transmit = twice
-    outcome, due = world.exchange(CYCLE, OLD), world.stream()
+    outcome, expected = world.exchange(CYCLE, OLD), world.stream()
     world.settle()
-    assert outcome == ["done"] and world.got == due and world.drops.total() == 14 + 6 + 3
+    assert outcome == ["done"] and world.got == expected and world.drops.total() == 14 + 6 + 3
 
 
 def test_a_gray_envelope_carries_events_only():

@@ -12,7 +12,7 @@ import numpy as np
 import pytest
 
 from roamcast.node import wire
-from roamcast.node.exchange.make_before_break import SPARES
+from roamcast.node.exchange.make_before_break import MAX_SPARES
 from roamcast.node.host import rssi
 from roamcast.node.host.journal import JournaledBroker, open_journal
 from roamcast.node.host.journal_replay import JournalError, replay
@@ -22,10 +22,10 @@ from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import LIMITS
 from tests.node.support.reroot_world import World
 
-GONE = -91  # dBm below which nothing arrives
+SENSITIVITY = -91  # dBm below which nothing arrives
 
 
-class Air(World):
+class FadingWorld(World):
     """`signals`: dBm of a pair, else `usual`; `losses`: share of the datagrams from one host to another."""
 
     def __init__(self, nodes, usual=-60, **config):
@@ -34,7 +34,9 @@ class Air(World):
 
     def arrive(self, sender, receiver, datagram):
         signal = self.signals.get(frozenset((sender, receiver)), self.usual)
-        lost = self.radio.random() < self.losses.get((sender, receiver), 0) or signal is not None and signal < GONE
+        lost = (
+            self.radio.random() < self.losses.get((sender, receiver), 0) or signal is not None and signal < SENSITIVITY
+        )
         if not lost and receiver in self.brokers and receiver in self.hears[sender]:
             self.brokers[receiver].datagram_received(datagram, signal and round(signal))
 
@@ -54,7 +56,7 @@ class Air(World):
 
 def chain(nodes, *spares, **options):
     """0 - 1 - ... led by 0; the pairs of `spares` are in range too."""
-    world = Air(nodes, **options)
+    world = FadingWorld(nodes, **options)
     world.link(*range(nodes))
     world.run(8)
     for pair in spares:
@@ -101,7 +103,7 @@ def test_the_same_signal_is_weak_only_if_it_falls(slope, weak):
     assert (quality.value < 0) == weak and quality.cause == "signal"
 
 
-def test_one_missed_beacon_is_bad_luck_and_four_are_a_warning():
+def test_four_missed_beacons_make_a_link_weak_but_one_does_not():
     world = chain(3, (0, 2), usual=None, hello_losses=6)
     neighbors, qualities = world.brokers[2].neighbors, world.brokers[2].qualities
     assert qualities.of_neighbor(0).value == 1
@@ -113,7 +115,7 @@ def test_one_missed_beacon_is_bad_luck_and_four_are_a_warning():
 
 
 @pytest.mark.parametrize(("sent", "repeated", "weak"), [(1, 1, False), (20, 2, False), (20, 14, True)])
-def test_many_retries_are_a_warning_that_fades(monkeypatch, sent, repeated, weak):
+def test_retransmissions_lower_the_quality_temporarily(monkeypatch, sent, repeated, weak):
     world = chain(2)
     broker = world.brokers[1]
     (link,) = world.edges()
@@ -124,7 +126,7 @@ def test_many_retries_are_a_warning_that_fades(monkeypatch, sent, repeated, weak
     assert broker.qualities.of_link(link).value > 0.8
 
 
-def test_a_channel_counts_its_repetitions():
+def test_a_channel_counts_its_retransmissions():
     world = chain(2)
     (link,) = world.edges()
     sent, repeated = world.brokers[1].links.transmissions(link)
@@ -146,13 +148,13 @@ def test_a_fading_link_is_exchanged_without_loss(spare):
     world.check_at_rest()
 
 
-def test_without_it_the_same_link_breaks_and_events_are_lost():
+def test_fading_link_loses_events_when_disabled():
     world = chain(6, (0, 2), make_before_break="off")
     assert fade(world, 1, 2) > 0 and world.of_kind("repair_started")
 
 
 @pytest.mark.parametrize("spare", [(0, 6), (2, 4)], ids=["too far below", "within the subtree"])
-def test_a_link_without_a_spare_is_searched_for_ever_more_rarely(spare):
+def test_unsuccessful_searches_back_off(spare):
     world = chain(7, spare)
     world.set(1, 2, -88)
     world.run(40)
@@ -179,7 +181,7 @@ def test_only_a_weak_link_is_exchanged_and_only_for_a_clearly_better_one(old, sp
 
 
 @pytest.mark.parametrize(("to_0", "to_2", "chosen"), [(-82, -60, 2), (-76, -60, 0)])
-def test_the_best_spare_wins_and_one_nearer_to_the_leader_may_be_a_little_worse(to_0, to_2, chosen):
+def test_spares_are_ranked_by_quality_and_depth(to_0, to_2, chosen):
     world = chain(5, (0, 4), (2, 4))
     world.set(0, 4, to_0)
     world.set(2, 4, to_2)
@@ -200,7 +202,9 @@ def test_without_a_signal_lost_beacons_warn_in_either_direction(direction, cause
 
 def test_a_replay_with_signals_makes_the_same_records(tmp_path):
     with open_journal(tmp_path / "2") as file, open_journal(tmp_path / "others") as others:
-        world = Air(3, shift=0.0, make=lambda node, *rest: JournaledBroker(file if node == 2 else others, node, *rest))
+        world = FadingWorld(
+            3, shift=0.0, make=lambda node, *rest: JournaledBroker(file if node == 2 else others, node, *rest)
+        )
         world.link(0, 1, 2)
         world.run(8)
         world.link(0, 2)
@@ -221,48 +225,48 @@ def test_a_signal_that_no_radio_reports_is_counted_and_ignored():
     assert world.dropped(2)["bad_signal"] and not world.of_kind("link_fading")
 
 
-def forged(chance, world):
+def forged(rng, world):
     def ids():
-        return tuple(chance.choices(range(6), k=chance.randrange(6)))
+        return tuple(rng.choices(range(6), k=rng.randrange(6)))
 
     def byte():
-        return chance.choice([0, 1, 2, 3, 100, 255])
+        return rng.choice([0, 1, 2, 3, 100, 255])
 
-    sender = chance.randrange(5)
-    path = chance.choice([ids(), (sender, *ids()), world.tree(sender).root_path])
-    return sender, chance.choice(
+    sender = rng.randrange(5)
+    path = rng.choice([ids(), (sender, *ids()), world.tree(sender).root_path])
+    return sender, rng.choice(
         [
             wire.Scout(byte(), path, byte(), byte(), byte()),
             wire.Spare(byte(), path, byte(), byte()),
-            wire.TakeSpare(chance.randrange(256, 999), path),
+            wire.TakeSpare(rng.randrange(256, 999), path),
             wire.Fading(byte(), byte()),
         ]
     )
 
 
 def test_forged_messages_are_counted_and_change_no_link():
-    world, chance = chain(5, (0, 2), (1, 4)), random.Random(1)
+    world, rng = chain(5, (0, 2), (1, 4)), random.Random(1)
     before = world.edges()
     for _ in range(1500):
-        sender, message = forged(chance, world)
+        sender, message = forged(rng, world)
         if isinstance(message, wire.Scout):
             world.brokers[sender].endpoint.broadcast(message)
         else:
-            world.brokers[sender].source_router.send((sender, chance.choice(sorted(world.hears[sender]))), message)
+            world.brokers[sender].source_router.send((sender, rng.choice(sorted(world.hears[sender]))), message)
         world.run(0.002)
     world.run(1)
     assert world.edges() == before and not world.of_kind("exchange_started") and not world.of_kind("link_fading")
     assert {"bad_route", "late", "dead_link"} <= set(world.dropped(2))
 
 
-def test_a_spare_link_that_nobody_asked_for_is_not_taken():
+def test_unsolicited_take_spare_is_dropped():
     world = chain(4, (0, 3))
     world.brokers[2].source_router.send((2, 3), wire.TakeSpare(1, (3, 2, 1, 0)))
     world.run(1)
     assert world.dropped(3)["unasked"] == 1 and not world.of_kind("exchange_started")
 
 
-def test_a_flood_of_scouts_gets_few_answers():
+def test_scout_replies_are_rate_limited():
     world = chain(3, (0, 2))
     for request in range(200):
         world.brokers[0].fading.hop_handlers[wire.Scout](Peer(2, 1), wire.Scout(request, (2, 1, 0), 0, 0, 255))
@@ -273,11 +277,11 @@ def test_a_flood_of_scouts_gets_few_answers():
     )
 
 
-def test_a_search_keeps_few_answers_and_only_those_whose_cycle_has_the_weak_link():
+def test_spares_are_validated_and_bounded():
     world = chain(3)
     fading, (_, link) = world.brokers[2].fading, world.edges()
     fading.routed_handlers[wire.Fading]((1, 2), wire.Fading(link.link_token, 255))
-    for cycle in (2, 0, 9), (2, 1, 1, 9), (2, 1, 8), *[(2, 1, 9)] * (SPARES + 1):
+    for cycle in (2, 0, 9), (2, 1, 1, 9), (2, 1, 8), *[(2, 1, 9)] * (MAX_SPARES + 1):
         fading.routed_handlers[wire.Spare]((9, 2), wire.Spare(fading._request, cycle, 0, 0))
     world.run(1)
     assert world.dropped(2) == {"bad_route": 3, "many_replies": 1} and world.edges()[1] == link

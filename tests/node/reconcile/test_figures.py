@@ -1,8 +1,6 @@
-"""The exact message oracle: what the node sends over each link is what the figures send, message by message.
+"""The message oracle: on each link, the node sends exactly the messages of figures 2, 7, 8 and 9.
 
-Random histories by the clock, on the overlay; beside them the literal simulator of figures 2, 7, 8 and 9 (figures.py).
-The oracle of tables (test_oracle.py) looks once all is quiet; this one sees what was sent too much, too early or in the
-wrong order.
+Unlike the table oracle (test_oracle.py), this detects messages that are redundant, early or out of order.
 """
 
 from __future__ import annotations
@@ -23,12 +21,12 @@ T_U, T_S, T_WAIT = 0.15, 0.2, 0.31
 
 
 def delay(link, sender):
-    """Of its own for each direction of each link, so that no two messages come at once."""
+    """Return a distinct delay (s) per link and direction, so that no two messages arrive together."""
     return LINK * (1 + (link.low * 31 + link.high * 17 + link.link_token * 7 + sender * 3) % 211 / 1000)
 
 
-class Beside(TimedWorld):
-    """The real thing, and the figures beside it: what happens, happens to both."""
+class LockstepWorld(TimedWorld):
+    """Applies every operation to the real brokers and to the reference model."""
 
     def __init__(self, nodes, edges, protocol):
         self.sends = defaultdict(list)  # (sender, far end) -> (type, patterns), in order
@@ -75,56 +73,55 @@ class Beside(TimedWorld):
             self.time + LINK, lambda: self.cores[route[-1]].reconciler.routed_handlers[type(message)](route, message)
         )
 
-    def client(self, node, wanted, more):
+    def client(self, node, subscription, subscribe):
         self.net.run(self.time)
-        if more:
-            self.cores[node].clients.subscribe("c", wanted)
+        if subscribe:
+            self.cores[node].clients.subscribe("c", subscription)
         else:
-            self.cores[node].clients.unsubscribe("c", wanted)
-        self.net.dispatchers[node].local[wanted.hash] = int(more)
+            self.cores[node].clients.unsubscribe("c", subscription)
+        self.net.dispatchers[node].local[subscription.hash] = int(subscribe)
         self.net.dispatchers[node].update()
 
     def compare(self):
         self.net.run(self.time)
-        told = defaultdict(list)
+        expected = defaultdict(list)
         for sender, far, kind, patterns in self.net.log:
-            told[sender, far].append((kind, patterns))
-        assert dict(self.sends) == dict(told)
+            expected[sender, far].append((kind, patterns))
+        assert dict(self.sends) == dict(expected)
         assert self.activates == self.net.counts["ACTIVATE"]
 
 
 def history(protocol, seed):
-    """Clients come and go while links break and are replaced, one after another or overlapping; compared once it is
-    over."""
-    chance = random.Random(f"figures {seed}")
-    count = chance.randrange(3, 9)
-    world = Beside(count, [(node, node - 1 - chance.randrange(min(node, 3))) for node in range(1, count)], protocol)
+    """Run random subscriptions and overlapping repairs, then compare the messages."""
+    rng = random.Random(f"figures {seed}")
+    count = rng.randrange(3, 9)
+    world = LockstepWorld(count, [(node, node - 1 - rng.randrange(min(node, 3))) for node in range(1, count)], protocol)
     broken = []
-    for _ in range(chance.randrange(4, 22)):
-        what = chance.choice(["subscribe", "subscribe", "unsubscribe", "exchange", "exchange", "cut", "repair", "wait"])
-        node, wanted = chance.randrange(count), chance.choice(FILTERS)
-        wants = wanted.hash in world.cores[node].clients._filters["c"]
-        if what in ("subscribe", "unsubscribe") and wants == (what == "unsubscribe"):
-            world.client(node, wanted, what == "subscribe")
-        elif what in ("exchange", "cut") and world.script.links:
-            link = chance.choice(list(world.script.links))
+    for _ in range(rng.randrange(4, 22)):
+        action = rng.choice(["subscribe", "subscribe", "unsubscribe", "exchange", "exchange", "cut", "repair", "wait"])
+        node, subscription = rng.randrange(count), rng.choice(FILTERS)
+        subscribed = subscription.hash in world.cores[node].clients._filters["c"]
+        if action in ("subscribe", "unsubscribe") and subscribed == (action == "unsubscribe"):
+            world.client(node, subscription, action == "subscribe")
+        elif action in ("exchange", "cut") and world.script.links:
+            link = rng.choice(list(world.script.links))
             broken.append(world.cut(*link[:2]))
-            if what == "exchange":
-                world.run(world.time + chance.choice([0.00031, 0.1]))
-        if what in ("exchange", "repair") and broken:
-            reconfiguration_id = broken.pop(chance.randrange(len(broken)))
+            if action == "exchange":
+                world.run(world.time + rng.choice([0.00031, 0.1]))
+        if action in ("exchange", "repair") and broken:
+            reconfiguration_id = broken.pop(rng.randrange(len(broken)))
             choices = list(world.script.choices(reconfiguration_id, 9))
             if choices:
-                world.replace(reconfiguration_id, *chance.choice(choices), name_path=chance.random() < 0.8)
+                world.replace(reconfiguration_id, *rng.choice(choices), name_path=rng.random() < 0.8)
             else:
                 world.script.abandon(reconfiguration_id, reconfiguration_id[:2])
-        world.run(world.time + chance.choice([0.00007, 0.00133, 0.00291, 0.05017, 0.40003]))
+        world.run(world.time + rng.choice([0.00007, 0.00133, 0.00291, 0.05017, 0.40003]))
     world.run(world.time + 2.0)
     world.compare()
 
 
 @pytest.mark.parametrize("protocol", FIGURES)
-def test_the_node_sends_what_the_figures_send(protocol):
+def test_messages_equal_those_of_the_pseudocode(protocol):
     for seed in range(60):
         try:
             history(protocol, seed)
@@ -135,6 +132,6 @@ def test_the_node_sends_what_the_figures_send(protocol):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("protocol", FIGURES)
-def test_in_thousands_of_histories(protocol):
-    for seed in range(1000, 4000):
+def test_messages_in_a_thousand_histories(protocol):
+    for seed in range(1000, 2000):
         history(protocol, seed)

@@ -1,10 +1,4 @@
-"""Each protocol broken in one place, and what notices: the oracle, mostly; where a timer repairs the fault,
-time.
-
-A mutant is the protocol with one public operation replaced: of the routing that it steers, of one of its nouns, or what
-it does with a message. The oracle has to fail within as many histories as the ordinary run tries; a mutant that
-survives means that the oracle would not see that fault in the real thing.
-"""
+"""Tests of the table oracle: it must detect each protocol with one operation replaced by a faulty one."""
 
 from __future__ import annotations
 
@@ -24,13 +18,12 @@ MUTANTS = {}
 
 
 def on_routing(protocol, method):
-    """The decorated `instead(routing, original, ...)` takes the place of an operation of the routing that the protocol
-    has."""
+    """Register a mutant in which the decorated `instead(routing, original, ...)` replaces a routing method."""
 
     def decorate(instead):
         def test(ctx):
             original = getattr(ctx.routing, method)
-            setattr(ctx.routing, method, lambda *some, **named: instead(ctx.routing, original, *some, **named))
+            setattr(ctx.routing, method, lambda *args, **kwargs: instead(ctx.routing, original, *args, **kwargs))
             return protocol(ctx)
 
         MUTANTS[instead.__name__] = test
@@ -40,7 +33,7 @@ def on_routing(protocol, method):
 
 
 def mutant(protocol):
-    """The decorated `change(one, routing)` changes the protocol once it is made."""
+    """Register a mutant in which the decorated `change(reconciler, routing)` modifies the protocol."""
 
     def decorate(change):
         def test(ctx):
@@ -66,11 +59,11 @@ def StrawmanThatForgetsLostLinks(routing, remove_link, link):
 @on_routing(Timed, "let_go")
 def TimedThatPurgesALiveLink(routing, let_go, lost):
     """Figure 7 to the letter: the timer processes <n, p>, though n has come back and subscribed again."""
-    wanted = routing.deferred_filters(lost)
+    deferred = routing.deferred_filters(lost)
     let_go(lost)
     for link in routing.links:
         if link[:2] == lost[:2]:
-            routing.remove_entries(link, [one.hash for one in wanted])
+            routing.remove_entries(link, [one.hash for one in deferred])
     routing.flush()
 
 
@@ -86,7 +79,7 @@ def TimedThatTellsANewLinkNothing(routing, add_link, link):
 
 @mutant(Notified)
 def NotifiedThatTakesFlushForUnsubscription(notified, routing):
-    """FLUSH makes a node withdraw what its far end wants, in place of what the lost link wanted."""
+    """FLUSH withdraws the sender's filters."""
 
     def received(link, message, received=notified.link_handlers[wire.Flush]):
         received(link, message)
@@ -106,22 +99,22 @@ def InformedThatSkipsTheTaggedSubscriptions(routing, release, link, still=None):
 
 @mutant(Informed)
 def InformedThatWaitsForActivateForEver(informed, routing):
-    def wait(link, *some, wait=informed.new_end.wait):
-        wait(link, *some)
-        informed.new_end.pause(link)
+    def wait(link, *args, wait=informed.new_end.wait):
+        wait(link, *args)
+        informed.new_end.stop_timer(link)
 
     informed.new_end.wait = wait
 
 
 @mutant(Informed)
 def InformedThatOpensTheLinkAtActivate(informed, routing):
-    """Figure 9 to the letter: the neighbor is added on ACTIVATE, and what it told before is lost."""
+    """Figure 9 to the letter: the neighbor is added on ACTIVATE, and its earlier subscriptions are lost."""
     add_link, activate = routing.add_link, informed.new_end.activate
 
-    def late(link, *some):
-        if link in informed.new_end:
+    def late(link, *args):
+        if informed.new_end.is_waiting(link):
             add_link(link, ALL_FILTERS)
-        activate(link, *some)
+        activate(link, *args)
 
     routing.add_link = lambda link, held=(): isinstance(held, AllFilters) or add_link(link, held)
     informed.new_end.activate = late
@@ -137,10 +130,10 @@ for name, method in {
     "PathThatAssumesNothing": "assume",
     "PathWhoseReceiverWasNotAssumed": "assume_announced",
     "PathThatNeverCorrects": "prune",
-    "PathThatNeverHearsItsAcknowledgement": "assured",
+    "PathThatIgnoresRecAck": "assured",
 }.items():
 
-    def nothing(routing, original, *some):
+    def nothing(routing, original, *args):
         pass
 
     nothing.__name__ = name
@@ -158,11 +151,11 @@ def PathThatStopsBeforeStepEight(path, routing):
 
 
 @mutant(ReconfigurationPath)
-def PathWhoseStrayRecIsDropped(path, routing):
-    """REC that finds no reservation any more is taken for nonsense."""
+def PathThatDropsUnexpectedRec(path, routing):
+    """REC that finds no reservation any more is dropped."""
 
     def received(link, message, received=path.link_handlers[wire.Rec]):
-        if path.reservation.course is not None:
+        if path.reservation.state is not None:
             received(link, message)
 
     path.link_handlers[wire.Rec] = received
@@ -170,29 +163,27 @@ def PathWhoseStrayRecIsDropped(path, routing):
 
 @mutant(ReconfigurationPath)
 def PathThatLeavesItsNewLinkWaiting(path, routing):
-    """No timer ends the wait after a reservation. If only `resume` fails, the last timer repairs that, and
-    security/test_lasting_faults.py notices the delay."""
+    """No timer ends the wait after a reservation."""
     left = set()
 
     def activate(link, only, cause, activate=path.new_end.activate):
         if cause != "timeout" or link not in left:
             activate(link, only, cause)
 
-    path.new_end.resume, path.new_end.activate = left.add, activate
+    path.new_end.restart_timer, path.new_end.activate = left.add, activate
 
 
-# The only one that needs a race of three at once, an UNSUB, the REC that it crosses and one filter: some
-# three histories in a thousand. test_reconcile_path.py has the one that shows it.
+# Needs an UNSUB that crosses REC: about three histories in a thousand. test_path.py has such a history.
 RARE = {"PathThatLosesTheIgnoreTable": (histories.races, 3000)}
 
 
 @pytest.mark.parametrize(
     "name", [pytest.param(name, marks=pytest.mark.slow) if name in RARE else name for name in MUTANTS]
 )
-def test_the_oracle_notices(name):
+def test_oracle_detects_the_mutant(name):
     strategy, examples = RARE.get(name, (histories.histories, 400))
 
-    # The same histories always: by chance a few hundred others might miss a mutant, which would say nothing.
+    # Fixed histories, because a random sample could miss a mutant.
     @settings(
         max_examples=examples,
         deadline=None,
@@ -202,8 +193,8 @@ def test_the_oracle_notices(name):
         suppress_health_check=list(HealthCheck),
     )
     @given(strategy)
-    def whatever_happens(history):
+    def check_history(history):
         histories.run(history, MUTANTS[name], events=False)
 
     with pytest.raises((AssertionError, ExceptionGroup)):
-        whatever_happens()
+        check_history()

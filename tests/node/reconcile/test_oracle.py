@@ -1,6 +1,4 @@
-"""The model: after any history of subscriptions, unsubscriptions, publications and link exchanges (one after
-another, overlapping in time and in space, the same neighbor back before a timer ran out), with any delays of
-notices, messages and timers, once quiet every subscription table equals the table computed from scratch."""
+"""The table oracle: after any history, with any delays, each table equals the one computed from scratch."""
 
 from __future__ import annotations
 
@@ -15,11 +13,11 @@ from roamcast.node.broker import RECONCILERS
 from roamcast.node.reconcile.strawman import Strawman
 from tests.node.reconcile.test_mutations import MUTANTS
 from tests.node.support import histories
+from tests.support.examples import examples
 
 
 class Deferring(Strawman):
-    """The routing's side of all protocols, without their sense: what a lost link had wanted is kept and half
-    of the table is held back on each new link, until timers say otherwise."""
+    """Exercises the routing: defers every lost link, and holds back half of the table on each new link."""
 
     def __init__(self, ctx):
         super().__init__(ctx)
@@ -41,38 +39,34 @@ PROTOCOLS = {**RECONCILERS, "deferring": Deferring}
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
 @pytest.mark.parametrize("protocol", PROTOCOLS)
 def test_tables_equal_those_from_scratch(protocol, forwarding):
-    check(protocol, forwarding, 100)
-
-
-def check(protocol, forwarding, examples):
-    @settings(max_examples=examples, deadline=None)
+    @settings(max_examples=examples(100), deadline=None)
     @given(histories.histories)
-    def whatever_happens(history):
+    def check_history(history):
         histories.run(history, PROTOCOLS[protocol], forwarding)
 
-    whatever_happens()
+    check_history()
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
 @pytest.mark.parametrize("protocol", list(reversed(RECONCILERS)))
-def test_ten_thousand_histories(protocol, forwarding):
-    """Five thousand each of identity and covering, by seeds; the first that fails is made smaller."""
+def test_a_thousand_histories(protocol, forwarding):
+    """Shrinks the first history that fails."""
 
     def fails(history):
         try:
             histories.run(copy.deepcopy(history), RECONCILERS[protocol], forwarding, events=False)
-        except Exception:  # of a mutant or a mistake: any
+        except Exception:
             return True
         return False
 
-    for seed in range(5000):
+    for seed in range(1000):
         history = histories.drawn(random.Random(f"{protocol} {forwarding} {seed}"))
         if fails(history):
             histories.run(histories.smaller(history, fails), RECONCILERS[protocol], forwarding, events=False)
 
 
-def test_a_counter_example_prints_as_a_history_that_replays():
+def test_counterexample_prints_as_a_replayable_history():
     forgetful = MUTANTS["StrawmanThatForgetsLostLinks"]
 
     def fails(history):

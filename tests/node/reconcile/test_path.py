@@ -6,23 +6,39 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.filters import parse
-from roamcast.node.reconcile import crossing
+from roamcast.node.reconcile import MAX_RECONFIGURATIONS, head_end_index
 from roamcast.node.reconcile.path import ReconfigurationPath
-from roamcast.node.reconcile.reservation import Course
-from roamcast.node.reconcile.words import WORDS
+from roamcast.node.reconcile.reservation import PathState
 from roamcast.node.types import LinkId
 from tests.node.reconcile.test_mutations import MUTANTS
-from tests.node.reconcile.test_reconcile import BLACK, GRAY, A, B, C, D, E, F, G, S, X, figure_6
 from tests.node.support import histories
+from tests.node.support.figure_6 import (
+    BLACK,
+    GRAY,
+    T_U,
+    A,
+    B,
+    C,
+    D,
+    E,
+    F,
+    G,
+    S,
+    X,
+    figure_6,
+    ignoring_flush,
+    processed,
+    watch,
+)
 from tests.node.support.timed_world import LINK, T_REP, TimedWorld
 
 HEAD, TAIL = (A, E, F, C), (D, G, B)
 
 
-def test_crossing():
+def test_head_end_index():
     new = LinkId(1, 2, 5)
-    assert crossing((0, 1, 2, 3), new) == 1 and crossing((3, 2, 1), new) == 1
-    assert crossing((0, 2, 3, 1), new) is None and crossing((), new) is None
+    assert head_end_index((0, 1, 2, 3), new) == 1 and head_end_index((3, 2, 1), new) == 1
+    assert head_end_index((0, 2, 3, 1), new) is None and head_end_index((), new) is None
 
 
 def test_figure_6_moves_the_entries_of_the_lost_link_onto_the_path():
@@ -32,15 +48,15 @@ def test_figure_6_moves_the_entries_of_the_lost_link_onto_the_path():
     world.check()
     assert world.messages["REC"] == 6 and world.messages["REC_ACK"] == 4  # 3 on the head, 1 over the new link
     assert world.messages["RESERVE"] == world.messages["RESERVED"] == 6
-    # nobody beside the path has a hand in it
+    # only the path is involved
     assert world.involved == {*HEAD, *TAIL}
-    assert world.messages["SUB"] == 1  # C tells D gray, which D wants itself
-    assert world.messages["UNSUB"] == 2  # B withdraws what A had wanted, as far as D
+    assert world.messages["SUB"] == 1  # C announces gray to D
+    assert world.messages["UNSUB"] == 2  # B withdraws A's filter, as far as D
     assert [fields["path"] for _, fields in world.records("path_reserved")] == [[*HEAD, *TAIL]]
     assert [node for node, _ in world.records("path_done")] == [D]
 
 
-def test_it_takes_a_walk_there_and_back_and_no_timer():
+def test_duration_is_determined_by_messages_not_timers():
     world = figure_6(ReconfigurationPath)
     start = world.time
     world.exchange((A, B), C, D)
@@ -54,7 +70,7 @@ def test_it_takes_a_walk_there_and_back_and_no_timer():
     assert done == [pytest.approx(T_REP + (6 + 6 + 6 + 2) * LINK)]  # RESERVE, RESERVED, REC, FLUSH to D
 
 
-def test_subscriptions_of_the_far_side_meanwhile_are_told_in_step_8():
+def test_step_8_announces_concurrent_subscriptions():
     world = figure_6(ReconfigurationPath)
     world.exchange((A, B), C, D)
     world.run(world.time + T_REP / 2)
@@ -68,15 +84,15 @@ def test_subscriptions_of_the_far_side_meanwhile_are_told_in_step_8():
 
 @pytest.mark.parametrize("moment", range(24))
 @pytest.mark.parametrize("node", [E, F, D, G])
-def test_whoever_subscribes_or_unsubscribes_at_any_moment_of_the_walk(node, moment):
+def test_subscription_change_at_any_moment(node, moment):
     world = figure_6(ReconfigurationPath)
     world.subscribe(F, BLACK)
     world.settle()
     world.exchange((A, B), C, D)
     world.run(world.time + T_REP + moment * LINK + LINK / 2)
-    for wanted in (GRAY, BLACK):
+    for subscription in (GRAY, BLACK):
         clients = world.cores[node].clients
-        (clients.unsubscribe if wanted.hash in clients._filters["c"] else clients.subscribe)("c", wanted)
+        (clients.unsubscribe if subscription.hash in clients._filters["c"] else clients.subscribe)("c", subscription)
     world.settle()
     world.check()
 
@@ -123,7 +139,7 @@ def test_an_unsub_that_crosses_rec_is_ignored(protocol):
 
 
 # ---- reservations
-def test_of_two_paths_that_share_a_broker_one_is_done_by_informed():
+def test_one_of_two_overlapping_paths_falls_back():
     world = figure_6(ReconfigurationPath)
     world.exchange((A, B), C, D)
     world.exchange((S, G), S, D)  # at the same time; both paths have D and G
@@ -135,11 +151,11 @@ def test_of_two_paths_that_share_a_broker_one_is_done_by_informed():
     assert {fields["cause"] for _, fields in world.records("link_activated")} <= {"informed", "refused"}
 
 
-def test_a_refused_path_is_done_by_informed_and_both_old_ends_know():
+def test_refusal_makes_both_old_ends_fall_back():
     world = figure_6(ReconfigurationPath)
-    other = Course(LinkId(D, S, 77), LinkId(G, S, 78), (S, G, D), 1, 0, world.links[frozenset((S, G))])
+    other = PathState(LinkId(D, S, 77), LinkId(G, S, 78), (S, G, D), 1, 0, world.links[frozenset((S, G))])
     world.run(world.time + T_REP)
-    world.cores[G].reconciler.reservation.take_part(other)
+    world.cores[G].reconciler.reservation.acquire(other)
     world.exchange((A, B), C, D)
     world.run(world.time + T_REP + 0.1)
     assert [fields["reason"] for _, fields in world.records("path_refused")] == ["busy"]
@@ -152,22 +168,22 @@ def test_a_refused_path_is_done_by_informed_and_both_old_ends_know():
     world.check()
 
 
-def test_a_refusal_that_comes_before_the_trees_notice_counts():
+def test_refusal_may_precede_the_report_of_the_new_link():
     world = figure_6(ReconfigurationPath)
     held = []
-    tell, world._notify = (
+    notify, world._notify = (
         world._notify,
         lambda node, name, arguments: (
-            held.append((node, name, arguments)) if arguments[-1] == "old_far" else tell(node, name, arguments)
+            held.append((node, name, arguments)) if arguments[-1] == "old_far" else notify(node, name, arguments)
         ),
     )
     world.script.notify = world._notify
-    world.cores[A].reconciler.reservation.take_part(Course(LinkId(A, X, 77), LinkId(A, E, 78), (A, E, X), 0, 0, None))
+    world.cores[A].reconciler.reservation.acquire(PathState(LinkId(A, X, 77), LinkId(A, E, 78), (A, E, X), 0, 0, None))
     world.exchange((A, B), C, D)
     world.run(world.time + T_REP + 0.01)
     assert [node for node, fields in world.records("link_activated")] == [C]
     ((node, name, arguments),) = held
-    tell(node, name, arguments)
+    notify(node, name, arguments)
     world.run(world.time + 0.01)
     assert {(node, fields["cause"]) for node, fields in world.records("link_activated")} == {
         (C, "informed"),
@@ -177,12 +193,12 @@ def test_a_refusal_that_comes_before_the_trees_notice_counts():
     world.check()
 
 
-def test_more_filters_than_one_rec_carries_go_by_informed():
+def test_oversized_padd_falls_back():
     world = TimedWorld(4, [(0, 1), (1, 2), (0, 3)], ReconfigurationPath)
-    most = wire.MAX_FILTER_STEPS // wire.filter_steps(parse("x = 0"))
-    world.subscribe(3, *[parse(f"x = {number}") for number in range(most // 2)])
+    capacity = wire.MAX_FILTER_STEPS // wire.filter_steps(parse("x = 0"))
+    world.subscribe(3, *[parse(f"x = {number}") for number in range(capacity // 2)])
     world.cores[0].attach("d")
-    for number in range(most // 2, most + 1):
+    for number in range(capacity // 2, capacity + 1):
         world.cores[0].clients.subscribe("d", parse(f"x = {number}"))
     world.settle()
     world.exchange((1, 0), 2, 3)
@@ -191,7 +207,7 @@ def test_more_filters_than_one_rec_carries_go_by_informed():
     world.check()
 
 
-def test_nonsense_is_refused():
+def test_invalid_reservations_are_refused():
     world = figure_6(ReconfigurationPath)
     core, link = world.cores[E], world.links[frozenset((A, E))]
     reconfiguration_id, new = (A, B, 3), (C, D, 9)
@@ -199,7 +215,7 @@ def test_nonsense_is_refused():
         core.take_sent()
         core.receive(link, wire.Reserve(reconfiguration_id, new, path))
         assert core.take_sent() == [(A, "Reserved", wire.Reserved(reconfiguration_id, "unknown"))]
-    core.receive(link, wire.Rec(reconfiguration_id, (BLACK,), ()))  # never reserved: what A assumes is put right
+    core.receive(link, wire.Rec(reconfiguration_id, (BLACK,), ()))  # never reserved: A's assumption is corrected
     core.receive(link, wire.RecAck(reconfiguration_id))
     core.receive(link, wire.Broken(reconfiguration_id, True))
     core.receive(link, wire.Reserved(reconfiguration_id, ""))
@@ -216,7 +232,7 @@ def break_at(world, at, cut):
 
 @pytest.mark.parametrize("cut", [(A, E), (E, F), (F, C), (C, D), (D, G), (G, B)])
 @pytest.mark.parametrize("at", [LINK / 2 + LINK * k for k in range(20)])
-def test_a_path_that_breaks_anywhere_at_any_time_leaves_no_wrong_table(cut, at):
+def test_broken_path_leaves_correct_tables(cut, at):
     world = figure_6(ReconfigurationPath)
     lost = break_at(world, at, cut)
     world.settle()
@@ -245,7 +261,7 @@ def test_links_of_a_broken_path_exchange_snapshots_once_rec_has_begun():
     assert not world.records("table_healed")  # they found nothing wrong
 
 
-def test_before_rec_a_broken_path_is_done_by_informed():
+def test_path_broken_before_rec_falls_back():
     world = figure_6(ReconfigurationPath)
     break_at(world, 2.5 * LINK, (E, F))
     world.settle()
@@ -254,7 +270,7 @@ def test_before_rec_a_broken_path_is_done_by_informed():
     assert not world.messages["REC"] and not world.messages["SNAPSHOT"]
 
 
-def test_new_ends_that_hear_nothing_after_a_broken_path_activate_by_themselves():
+def test_new_ends_time_out_after_a_broken_path():
     world = figure_6(ReconfigurationPath)
     world.relay = lambda route, message: None  # ACTIVATE and the refusal get lost
     break_at(world, 5.5 * LINK, (E, F))  # RESERVE has passed C and D
@@ -267,7 +283,7 @@ def test_new_ends_that_hear_nothing_after_a_broken_path_activate_by_themselves()
     world.check()
 
 
-def test_a_snapshot_that_crosses_rec_takes_nothing_away_that_was_assumed():
+def test_snapshot_crossing_rec_keeps_assumed_entries():
     world = figure_6(ReconfigurationPath)
     world.exchange((A, B), C, D)
     world.run(world.time + T_REP + 12.5 * LINK)  # REC is on its way from A to E
@@ -279,17 +295,84 @@ def test_a_snapshot_that_crosses_rec_takes_nothing_away_that_was_assumed():
     assert not world.records("table_healed")
 
 
-def test_what_waits_for_links_that_never_open_is_bounded():
-    """Also when parts of an ACTIVATE come while so much waits that its first part has had to make room."""
+def test_reassemblies_for_unopened_links_are_bounded():
+    """The first fragment of an ACTIVATE is evicted before the second arrives."""
     world = figure_6(ReconfigurationPath)
     reconciler = world.cores[C].reconciler
-    routed, words = reconciler.routed_handlers, reconciler.new_end.words
+    routed, reassemblies = reconciler.routed_handlers, reconciler.new_end.reassemblies
     routed[wire.InformedActivate]((A, C), wire.InformedActivate((A, B, 1), 0, 2, ()))
-    for link_token in range(2, WORDS + 12):
+    for link_token in range(2, MAX_RECONFIGURATIONS + 12):
         reconfiguration_id, path = LinkId(A, C, link_token), (A, D, C)
         routed[wire.PathRefused](path, wire.PathRefused(reconfiguration_id))
         reconciler.replaced(reconfiguration_id, reconfiguration_id, LinkId(C, D, link_token), path, "old_far")
     routed[wire.InformedActivate]((A, C), wire.InformedActivate((A, B, 1), 1, 2, ()))
-    assert len(words) == WORDS and not words.is_complete(LinkId(A, B, 1))
+    assert len(reassemblies) == MAX_RECONFIGURATIONS and not reassemblies[LinkId(A, B, 1)].complete
     routed[wire.InformedActivate]((A, C), wire.InformedActivate((A, B, 1), 0, 2, ()))
-    assert len(words) == WORDS and words.is_complete(LinkId(A, B, 1))
+    assert len(reassemblies) == MAX_RECONFIGURATIONS and reassemblies[LinkId(A, B, 1)].complete
+
+
+# ---- single steps
+def test_far_old_end_replies_after_detecting_the_loss():
+    world = figure_6(ReconfigurationPath)
+    core, reconfiguration_id = world.cores[B], world.links[frozenset((A, B))]
+    core.take_sent()
+    core.receive(world.links[frozenset((B, G))], wire.Reserve(reconfiguration_id, (C, D, 77), (A, E, F, C, D, G, B)))
+    assert core.take_sent() == []
+    world.cut(A, B)
+    assert core.take_sent() == [(G, "Reserved", wire.Reserved(reconfiguration_id, ""))]
+
+
+def test_unexpected_rec_applies_pdel_and_triggers_a_snapshot():
+    world = figure_6(ReconfigurationPath)
+    core, link = world.cores[E], world.links[frozenset((A, E))]
+    assert BLACK.hash in core.routing.table.filters_of(link)
+    core.take_sent()
+    core.receive(link, wire.Rec((A, B, 77), (), (BLACK.hash,)))
+    assert BLACK.hash not in core.routing.table.filters_of(link)
+    assert [kind for far, kind, _ in core.take_sent() if far == A] == ["RecAck", "Snapshot"]
+
+
+def test_far_new_end_unsubscribes_stale_filters_of_padd():
+    """Step 4: S unsubscribes after the link broke, so Padd is stale."""
+    world = figure_6(ReconfigurationPath)
+    world.exchange((A, B), C, D)
+    world.run(world.time + T_REP / 2)
+    world.cores[S].clients.unsubscribe("c", BLACK)
+    world.settle()
+    assert [node for node, _ in world.records("path_done")] == [D]
+    world.check()
+
+
+def test_corrections_follow_rec_ack():
+    """Step 1c: the sender of REC ignores earlier corrections. Here a filter of E covers Padd."""
+    world = figure_6(ReconfigurationPath, forwarding="covering")
+    world.subscribe(E, parse("kind exists"))
+    world.settle()
+    world.cores[E].take_sent()
+    world.exchange((A, B), C, D)
+    world.settle()
+    assert [node for node, _ in world.records("path_done")] == [D]
+    kinds = [kind for far, kind, _ in world.cores[E].take_sent() if far == A]
+    assert kinds.index("RecAck") < kinds.index("Unsub")
+    link = world.links[frozenset((A, E))]
+    assert set(world.cores[A].routing.table.filters_of(link)) == set(world.cores[E].routing.links[link].filters)
+
+
+def test_without_a_path_t_u_counts_from_the_loss():
+    world = figure_6(ignoring_flush(ReconfigurationPath))
+    watch(world)
+    world.exchange((A, B), C, D, name_path=False)
+    world.run(world.start + T_REP + T_U)
+    assert processed(world) == {A: ("timer", T_U)}
+
+
+def test_after_a_refusal_t_u_counts_from_the_loss():
+    world = figure_6(ignoring_flush(ReconfigurationPath))
+    watch(world)
+    world.cores[G].reconciler.reservation.acquire(
+        PathState(LinkId(D, G, 77), LinkId(B, D, 78), (D, B, G), 1, 0, world.links[frozenset((B, G))])
+    )
+    world.exchange((A, B), C, D)
+    world.run(world.start + T_REP + T_U)
+    assert [fields["reason"] for _, fields in world.records("path_refused")] == ["busy"]
+    assert processed(world) == {A: ("timer", T_U), B: ("timer", T_U)}

@@ -1,4 +1,4 @@
-"""The strawman: what its two operations send, and how it meets the tree's notices."""
+"""The two operations of the strawman."""
 
 from __future__ import annotations
 
@@ -31,24 +31,24 @@ def path():
     return world
 
 
-def test_a_new_link_is_told_the_whole_table():
+def test_new_link_receives_the_whole_table():
     world = path()
     world.join(1, 3)
     world.step()
     assert sent(world.cores[1]) == [(3, "Sub", [str(A), str(B)])]
 
 
-def test_the_entries_of_a_lost_link_are_unsubscribed_at_once_as_if_it_had_asked():
+def test_lost_link_is_unsubscribed_immediately():
     world = path()
     world.cut(1, 2)
     world.step()
     core = world.cores[1]
-    # A is now wanted by 0 alone and B by nobody: 0 is told both, itself wants A
+    # 0 is the only subscriber of A now, and B has none
     assert sent(core) == [(0, "Unsub", sorted([A.hash.hex(), B.hash.hex()]))]
     assert [str(f) for _, f in core.routing.table] == [str(A)]
 
 
-def test_a_link_that_comes_back_is_another_link():
+def test_returning_neighbor_has_a_new_link():
     world = path()
     old = world.cut(1, 2)
     new = world.join(1, 2)
@@ -59,7 +59,7 @@ def test_a_link_that_comes_back_is_another_link():
     assert set(world.cores[1].routing.table.filters_of(new).values()) == {A, B}
     before = dict(world.cores[1].routing.table.filters_of(new))
     world.cores[1].receive(old, wire.Unsub((A.hash, B.hash)))  # a late message of the dead incarnation
-    world.cores[1].reconciler.lost(old)  # a second notice of its loss
+    world.cores[1].reconciler.lost(old)  # a second report of its loss
     assert world.cores[1].routing.table.filters_of(new) == before
 
 
@@ -70,7 +70,7 @@ def test_local_clients_are_untouched_by_any_link():
     assert set(world.cores[2].routing.table.filters_of("c").values()) == {A, B}
 
 
-def test_it_needs_links_only_and_ignores_which_link_replaces_which():
+def test_replacements_are_ignored():
     world = path()
     old = world.links[frozenset((1, 2))]
     reconciler = world.cores[1].reconciler

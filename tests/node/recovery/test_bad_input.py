@@ -1,4 +1,4 @@
-"""Gossip that lies, repeats itself or never ends: bounded, refused, counted, and the network goes on."""
+"""Invalid, repeated and excessive gossip is dropped and counted, and memory stays bounded."""
 
 from __future__ import annotations
 
@@ -9,25 +9,25 @@ import pytest
 
 from roamcast.node import wire
 from roamcast.node.broker import RECOVERIES
-from roamcast.node.recovery.answers import REMEMBERED, WAITING
 from roamcast.node.recovery.combined import Combined
-from roamcast.node.recovery.counters import HEARD
-from roamcast.node.recovery.digest import MOST
-from roamcast.node.recovery.gossip import HANDLED
-from roamcast.node.recovery.lost import MOST as MAX_LOST
-from roamcast.node.recovery.publisher_pull import SOURCES, PublisherPull
+from roamcast.node.recovery.counters import MAX_COUNTERS
+from roamcast.node.recovery.digest import MAX_IDENTIFIERS
+from roamcast.node.recovery.gossip import MAX_MESSAGES
+from roamcast.node.recovery.lost import MAX_LOSSES
+from roamcast.node.recovery.publisher_pull import MAX_ROUTES, PublisherPull
 from roamcast.node.recovery.push import Push
+from roamcast.node.recovery.replies import MAX_QUEUED_REPLIES, MAX_RECENT_REPLIES
 from roamcast.node.recovery.subscriber_pull import SubscriberPull
 from roamcast.node.types import Peer
 from roamcast.node.util.ratelimit import LIMITS
-from tests.node.support.recovery_core import ME, Core, event, hash_of, tagged
+from tests.node.support.recovery_harness import LOCAL, RecoveryHarness, event, hash_of, tagged
 from tests.node.support.recovery_world import SETTLED, RecoveryWorld
 
 A = hash_of("a")
 MILLION = 1_000_000
 
 
-# ---- a digest with a million identifiers --------------------------------------------------------------
+# ---- a digest with a million identifiers
 
 
 def digest_of(count: int, head: tuple = (9, 1)) -> tuple:
@@ -35,8 +35,7 @@ def digest_of(count: int, head: tuple = (9, 1)) -> tuple:
 
 
 @pytest.mark.parametrize("name", ["PushGossip", "SubscriberPull", "GossipRequest", "PublisherPull"])
-def test_a_digest_of_a_million_identifiers_is_no_message(name):
-    """It finds no room in a message of 64 kB, and a node that could make one could not send it."""
+def test_wire_rejects_a_million_identifiers(name):
     digest = digest_of(MILLION, (A,)) if name == "PublisherPull" else digest_of(MILLION)
     fields = {
         "PushGossip": ((1,), A, digest),
@@ -51,155 +50,157 @@ def test_a_digest_of_a_million_identifiers_is_no_message(name):
     assert found.value.reason == "oversize"
 
 
-def test_the_largest_digest_of_the_schema_is_refused_before_it_is_looked_through():
-    most = digest_of(64 * 256)
+def test_oversized_digest_is_dropped():
+    largest = digest_of(64 * 256)
     with pytest.raises(wire.TooLong):  # so the wire stops it even earlier
-        wire.encode_message(wire.PushGossip((2,), A, most))
-    core = Core(Push).wants("c", "a").wants(3, "a")
-    core.over(2, wire.PushGossip((2,), A, most))
-    core.routed((2, ME), wire.GossipRequest(most))
-    assert core.drops == ["digest"] * 2 and not core.take() and not core.recovery._missed
-    pull = Core(Combined).wants(3, "a")
-    pull.over(2, wire.SubscriberPull((2,), A, most))
-    pull.routed((2, ME), wire.PublisherPull((2, ME, 7), 1, tuple((A, numbers) for _, _, numbers in most)))
+        wire.encode_message(wire.PushGossip((2,), A, largest))
+    core = RecoveryHarness(Push).subscribe("c", "a").subscribe(3, "a")
+    core.receive(2, wire.PushGossip((2,), A, largest))
+    core.receive_routed((2, LOCAL), wire.GossipRequest(largest))
+    assert core.drops == ["digest"] * 2 and not core.take_sent() and not core.recovery._requested
+    pull = RecoveryHarness(Combined).subscribe(3, "a")
+    pull.receive(2, wire.SubscriberPull((2,), A, largest))
+    pull.receive_routed(
+        (2, LOCAL), wire.PublisherPull((2, LOCAL, 7), 1, tuple((A, numbers) for _, _, numbers in largest))
+    )
     assert pull.drops == ["digest"] * 2
-    assert [message.name for _, message in pull.take()] == []
-    core.over(2, wire.PushGossip((2,), A, digest_of(MOST)))
-    assert core.drops == ["digest"] * 2 and len(core.recovery._missed) == MOST
+    assert [message.name for _, message in pull.take_sent()] == []
+    core.receive(2, wire.PushGossip((2,), A, digest_of(MAX_IDENTIFIERS)))
+    assert core.drops == ["digest"] * 2 and len(core.recovery._requested) == MAX_IDENTIFIERS
 
 
-# ---- routes ---------------------------------------------------------------------------------------------
+# ---- routes
 
 
-@pytest.mark.parametrize("route", [(), (1,), (7, 3, 7, 2), (ME, 2), (2, 7), (2, 2)])
-def test_gossip_whose_route_cannot_be_is_refused(route):
-    """It ends with who sent it, meets nobody twice, and not this node."""
-    push = Core(Push).wants("c", "a").wants(3, "a")
-    push.over(2, wire.PushGossip(route, A, digest_of(3)))
-    pull = Core(SubscriberPull).wants(3, "a")
-    pull.over(2, wire.SubscriberPull(route, A, digest_of(3)))
-    assert push.drops == pull.drops == ["bad_route"] and not push.take()
+@pytest.mark.parametrize("route", [(), (1,), (7, 3, 7, 2), (LOCAL, 2), (2, 7), (2, 2)])
+def test_gossip_with_an_invalid_route_is_dropped(route):
+    """A valid route ends with the sender, has no loop, and does not contain the receiver."""
+    push = RecoveryHarness(Push).subscribe("c", "a").subscribe(3, "a")
+    push.receive(2, wire.PushGossip(route, A, digest_of(3)))
+    pull = RecoveryHarness(SubscriberPull).subscribe(3, "a")
+    pull.receive(2, wire.SubscriberPull(route, A, digest_of(3)))
+    assert push.drops == pull.drops == ["bad_route"] and not push.take_sent()
     pull.run(2.0)
-    assert {message.name for _, message in pull.take()} <= {"COUNTERS"}
+    assert {message.name for _, message in pull.take_sent()} <= {"COUNTERS"}
 
 
-@pytest.mark.parametrize("route", [(), (2,), (ME, 2), (2, 3, ME), (2, ME, 2, 9), (3, ME, 9), (7, 2, 8)])
-def test_a_pull_along_a_route_that_cannot_be_is_refused(route):
-    core = Core(PublisherPull)
-    core.routed((2, ME), wire.PublisherPull(route, 1, ((A, (1,)),)))
-    assert core.drops == ["bad_route"] and not core.take()
+@pytest.mark.parametrize("route", [(), (2,), (LOCAL, 2), (2, 3, LOCAL), (2, LOCAL, 2, 9), (3, LOCAL, 9), (7, 2, 8)])
+def test_pull_with_an_invalid_route_is_dropped(route):
+    core = RecoveryHarness(PublisherPull)
+    core.receive_routed((2, LOCAL), wire.PublisherPull(route, 1, ((A, (1,)),)))
+    assert core.drops == ["bad_route"] and not core.take_sent()
 
 
-@pytest.mark.parametrize("route", [(9, 4, 9, 1), (4, 1), (9, 1, 4), (9, ME, 1), (1,)])
-def test_an_event_whose_route_has_a_loop_loses_it_and_goes_on(route):
-    core = Core(PublisherPull).wants("c", "a")
-    onward, clients = core.passes(tagged(1, [("a", 1)], route=route), 1, ["c"])
+@pytest.mark.parametrize("route", [(9, 4, 9, 1), (4, 1), (9, 1, 4), (9, LOCAL, 1), (1,)])
+def test_event_with_an_invalid_route_is_forwarded_without_it(route):
+    core = RecoveryHarness(PublisherPull).subscribe("c", "a")
+    onward, clients = core.process(tagged(1, [("a", 1)], route=route), 1, ["c"])
     assert onward.route == () and clients == ["c"]
     assert core.drops == ["bad_route"] and not core.recovery._routes
 
 
-# ---- answers ----------------------------------------------------------------------------------------------
+# ---- answers
 
 
 @pytest.mark.parametrize("name", RECOVERIES)
-def test_an_answer_never_asked_for_changes_nothing(name):
-    core = Core(RECOVERIES[name]).wants("c", "a")
+def test_unsolicited_reply_is_dropped(name):
+    core = RecoveryHarness(RECOVERIES[name]).subscribe("c", "a")
     for answer in (event(7), tagged(7, [("a", 7)]), tagged(8)):
-        core.routed((2, ME), wire.GossipAnswer(0, answer))
-    core.routed((2, ME), wire.GossipAnswer(0, wire.GossipRequest(())))
+        core.receive_routed((2, LOCAL), wire.GossipAnswer(0, answer))
+    core.receive_routed((2, LOCAL), wire.GossipAnswer(0, wire.GossipRequest(())))
     assert core.drops == ["unasked"] * 3 + ["misplaced"]
     assert not core.delivered and not core.records and not len(core.recovery.cache)
 
 
-def test_an_answer_to_a_question_of_long_ago_is_not_taken():
-    core = Core(SubscriberPull, lost_patience=5.0).wants("c", "a").wants(2, "a")
+def test_pull_drops_a_reply_after_the_timeout():
+    core = RecoveryHarness(SubscriberPull, lost_patience=5.0).subscribe("c", "a").subscribe(2, "a")
     for number in (1, 3):
-        core.passes(tagged(number, [("a", number)]), 1, ["c"])
+        core.process(tagged(number, [("a", number)]), 1, ["c"])
     core.recovery.start_round()
     core.time = 6.0
     assert not core.recovery.start_round()
-    core.routed((2, ME), wire.GossipAnswer(0, tagged(2, [("a", 2)])))
+    core.receive_routed((2, LOCAL), wire.GossipAnswer(0, tagged(2, [("a", 2)])))
     assert core.drops == ["unasked"] and not core.delivered
 
 
-def test_push_does_not_take_one_either():
-    core = Core(Push, lost_patience=5.0).wants("c", "a")
-    core.over(2, wire.PushGossip((2,), A, digest_of(1)))
+def test_push_drops_a_reply_after_the_timeout():
+    core = RecoveryHarness(Push, lost_patience=5.0).subscribe("c", "a")
+    core.receive(2, wire.PushGossip((2,), A, digest_of(1)))
     core.time = 6.0
-    core.routed((2, ME), wire.GossipAnswer(0, event(0)))
+    core.receive_routed((2, LOCAL), wire.GossipAnswer(0, event(0)))
     assert core.drops == ["unasked"] and not core.delivered
 
 
-# ---- floods -------------------------------------------------------------------------------------------------
+# ---- floods
 
 
-def test_a_flood_of_requests_is_answered_at_a_walk():
-    core = Core(Push, cache_bytes=1 << 20).wants(2, "a")
+def test_replies_are_paced():
+    core = RecoveryHarness(Push, cache_bytes=1 << 20).subscribe(2, "a")
     for k in range(1000):
-        core.passes(event(k), 1)
-    for k in range(20 * HANDLED):  # all at once, by the same neighbor
-        core.routed((100 + k, 2, ME), wire.GossipRequest(digest_of(100)))
-    assert len(core.recovery._answers._waiting) == WAITING
-    assert set(core.drops) == {"flooded"} and core.drops.count("flooded") > 18 * HANDLED
+        core.process(event(k), 1)
+    for k in range(20 * MAX_MESSAGES):  # all at once, by the same neighbor
+        core.receive_routed((100 + k, 2, LOCAL), wire.GossipRequest(digest_of(100)))
+    assert len(core.recovery._replies._queue) == MAX_QUEUED_REPLIES
+    assert set(core.drops) == {"flooded"} and core.drops.count("flooded") > 18 * MAX_MESSAGES
     core.run(1.0)
     assert len(core.relayed) <= 8 * 51, "8 in 20 ms"
-    assert len(core.recovery._answers._given) <= REMEMBERED
+    assert len(core.recovery._replies._replied_at) <= MAX_RECENT_REPLIES
 
 
-def test_short_requests_under_ever_new_names_get_large_events_only_at_a_rate():
-    core = Core(Push).wants(2, "a")
-    core.passes(event(0)._replace(payload=bytes(32000)), 1)
+def test_reply_bytes_are_rate_limited():
+    core = RecoveryHarness(Push).subscribe(2, "a")
+    core.process(event(0)._replace(payload=bytes(32000)), 1)
     for k in range(200):
-        core.routed((100 + k, 2, ME), wire.GossipRequest(digest_of(1)))
+        core.receive_routed((100 + k, 2, LOCAL), wire.GossipRequest(digest_of(1)))
         core.run(0.01)
-    most, a_second = LIMITS["gossip_reply_bytes"].total
-    assert most + a_second < 32000 * len(core.relayed) <= most + 2 * a_second
+    burst, rate = LIMITS["gossip_reply_bytes"].total
+    assert burst + rate < 32000 * len(core.relayed) <= burst + 2 * rate
     assert set(core.drops) == {"flooded"}
 
 
-def test_who_asks_for_the_same_again_and_again_gets_it_once_an_interval():
-    core = Core(Push).wants(2, "a")
-    core.passes(event(1), 1)
+def test_repeated_request_gets_one_reply_per_interval():
+    core = RecoveryHarness(Push).subscribe(2, "a")
+    core.process(event(1), 1)
     for _ in range(100):
-        core.routed((7, 2, ME), wire.GossipRequest(((9, 1, (1, 1, 1)),)))
+        core.receive_routed((7, 2, LOCAL), wire.GossipRequest(((9, 1, (1, 1, 1)),)))
     core.run(0.9)
     assert len(core.relayed) == 1
     core.run(0.2)
-    core.routed((7, 2, ME), wire.GossipRequest(((9, 1, (1,)),)))
+    core.receive_routed((7, 2, LOCAL), wire.GossipRequest(((9, 1, (1,)),)))
     core.run(0.1)
     assert len(core.relayed) == 2
 
 
-def test_a_neighbor_that_floods_does_not_silence_the_others():
-    core = Core(Push).wants("c", "a")
-    for k in range(10 * HANDLED):
-        core.over(2, wire.PushGossip((2,), A, ((9, 1, (k,)),)))
-    assert len(core.take()) == HANDLED, "what it says beyond that is not heeded"
-    core.over(3, wire.PushGossip((3,), A, ((8, 1, (1,)),)))
-    assert core.take() == [((ME, 3), wire.GossipRequest(((8, 1, (1,)),)))]
+def test_rate_limit_is_per_neighbor():
+    core = RecoveryHarness(Push).subscribe("c", "a")
+    for k in range(10 * MAX_MESSAGES):
+        core.receive(2, wire.PushGossip((2,), A, ((9, 1, (k,)),)))
+    assert len(core.take_sent()) == MAX_MESSAGES, "the excess is dropped"
+    core.receive(3, wire.PushGossip((3,), A, ((8, 1, (1,)),)))
+    assert core.take_sent() == [((LOCAL, 3), wire.GossipRequest(((8, 1, (1,)),)))]
     core.time += 1.0
-    core.over(2, wire.PushGossip((2,), A, ((8, 1, (2,)),)))
-    assert core.take() == [((ME, 2), wire.GossipRequest(((8, 1, (2,)),)))]
+    core.receive(2, wire.PushGossip((2,), A, ((8, 1, (2,)),)))
+    assert core.take_sent() == [((LOCAL, 2), wire.GossipRequest(((8, 1, (2,)),)))]
 
 
-def test_counters_of_any_sources_and_numbers_leave_bounded_memory_and_losses():
-    core = Core(Combined).wants("c", "a").wants(3, "a")
+def test_counters_and_losses_are_bounded():
+    core = RecoveryHarness(Combined).subscribe("c", "a").subscribe(3, "a")
     for k in range(300):
         core.time += 1.0
         rows = tuple((1000 + k * 64 + i, 1, 2**32 - 1 - k) for i in range(64))
-        core.over(2, wire.Counters(((A, rows),)))
-        core.over(2, wire.Counters(((A, tuple((7, 1 + k % 3, n * 1000) for n in range(k, k + 64))),)))
-    assert len(core.recovery._latest.of(A)) == len(core.recovery._expected.of(A)) == HEARD
-    assert len(core.recovery.lost) <= MAX_LOST
+        core.receive(2, wire.Counters(((A, rows),)))
+        core.receive(2, wire.Counters(((A, tuple((7, 1 + k % 3, n * 1000) for n in range(k, k + 64))),)))
+    assert len(core.recovery._latest.of_pattern(A)) == len(core.recovery._expected.of_pattern(A)) == MAX_COUNTERS
+    assert len(core.recovery.lost) <= MAX_LOSSES
     core.run(5.0)
-    assert len(core.sent) <= HEARD // 64 + 8, "each that is remembered is told once"
+    assert len(core.sent) <= MAX_COUNTERS // 64 + 8, "each counter is announced once"
 
 
-def test_routes_of_any_sources_are_bounded():
-    core = Core(PublisherPull)
-    for source in range(1000, 1000 + 2 * SOURCES):
-        core.passes(tagged(1, source=source, route=(source, 1)), 1)
-    assert len(core.recovery._routes) == SOURCES
+def test_routes_are_bounded():
+    core = RecoveryHarness(PublisherPull)
+    for source in range(1000, 1000 + 2 * MAX_ROUTES):
+        core.process(tagged(1, source=source, route=(source, 1)), 1)
+    assert len(core.recovery._routes) == MAX_ROUTES
 
 
 FLOODS = {
@@ -218,7 +219,7 @@ FLOODS = {
 
 @pytest.mark.parametrize("recovery", ["push", "combined"])
 @pytest.mark.parametrize("flood", FLOODS)
-def test_a_node_under_a_flood_of_gossip_stays_small_and_the_network_delivers(flood, recovery):
+def test_flood_leaves_memory_bounded_and_delivery_intact(flood, recovery):
     world = RecoveryWorld(4, recovery, seed=1, retransmission=False)
     world.link(0, 1, 2, 3)
     for node in range(4):

@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-import random
-from itertools import pairwise
-
 import pytest
 
 from roamcast.node import wire
 from roamcast.node.filters import parse
 from roamcast.node.recovery import covered
-from tests.node.support.recovery_world import KINDS, SETTLED, NestedRangesWorld, live
+from tests.node.support.recovery_world import KINDS, SETTLED, NestedRangesWorld, check_history
 
 PULLS = pytest.mark.parametrize("recovery", ["subscriber_pull", "publisher_pull", "combined"])
 NARROW = NestedRangesWorld.filters["a"]
@@ -56,7 +53,7 @@ def watch_messages(world):
 def test_a_covered_subscriber_recovers_its_own_events_and_no_others(recovery):
     world = chain(recovery)
     publish_during_partition(world)
-    assert world.wrong() == [] and world.owed() == []
+    assert world.violations() == [] and world.missing() == []
     assert [record["node"] for record in world.of_kind("event_recovered")] == [3] * 5
 
 
@@ -83,14 +80,14 @@ def test_a_restarted_publisher_learns_the_patterns_from_its_neighbor():
     world.boot(0).attach("c", print)
     world.run(SETTLED)
     publish_during_partition(world)
-    assert world.wrong() == [] and world.owed() == []
+    assert world.violations() == [] and world.missing() == []
 
 
 def test_a_pattern_is_renewed_while_subscribed_and_expires_afterwards():
     world = chain(cache_lifetime=30.0)
     world.run(covered.LEASE + 30)
     publish_during_partition(world)
-    assert world.owed() == []
+    assert world.missing() == []
     world.unsubscribe(3, "a")
     world.run(covered.LEASE + 1)
     assert all(broker.recovery._covered.get(NARROW.hash) is None for broker in world.brokers.values())
@@ -106,36 +103,7 @@ def test_the_set_of_patterns_is_bounded(monkeypatch):
     assert [record["name"] for record in world.of_kind("limit_reached")] == ["covered_patterns"]
 
 
-def random_steps(seed):
-    chance = random.Random(seed)
-    for name in chance.choices(
-        ["publish", "cut", "join", "subscribe", "unsubscribe", "wait"], [8, 4, 2, 2, 1, 1], k=30
-    ):
-        yield (name, chance.uniform(0.1, 4)) if name == "wait" else (name, chance.randrange(10), chance.choice(KINDS))
-
-
-def has_route(world, node, publisher):
-    route = world.brokers[node].recovery._routes.get(publisher)
-    return route is not None and all(b in world.hears[a] for a, b in pairwise(route))
-
-
-def check_history(recovery, seed, **config):
-    """Run one history against the oracle, and return the number of recovered events."""
-    world = NestedRangesWorld(5, recovery, seed=seed, loss=0.05, retransmission=bool(seed % 2), **config)
-    live(world, list(random_steps(seed)), quiet=30.0)
-    assert world.wrong() == [], f"seed {seed}"
-    owed = world.owed()
-    if recovery == "subscriber_pull":  # it needs another subscriber that has the event
-        subscribers = {node for (node, _), spans in world.held.items() if spans and spans[-1][1] is None}
-        available = {event[:3] for _, node, event in world.got if node in subscribers}
-        owed = [(name, node) for name, node in owed if name in available]
-    if recovery == "publisher_pull":  # it needs the route of that publisher's last event to be intact
-        owed = [(name, node) for name, node in owed if has_route(world, node, name.source)]
-    assert owed == [], f"seed {seed}"
-    return len(world.of_kind("event_recovered"))
-
-
 @PULLS
 @pytest.mark.parametrize("histories", [6, pytest.param(1000, marks=pytest.mark.slow)])
 def test_random_histories_deliver_every_lost_event_once(recovery, histories):
-    assert sum(check_history(recovery, seed) for seed in range(histories)) > histories
+    assert sum(check_history(NestedRangesWorld, recovery, seed) for seed in range(histories)) > histories

@@ -1,9 +1,7 @@
-"""Recovery in whole brokers over a radio that loses: what was lost and is still cached comes back, and nothing else
-does.
+"""The recovery oracle: over a lossy radio, every lost event that is still cached is delivered exactly once.
 
-Random histories of losses, links that come and go, partitions and subscriptions (recovery_world). Subscriber pull alone
-reaches only what another subscriber has, and publisher pull only sources of which an event has come; the others owe
-everything.
+Subscriber pull is required to recover only events that another subscriber has, and publisher pull only events of known
+publishers.
 """
 
 from __future__ import annotations
@@ -14,9 +12,9 @@ from hypothesis import strategies as st
 
 from roamcast.node.broker import RECOVERIES, Broker
 from roamcast.node.recovery.combined import Combined
-from roamcast.node.recovery.gossip import Gossip
 from roamcast.node.recovery.push import Push
-from tests.node.support.recovery_world import SETTLED, STEPS, RecoveryWorld, live
+from tests.node.support.recovery_world import SETTLED, STEPS, RecoveryWorld, check_history, run_history
+from tests.support.examples import examples
 
 ALGORITHMS = list(RECOVERIES)
 HISTORIES = st.lists(STEPS, min_size=5, max_size=30)
@@ -29,37 +27,42 @@ QUICK = {
 }  # to shrink a history of whole brokers takes minutes
 
 
-def judged(
+def check_steps(
     recovery: str, steps: list[tuple], seed: int, retransmission: bool, make=Broker, quiet=30.0
 ) -> RecoveryWorld:
     world = RecoveryWorld(5, recovery, make=make, seed=seed, loss=0.05, retransmission=retransmission)
-    live(world, steps, quiet)
-    assert world.wrong() == []
-    owed = world.owed()
+    run_history(world, steps, quiet)
+    assert world.violations() == []
+    missing = world.missing()
     if recovery == "subscriber_pull":
         others = {(event[:3], node) for _, node, event in world.got}
-        owed = [(name, node) for name, node in owed if any((name, other) in others for other in range(5))]
+        missing = [(name, node) for name, node in missing if any((name, other) in others for other in range(5))]
     if recovery == "publisher_pull":
         known = {(event.source, node) for _, node, event in world.got}
-        owed = [(name, node) for name, node in owed if (name.source, node) in known]
-    assert owed == []
+        missing = [(name, node) for name, node in missing if (name.source, node) in known]
+    assert missing == []
     return world
 
 
 @pytest.mark.parametrize("retransmission", [True, False])
 @pytest.mark.parametrize("recovery", ALGORITHMS)
-def test_what_was_lost_is_delivered_in_the_end_once_and_nothing_else_is(recovery, retransmission):
-    @settings(max_examples=4, **QUICK)
+def test_lost_events_are_delivered_exactly_once(recovery, retransmission):
+    @settings(max_examples=examples(4), **QUICK)
     @given(HISTORIES, st.integers(0, 2**16))
     def run(steps, seed):
-        judged(recovery, steps, seed, retransmission)
+        check_steps(recovery, steps, seed, retransmission)
 
     run()
 
 
-def partitioned(recovery: str, lonely: int = 0, make=Broker, **config) -> RecoveryWorld:
-    """Two halves of three, apart for a minute in which all publish, and then one network again. `lonely` events are of
-    a kind that only one node wants, in the other half than their source."""
+@pytest.mark.slow
+@pytest.mark.parametrize("recovery", ALGORITHMS)
+def test_a_thousand_histories(recovery):
+    assert sum(check_history(RecoveryWorld, recovery, seed) for seed in range(1000)) > 1000
+
+
+def partitioned(recovery: str, exclusive: int = 0, make=Broker, **config) -> RecoveryWorld:
+    """Partition six publishing brokers for a minute. `exclusive` events have one subscriber, in the other half."""
     world = RecoveryWorld(6, recovery, make=make, seed=3, **config)
     world.link(0, 1, 2, 3, 4, 5)
     for node in range(6):
@@ -75,41 +78,41 @@ def partitioned(recovery: str, lonely: int = 0, make=Broker, **config) -> Recove
         world.run(6.0)
         for node in range(6):
             world.publish(node, "ab"[node // 3])
-    for _ in range(lonely):
+    for _ in range(exclusive):
         world.publish(0, "c")
     world.link(2, 3)
     world.run(40.0)
-    assert world.wrong() == []
+    assert world.violations() == []
     return world
 
 
 @pytest.mark.parametrize("recovery", ALGORITHMS)
-def test_halves_that_were_apart_for_a_minute_exchange_what_the_other_missed(recovery):
-    assert len(partitioned("none").owed()) == 60
-    assert partitioned(recovery).owed() == []
+def test_partitions_exchange_their_missed_events(recovery):
+    assert len(partitioned("none").missing()) == 60
+    assert partitioned(recovery).missing() == []
 
 
 @pytest.mark.parametrize("recovery", ALGORITHMS)
-def test_halves_exchange_no_more_than_their_caches_reach(recovery):
+def test_recovery_is_limited_by_the_cache(recovery):
     world = partitioned(recovery, cache_bytes=4000)
-    assert 5 < len(world.owed()) < 55
+    assert 5 < len(world.missing()) < 55
     recovered = [record for record in world.records if record["kind"] == "event_recovered"]
     assert all(record["giver"] != record["node"] and record["rounds"] >= 1 for record in recovered)
     assert all(broker.recovery.cache.bytes <= 4000 for broker in world.brokers.values())
 
 
-def test_a_source_that_forgets_withdrawn_filters_at_once_hides_a_partition_from_pull():
+def test_pull_needs_counters_for_withdrawn_patterns():
     """Why the design has publishers count a withdrawn filter for one cache lifetime."""
 
     class Forgetful(Combined):
-        def link_unsubscribed(self, wanted):
+        def link_unsubscribed(self, pattern):
             pass
 
-    assert partitioned("combined", lonely=5).owed() == []
-    assert len(partitioned("combined", lonely=5, make=broker_with(Forgetful)).owed()) == 5
+    assert partitioned("combined", exclusive=5).missing() == []
+    assert len(partitioned("combined", exclusive=5, make=broker_with(Forgetful)).missing()) == 5
 
 
-def test_large_events_come_back_too():
+def test_large_events_are_recovered():
     world = RecoveryWorld(4, "combined", seed=2)
     world.link(0, 1, 2, 3)
     for node in range(4):
@@ -124,7 +127,7 @@ def test_large_events_come_back_too():
     world.run(5.0)
     world.link(1, 2)
     world.run(30.0)
-    assert world.wrong() == [] and world.owed() == []
+    assert world.violations() == [] and world.missing() == []
     assert [event.payload for _, node, event in world.got if node == 3][-1] == bytes(range(256)) * 100
 
 
@@ -139,10 +142,10 @@ def test_a_client_gets_nothing_from_before_it_subscribed():
     world.run(5.0)
     world.subscribe(3, "a")
     world.run(30.0)
-    assert world.wrong() == [] and not [event for _, node, event in world.got if node == 3]
+    assert world.violations() == [] and not [event for _, node, event in world.got if node == 3]
 
 
-# ---- mutants: these tests bite -------------------------------------------------------------------------
+# ---- tests of the oracle
 
 
 def broker_with(recovery):
@@ -160,10 +163,10 @@ def broker_with(recovery):
 
 
 class PushThatDeliversTwice(Push):
-    """An answer and a late copy over the tree are not held against each other."""
+    """Does not check the tree's copy against the recovered events."""
 
-    def _not_recovered(self, event, arrival, clients, published_at):
-        return clients
+    def process_event(self, event, in_link, clients, published_at=None):
+        return super().process_event(event, in_link, [], published_at)[0], clients
 
 
 class PushThatTakesEveryAnswer(Push):
@@ -171,36 +174,36 @@ class PushThatTakesEveryAnswer(Push):
         return self._seen.contains(*name)
 
 
-class CombinedThatLosesItsLosses(Combined):
-    def _notice(self, counter, number, end):
-        return super()._notice(counter, number, number)  # nothing is lost by an advertisement
+class CombinedThatIgnoresTheLastLoss(Combined):
+    def _detect_losses(self, counter, number, received):
+        super()._detect_losses(counter, number, received=True)
 
 
 class CombinedThatNeverAnswers(Combined):
-    def answer(self, route, event):
+    def _reply(self, route, event):
         pass
 
 
 class CombinedThatKeepsNothing(Combined):
-    def process_event(self, event, arrival, clients, published_at=None):
-        self.cache._most = 0
-        return super().process_event(event, arrival, clients, published_at)
+    def process_event(self, event, in_link, clients, published_at=None):
+        self.cache.max_bytes = 0
+        return super().process_event(event, in_link, clients, published_at)
 
 
 MUTANTS = [
     (PushThatTakesEveryAnswer, "push"),
-    (CombinedThatLosesItsLosses, "combined"),
+    (CombinedThatIgnoresTheLastLoss, "combined"),
     (CombinedThatNeverAnswers, "combined"),
     (CombinedThatKeepsNothing, "combined"),
 ]
 
 
 @pytest.mark.parametrize(("mutant", "recovery"), MUTANTS, ids=lambda one: getattr(one, "__name__", one))
-def test_a_mutant_is_found(mutant, recovery):
+def test_oracle_detects_the_mutant(mutant, recovery):
     @settings(max_examples=12, **QUICK)
     @given(HISTORIES, st.integers(0, 2**16))
     def run(steps, seed):
-        judged(recovery, steps, seed, False, broker_with(mutant))
+        check_steps(recovery, steps, seed, False, broker_with(mutant))
 
     with pytest.raises(AssertionError):
         run()
@@ -229,14 +232,14 @@ def slow_path(mutant=None) -> RecoveryWorld:
     return world
 
 
-def test_an_event_recovered_before_it_comes_by_the_tree_is_delivered_once_and_passed_on():
+def test_late_tree_copy_is_forwarded_but_not_delivered():
     world = slow_path()
-    assert world.wrong() == [] and world.owed() == []
+    assert world.violations() == [] and world.missing() == []
     assert [r for r in world.records if r["kind"] == "duplicate" and r["node"] == 1]
-    assert slow_path(PushThatDeliversTwice).wrong() != []
+    assert slow_path(PushThatDeliversTwice).violations() != []
 
 
-def test_clients_that_take_what_they_did_not_want_then_are_found():
+def test_oracle_detects_events_from_before_the_subscription():
     def make(node, epoch, config, env, decode):
         broker = Broker(node, epoch, config, env, decode)
         broker.clients.wanted_at = lambda client, attributes, published_at: True
@@ -251,13 +254,4 @@ def test_clients_that_take_what_they_did_not_want_then_are_found():
     world.run(3.0)
     world.subscribe(2, "a")
     world.run(20.0)
-    assert any("not wanted" in what for what in world.wrong())
-
-
-def test_the_interface_is_what_the_algorithms_have():
-    from roamcast.node.recovery import Recovery
-
-    asked = {name for name in vars(Recovery) if not name.startswith("_")} | set(Recovery.__annotations__)
-    for algorithm in RECOVERIES.values():
-        assert issubclass(algorithm, Gossip)
-        assert asked <= set(dir(algorithm)) | {"link_handlers", "routed_handlers"}
+    assert any("not subscribed" in what for what in world.violations())

@@ -184,7 +184,7 @@ def test_flush_follows_deferred_subscriptions_and_only_a_long_wait_needs_the_wil
     near, far, held = world.brokers[0], world.brokers[2], set()
     far.link_handlers[wire.Flush] = lambda *_: held.update(far.routing.table.distinct())
     filters = {near.subscribe("c", f"x = {x}") for x in range(count)}
-    near.reconciler.flush.spread(next(iter(near.routing.links)), (), None)
+    near.reconciler.flush.forward(next(iter(near.routing.links)), (), None)
     world.run(20)
     assert WILDCARD in held if wildcard else held == filters
     assert ("wildcard_announcement_delay" in limits_reached(world)) == wildcard

@@ -123,3 +123,14 @@ def test_an_event_that_slid_out_of_the_window_of_a_jump_is_not_new_again():
     assert seen.add_if_new(1, 1, 10, 0.0) and seen.add_if_new(1, 1, jump, 0.0) and seen.add_if_new(1, 1, 100, 0.0)
     assert seen.add_if_new(1, 1, jump + 200, 0.0)
     assert seen.contains(1, 1, 100) and not seen.add_if_new(1, 1, 100, 0.0)
+
+
+@given(st.lists(st.one_of(st.integers(1, 40), st.integers(1, 4 * WINDOW)), max_size=60), st.integers(0, 4 * WINDOW))
+def test_contains_has_no_side_effect(sequences, asked):
+    seen, same = SeenEvents(), SeenEvents()
+    for sequence in sequences:
+        assert seen.contains(7, 1, sequence) != seen.add_if_new(7, 1, sequence, 0.0)
+        same.add_if_new(7, 1, sequence, 0.0)
+        seen.contains(7, 1, asked)
+    assert seen.contains(7, 1, asked) == (not same.add_if_new(7, 1, asked, 0.0))
+    assert not seen.contains(8, 1, asked)

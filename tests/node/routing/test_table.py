@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from hypothesis import given
+from hypothesis import strategies as st
+
 from roamcast.node.filters import parse
 from roamcast.node.routing.table import SubscriptionTable, batches
 
@@ -31,3 +34,13 @@ def test_table_digest_is_that_of_the_set():
     for f in filters:
         table.remove("a", f.hash)
     assert table.digest("a") == table.digest("nobody") and not table.filters_of("a") and len(table) == 5
+
+
+@given(st.lists(st.tuples(st.booleans(), st.integers(0, 5), st.sampled_from(["l", "m"])), max_size=40))
+def test_matching_returns_all_matching_filters(changes):
+    table = SubscriptionTable()
+    filters = [parse(f"x >= {k}") for k in range(6)]
+    for add, k, hop in changes:
+        table.add(hop, filters[k]) if add else table.remove(hop, filters[k].hash)
+        for x in (0, 3, 9):
+            assert table.matching({"x": x}) == sorted(key for key, one in table if one.matches({"x": x}))

@@ -1,7 +1,7 @@
 """Random histories of planned exchanges with events and (un)subscriptions in flight, and the oracle that judges them.
 
 A history has rounds, and the network is quiet between them. Each broker has three clients. `steady` keeps its
-subscriptions through a round, publishes, and sometimes answers an event with another. `fickle` subscribes and
+subscriptions through a round, publishes, and sometimes answers an event with another. `churning` subscribes and
 unsubscribes all the time. `fresh` subscribes during a round to a topic that nobody else has.
 
 The oracle knows the scripted tree and what the clients did and received, and nothing of the protocol.
@@ -25,19 +25,19 @@ EVENTS = 40  # in a round, without the answers
 
 class History:
     """`faults`: "" for none; "links" break; "brokers" die too; with "repairs", any link breaks and is replaced
-    at once, so that reconcilers and exchanges overlap. Every broken promise is an AssertionError."""
+    at once, so that reconcilers and exchanges overlap. A violation raises an AssertionError."""
 
     def __init__(self, seed, faults="", **config):
-        self.chance = chance = random.Random(f"history {seed}")
-        self.faults, self.nodes = faults, chance.randrange(3, 11)
+        self.rng = rng = random.Random(f"history {seed}")
+        self.faults, self.nodes = faults, rng.randrange(3, 11)
         config = {"forwarding": FORWARDINGS[seed % 3], "order": ORDERS[seed // 3 % 3], **config}
         if config["forwarding"] == "simple" and config.keys() & {"recovery", "reconcile"}:
             config["forwarding"] = FORWARDINGS[1 + seed % 2]  # these work only with identity and covering
         if faults:
-            config = {"replay_window": 10, "reconcile": chance.choice(("strawman", "timed")), **config}
-        edges = [(node, chance.randrange(max(node - 3, 0), node)) for node in range(1, self.nodes)]
+            config = {"replay_window": 10, "reconcile": rng.choice(("strawman", "timed")), **config}
+        edges = [(node, rng.randrange(max(node - 3, 0), node)) for node in range(1, self.nodes)]
         self.world = ExchangeWorld(self.nodes, edges, seed, **config)
-        self.wanted = defaultdict(set)  # (node, client) -> filters
+        self.subscriptions = defaultdict(set)  # (node, client) -> filters
         self.got = defaultdict(list)  # (node, client) -> numbers of events, in this round
         self.published = []  # (node, attributes, vector clock), by number
         self.clocks = [[0] * self.nodes for _ in range(self.nodes)]
@@ -45,7 +45,7 @@ class History:
         self.cycles, self.outcomes = [], []
         self.counts = Counter()
         for node, core in enumerate(self.world.cores):
-            for client in ("steady", "fickle", "fresh"):
+            for client in ("steady", "churning", "fresh"):
                 core.clients.attach(client, self._receiver(node, client), self._receiver(node, client))
 
     def _teach_routes(self):
@@ -71,24 +71,24 @@ class History:
         self.counts.update(record["kind"] for record in self.world.records)
         return self.counts
 
-    # ---- what happens -------------------------------------------------------------------------------
+    # ---- actions ------------------------------------------------------------------------------------
     def _round(self):
-        world, chance = self.world, self.chance
+        world, rng = self.world, self.rng
         for _ in range(self.nodes):
             self._toggle("steady")
         world.settle()
-        first, churn = len(self.published), chance.random() < 0.7
+        first, churn = len(self.published), rng.random() < 0.7
         for one in (self.got, self.topics, self.cycles, world.sent):
             one.clear()
         actions = [self._publish] * EVENTS
         if churn:
-            actions += [lambda: self._toggle("fickle")] * 12 + [self._new_topic] * 2
+            actions += [lambda: self._toggle("churning")] * 12 + [self._new_topic] * 2
         for action in actions:
-            world.at(world.time + chance.uniform(0, SPAN), action)
-        for _ in range(chance.randrange(1, 4)):
-            world.at(world.time + chance.uniform(0, SPAN / 2), self._exchange)
-        for _ in range(chance.randrange(1, 3) if self.faults else 0):
-            world.at(world.time + chance.uniform(0, SPAN), self._fault)
+            world.at(world.time + rng.uniform(0, SPAN), action)
+        for _ in range(rng.randrange(1, 4)):
+            world.at(world.time + rng.uniform(0, SPAN / 2), self._exchange)
+        for _ in range(rng.randrange(1, 3) if self.faults else 0):
+            world.at(world.time + rng.uniform(0, SPAN), self._fault)
         self._settle()
         self._check_deliveries(first)
         self._check_state()
@@ -101,33 +101,33 @@ class History:
         world = self.world
         for _ in range(12 if self.faults else 0):
             world.run(0.4)
-            world.mend()
+            world.reconnect()
         world.settle()
         assert len(world.script.component(world.living()[0])) == len(world.living()), "the tree is in pieces"
 
-    def _anyone(self):
-        return self.chance.choice(self.world.living())
+    def _random_node(self):
+        return self.rng.choice(self.world.living())
 
     def _toggle(self, client):
-        node, wanted = self._anyone(), self.chance.choice(FILTERS)
-        clients, own = self.world.cores[node].clients, self.wanted[node, client]
-        if own and self.chance.random() < 0.5:
-            wanted = self.chance.choice(sorted(own, key=str))
-        (clients.unsubscribe if wanted in own else clients.subscribe)(client, wanted)
-        own ^= {wanted}
+        node, subscription = self._random_node(), self.rng.choice(FILTERS)
+        clients, own = self.world.cores[node].clients, self.subscriptions[node, client]
+        if own and self.rng.random() < 0.5:
+            subscription = self.rng.choice(sorted(own, key=str))
+        (clients.unsubscribe if subscription in own else clients.subscribe)(client, subscription)
+        own ^= {subscription}
 
     def _new_topic(self):
-        node, topic = self._anyone(), len(self.published) * 2 + len(self.topics)
+        node, topic = self._random_node(), len(self.published) * 2 + len(self.topics)
         self.topics[topic] = node
-        self.wanted[node, "fresh"].add(self.world.cores[node].clients.subscribe("fresh", f"y = {topic}"))
-        source = self._anyone()
+        self.subscriptions[node, "fresh"].add(self.world.cores[node].clients.subscribe("fresh", f"y = {topic}"))
+        source = self._random_node()
         for step in range(12):
             self.world.at(self.world.time + step * SPAN / 16, lambda: self._publish(source, {"y": topic}))
 
     def _publish(self, node=None, attributes=None):
-        node = self._anyone() if node is None else node
+        node = self._random_node() if node is None else node
         if self.world.cores[node].env.alive:
-            attributes = {**(attributes or {"x": self.chance.randrange(4)}), "n": len(self.published)}
+            attributes = {**(attributes or {"x": self.rng.randrange(4)}), "n": len(self.published)}
             self.clocks[node][node] += 1
             self.published.append((node, attributes, tuple(self.clocks[node])))
             self.world.cores[node].clients.publish("steady", attributes, b"")
@@ -138,41 +138,41 @@ class History:
             self.got[node, client].append(number)
             if client == "steady":
                 self.clocks[node] = list(map(max, self.clocks[node], self.published[number][2]))
-                if self.chance.random() < 0.6 / self.nodes:
+                if self.rng.random() < 0.6 / self.nodes:
                     self.world.at(self.world.time, lambda: self._publish(node))
 
         return received
 
     def _exchange(self):
-        script, node = self.world.script, self._anyone()
+        script, node = self.world.script, self._random_node()
         far = [other for other in script.component(node)[1:] if other not in script.neighbors[node]]
         if far:
-            cycle = script.path(node, self.chance.choice(far))
+            cycle = script.path(node, self.rng.choice(far))
             self.cycles.append(set(cycle))
-            self.outcomes.append(self.world.exchange(cycle, self.chance.randrange(len(cycle) - 1)))
+            self.outcomes.append(self.world.exchange(cycle, self.rng.randrange(len(cycle) - 1)))
 
     def _fault(self):
         """Where an exchange is under way, if there is one."""
-        world, chance = self.world, self.chance
+        world, rng = self.world, self.rng
         if self.faults == "repairs":
             if world.script.links:
-                world.script.cut(lost := chance.choice(list(world.script.links)))
-                world.at(world.time + chance.uniform(0, SPAN / 4), lambda: world.repair(lost))
-                world.at(world.time + chance.uniform(0, SPAN), self._exchange)
+                world.script.cut(lost := rng.choice(list(world.script.links)))
+                world.at(world.time + rng.uniform(0, SPAN / 4), lambda: world.repair(lost))
+                world.at(world.time + rng.uniform(0, SPAN), self._exchange)
             return
         locked = [node for node in world.living() if world.cores[node].exchange.participant]
-        node = chance.choice(locked or world.living())
+        node = rng.choice(locked or world.living())
         participant = world.cores[node].exchange.participant
-        if self.faults == "brokers" and len(world.living()) > 3 and chance.random() < 0.6:
+        if self.faults == "brokers" and len(world.living()) > 3 and rng.random() < 0.6:
             world.kill(node)
         elif participant is not None:
-            link = chance.choice((participant.place.inward, participant.place.outward))
+            link = rng.choice((participant.links.inward, participant.links.outward))
             if link in world.script.links:
                 world.script.cut(link)
             else:  # no tree link: only its channel can tell
                 world.severed.add(link)
         elif world.script.neighbors[node]:
-            world.cut(node, chance.choice(sorted(world.script.neighbors[node])))
+            world.cut(node, rng.choice(sorted(world.script.neighbors[node])))
 
     # ---- the oracle ---------------------------------------------------------------------------------
     def _check_deliveries(self, first):
@@ -180,10 +180,10 @@ class History:
         for who, got in self.got.items():
             assert len(got) == len(set(got)), f"{who} received an event twice"
         for node in living:
-            own, got = self.wanted[node, "steady"], set(self.got[node, "steady"])
-            due = {number for number, (_, attributes, _) in events if any(one.matches(attributes) for one in own)}
-            assert got <= due, f"{node} received {sorted(got - due)}, which it did not want"
-            lost = sorted(number for number in due - got if self.published[number][0] in living)
+            own, got = self.subscriptions[node, "steady"], set(self.got[node, "steady"])
+            expected = {number for number, (_, attributes, _) in events if any(one.matches(attributes) for one in own)}
+            assert got <= expected, f"{node} received {sorted(got - expected)}, which it did not want"
+            lost = sorted(number for number in expected - got if self.published[number][0] in living)
             assert not lost, f"{node} lost {lost}"
             self.counts["delivered"] += len(got)
         for topic, node in self.topics.items() if not self.faults else ():
@@ -212,15 +212,15 @@ class History:
             assert {hop for hop in core.table.by_hop() if type(hop) is not str} <= set(links.values())
             for far, link in links.items():
                 held = sorted(map(str, core.table.filters_of(link).values()))
-                assert held == sorted(map(str, self._due(far, node))), f"{node} holds {held} of {far}"
+                assert held == sorted(map(str, self._expected_filters(far, node))), f"{node} holds {held} of {far}"
         self.outcomes = [outcome for outcome in self.outcomes if outcome or not self.faults == "brokers"]
         assert all(len(outcome) == 1 for outcome in self.outcomes), "an exchange has no outcome, or two"
 
-    def _due(self, far, node):
+    def _expected_filters(self, far, node):
         """The table of a link from scratch."""
         script = self.world.script
         side = {other for other in script.component(far) if node not in script.path(far, other)}
-        every = [one for (other, _), own in self.wanted.items() if other in side for one in own]
+        every = [one for (other, _), own in self.subscriptions.items() if other in side for one in own]
         forwarding, distinct = self.world.config.forwarding, set(every)
         if forwarding == "covering":
             return [one for one in distinct if not any(covers(other, one) for other in distinct - {one})]
@@ -246,7 +246,7 @@ class History:
 
 
 def sweep(seeds, faults="", **config):
-    """What happened in these histories, counted."""
+    """Run the histories, and return the counts of their outcomes and records."""
     counts = Counter()
     for seed in seeds:
         try:

@@ -1,8 +1,7 @@
-"""Routing, reconciler, clients and the planned exchange of several brokers, on the scripted tree and with a clock.
+"""Brokers with routing, a reconciler and the planned exchange, on a scripted tree with simulated time.
 
-Channels are FIFO. Each direction of a link has a pace of its own, and each message a random delay around it, so that
-any message can overtake any other on another link. A link that is cut loses what is under way, and its ends notice
-one after the other. To add a part, subclass `Core` and extend `handlers`, `gained`, `lost`, `adopted` and `retired`.
+Channels are FIFO with random delays, so messages on different links overtake each other. A cut link loses its messages
+in flight, and its ends detect the cut at different times. To add a component, subclass `Core`.
 """
 
 from __future__ import annotations
@@ -31,18 +30,18 @@ from tests.node.support.radio_world import Env
 from tests.node.support.tree_world import SourceRouter
 
 PACES = (0.001, 0.001, 0.003, 0.01, 0.03)  # s, the mean delay of one direction of a link
-NOTICE = 0.05  # s until an end notices that a link is gone, at most
-MOST = 1_000_000  # actions in one `run`
+DETECTION_DELAY = 0.05  # s until an end notices that a link is gone, at most
+MAX_ACTIONS = 1_000_000  # actions in one `run`
 
 
 class Core:
-    """Endpoint, channels and notices of one broker's parts, wired as in node/broker.py."""
+    """The components of one broker, wired as in node/broker.py."""
 
     def __init__(self, world, node):
         self.world, self.local, self.config = world, Peer(node, 1), world.config
         self.env = Env(world, node, 1)
         self.channels = {}  # open link -> [sent, received]
-        self.listener = deque()  # of the tree, not heard yet
+        self.notifications = deque()  # undelivered notifications of the tree
         self.tree = Scripted(node, world.script, self)
         self.table, interceptor = SubscriptionTable(), Interceptor(self)
         source_router, seen, self.recovery = SourceRouter(world.relay), SeenEvents(), None
@@ -106,7 +105,7 @@ class Core:
         for client in self.table.match(event.attributes)[1]:
             self.deliver(client, event, published_at)
 
-    # notices
+    # listeners
     def replaced(self, *arguments):
         self.reconciler.replaced(*arguments)
 
@@ -133,9 +132,9 @@ class Core:
     def retired(self, link):
         pass
 
-    def hear(self):
-        while self.listener and self.env.alive:
-            self.tree.notice(*self.listener.popleft())
+    def deliver_notifications(self):
+        while self.notifications and self.env.alive:
+            self.tree.notice(*self.notifications.popleft())
 
 
 class ExchangeWorld:
@@ -144,13 +143,13 @@ class ExchangeWorld:
     shift = 3600.0  # s between the clocks of two brokers
 
     def __init__(self, nodes, edges=(), seed=1, core=Core, paces=PACES, **config):
-        self.seed, self.chance, self.paces = seed, random.Random(f"{seed} links"), paces
+        self.seed, self.rng, self.paces = seed, random.Random(f"{seed} links"), paces
         self.config = NodeConfig(**{"digest": False, "replay_window": 0, **config})
         self.time, self.heap, self.order = 0.0, [], count()
         self.records, self.sent, self.drops = [], [], Counter()
-        self.ways = {}  # (link, sender) -> [pace, when its last message arrives]
+        self.directions = {}  # (link, sender) -> [pace, when its last message arrives]
         self.severed = set()
-        self.swallows = None  # (sender, receiver, message) -> whether it vanishes, as no channel would let it
+        self.discards = None  # (sender, receiver, message) -> whether to discard it
         self.script = Script(nodes, self._notify)
         self.cores = [core(self, node) for node in range(nodes)]
         for a, b in edges:
@@ -161,19 +160,24 @@ class ExchangeWorld:
         heapq.heappush(self.heap, (time, next(self.order), action))
 
     def _notify(self, node, name, arguments):
-        self.cores[node].listener.append((name, arguments))
+        self.cores[node].notifications.append((name, arguments))
         if name == "lost":
             self.severed.add(arguments[0])
-        self.at(self.time + (self.chance.uniform(0, NOTICE) if name == "lost" else 0), self.cores[node].hear)
+        self.at(
+            self.time + (self.rng.uniform(0, DETECTION_DELAY) if name == "lost" else 0),
+            self.cores[node].deliver_notifications,
+        )
 
     def transmit(self, sender, link, message):
         receiver = link.other_end(sender)
         self.sent.append((sender, receiver, message))
-        if self.swallows is not None and self.swallows(sender, receiver, message):
+        if self.discards is not None and self.discards(sender, receiver, message):
             return
-        way = self.ways.get((link, sender)) or self.ways.setdefault((link, sender), [self.chance.choice(self.paces), 0])
-        way[1] = max(way[1], self.time + way[0] * (0.1 + self.chance.expovariate(1)))
-        self.at(way[1], lambda: self._arrive(sender, self.cores[receiver], link, message))
+        direction = self.directions.get((link, sender)) or self.directions.setdefault(
+            (link, sender), [self.rng.choice(self.paces), 0]
+        )
+        direction[1] = max(direction[1], self.time + direction[0] * (0.1 + self.rng.expovariate(1)))
+        self.at(direction[1], lambda: self._arrive(sender, self.cores[receiver], link, message))
 
     def relay(self, route, message):
         """Deliver a source-routed message, which can overtake any channel."""
@@ -183,14 +187,14 @@ class ExchangeWorld:
 
     def _arrive(self, sender, core, link, message):
         if link in self.severed or not core.env.alive or link not in core.channels:
-            self.at(self.time + NOTICE, lambda: self.cores[sender].link_failed(link))
+            self.at(self.time + DETECTION_DELAY, lambda: self.cores[sender].link_failed(link))
         else:
             core.channels[link][1] += 1
             core.link_message(link, message)
 
     def run(self, seconds):
         until = self.time + seconds
-        for _ in range(MOST):
+        for _ in range(MAX_ACTIONS):
             if not self.heap or self.heap[0][0] > until:
                 self.time = until
                 return
@@ -207,9 +211,9 @@ class ExchangeWorld:
         while self.heap:
             self.run(100)
 
-    # what a test lets happen
+    # actions
     def exchange(self, cycle, old):
-        """Start an exchange; the list that gets its outcome."""
+        """Start an exchange, and return a list that receives its outcome."""
         outcome = []
         self.cores[cycle[0]].exchange.exchange(tuple(cycle), old, outcome.append)
         return outcome
@@ -218,7 +222,7 @@ class ExchangeWorld:
         self.script.cut(self.script.neighbors[a][b])
 
     def kill(self, node, noticed=True):
-        """Without `noticed`, its neighbors hear nothing until they send it something."""
+        """Without `noticed`, its neighbors deliver_notifications nothing until they send it something."""
         self.cores[node].env.alive = False
         for other in list(self.script.neighbors[node]) if noticed else ():
             self.cut(node, other)
@@ -227,15 +231,15 @@ class ExchangeWorld:
         """Replace a lost link by a random one, and tell the reconcilers the reconfiguration path."""
         sides = [self.script.component(end) for end in lost[:2]]
         if lost.high not in sides[0] and set(sides[0] + sides[1]) <= set(self.living()):
-            self.script.replace(lost, *[(side[0], self.chance.choice(side)) for side in sides])
+            self.script.replace(lost, *[(side[0], self.rng.choice(side)) for side in sides])
 
-    def mend(self):
+    def reconnect(self):
         """Join the living brokers into one tree again, by random links."""
         living = self.living()
         while apart := sorted(set(living) - set(part := self.script.component(living[0]))):
-            self.script.join(self.chance.choice([node for node in part if node in living]), self.chance.choice(apart))
+            self.script.join(self.rng.choice([node for node in part if node in living]), self.rng.choice(apart))
 
-    # what there is
+    # queries
     def living(self):
         return [core.local.node for core in self.cores if core.env.alive]
 

@@ -1,8 +1,7 @@
-"""The papers' figures, literally, as simulators of their own: what each dispatcher sends, message by message.
+"""A reference model of the reconciliation protocols, independent of node/reconcile.
 
-cugola-frey-murphy-picco-dynamic-topology, figures 2, 7, 8 and 9 (figures 8 and 9 by the prose of sections IV-A.2 and
-IV-B), identity. The *told* form: a dispatcher remembers which patterns it told over each link, and SUB and UNSUB are
-what that has to change by. Independent of node/reconcile: it knows hops and patterns, and counts.
+Source: cugola-frey-murphy-picco-dynamic-topology, figures 2, 7, 8 and 9, with identity-based forwarding. Like the node,
+a dispatcher remembers the patterns announced on each link and sends only the differences.
 """
 
 from __future__ import annotations
@@ -13,40 +12,40 @@ from tests.node.support.timed_world import LINK
 
 
 class Dispatcher:
-    """Figure 2. `net` carries what it sends; the names of operations are the figure's."""
+    """Figure 2. The methods are named as in the figure."""
 
     def __init__(self, node_id, net):
         self.node_id, self.net = node_id, net
         self.local = Counter()  # pattern -> clients of this dispatcher that want it
         self.sub_tab = {}  # neighbor link -> patterns
-        self.told = {}  # link -> patterns
+        self.announced = {}  # link -> patterns
         self.held = {}  # link -> patterns held back: the taggedSubs of figure 9
         self.pending = {}  # rId -> patterns
 
-    def wanted(self, link):
+    def needed(self, link):
         beyond = {p for other, patterns in self.sub_tab.items() if other != link for p in patterns}
         return beyond | set(+self.local)
 
-    def kept(self):
+    def deferred(self):
         return {p for patterns in self.pending.values() for p in patterns}
 
     def update(self):
-        """Tell each link the difference, SUB before UNSUB; what is pending is withdrawn nowhere."""
+        """Send each link the difference, SUB before UNSUB. Pending patterns are not withdrawn."""
         changes = []
-        for link, told in self.told.items():
-            wanted = self.wanted(link)
+        for link, announced in self.announced.items():
+            needed = self.needed(link)
             if link in self.held:
-                self.held[link] &= wanted  # whoever wants it anew wants it told
+                self.held[link] &= needed  # a later subscription is announced immediately
             held = self.held.get(link, ())
-            more = {p for p in wanted - told if p not in held or self.local[p] > 0}
-            less = told - wanted - self.kept()
-            told |= more
-            told -= less
-            changes.append((link, more, less))
-        for link, more, _ in changes:
-            self.net.send(self.node_id, link, "SUB", more)
-        for link, _, less in changes:
-            self.net.send(self.node_id, link, "UNSUB", less)
+            added = {p for p in needed - announced if p not in held or self.local[p] > 0}
+            removed = announced - needed - self.deferred()
+            announced |= added
+            announced -= removed
+            changes.append((link, added, removed))
+        for link, added, _ in changes:
+            self.net.send(self.node_id, link, "SUB", added)
+        for link, _, removed in changes:
+            self.net.send(self.node_id, link, "UNSUB", removed)
 
     def subscription_received(self, link, patterns):
         if link in self.sub_tab:
@@ -59,11 +58,11 @@ class Dispatcher:
             self.update()
 
     def add_link_to(self, link, held=frozenset()):
-        self.sub_tab[link], self.told[link], self.held[link] = set(), set(), set(held)
+        self.sub_tab[link], self.announced[link], self.held[link] = set(), set(), set(held)
         self.update()
 
     def remove_link_to(self, link):
-        del self.told[link], self.sub_tab[link]
+        del self.announced[link], self.sub_tab[link]
         self.held.pop(link, None)
         self.update()
 
@@ -79,7 +78,7 @@ class Timed(Dispatcher):
 
     def remove_link_to(self, link):
         patterns = self.sub_tab[link]
-        if len(self.told) > 1 and patterns:  # self is a non-leaf dispatcher
+        if len(self.announced) > 1 and patterns:  # self is a non-leaf dispatcher
             self.pending[link] = patterns
             self.net.later(self.node_id, "unsub", link, self.net.t_u)  # [1]
         super().remove_link_to(link)
@@ -114,7 +113,7 @@ class Notified(Timed):
     def flush_received(self, link, reconfiguration_id):
         if reconfiguration_id not in self.flushed:
             self.flushed.add(reconfiguration_id)
-            for other in self.told:
+            for other in self.announced:
                 if other != link:
                     self.net.send(self.node_id, other, "FLUSH", reconfiguration_id)  # [4]
             self.old_end_notified(reconfiguration_id)  # [5]
@@ -127,32 +126,31 @@ class Notified(Timed):
 
 
 class Informed(Notified):
-    """Figure 9. A link that waits is open, but told nothing of others before ACTIVATE has come. Not the figure's: local
-    patterns, which are in no P, are told as soon as it is open, or as soon as they are subscribed to."""
+    """Figure 9. Unlike the figure, a new link is open before ACTIVATE, and carries local patterns immediately."""
 
     def __init__(self, node_id, net):
         super().__init__(node_id, net)
-        self.waiting, self.said, self.overtaken = {}, {}, {}
+        self.waiting, self.early_activates, self.saved = {}, {}, {}
 
-    def only(self, reconfiguration_id):
-        return {p for p in self.pending.get(reconfiguration_id, ()) if p not in self.wanted(reconfiguration_id)}
+    def exclusive(self, reconfiguration_id):
+        return {p for p in self.pending.get(reconfiguration_id, ()) if p not in self.needed(reconfiguration_id)}
 
     def old_end_notified(self, reconfiguration_id):
-        if self.only(reconfiguration_id):
-            self.overtaken[reconfiguration_id] = self.only(reconfiguration_id)
+        if self.exclusive(reconfiguration_id):
+            self.saved[reconfiguration_id] = self.exclusive(reconfiguration_id)
         super().old_end_notified(reconfiguration_id)
 
     def substitute_link_to(self, reconfiguration_id, new, path, role):
         super().substitute_link_to(reconfiguration_id, (new, path), path, role)
         if role.startswith("old") and path is not None:
-            crossing = next(i for i in range(len(path)) if {path[i], path[i + 1]} == set(new[:2]))
-            to = path[crossing] if self.node_id == path[0] else path[crossing + 1]
+            head_end = next(i for i in range(len(path)) if {path[i], path[i + 1]} == set(new[:2]))
+            to = path[head_end] if self.node_id == path[0] else path[head_end + 1]
             if to != self.node_id:
                 self.net.activate(
                     self.node_id,
                     to,
                     reconfiguration_id,
-                    self.overtaken.pop(reconfiguration_id, None) or self.only(reconfiguration_id),
+                    self.saved.pop(reconfiguration_id, None) or self.exclusive(reconfiguration_id),
                 )  # [2]
 
     def remove_link_to(self, link):
@@ -168,12 +166,12 @@ class Informed(Notified):
             return
         reconfiguration_id, path = self.replacement.pop(found), found[1]
         self.waiting[link] = reconfiguration_id
-        self.sub_tab[link], self.told[link], self.held[link] = set(), set(), _All()
+        self.sub_tab[link], self.announced[link], self.held[link] = set(), set(), _All()
         self.update()
         if path is None or self.node_id in reconfiguration_id[:2]:
-            self.activate(link, self.only(reconfiguration_id) if path is not None else set())
-        elif reconfiguration_id in self.said:
-            self.activate(link, self.said.pop(reconfiguration_id))
+            self.activate(link, self.exclusive(reconfiguration_id) if path is not None else set())
+        elif reconfiguration_id in self.early_activates:
+            self.activate(link, self.early_activates.pop(reconfiguration_id))
         else:
             self.net.later(self.node_id, "wait", link, self.net.t_wait)
 
@@ -182,11 +180,11 @@ class Informed(Notified):
             if waits == reconfiguration_id:
                 self.activate(link, patterns)
                 return
-        self.said[reconfiguration_id] = patterns
+        self.early_activates[reconfiguration_id] = patterns
 
     def activate(self, link, patterns):
         reconfiguration_id = self.waiting.pop(link)
-        self.held[link] = {p for p in patterns if p in self.wanted(link) and not self.local[p] > 0}
+        self.held[link] = {p for p in patterns if p in self.needed(link) and not self.local[p] > 0}
         if self.held[link]:
             self.net.later(self.node_id, "sub", link, self.net.t_s)  # [3]
         self.update()  # [4]
@@ -197,7 +195,7 @@ class Informed(Notified):
             self.activate(link, set())
 
     def sub_timer_expires(self, link):
-        if link in self.told:
+        if link in self.announced:
             self.held[link] = set()
             self.update()  # [7]
 
@@ -216,8 +214,7 @@ FIGURES = {"strawman": Dispatcher, "timed": Timed, "notified": Notified, "inform
 
 
 class Net:
-    """Carries messages as tests.node.support.timed_world does: each takes as long, links are FIFO, and what is on a link dies
-    with it."""
+    """FIFO links with the delays of `TimedWorld`. A broken link loses its messages in flight."""
 
     def __init__(self, nodes, make, t_u, t_s, t_wait, hop):
         self.t_u, self.t_s, self.t_wait, self.hop = t_u, t_s, t_wait, hop
@@ -227,19 +224,19 @@ class Net:
         self.dispatchers = [make(node, self) for node in range(nodes)]
 
     def at(self, time, action):
-        place = len(self.agenda)
-        while place and self.agenda[place - 1][0] > time:
-            place -= 1
-        self.agenda.insert(place, (time, action))
+        index = len(self.agenda)
+        while index and self.agenda[index - 1][0] > time:
+            index -= 1
+        self.agenda.insert(index, (time, action))
 
-    def send(self, sender, link, what, content):
-        if what != "FLUSH" and not content:
+    def send(self, sender, link, kind, content):
+        if kind != "FLUSH" and not content:
             return
-        self.counts[what] += len(content) if what != "FLUSH" else 1
+        self.counts[kind] += len(content) if kind != "FLUSH" else 1
         far = link[0] if link[1] == sender else link[1]
-        self.log.append((sender, far, what, frozenset(content) if what != "FLUSH" else None))
-        content = set(content) if what != "FLUSH" else content
-        receive = {"SUB": "subscription_received", "UNSUB": "unsubscription_received", "FLUSH": "flush_received"}[what]
+        self.log.append((sender, far, kind, frozenset(content) if kind != "FLUSH" else None))
+        content = set(content) if kind != "FLUSH" else content
+        receive = {"SUB": "subscription_received", "UNSUB": "unsubscription_received", "FLUSH": "flush_received"}[kind]
         self.at(
             self.time + self.hop(link, sender),
             lambda: link in self.alive and getattr(self.dispatchers[far], receive)(link, content),
@@ -249,8 +246,8 @@ class Net:
         self.counts["ACTIVATE"] += 1
         self.at(self.time + LINK, lambda: self.dispatchers[to].activate_received(reconfiguration_id, patterns))
 
-    def later(self, node, what, key, seconds):
-        action = {"unsub": "unsub_timer_expires", "sub": "sub_timer_expires", "wait": "wait_ends"}[what]
+    def later(self, node, kind, key, seconds):
+        action = {"unsub": "unsub_timer_expires", "sub": "sub_timer_expires", "wait": "wait_ends"}[kind]
         self.at(self.time + seconds, lambda: getattr(self.dispatchers[node], action)(key))
 
     def run(self, until):
@@ -259,7 +256,7 @@ class Net:
             action()
         self.time = until
 
-    # ---- what the tree says
+    # ---- tree changes
     def opened(self, link):
         self.alive.add(link)
 

@@ -1,12 +1,9 @@
-"""Whole brokers with a recovery through a random history: losses, links that come and go, partitions, subscriptions.
-
-On top of radio_world. What is judged is what a user is owed: nothing twice, nothing that was not published, nothing
-that was not wanted when it was published; and, once the network is whole and quiet, everything that was lost.
-"""
+"""Brokers with recovery over a lossy radio, random histories for them, and the checks of the recovery oracle."""
 
 from __future__ import annotations
 
-from itertools import combinations
+import random
+from itertools import combinations, pairwise
 
 from hypothesis import strategies as st
 
@@ -16,7 +13,6 @@ from tests.node.support.radio_world import RadioWorld
 
 KINDS = ("a", "b", "c")
 SETTLED = 12.0  # s in which a tree is made and subscriptions spread
-OVER = 0.5  # s around a subscription in which its owner is owed nothing
 
 
 class RecoveryWorld(RadioWorld):
@@ -36,21 +32,23 @@ class RecoveryWorld(RadioWorld):
                 "replay_window": 0,
                 **config,
             },
-        )  # a recovery has to do it alone
+        )  # no backfill
         self.published = {}  # event -> (time, kind, node)
         self.got = []  # (time, node, event)
-        self.held = {(node, kind): [] for node in range(nodes) for kind in KINDS}  # [from, to] of subscriptions
+        self.subscriptions = {
+            (node, kind): [] for node in range(nodes) for kind in KINDS
+        }  # [from, to] of subscriptions
         for node in range(nodes):
             self.brokers[node].attach("c", lambda event, node=node: self.got.append((self.time, node, event)))
 
     def subscribe(self, node: int, kind: str) -> None:
-        spans = self.held[node, kind]
+        spans = self.subscriptions[node, kind]
         if not spans or spans[-1][1] is not None:
             self.brokers[node].subscribe("c", self.filters[kind])
             spans.append([self.time, None])
 
     def unsubscribe(self, node: int, kind: str) -> None:
-        spans = self.held[node, kind]
+        spans = self.subscriptions[node, kind]
         if spans and spans[-1][1] is None:
             self.brokers[node].unsubscribe("c", self.filters[kind])
             spans[-1][1] = self.time
@@ -62,10 +60,10 @@ class RecoveryWorld(RadioWorld):
     def _spans(self, node: int, kind: str) -> list[list]:
         """Return [from, to] of the node's subscriptions that match events of this kind."""
         matching = [name for name, one in self.filters.items() if one.matches(self.attributes[kind])]
-        return [span for name in matching for span in self.held[node, name]]
+        return [span for name in matching for span in self.subscriptions[node, name]]
 
-    def wrong(self) -> list[str]:
-        """What was delivered and should not have been."""
+    def violations(self) -> list[str]:
+        """Return descriptions of duplicate, altered and unsubscribed deliveries."""
         found, seen = [], set()
         for at, node, event in self.got:
             name = event[:3]
@@ -77,15 +75,15 @@ class RecoveryWorld(RadioWorld):
                 continue
             published, kind, _ = self.published[name]
             if event.attributes.get("kind") != kind:
-                found.append(f"{name} at {node} says what was not published")
+                found.append(f"{name} at {node} was altered")
             if not any(
                 since <= published and (until is None or at <= until) for since, until in self._spans(node, kind)
             ):
-                found.append(f"{name} of {published:.2f} s at {node} at {at:.2f} s, not wanted throughout")
+                found.append(f"{name} of {published:.2f} s at {node} at {at:.2f} s, not subscribed throughout")
         return found
 
-    def owed(self) -> list[tuple]:
-        """(event, node): wanted since well before it was published until now, and never delivered."""
+    def missing(self) -> list[tuple]:
+        """Return the undelivered (event, node) pairs of settled, still active subscriptions."""
         had = {(event[:3], node) for _, node, event in self.got}
         return [
             (name, node)
@@ -117,7 +115,7 @@ STEPS = st.one_of(
 )
 
 
-def live(world: RecoveryWorld, steps: list[tuple], quiet: float) -> None:
+def run_history(world: RecoveryWorld, steps: list[tuple], quiet: float) -> None:
     """Run a history, then make the network whole, publish once more of each kind, and let it recover."""
     nodes = len(world.hears)
     pairs = list(combinations(range(nodes), 2))
@@ -129,14 +127,41 @@ def live(world: RecoveryWorld, steps: list[tuple], quiet: float) -> None:
         world.publish(node, KINDS[0])
         world.publish(node, KINDS[1])
     world.run(2.0)
-    for what, *where in steps:
-        if what == "wait":
-            world.run(where[0])
-        elif what in ("cut", "join"):
-            pair = pairs[where[0] % len(pairs)]
-            world.unlink(*pair) if what == "cut" else world.link(*pair)
+    for action, *args in steps:
+        if action == "wait":
+            world.run(args[0])
+        elif action in ("cut", "join"):
+            pair = pairs[args[0] % len(pairs)]
+            world.unlink(*pair) if action == "cut" else world.link(*pair)
         else:
-            getattr(world, what)(where[0] % nodes, where[1])
+            getattr(world, action)(args[0] % nodes, args[1])
         world.run(0.3)
     world.link(*range(nodes))
     world.run(quiet)
+
+
+def random_steps(seed):
+    rng = random.Random(seed)
+    for name in rng.choices(["publish", "cut", "join", "subscribe", "unsubscribe", "wait"], [8, 4, 2, 2, 1, 1], k=30):
+        yield (name, rng.uniform(0.1, 4)) if name == "wait" else (name, rng.randrange(10), rng.choice(KINDS))
+
+
+def has_route(world, node, publisher):
+    route = world.brokers[node].recovery._routes.get(publisher)
+    return route is not None and all(b in world.hears[a] for a, b in pairwise(route))
+
+
+def check_history(world_class, recovery, seed, **config):
+    """Run one history against the oracle, and return the number of recovered events."""
+    world = world_class(5, recovery, seed=seed, loss=0.05, retransmission=bool(seed % 2), **config)
+    run_history(world, list(random_steps(seed)), quiet=30.0)
+    assert world.violations() == [], f"seed {seed}"
+    missing = world.missing()
+    if recovery == "subscriber_pull":  # it needs another subscriber that has the event
+        subscribers = {node for (node, _), spans in world.subscriptions.items() if spans and spans[-1][1] is None}
+        available = {event[:3] for _, node, event in world.got if node in subscribers}
+        missing = [(name, node) for name, node in missing if name in available]
+    if recovery == "publisher_pull":  # it needs the route of that publisher's last event to be intact
+        missing = [(name, node) for name, node in missing if has_route(world, node, name.source)]
+    assert missing == [], f"seed {seed}"
+    return len(world.of_kind("event_recovered"))

@@ -7,21 +7,21 @@ import pytest
 from roamcast.node.broker import RECOVERIES
 from tests.node.support.exchange_histories import sweep
 
-FOUND = {
+REGRESSION_SEEDS = {
     "": [73],  # a subscription had crossed the old link, and gray events overtook it on its own side
     "links": [],
-    "brokers": [484],  # a request for replay stopped short of the new link
+    "brokers": [484],  # a request for backfill stopped short of the new link
 }
 
 
-def test_exchanges_lose_nothing_double_nothing_and_keep_their_order():
-    counts = sweep([*range(54), *FOUND[""]])
+def test_events_arrive_once_and_in_order():
+    counts = sweep([*range(54), *REGRESSION_SEEDS[""]])
     assert counts["done"] > 100 and counts["busy"] and counts["no_path"] and counts["queued"] > 100
 
 
 @pytest.mark.parametrize("faults", ["links", "brokers"])
-def test_a_fault_in_an_exchange_loses_nothing_and_leaves_nothing_behind(faults):
-    counts = sweep([*range(18), *FOUND[faults]], faults)
+def test_faults_lose_no_event_and_leave_no_state(faults):
+    counts = sweep([*range(18), *REGRESSION_SEEDS[faults]], faults)
     assert counts["link_lost"] > 5 and counts["done"] > 5
 
 
@@ -38,7 +38,7 @@ def test_recovery_does_not_disturb_an_exchange_or_its_order(recovery, histories)
 @SIZES
 @pytest.mark.parametrize("recovery", RECOVERIES)
 def test_recovery_supplies_the_events_that_a_failed_exchange_lost(recovery, histories):
-    """Replay is off, except for subscriber pull, which cannot help a pattern's only subscriber."""
+    """Backfill is off, except for subscriber pull, which cannot help a pattern's only subscriber."""
     window = 10 if recovery == "subscriber_pull" else 0
     counts = sweep(range(histories), "links", recovery=recovery, gossip_interval=FAST_GOSSIP, replay_window=window)
     assert counts["link_lost"] and counts["done"] and counts["event_recovered"]
@@ -56,6 +56,6 @@ def test_exchanges_and_repairs_overlap_without_loss(reconcile, evidence, flush, 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("faults", "histories"), [("", 10_000), ("links", 1500), ("brokers", 1500)])
-def test_many_histories(faults, histories):
-    print(faults or "no faults", histories, dict(sweep(range(histories), faults)))
+@pytest.mark.parametrize("faults", REGRESSION_SEEDS)
+def test_a_thousand_histories(faults):
+    assert sweep(range(1000), faults)["done"]

@@ -1,4 +1,4 @@
-"""A core in which one recovery runs alone: its table is filled by hand, what it sends is kept, timers run by hand."""
+"""A harness for one recovery algorithm, with a manual table and clock, that records the sent messages."""
 
 from __future__ import annotations
 
@@ -16,19 +16,19 @@ from roamcast.node.util.ratelimit import RateLimiter
 from roamcast.node.util.workqueue import WorkQueue
 from tests.node.support.tree_world import SourceRouter
 
-ME = 5
+LOCAL = 5
 
 
 def link(neighbor: int) -> LinkId:
-    return LinkId.between(ME, neighbor, 1)
+    return LinkId.between(LOCAL, neighbor, 1)
 
 
-def named(kind: str):
+def pattern(kind: str):
     return parse(f'kind = "{kind}"')
 
 
 def hash_of(kind: str) -> bytes:
-    return named(kind).hash
+    return pattern(kind).hash
 
 
 def event(sequence: int, kind: str = "a", source: int = 9) -> wire.Event:
@@ -49,11 +49,11 @@ class Timer:
         self.action = None
 
 
-class Core:
-    """All the surroundings of a recovery, and the environment in one."""
+class RecoveryHarness:
+    """Implements the context and the environment of an algorithm."""
 
     def __init__(self, recovery, seed=1, **config):
-        self.local = Peer(ME, 1)
+        self.local = Peer(LOCAL, 1)
         self.config = NodeConfig(**{"gossip_forward": 1.0, **config})
         self.env = self
         self.random = random.Random(seed)
@@ -74,10 +74,10 @@ class Core:
         self.records.append((kind, fields))
 
     def send(self, links, message):
-        self.sent.append((tuple(one.other_end(ME) for one in links), message))
+        self.sent.append((tuple(one.other_end(LOCAL) for one in links), message))
 
     def relay(self, route, message):
-        assert route[0] == ME and len(set(route)) == len(route) > 1
+        assert route[0] == LOCAL and len(set(route)) == len(route) > 1
         self.relayed.append((tuple(route), message))
 
     def deliver_recovered(self, event, published_at):
@@ -95,14 +95,14 @@ class Core:
     def dropped(self, reason):
         self.drops.append(reason)
 
-    # what a test does
-    def wants(self, hop, *kinds):
-        """A neighbor's id, or the name of a client, that wants these."""
+    # actions
+    def subscribe(self, hop, *kinds):
+        """Add table entries for `hop`: a neighbor's id or a client's name."""
         for kind in kinds:
             where = link(hop) if type(hop) is int else hop
             if type(hop) is int:
                 self.links[where] = None
-            self.table.add(where, named(kind))
+            self.table.add(where, pattern(kind))
             if type(hop) is int:
                 self.recovery.link_subscribed(where, hash_of(kind))
         return self
@@ -119,21 +119,33 @@ class Core:
             first.action()
         self.time = until
 
-    def passes(self, message, arrival=None, clients=()):
-        """An event goes through, as the routing has it."""
+    def process(self, message, in_link=None, clients=()):
+        """Pass an event to the algorithm, as the routing does."""
         self.seen.add_if_new(*message[:4])
-        return self.recovery.process_event(message, None if arrival is None else link(arrival), list(clients))
+        return self.recovery.process_event(message, None if in_link is None else link(in_link), list(clients))
 
-    def over(self, neighbor, message):
+    def receive(self, neighbor, message):
         self.recovery.link_handlers[type(message)](link(neighbor), message)
 
-    def routed(self, route, message):
+    def receive_routed(self, route, message):
         self.recovery.routed_handlers[type(message)](tuple(route), message)
 
-    def take(self):
+    def take_sent(self):
         """(neighbors or route, message) of all that was sent since the last call."""
         found, self.sent, self.relayed = self.sent + self.relayed, [], []
         return found
 
-    def has(self, sequence, source=9):
+    def is_cached(self, sequence, source=9):
         return self.recovery.cache.get(EventId(source, 1, sequence)) is not None
+
+
+class Clock:
+    def __init__(self):
+        self.time = 0.0
+
+    def __call__(self):
+        return self.time
+
+
+def tagged_event(sequence, counters=(), source=7, payload=b"", **attributes):
+    return wire.TaggedEvent(source, 1, sequence, 0.0, 0, attributes, payload, tuple(counters), ())

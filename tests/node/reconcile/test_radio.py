@@ -1,4 +1,4 @@
-"""The same protocols over the real tree and a radio that loses frames: all on the wire, no digest."""
+"""Reconciliation with the MAODV tree over a lossy radio, without table digests."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ FILTERS = [parse(text) for text in ("x > 1", "x > 3", "x > 5", "x = 4", 'kind = 
 
 
 class Walk:
-    """Ten hosts walk about a square of 3 by 3, subscribe, take back and publish; then they come together."""
+    """Ten hosts move randomly in a 3 by 3 square while they subscribe, unsubscribe and publish; then they gather."""
 
     def __init__(self, seed, loss=0.1, nodes=10, **config):
         self.world = RadioWorld(nodes, seed=seed, loss=loss, digest=False, **config)
-        self.chance = random.Random(f"walk {seed}")
-        self.places = {node: [self.chance.uniform(0, 3), self.chance.uniform(0, 3)] for node in range(nodes)}
+        self.rng = random.Random(f"walk {seed}")
+        self.places = {node: [self.rng.uniform(0, 3), self.rng.uniform(0, 3)] for node in range(nodes)}
         self.subscribed = {node: set() for node in range(nodes)}
         for broker in self.world.brokers.values():
             broker.attach("c", lambda event: None)
@@ -34,36 +34,36 @@ class Walk:
         }
 
     def run(self, steps):
-        chance = self.chance
+        rng = self.rng
         for _ in range(steps):
             for place in self.places.values():
-                place[:] = [min(max(at + chance.gauss(0, 0.06), 0.0), 3.0) for at in place]
+                place[:] = [min(max(at + rng.gauss(0, 0.06), 0.0), 3.0) for at in place]
             self.place(1.3)
-            node, wanted = chance.randrange(len(self.places)), chance.choice(FILTERS)
-            if chance.random() < 0.5:
-                self.world.brokers[node].subscribe("c", wanted)
-                self.subscribed[node].add(wanted)
-            elif chance.random() < 0.5:
-                self.world.brokers[node].unsubscribe("c", wanted)
-                self.subscribed[node].discard(wanted)
-            self.world.brokers[node].publish("c", {"x": chance.randrange(8)})
+            node, subscription = rng.randrange(len(self.places)), rng.choice(FILTERS)
+            if rng.random() < 0.5:
+                self.world.brokers[node].subscribe("c", subscription)
+                self.subscribed[node].add(subscription)
+            elif rng.random() < 0.5:
+                self.world.brokers[node].unsubscribe("c", subscription)
+                self.subscribed[node].discard(subscription)
+            self.world.brokers[node].publish("c", {"x": rng.randrange(8)})
             self.world.run(0.4)
         self.place(5.0)
         self.world.run(20.0)
 
-    def told(self, node, to):
-        wanted = {f.hash: f for f in self.subscribed[node]}
+    def expected_filters(self, node, to):
+        filters = {f.hash: f for f in self.subscribed[node]}
         for link in self.world.brokers[node].routing.links:
             if link.other_end(node) != to:
-                wanted |= self.told(link.other_end(node), node)
-        return wanted
+                filters |= self.expected_filters(link.other_end(node), node)
+        return filters
 
     def check(self):
         assert len(self.world.leaders()) == 1
         for node, broker in self.world.brokers.items():
             routing, reconciler = broker.routing, broker.reconciler
             for link in routing.links:
-                assert routing.table.filters_of(link) == self.told(link.other_end(node), node)
+                assert routing.table.filters_of(link) == self.expected_filters(link.other_end(node), node)
             assert not (routing.overrides.held or routing.overrides.deferred or routing.overrides.assumed)
             for name in UNFINISHED:
                 assert not getattr(reconciler, name, None)
@@ -73,7 +73,7 @@ class Walk:
 
 @pytest.mark.parametrize("flush", ["broadcast", "path"])
 @pytest.mark.parametrize("reconcile", RECONCILERS)
-def test_tables_equal_those_from_scratch_after_walking_about(reconcile, flush):
+def test_tables_are_correct_after_a_random_walk(reconcile, flush):
     walk = Walk(seed=6, reconcile=reconcile, flush=flush)
     walk.run(100)
     walk.check()
@@ -85,7 +85,7 @@ def test_tables_equal_those_from_scratch_after_walking_about(reconcile, flush):
 
 
 def ring(reconcile, **config):
-    """A ring of eight whose tree breaks on the far side of its open place, when 0 and 1 part."""
+    """Break the tree of a ring of eight opposite its gap. Return the world, the new link and the lost link."""
     world = RadioWorld(8, seed=5, loss=0.02, reconcile=reconcile, digest=False, **config)
     world.link(0, 1, 2, 3, 4, 5, 6, 7, 0)
     for node, broker in world.brokers.items():
@@ -120,7 +120,7 @@ def test_informed_activate_is_relayed_to_both_new_ends():
     } == set(cut)
 
 
-def test_path_walks_over_the_radio():
+def test_path_completes_over_radio():
     world, new, cut = ring("path")
     assert len(world.of_kind("path_reserved")) == len(world.of_kind("path_done")) == 1
     assert world.of_kind("path_done")[0]["node"] in new
@@ -129,7 +129,7 @@ def test_path_walks_over_the_radio():
     assert {record["cause"] for record in world.of_kind("unsubscriptions_processed")} == {"rec"}
 
 
-def test_an_old_end_that_is_dead_says_nothing_and_the_new_one_goes_on():
+def test_new_end_continues_if_the_old_end_has_crashed():
     world = RadioWorld(6, seed=2, reconcile="informed", digest=False)
     world.link(0, 1, 2, 3, 4, 5, 0)
     for node, broker in world.brokers.items():
@@ -149,7 +149,7 @@ def test_an_old_end_that_is_dead_says_nothing_and_the_new_one_goes_on():
         assert len(broker.routing.table) == 5 and not broker.reconciler.new_end
 
 
-def test_what_is_relayed_counts_as_what_it_is():
+def test_relayed_messages_are_counted_by_inner_type():
     world, new, cut = ring("informed")
     world.run(2.0)
     sent = Counter()

@@ -1,61 +1,42 @@
-"""The reconciliation protocols step by step and by the clock, on the papers' own examples."""
+"""Timed, notified and informed reconciliation, step by step on the paper's examples."""
 
 from __future__ import annotations
 
 import random
+from collections import Counter
 
 import pytest
 
 from roamcast.node import wire
 from roamcast.node.broker import RECONCILERS
 from roamcast.node.filters import parse
+from roamcast.node.reconcile import MAX_RECONFIGURATIONS
 from roamcast.node.reconcile.informed import Informed
 from roamcast.node.reconcile.notified import Notified
 from roamcast.node.reconcile.path import ReconfigurationPath
-from roamcast.node.reconcile.pending import MAX_PENDING
 from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.reconcile.timed import Timed
+from roamcast.node.types import LinkId
+from tests.node.support.figure_6 import (
+    BLACK,
+    GRAY,
+    T_S,
+    T_U,
+    A,
+    B,
+    C,
+    D,
+    E,
+    F,
+    G,
+    S,
+    X,
+    figure_6,
+    ignoring_flush,
+    processed,
+    watch,
+)
 from tests.node.support.timed_world import LINK, T_REP, TimedWorld
-
-GRAY, BLACK = parse('kind = "gray"'), parse('kind = "black"')
-T_U = T_S = 0.15
-
-# Figure 6: A - B is replaced by C - D. Head A E F C, tail D G B.
-A, B, C, D, E, F, G, S, X = range(9)
-FIGURE_6 = [(A, E), (E, F), (F, C), (A, B), (B, G), (G, D), (A, X), (G, S)]
-
-
-def figure_6(reconciler, **config):
-    """E and D subscribe to gray, S (beside G) to black; nobody else to anything."""
-    world = TimedWorld(9, FIGURE_6, reconciler, **config)
-    world.subscribe(E, GRAY)
-    world.subscribe(D, GRAY)
-    world.subscribe(S, BLACK)
-    world.settle()
-    world.clear()
-    return world
-
-
-def processed(world):
-    return {
-        node: (fields["cause"], round(world.stamps[node], 6))
-        for node, fields in world.records("unsubscriptions_processed")
-    }
-
-
-def watch(world):
-    """Note when unsubscriptions are processed."""
-    world.stamps = {}
-    for core in world.cores:
-        original = core.env.record
-
-        def record(kind, core=core, original=original, **fields):
-            if kind == "unsubscriptions_processed":
-                world.stamps[core.local.node] = world.time - world.start
-            original(kind, **fields)
-
-        core.env.record = record
-    world.start = world.time
 
 
 # ---- all of them
@@ -70,24 +51,24 @@ def test_figure_6_ends_with_the_right_tables(reconciler, flush):
 
 
 @pytest.mark.parametrize("reconciler", [Timed, Notified, Informed, ReconfigurationPath])
-def test_each_saves_what_strawman_sends(reconciler):
+def test_protocol_sends_less_than_the_strawman(reconciler):
     """Figures 14 and 27 in small: a random tree of 60, identity; the same exchanges for all."""
     cost, involved = {}, {}
     for protocol in (Strawman, reconciler):
-        world, random_ = TimedWorld(60, [], protocol), random.Random(5)
+        world, rng = TimedWorld(60, [], protocol), random.Random(5)
         for node in range(1, 60):
-            world.join(node, max(0, node - random_.randint(1, 4)))
+            world.join(node, max(0, node - rng.randint(1, 4)))
         filters = [parse(f"c{number} exists") for number in range(60)]
         for node in range(60):
-            if random_.random() < 0.3:
-                world.subscribe(node, *random_.sample(filters, 5))
+            if rng.random() < 0.3:
+                world.subscribe(node, *rng.sample(filters, 5))
         world.settle()
         world.clear()
         cost[protocol] = involved[protocol] = 0
         for _ in range(15):
-            lost = random_.choice(list(world.script.links))
+            lost = rng.choice(list(world.script.links))
             link = world.cut(*lost[:2])
-            (a, near), (b, far) = random_.choice(list(world.script.choices(link, 5)))
+            (a, near), (b, far) = rng.choice(list(world.script.choices(link, 5)))
             world.at(world.time + T_REP, lambda link=link, n=(a, near), f=(b, far): world.replace(link, n, f))
             world.settle()
             world.check()
@@ -100,7 +81,7 @@ def test_each_saves_what_strawman_sends(reconciler):
 
 
 # ---- timed
-def test_timed_defers_for_t_u_and_a_lost_link_is_used_no_more():
+def test_timed_defers_for_t_u():
     world = figure_6(Timed)
     watch(world)
     world.exchange((A, B), C, D)
@@ -122,7 +103,7 @@ def test_a_leaf_has_nothing_to_defer():
     world.check()
 
 
-def test_a_shared_end_does_not_tell_what_only_the_lost_link_wanted():
+def test_shared_end_does_not_announce_pending_filters():
     world = TimedWorld(4, [(0, 1), (1, 2), (2, 3)], Timed)
     world.subscribe(3, GRAY)
     world.settle()
@@ -134,7 +115,7 @@ def test_a_shared_end_does_not_tell_what_only_the_lost_link_wanted():
     world.check()
 
 
-def test_the_same_neighbor_back_within_t_u_keeps_what_it_told_then():
+def test_neighbor_returning_within_t_u_keeps_its_entries():
     world = TimedWorld(3, [(0, 1), (1, 2)], Timed)
     world.subscribe(2, GRAY)
     world.settle()
@@ -147,31 +128,20 @@ def test_the_same_neighbor_back_within_t_u_keeps_what_it_told_then():
     world.check()
 
 
-def test_more_lost_links_than_wait_are_processed_early():
-    world = TimedWorld(MAX_PENDING + 3, [(0, node) for node in range(1, MAX_PENDING + 3)], Timed)
-    for node in range(1, MAX_PENDING + 3):
+def test_pending_overflow_processes_the_oldest_link():
+    world = TimedWorld(MAX_RECONFIGURATIONS + 3, [(0, node) for node in range(1, MAX_RECONFIGURATIONS + 3)], Timed)
+    for node in range(1, MAX_RECONFIGURATIONS + 3):
         world.subscribe(node, parse(f"x = {node}"))
     world.settle()
-    for node in range(1, MAX_PENDING + 2):
+    for node in range(1, MAX_RECONFIGURATIONS + 2):
         world.cut(0, node)
-    assert len(world.cores[0].reconciler.pending) == MAX_PENDING
+    assert len(world.cores[0].reconciler.pending) == MAX_RECONFIGURATIONS
     assert len(world.records("unsubscriptions_processed")) == 1
     world.settle()
     assert not world.cores[0].reconciler.pending
 
 
 # ---- notified
-def deaf(protocol):
-    """Its FLUSHes get nowhere, so that T_u alone withdraws: no table shows it."""
-
-    def made(ctx):
-        one = protocol(ctx)
-        one.link_handlers[wire.Flush] = lambda link, message: None
-        return one
-
-    return made
-
-
 def flush_is_in_time(reconciler):
     world = figure_6(reconciler)
     watch(world)
@@ -181,9 +151,9 @@ def flush_is_in_time(reconciler):
     return processed(world) == {A: ("flush", round(T_REP + 4 * LINK, 6)), B: ("flush", round(T_REP + 3 * LINK, 6))}
 
 
-def test_flush_processes_the_pending_when_the_subscriptions_have_come():
+def test_flush_processes_pending_unsubscriptions():
     assert flush_is_in_time(Notified)
-    assert not flush_is_in_time(deaf(Notified))
+    assert not flush_is_in_time(ignoring_flush(Notified))
 
 
 def test_flush_goes_to_every_broker_once():
@@ -202,7 +172,7 @@ def test_flush_along_the_path_only():
     assert {cause for cause, _ in processed(world).values()} == {"flush"}
 
 
-def test_flush_on_the_back_of_subscriptions():
+def test_piggybacked_flush():
     world = figure_6(Notified, flush="piggyback")
     watch(world)
     world.exchange((A, B), C, D)
@@ -210,24 +180,6 @@ def test_flush_on_the_back_of_subscriptions():
     assert {cause for cause, _ in processed(world).values()} == {"flush"}
     assert world.messages["SUB_FLUSH"] > 0
     assert world.messages["FLUSH"] < 9
-
-
-def test_a_flush_that_comes_before_the_loss_is_noticed_counts():
-    world = figure_6(Notified)
-    reconfiguration_id = world.links[frozenset((A, B))]
-    world.cores[A].receive(world.links[frozenset((A, E))], wire.Flush(reconfiguration_id, ()))
-    world.cut(A, B)
-    assert [(node, fields["cause"]) for node, fields in world.records("unsubscriptions_processed")] == [(A, "flush")]
-
-
-def test_abandoned_there_is_nothing_to_wait_for():
-    world = figure_6(Notified)
-    reconfiguration_id = world.cut(A, B)
-    world.script.abandon(reconfiguration_id, [A])
-    world.run(world.time)
-    assert [(node, fields["cause"]) for node, fields in world.records("unsubscriptions_processed")] == [
-        (A, "abandoned")
-    ]
 
 
 # ---- informed
@@ -255,21 +207,21 @@ def test_figure_10a_extraneous_subscriptions_are_not_sent():
     world.check()
 
 
-def test_figure_10b_a_tagged_subscription_that_is_real_is_told_when_t_s_expires():
+def test_figure_10b_tagged_subscription_is_announced_after_t_s():
     world, a, b, c, d = figure_5()
     world.exchange((a, b), c, d)
     world.at(world.time + T_REP + 0.0005, lambda: world.subscribe(d, BLACK))
     world.at(world.time + T_REP + 0.0005, lambda: world.subscribe(b, GRAY))  # too late for B's ACTIVATE
     world.run(world.time + T_REP + T_S)
     link = world.links[frozenset((c, d))]
-    told = world.cores[d].routing.links[link].filters
-    assert BLACK.hash in told and GRAY.hash not in told
+    announced = world.cores[d].routing.links[link].filters
+    assert BLACK.hash in announced and GRAY.hash not in announced
     world.settle()
-    assert GRAY.hash in told
+    assert GRAY.hash in announced
     world.check()
 
 
-def test_local_filters_are_told_whatever_the_old_end_says():
+def test_local_filters_are_announced_even_if_in_p():
     world, a, b, c, d = figure_5()
     world.exchange((a, b), c, d)
     world.run(world.time + T_REP + 0.0005)
@@ -281,7 +233,7 @@ def test_local_filters_are_told_whatever_the_old_end_says():
     world.check()
 
 
-def test_filters_of_local_clients_wait_for_nothing():
+def test_local_filters_are_never_held_back():
     """Neither for ACTIVATE, which gets lost here, nor, where others' entries are held back, for T_s."""
     world, a, b, c, d = figure_5()
     world.subscribe(d, BLACK)
@@ -289,24 +241,24 @@ def test_filters_of_local_clients_wait_for_nothing():
     world.relay = lambda route, message: None
     world.exchange((a, b), c, d)
     world.run(world.time + T_REP + 0.0001)
-    told = world.cores[d].routing.links[world.links[frozenset((c, d))]].filters
-    assert set(told) == {BLACK.hash}, "and none of others"
+    announced = world.cores[d].routing.links[world.links[frozenset((c, d))]].filters
+    assert set(announced) == {BLACK.hash}, "and none of others"
     world.subscribe(d, GRAY)
-    assert GRAY.hash in told
+    assert GRAY.hash in announced
     world.settle()
     world.check()
     world, a, b, c, d = figure_5()
     world.exchange((a, b), c, d)
     world.run(world.time + T_REP + 0.01)
-    told = world.cores[d].routing.links[world.links[frozenset((c, d))]].filters
-    assert GRAY.hash not in told, "the gray of B waits for T_s"
+    announced = world.cores[d].routing.links[world.links[frozenset((c, d))]].filters
+    assert GRAY.hash not in announced, "the gray of B waits for T_s"
     world.subscribe(d, GRAY)
-    assert GRAY.hash in told
+    assert GRAY.hash in announced
     world.settle()
     world.check()
 
 
-def test_ends_that_hear_no_activate_go_on_and_record_it():
+def test_new_ends_time_out_without_activate():
     world, a, b, c, d = figure_5()
     world.relay = lambda route, message: None
     world.exchange((a, b), c, d)
@@ -330,26 +282,26 @@ def test_without_a_path_there_is_no_activate_to_wait_for():
     world.check()
 
 
-def test_an_activate_of_many_filters_comes_in_parts_in_any_order():
+def test_activate_fragments_are_reassembled_in_any_order():
     world = TimedWorld(4, [(0, 1), (1, 2), (0, 3)], Informed)
     world.subscribe(3, *[parse(f"x = {number}") for number in range(300)])
     world.settle()
-    words = []
-    world.relay = lambda route, message: words.append((route, message))
+    fragments = []
+    world.relay = lambda route, message: fragments.append((route, message))
     world.exchange((1, 0), 2, 3)
     world.run(world.time + T_REP + 0.01)
-    words = [(route, message) for route, message in words if route[0] == 1]
-    assert len(words) == 5 and all(
-        len(wire.encode_message(wire.Routed(route, message))) < 1150 for route, message in words
+    fragments = [(route, message) for route, message in fragments if route[0] == 1]
+    assert len(fragments) == 5 and all(
+        len(wire.encode_message(wire.Routed(route, message))) < 1150 for route, message in fragments
     )
-    for route, message in reversed(words):
+    for route, message in reversed(fragments):
         world.cores[2].reconciler.routed_handlers[type(message)](route, message)
     assert [fields["held"] for node, fields in world.records("link_activated") if node == 2] == [300]
     world.settle()
     world.check()
 
 
-def test_activates_of_strangers_are_dropped_and_bounded():
+def test_invalid_activates_are_dropped_and_bounded():
     world, a, b, c, d = figure_5()
     core = world.cores[c]
     handler = core.reconciler.routed_handlers[wire.InformedActivate]
@@ -357,14 +309,16 @@ def test_activates_of_strangers_are_dropped_and_bounded():
     assert core.drops == ["bad_path"]
     for link_token in range(200):
         handler((1, c), wire.InformedActivate((1, 2, link_token), 0, 2, ()))
-    assert len(core.reconciler.new_end.words) <= 64
+    assert len(core.reconciler.new_end.reassemblies) <= 64
 
 
 @pytest.mark.parametrize(("subscription_timer", "extraneous"), [(0.02, 3), (0.15, 0)])
-def test_constraint_1_with_a_t_s_too_short_what_is_extraneous_is_told(subscription_timer, extraneous):
+def test_short_t_s_announces_extraneous_subscriptions(subscription_timer, extraneous):
     """T_u + t_prop < T_s + t_rep: figure 20's step."""
     a, b, c, d, s = range(5)
-    world = TimedWorld(5, [(a, b), (b, d), (a, c), (a, s)], deaf(Informed), subscription_timer=subscription_timer)
+    world = TimedWorld(
+        5, [(a, b), (b, d), (a, c), (a, s)], ignoring_flush(Informed), subscription_timer=subscription_timer
+    )
     world.subscribe(s, GRAY)
     world.settle()
     world.clear()
@@ -372,3 +326,103 @@ def test_constraint_1_with_a_t_s_too_short_what_is_extraneous_is_told(subscripti
     world.settle()
     assert world.messages["SUB"] == 2 + extraneous  # D to C, C to A, A to S
     world.check()
+
+
+# ---- rules that do not affect the final tables
+RED = parse('kind = "red"')
+BY_FLUSH = [Notified, Informed, ReconfigurationPath]
+
+
+def causes(world):
+    return [(node, fields["cause"]) for node, fields in world.records("unsubscriptions_processed")]
+
+
+# ---- FLUSH
+def test_piggybacked_flush_crosses_each_link_once():
+    world = figure_6(Notified, flush="piggyback")
+    world.exchange((A, B), C, D)
+    world.settle()
+    sent = Counter(
+        (core.local.node, link)
+        for core in world.cores
+        for links, message in core.sent
+        for link in links
+        if isinstance(message, wire.Flush | wire.SubFlush)
+    )
+    assert set(sent.values()) == {1} and world.messages["SUB_FLUSH"] > 0
+
+
+def test_sub_with_a_repeated_flush_is_applied():
+    world = figure_6(Notified, flush="piggyback")
+    reconfiguration_id, core = LinkId(A, B, 77), world.cores[G]
+    for far, subscription in ((B, GRAY), (D, BLACK)):
+        core.receive(world.links[frozenset((G, far))], wire.SubFlush((subscription,), None, reconfiguration_id))
+    assert BLACK.hash in core.routing.table.filters_of(world.links[frozenset((G, D))])
+
+
+@pytest.mark.parametrize("protocol", BY_FLUSH)
+def test_flush_may_precede_loss_detection(protocol):
+    world = figure_6(protocol)
+    reconfiguration_id = world.links[frozenset((A, B))]
+    world.cores[A].receive(world.links[frozenset((A, E))], wire.Flush(reconfiguration_id, ()))
+    world.cut(A, B)
+    assert causes(world) == [(A, "flush")]
+
+
+# ---- pending unsubscriptions
+@pytest.mark.parametrize("protocol", BY_FLUSH)
+def test_abandoned_link_is_processed_immediately(protocol):
+    world = figure_6(protocol)
+    reconfiguration_id = world.cut(A, B)
+    world.script.abandon(reconfiguration_id, [A])
+    world.run(world.time)
+    assert causes(world) == [(A, "abandoned")]
+
+
+# ---- ACTIVATE
+def test_fragment_index_out_of_range_is_dropped():
+    world = figure_6(Informed)
+    core, reconfiguration_id = world.cores[C], LinkId(A, B, 77)
+    for index in (0, 2):
+        core.reconciler.routed_handlers[wire.InformedActivate](
+            (A, C), wire.InformedActivate(reconfiguration_id, index, 2, ())
+        )
+    assert core.drops == ["bad_path"] and not core.reconciler.new_end.reassemblies[reconfiguration_id].complete
+
+
+def activated(*only):
+    """D of figure 6, and its link to C, which is new and was activated with this P."""
+    world = figure_6(Informed)
+    world.relay = lambda route, message: None
+    world.exchange((A, B), C, D)
+    world.run(world.time + T_REP + LINK / 2)
+    link = world.links[frozenset((C, D))]
+    world.cores[D].reconciler.new_end.activate(link, only, "informed")
+    return world, world.cores[D], link
+
+
+def test_filter_without_subscribers_is_not_tagged():
+    _, core, link = activated(RED.hash)
+    core.routing.handle_sub(next(iter(core.routing.links)), [RED], None)
+    assert RED.hash in core.routing.links[link].filters
+
+
+def test_t_s_ends_with_its_link():
+    world, core, link = activated(BLACK.hash)
+    assert BLACK.hash not in core.routing.links[link].filters
+    world.cut(C, D)
+    world.settle()
+    assert not world.records("subscriptions_released")
+
+
+def test_activate_carries_p_after_an_early_flush():
+    world = figure_6(Informed)
+    announced = []
+    world.relay = lambda route, message: announced.append((route, message))
+    reconfiguration_id, core = world.cut(A, B), world.cores[A]
+    core.receive(world.links[frozenset((A, E))], wire.Flush(reconfiguration_id, ()))
+    assert causes(world) == [(A, "flush")]
+    core.reconciler.replaced(
+        reconfiguration_id, reconfiguration_id, LinkId(C, D, 77), (A, E, F, C, D, G, B), "old_near"
+    )
+    assert announced == [((A, E, F, C), wire.InformedActivate(reconfiguration_id, 0, 1, (BLACK.hash,)))]

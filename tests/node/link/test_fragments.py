@@ -1,0 +1,55 @@
+"""Fragmentation and reassembly of source-routed messages."""
+
+from __future__ import annotations
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from roamcast.node import wire
+from roamcast.node.link.fragments import MAX_REASSEMBLIES, REASSEMBLY_TIMEOUT, Fragmenter
+from tests.node.support.recovery_harness import Clock, tagged_event
+
+
+@given(st.integers(0, 4000), st.randoms(use_true_random=False))
+def test_fragments_are_reassembled_in_any_order(size, rng):
+    message = wire.GossipAnswer(0, tagged_event(1, payload=bytes(size)))
+    fragments = list(Fragmenter(Clock()).split(message))
+    if len(fragments) == 1:
+        assert fragments == [message]
+        return
+    rng.shuffle(fragments)
+    receiver = Fragmenter(Clock())
+    assert [receiver.put(7, fragment) for fragment in fragments[:-1] + fragments[:1]] == [None] * len(fragments)
+    assert receiver.put(7, fragments[-1]) == message
+    assert not receiver._waiting
+
+
+def test_incomplete_messages_are_bounded_in_number_and_time():
+    clock, given_up = Clock(), []
+    receiver = Fragmenter(clock, lambda: given_up.append(clock.time))
+    for sender in range(100):
+        receiver.put(sender, wire.Part(1, 0, 2, b"x"))
+    assert len(receiver._waiting) == MAX_REASSEMBLIES and len(given_up) == 100 - MAX_REASSEMBLIES
+    clock.time = REASSEMBLY_TIMEOUT + 1
+    receiver.put(500, wire.Part(1, 0, 2, b"x"))
+    assert len(receiver._waiting) == 1 and len(given_up) == 100
+
+
+@pytest.mark.parametrize(
+    "fragment",
+    [wire.Part(1, 2, 2, b"x"), wire.Part(1, 0, 0, b"x"), wire.Part(1, 0, 255, b"x"), wire.Part(1, 0, 1, b"no message")],
+)
+def test_invalid_fragments_are_refused(fragment):
+    receiver = Fragmenter(Clock())
+    with pytest.raises(wire.Malformed):
+        receiver.put(1, fragment)
+    assert not receiver._waiting
+
+
+def test_inconsistent_fragments_are_refused():
+    receiver = Fragmenter(Clock())
+    receiver.put(1, wire.Part(1, 5, 6, b"x"))
+    with pytest.raises(wire.Malformed):
+        receiver.put(1, wire.Part(1, 0, 2, b"x"))
+    assert not receiver._waiting

@@ -1,0 +1,99 @@
+"""The event cache."""
+
+from __future__ import annotations
+
+import random
+
+import pytest
+from hypothesis import example, given
+from hypothesis import strategies as st
+
+from roamcast.node.filters import parse
+from roamcast.node.recovery import cache as caches
+from roamcast.node.recovery.cache import Cache, size_of
+from roamcast.node.types import EventId
+from tests.node.support.recovery_harness import Clock, tagged_event
+
+A, B = b"a" * 16, b"b" * 16
+
+
+# number 0 from 0 to 19 s, number 2 at 19 s, number 0 again when it has expired
+RETURNED = [(0, True, 0, 0.0), *[(0, True, 0, 1.0)] * 19, (2, True, 0, 0.0), (0, True, 0, 2.0)]
+
+
+@given(
+    st.lists(st.tuples(st.integers(0, 60), st.booleans(), st.integers(0, 400), st.floats(0, 3)), max_size=60),
+    st.sampled_from(["fifo", "random"]),
+    st.integers(0, 2**32),
+)
+@example(RETURNED, "fifo", 0)
+@example(RETURNED, "random", 0)
+def test_cache_respects_its_limits_and_finds_events_by_id_tag_and_pattern(additions, eviction, seed):
+    clock = Clock()
+    cache = Cache(2500, 20.0, eviction, clock, random.Random(seed))
+    added, pattern = {}, parse("even = true")
+    for sequence, local, size, wait in additions:
+        clock.time += wait
+        event = tagged_event(sequence, [(A, sequence)], payload=bytes(size), even=sequence % 2 == 0)
+        if cache.get(EventId(*event[:3])) is None:
+            added[sequence] = clock.time
+        cache.add(event, local)
+        if sequence % 3 == 0:  # asked at any moment, the answer is right
+            cache.matching(pattern)
+        held = [name for name in (EventId(7, 1, k) for k in range(61)) if cache.get(name) is not None]
+        assert len(cache) == len(held)
+        assert cache.bytes == sum(size_of(cache.get(name)) for name in held) <= 2500
+        assert all(clock.time - added[name.sequence] <= 20.0 for name in held)
+        for k in range(61):
+            assert (cache.get_by_tag((A, 7, 1, k)) is not None) == (EventId(7, 1, k) in held)
+            assert cache.get_by_tag((B, 7, 1, k)) is None
+        matching = cache.matching(pattern)
+        assert sorted(matching) == [name for name in held if name.sequence % 2 == 0]
+        assert [added[name.sequence] for name in matching] == sorted(added[name.sequence] for name in matching)
+
+
+@pytest.mark.parametrize("eviction", ["fifo", "random"])
+def test_transit_events_are_evicted_first(eviction):
+    each = size_of(tagged_event(0, [(A, 1)]))
+    cache = Cache(10 * each, 100.0, eviction, Clock(), random.Random(1))
+    for k in range(10):
+        cache.add(tagged_event(k, [(A, k)]), local=k < 5)
+    for k in range(10, 15):
+        cache.add(tagged_event(k, [(A, k)]), local=True)
+    assert [k for k in range(15) if cache.get(EventId(7, 1, k))] == [0, 1, 2, 3, 4, 10, 11, 12, 13, 14]
+    cache.add(tagged_event(20, [(A, 20)]), local=False)
+    assert cache.get(EventId(7, 1, 20)) is None, "a transit event evicts no local one"
+    cache.add(tagged_event(21, [(A, 21)]), local=True)
+    assert cache.get(EventId(7, 1, 21)) and len(cache) == 10
+
+
+def test_fifo_and_random_eviction():
+    each = size_of(tagged_event(0))
+    gone = {}
+    for eviction in ("fifo", "random"):
+        cache = Cache(20 * each, 100.0, eviction, Clock(), random.Random(3))
+        for k in range(30):
+            cache.add(tagged_event(k), True)
+        gone[eviction] = [k for k in range(30) if cache.get(EventId(7, 1, k)) is None]
+    assert gone["fifo"] == list(range(10))
+    assert gone["random"] != gone["fifo"] and len(gone["random"]) == 10
+
+
+def test_oversized_event_is_not_cached():
+    cache = Cache(1000, 100.0, "fifo", Clock(), random.Random(1))
+    cache.add(tagged_event(1), True)
+    cache.add(tagged_event(2, payload=bytes(1000)), True)
+    assert cache.get(EventId(7, 1, 1)) and not cache.get(EventId(7, 1, 2))
+    nothing = Cache(0, 100.0, "fifo", Clock(), random.Random(1))
+    nothing.add(tagged_event(1), True)
+    assert len(nothing) == 0
+
+
+def test_memoized_matches_are_complete_and_bounded():
+    cache = Cache(1 << 20, 100.0, "fifo", Clock(), random.Random(1))
+    for k in range(50):
+        cache.add(tagged_event(k, x=k), True)
+    for k in range(caches.MAX_SCANS + 10):
+        assert len(cache.matching(parse(f"x = {k}"))) == (k < 50)
+    assert len(cache._scans) == caches.MAX_SCANS
+    assert len(cache.matching(parse("x < 10"))) == 10

@@ -1,0 +1,111 @@
+"""Sequence counters at publishers and subscribers."""
+
+from __future__ import annotations
+
+from hypothesis import given
+from hypothesis import strategies as st
+
+from roamcast.node.filters import parse
+from roamcast.node.recovery.counters import (
+    MAX_COUNTED,
+    MAX_COUNTERS,
+    MAX_GAP,
+    MAX_TAGS,
+    MAX_WITHDRAWN,
+    CounterTable,
+    PublisherCounters,
+)
+from tests.node.support.recovery_harness import Clock
+
+A, B = b"a" * 16, b"b" * 16
+
+
+@given(st.lists(st.tuples(st.sampled_from("ab"), st.booleans(), st.floats(0, 30)), max_size=60))
+def test_counter_never_decreases(history):
+    """Every event is counted while its pattern is subscribed, and for one lifetime afterwards."""
+    clock = Clock()
+    filters = {kind: parse(f'kind = "{kind}"') for kind in "ab"}
+    published, live, sequence = PublisherCounters(60.0, clock), {"a", "b"}, 0
+    last, gone = {"a": 0, "b": 0}, {}
+    for kind, publish, wait in history:
+        clock.time += wait
+        if not publish:
+            if kind in live:
+                live.discard(kind)
+                gone[kind] = clock.time
+                published.withdraw(filters[kind])
+            else:
+                live.add(kind)
+            continue
+        sequence += 1
+        counted = dict(published.count(sequence, {"kind": kind}, [filters[k].hash for k in sorted(live & {kind})]))
+        if kind in live or (kind in gone and clock.time <= gone[kind] + 60.0):
+            number = counted.pop(filters[kind].hash)
+            assert last[kind] < number <= sequence
+            last[kind] = number
+        assert not counted
+
+
+def test_a_withdrawn_filter_is_counted_for_one_lifetime():
+    clock = Clock()
+    published, pattern = PublisherCounters(60.0, clock), parse('kind = "a"')
+    assert published.count(1, {"kind": "a"}, [pattern.hash]) == ((pattern.hash, 1),)
+    published.withdraw(pattern)
+    clock.time = 59.0
+    assert published.count(2, {"kind": "a"}, []) == ((pattern.hash, 2),)
+    assert published.count(3, {"kind": "b"}, []) == ()
+    clock.time = 61.0
+    assert published.count(4, {"kind": "a"}, []) == ()
+    assert published.count(5, {"kind": "a"}, [pattern.hash]) == ((pattern.hash, 3),)
+
+
+def test_evicted_counter_does_not_decrease():
+    published = PublisherCounters(60.0, Clock())
+    for sequence in range(1, 11):
+        published.count(sequence, {}, [A])
+    for k in range(MAX_COUNTED):
+        published.current(k.to_bytes(16))
+    assert published.count(11, {}, [A]) == ((A, 11),)
+    assert len(published._numbers) <= MAX_COUNTED + 1
+
+
+def test_tags_are_bounded_and_assigned_round_robin():
+    published = PublisherCounters(60.0, Clock())
+    keys = [k.to_bytes(16) for k in range(50)]
+    seen = {}
+    for sequence in range(1, 40):
+        counters = published.count(sequence, {}, keys)
+        assert len(counters) == MAX_TAGS
+        for key, number in counters:
+            assert number > seen.get(key, 0)
+            seen[key] = number
+    assert set(seen) == set(keys)
+    many = PublisherCounters(60.0, Clock())
+    for k in range(MAX_WITHDRAWN + 10):
+        many.withdraw(parse(f"x = {k}"))
+    assert len(many._withdrawn) == MAX_WITHDRAWN
+
+
+def test_gaps_are_detected_after_the_baseline():
+    numbers, counter = CounterTable(Clock()), (A, 7, 1)
+    assert list(numbers.update(counter, 50)) == []  # the baseline
+    assert numbers.update(counter, 50) is None and numbers.update(counter, 49) is None
+    assert list(numbers.update(counter, 51)) == []
+    assert list(numbers.update(counter, 55)) == [52, 53, 54]
+    assert list(numbers.update((A, 7, 2), 9)) == []  # another incarnation of the source
+    assert len(numbers.update(counter, 2**32 - 1)) == MAX_GAP  # forged: a bounded mistake ...
+    assert list(numbers.update(counter, 56)) == []  # ... that does not silence the source
+    assert list(numbers.update(counter, 58)) == [57]
+    numbers.remove_pattern(A)
+    assert numbers.get(counter) is None and numbers.of_pattern(A) == {}
+
+
+def test_counter_table_is_bounded():
+    numbers = CounterTable(Clock())
+    for source in range(MAX_COUNTERS + 10):
+        numbers.update((A, source, 1), 1)
+    assert (
+        len(numbers.of_pattern(A)) == MAX_COUNTERS
+        and numbers.get((A, 0, 1)) is None
+        and numbers.get((A, MAX_COUNTERS, 1)) == 1
+    )

@@ -1,0 +1,64 @@
+"""Gossip digests and their size limits."""
+
+from __future__ import annotations
+
+import random
+
+from hypothesis import given
+from hypothesis import strategies as st
+
+from roamcast.node import wire
+from roamcast.node.link.fragments import FRAGMENT_BYTES, Fragmenter
+from roamcast.node.recovery import digest
+from roamcast.node.recovery.counters import (
+    MAX_TAGS,
+)
+from tests.node.support.mac import MAC_CONTEXT
+from tests.node.support.recovery_harness import Clock, tagged_event
+
+A, B = b"a" * 16, b"b" * 16
+
+
+@given(st.lists(st.tuples(st.integers(0, 60), st.just(1), st.integers(0, 2**32 - 1)), max_size=400, unique=True))
+def test_pack_and_unpack(names):
+    found = digest.pack(names)
+    assert not digest.too_large(found)
+    unpacked = list(digest.unpack(found))
+    assert len(unpacked) == len(set(unpacked)) and set(unpacked) <= set(names)
+    if len(names) <= 20:
+        assert sorted(unpacked) == sorted(names)
+    message = wire.GossipRequest(found)
+    assert len(wire.encode_message(message)) <= digest.MAX_BYTES + 8
+
+
+def test_the_largest_messages_of_recovery_fit_a_datagram():
+    route = tuple(range(2**32 - 64, 2**32))
+    widest = digest.pack((2**32 - k, 2**32 - 1, 2**32 - k) for k in range(1, 500))
+    keyed = digest.pack((k.to_bytes(16), 2**32 - k) for k in range(1, 500))
+    event = tagged_event(1, [(A, 2**32 - 1)] * MAX_TAGS, payload=bytes(FRAGMENT_BYTES))
+    fragments = list(Fragmenter(Clock()).split(wire.GossipAnswer(0, event)))
+    for message in (wire.GossipRequest(widest), wire.PublisherPull(route, 2**32 - 1, keyed), *fragments):
+        wire.encode(wire.Peer(1, 1), 1, [wire.Relay(2**32 - 1, wire.Routed(route[:2], message))], MAC_CONTEXT)
+    for message in (wire.GossipRequest(widest), *fragments):
+        wire.encode(wire.Peer(1, 1), 1, [wire.Relay(2**32 - 1, wire.Routed(route, message))], MAC_CONTEXT)
+
+
+def test_size_and_groups_are_bounded():
+    wide = digest.pack(
+        (2**32 - 1 - group, 2**32 - 1, 2**32 - 1 - number) for number in range(10) for group in range(digest.MAX_GROUPS)
+    )
+    assert len(wire.encode_message(wire.GossipRequest(wide))) <= digest.MAX_BYTES + 8
+    assert [
+        digest.too_large(tuple((source, 1, (1,)) for source in range(count)))
+        for count in (digest.MAX_GROUPS, digest.MAX_GROUPS + 1)
+    ] == [False, True]
+
+
+def test_select_takes_the_newest_and_a_random_sample():
+    found = [(7, 1, k) for k in range(1000)]
+    few = digest.select(found[:10], random.Random(1))
+    assert few == found[9::-1]
+    named = digest.select(found, random.Random(1))
+    assert len(named) == len(set(named)) == digest.MAX_IDENTIFIERS
+    assert named[: digest.MAX_IDENTIFIERS // 2] == found[: -(digest.MAX_IDENTIFIERS // 2) - 1 : -1]
+    assert set(digest.select(found, random.Random(2))) != set(named)
