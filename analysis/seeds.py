@@ -10,6 +10,7 @@ import json
 from collections.abc import Sequence
 
 from roamcast.analysis.errors import AnalysisError
+from roamcast.analysis.notes import Info
 from roamcast.analysis.run import Run
 from roamcast.analysis.sides import (
     FREE,
@@ -49,8 +50,10 @@ def samples(runs: Sequence[Run]) -> tuple[list[Run], list[str]]:
     notes += unlike(list(kept.values()))
     if len(kept) < FEW and len(runs) > 1:
         notes.append(
-            f"{len(kept)} {'runs are' if len(kept) > 1 else 'run is'} few for an interval, which assumes that "
-            f"means over seeds are normally distributed; use {FEW} seeds or more"
+            Info(
+                f"{len(kept)} {'runs are' if len(kept) > 1 else 'run is'} few for an interval, which assumes that "
+                f"means over seeds are normally distributed; use {FEW} seeds or more"
+            )
         )
     return list(kept.values()), notes
 

@@ -168,7 +168,7 @@ def test_airtime_without_rates_is_called_a_guess_that_lacks_retries(tmp_path, li
 
 
 def test_nor_are_events_that_a_broker_hands_over(tmp_path):
-    handed = wire.Handed(7, 1, "events", 0, True, (wire.Event(3, 1, 1, 0.0, 0, {}, b""),), bytes(16), (1, 2))
+    handed = wire.Handed(7, 1, "events", 0, True, (wire.Event(3, 1, 1, 0.0, 0, {}, b""),), (1, 2))
     frame = made.radiotap(1, wire.encode(Peer(1, 1), 2, [wire.Data(((2, 9, 0),), handed)]), 2)
     [note] = walk.doubts(told(tmp_path, made.pcap([AIR, frame], 127)), ASKED)
     assert "events inside HANDED messages are not read" in note and "large" not in note

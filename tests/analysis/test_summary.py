@@ -86,5 +86,5 @@ def test_notes_of_several_runs_keep_their_level_and_are_not_repeated():
 
 
 def test_virtual_time_is_not_a_warning():
-    notes = of_fidelity(virtual.marked({"notes": ["wlan0 was removed"]}, "uml"))
+    notes = of_fidelity(virtual.annotate({"notes": ["wlan0 was removed"]}, "uml"))
     assert Summary("park", [numbers()], notes).warnings == ["wlan0 was removed"]

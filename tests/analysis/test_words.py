@@ -21,7 +21,8 @@ from tests.support.field_logs import node_records, notes, record
 NODE = Path(__file__).parents[2] / "node"
 # Texts that are no words: names, hashes and sentences. The analysis names an unknown `op`, `setting` or `what` itself.
 FREE = set(
-    "version client filter hash name s op events removed setting ours theirs what machine key value address".split()
+    "version client filter hash name s op events removed setting ours theirs what machine key value address "
+    "detail".split()
 )
 FIELDS = [(kind, field) for kind, fields in enumerations().items() for field in fields]
 

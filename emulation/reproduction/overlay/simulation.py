@@ -172,7 +172,7 @@ class Run:
             network.run(parameters.duration if number + 1 == bins else (number + 1) * BIN)
             messages.append(network.messages - previous[0])
             events.append(network.events - previous[1])
-        link_handlers = network.messages
+        link_messages = network.messages
         network.run(parameters.duration + BIN)  # events that are under way arrive
         return {
             "parameters": parameters.as_dict(),
@@ -189,7 +189,7 @@ class Run:
             "path": [len(change.path) for change in self.script.reconfigurations],
             "records": dict(sorted(self.records.items())),
             "wrong": self.wrong(),
-            "link_handlers": link_handlers,
+            "link_messages": link_messages,
             "actions": network.order,
             "cpu": round(time.process_time() - began, 3),
         }

@@ -210,4 +210,4 @@ def run(**fields: Any) -> dict[str, Any]:
     experiment = Experiment(parameters)
     exchanges = [experiment.exchange(number) for number in range(parameters.exchanges)]
     wrong = sum(counts["wrong"] for counts in exchanges)
-    return {"exchanges": exchanges, "wrong": wrong, "link_handlers": experiment.world.messages}
+    return {"exchanges": exchanges, "wrong": wrong, "link_messages": experiment.world.messages}

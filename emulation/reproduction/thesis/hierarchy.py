@@ -195,7 +195,7 @@ class Hierarchy:
             "toggling": scale * measured["toggling"],
             "hops": self._counts["events"] / given.events if given.events else None,
             "wrong": self.wrong(),
-            "link_handlers": self._counts.total(),
+            "link_messages": self._counts.total(),
         }
 
     def wrong(self) -> int:

@@ -135,7 +135,7 @@ def _heal(given: Parameters) -> dict[str, Any]:
     world = settled(given.brokers, config(given.brokers), given.seed)
     corrupt(world, DAMAGE[given.damage], world.draw.choice((0.1, 0.5, 1.0)))
     seconds = healing_time(world)
-    return {"healing": seconds, "late": int(seconds > bound(world.config)), "link_handlers": world.sent.total()}
+    return {"healing": seconds, "late": int(seconds > bound(world.config)), "link_messages": world.sent.total()}
 
 
 # ---- exchanges ------------------------------------------------------------------------------------
@@ -223,7 +223,7 @@ class Load:
             "exchanges": self.outcomes["exchanged"],
             "timeouts": world.lost["no_leader"],
             "unasked": len(self.edges ^ self._edges()),
-            "link_handlers": world.sent.total(),
+            "link_messages": world.sent.total(),
         }
 
 

@@ -142,7 +142,7 @@ class Experiment:
             "degrees": self.meter.tree.degrees,
             "static degrees": static,
             "records": dict(self.records),
-            "link_handlers": self.world.messages,
+            "link_messages": self.world.messages,
         }
 
     # ---- the workload -----------------------------------------------------------------------------

@@ -63,7 +63,7 @@ def evaluation() -> Iterator[Row]:
     rates = []
     for protocol in ("strawman", "informed"):
         found = overlay.run(overlay.Parameters.of({"protocol": protocol, "publish": 50.0}))
-        rates.append(f"{found['link_handlers'] / found['cpu']:,.0f}")
+        rates.append(f"{found['link_messages'] / found['cpu']:,.0f}")
     yield (
         "link messages of the papers' simulator, 50 events/s, strawman and informed",
         "150,000 /s",
