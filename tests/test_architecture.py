@@ -173,6 +173,7 @@ def test_the_contracts_need_nothing_of_the_node():
     assert not list(imports(parsed(ROOT / "node" / "__init__.py")))
 
 
+@pytest.mark.extended
 def test_a_node_installs_with_two_libraries():
     wrong = []
     for path in modules("node"):
@@ -237,6 +238,7 @@ def protocols(package: str) -> dict[str, ast.ClassDef]:
     }
 
 
+@pytest.mark.extended
 def test_nothing_is_reached_through_what_a_part_may_call():
     """No Protocol gives another one out, but for the world's port, which all parts have; a type checker does the
     rest."""
@@ -314,6 +316,7 @@ def private_uses(tree: ast.AST) -> Iterator[ast.Attribute]:
     yield from (item for item in ast.walk(tree) if isinstance(item, ast.Attribute) and is_private(item.attr))
 
 
+@pytest.mark.extended
 def test_no_module_uses_the_private_names_of_others():
     """`other._name`, where some class of the packages has that name and none of this module has it."""
     paths = [path for package in PACKAGES for path in modules(package)]

@@ -43,6 +43,7 @@ def test_signals_are_found_in_any_namespace(name):
     assert (found.signal, found.fault, found.payload) == (HEADERS[name][3], None, made.hello(1, 1))
 
 
+@pytest.mark.extended
 @pytest.mark.needs("tshark")
 def test_tshark_reads_these_headers_the_same_way(tmp_path):
     failed = radiotap.sent_header(6_000_000, 5180, 3, True) + made.ieee802_11(1, made.hello(1, 1), 0)
@@ -55,6 +56,7 @@ def test_tshark_reads_these_headers_the_same_way(tmp_path):
     assert first.endswith(" -60 dBm") and last.endswith(" (sent 4 times) (not acknowledged)")
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("sniffed", [0, 2], ids=["alone", "with a sniffer"])
 def test_retries_that_a_radio_reports_count_once(spark, tmp_path, sniffed):
     event = made.message("EVENT", source=0, epoch=1, sequence=7, published=1.0, hop_count=0, attributes={}, payload=b"")
@@ -115,6 +117,7 @@ def test_several_runs_need_no_output_folder(tmp_path):
     assert len(show.places(None, [run, run], [tmp_path / "x.pcap"])) == 3
 
 
+@pytest.mark.extended
 def test_the_beacons_of_all_hosts_count_once_each(spark, tmp_path):
     def beacon(host: int) -> bytes:
         return b"\x80" + made.ieee802_11(host, b"")[1:]

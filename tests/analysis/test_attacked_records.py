@@ -71,6 +71,7 @@ def test_the_world_names_only_its_hosts(kind):
     assert read([{"kind": kind, **small}, {"kind": kind, **fields(kind)}], -1) == [kind, None]
 
 
+@pytest.mark.extended
 def test_strangers_change_no_delivery_and_size_no_table(tmp_path):
     log = Log(3, 20.0, deadline=5.0)
     log.up(0, 1, 2)

@@ -12,6 +12,8 @@ from roamcast.analysis import AnalysisError, analyse
 from roamcast.cli.console import escape
 from tests.analysis.rundirs import network
 
+pytestmark = pytest.mark.extended
+
 EVIL = '</script><script>document.title="had"</script><img src=x onerror="alert(1)">\u2028{{7*7}}\x1b[31m'
 WRONG = [None, [], {}, "x", -1, 10**6, 1e300, -1e300, True, 2**62, 2**70, float("nan"), float("inf")]
 

@@ -83,6 +83,7 @@ def test_an_event_passes_into_the_next_slot_but_not_into_the_one_before():
     assert graph.earliest(0, 20.0, 30.0).tolist() == [20.0, np.inf, np.inf]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("end", [2400, 24_000, 28_800, 48_000, 86_400])
 def test_the_samples_of_a_long_run_do_not_keep_step_with_its_slots(end):
     slots = pd.DataFrame({"i": 0, "j": 1, "up": np.arange(0, end, 20), "down": np.arange(0, end, 20) + 20})

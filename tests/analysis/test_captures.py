@@ -148,6 +148,7 @@ def test_a_packet_under_the_type_of_another_block_is_said(tmp_path):
     assert rows(written(tmp_path, bytes(data)))[1]["malformed"] == "block: holds a packet, but has the type 0x4"
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("form", [made.pcap, made.pcapng])
 def test_parts_of_a_large_file_have_the_rows_of_the_whole(tmp_path, form):
     rng = random.Random(5)
@@ -239,6 +240,7 @@ def test_envelopes_addressees_and_events(tmp_path):
     assert '"payload":"78"' in one.fields
 
 
+@pytest.mark.extended
 def test_spark_reads_a_folder_of_captures(spark, tmp_path):
     from roamcast.analysis.session import session
 

@@ -79,6 +79,7 @@ def test_an_injected_cause_is_named_with_every_seed(tmp_path, study, monkeypatch
     check(INJECTIONS[name], pd.concat(found), SEEDS * ENOUGH)
 
 
+@pytest.mark.extended
 @pytest.mark.real_time
 @pytest.mark.needs("ip", "nsenter")
 def test_an_event_in_flight_over_a_link_that_breaks_is_named_in_real_time(tmp_path, study, monkeypatch):

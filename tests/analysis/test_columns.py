@@ -49,6 +49,7 @@ def tables(spark, tmp_path_factory):
     return found
 
 
+@pytest.mark.extended
 def test_every_column_of_every_table_of_a_run_is_documented(tables):
     told = documented()
     assert {

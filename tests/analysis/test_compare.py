@@ -438,6 +438,7 @@ def test_an_analysis_of_other_times_or_other_records_is_made_again(tmp_path):
     assert _summary(run.read(path), list(NUMBERS)) is None
 
 
+@pytest.mark.extended
 def test_a_run_without_its_movement_is_named(tmp_path):
     paths = [made(tmp_path / "a"), made(tmp_path / "b", run__world="netns")]
     (paths[1] / "trace.movements.gz").unlink()
@@ -553,6 +554,7 @@ def test_metrics_that_only_the_study_or_only_this_command_has_are_named(tmp_path
     assert "latency_max" in unknown and "ROAMCAST_METRICS" in unknown and "latency_p99" in lacking
 
 
+@pytest.mark.extended
 def test_a_strategy_from_outside_can_be_compared_with_one_of_ours(tmp_path):
     ours, theirs = made(tmp_path / "a", 1), made(tmp_path / "b", 1, node__reconcile="hasty")
     with (theirs / "scenario.toml").open("a") as file:

@@ -64,6 +64,7 @@ def sent_by(node: int) -> bytes:
     return radiotap.sent_header(6_000_000, 5180, 0, False) + made.ieee802_11(node, made.hello(node, 1))
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("frames", "note"),
     [

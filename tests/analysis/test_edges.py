@@ -32,6 +32,7 @@ def test_a_subscription_from_the_grace_to_the_deadline_is_enough(at, until, expe
     assert Measure().run(scenario(at=at, until=until))["numbers"]["expected"] == expected
 
 
+@pytest.mark.extended
 def test_regular_events_fill_the_bins_evenly_up_to_the_end_of_the_window(tmp_path):
     found = findings(Local(), runs.read(runner.run(scenario(), tmp_path / "run")))
     assert found.parts.bins["expected"].tolist() == [*[1] * 50, 2]
@@ -39,6 +40,7 @@ def test_regular_events_fill_the_bins_evenly_up_to_the_end_of_the_window(tmp_pat
     assert list(time.values()) == [*[10] * 5, 2] and list(time)[-1] == "10.3 to 10.4"
 
 
+@pytest.mark.extended
 def test_the_analysis_has_the_same_edges(tmp_path):
     path = runner.run(scenario(at=8.3, until=9.1), tmp_path / "run")
     assert findings(Local(), runs.read(path)).numbers["expected"] == 3

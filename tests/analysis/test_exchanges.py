@@ -24,6 +24,7 @@ def triangle() -> Log:
     return log
 
 
+@pytest.mark.extended
 def test_attempts_count_once_by_their_outcome_at_the_initiator(tmp_path):
     log = triangle()
     log.link(1, 2, 1.0, down=10.0, reason="exchanged")
@@ -55,6 +56,7 @@ def test_a_run_without_exchanges_says_nothing_of_them(tmp_path):
     assert math.isnan(findings(Local(), runs.read(triangle().write(tmp_path / "run"))).numbers["exchanges"])
 
 
+@pytest.mark.extended
 def test_a_run_that_could_have_exchanged_counts_zero_so_that_means_over_seeds_are_right(tmp_path):
     log = triangle()
     log.scenario["node"]["optimize"] = "mst"

@@ -74,6 +74,7 @@ def outcomes(run):
     return pairs[~pairs.local & ~pairs.node_down]
 
 
+@pytest.mark.extended
 def test_what_clocks_may_be_wrong_by_is_withheld_and_the_rest_is_true_within_it(spark, tmp_path):
     collect([cards(tmp_path / "cards")], tmp_path / "run", NodeConfig())
     wrong = {
@@ -106,6 +107,7 @@ def test_what_clocks_may_be_wrong_by_is_withheld_and_the_rest_is_true_within_it(
     assert note.partition(" (")[0] in (tmp_path / "run" / "report.html").read_text()
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("spoiled", [{"by": "wall clock", "wrong": None}, {"by": "one way", "wrong": 0.001}])
 def test_a_clock_without_a_bound_leaves_no_delay_of_its_node(spark, tmp_path, spoiled):
     collect([cards(tmp_path / "cards")], tmp_path / "run", NodeConfig())

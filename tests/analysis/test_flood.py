@@ -40,6 +40,7 @@ def outcomes(flooded):
     return pd.read_parquet(flooded.run.tables / "outcomes.parquet").set_index(["event", "node"]).sort_index()
 
 
+@pytest.mark.extended_after(2)
 def test_the_bound_goes_over_one_way_links(flooded, outcomes):
     assert outcomes.loc[[("0.1.1", 1), ("0.1.1", 2)], "bound"].tolist() == [10.0, 10.0]
     assert outcomes.loc[("0.1.2", 3), "bound"] == 24.0  # carried from 20 to 24 s
@@ -71,6 +72,7 @@ def test_losses_are_the_radios(outcomes):
     assert outcomes.loc[("0.1.2", 2), "detail"] == "no broadcast came through"
 
 
+@pytest.mark.extended
 def test_there_is_no_word_of_a_tree(flooded):
     assert math.isnan(flooded.numbers["tree_share"]) and math.isnan(flooded.numbers["normalized_cost"])
     summary = Summary("flood", [flooded.numbers], flooded.notes)

@@ -433,6 +433,7 @@ def test_a_frame_without_a_rate_takes_as_long_as_one_that_tells_it(tmp_path, rat
     assert air.airtimes(frames(tmp_path, pcap([WIRED])), (rate, rate)) == pytest.approx(told)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("rate", [5.5e6, 11e6, 6e6, 65e6])
 @pytest.mark.parametrize("world", ["sim", "netns"])
 def test_frames_of_the_medium_take_the_time_that_it_gave_them(tmp_path, world, rate):

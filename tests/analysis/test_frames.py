@@ -60,6 +60,7 @@ def rows(spark, what: runs.Run | list[Path], out: Path) -> dict[str, list[dict]]
     return {path.stem: pq.read_table(path).to_pylist() for path in out.iterdir()}
 
 
+@pytest.mark.extended
 def test_a_capture_that_was_cut_is_no_disagreement(spark, tmp_path):
     """Its frames are fewer than the records say, which the manifest's note explains."""
     scenario = topologies.load(
@@ -76,6 +77,7 @@ def test_a_capture_that_was_cut_is_no_disagreement(spark, tmp_path):
     assert len(agree.disagreements(told, run, asked))
 
 
+@pytest.mark.extended
 def test_chain_5_by_its_frames_and_by_its_records(ingested):
     """Static and without loss: what nodes recorded and what radios saw agree to the byte, and both know the chain."""
     run, done, found = ingested
@@ -104,6 +106,7 @@ def test_chain_5_by_its_frames_and_by_its_records(ingested):
     assert set(delivered["event"]) == reached.keys() and all(nodes == [1, 2, 3, 4] for nodes in reached.values())
 
 
+@pytest.mark.extended
 def test_many_tasks_tell_what_one_does(spark, ingested, tmp_path, monkeypatch):
     """Frames of one sender meet, and then what is known of one event, wherever they were read."""
     run, _, found = ingested
@@ -119,6 +122,7 @@ def test_many_tasks_tell_what_one_does(spark, ingested, tmp_path, monkeypatch):
             assert {k: pytest.approx(v) if isinstance(v, float) else v for k, v in row.items()} == same
 
 
+@pytest.mark.extended
 def test_a_run_is_ingested_once_and_again_when_files_change(spark, copy):
     done = store.ingest(spark, runs.read(copy))
     assert done.records and done.frames.fresh
@@ -142,6 +146,7 @@ def test_a_run_is_ingested_once_and_again_when_files_change(spark, copy):
     assert store.ingest(spark, runs.read(copy)).records
 
 
+@pytest.mark.extended
 def test_an_analysis_takes_over_what_was_ingested_and_says_the_same(spark, study, copy):
     fresh = study(copy)
     store.ingest(spark, runs.read(copy))
@@ -156,6 +161,7 @@ def test_an_analysis_takes_over_what_was_ingested_and_says_the_same(spark, study
     assert study(copy).ingest.counts != again.ingest.counts and not stored.has_frames(runs.read(copy))
 
 
+@pytest.mark.extended
 def test_a_capture_without_some_frames_is_told_in_the_output_and_the_report(spark, study, copy):
     data = (copy / "captures" / "4.pcap").read_bytes()
     (copy / "captures" / "4.pcap").write_bytes(data[:24] + _records(data)[40:][0] + b"".join(_records(data)[300:]))
@@ -200,6 +206,7 @@ def walked(folder: Path, link: int = 127) -> Path:
     return path
 
 
+@pytest.mark.extended
 def test_one_sniffer_tells_who_heard_whom_losses_retransmissions_and_hidden_terminals(spark, tmp_path):
     found = rows(spark, [walked(tmp_path)], tmp_path / "out")
     heard = {(row["receiver"], row["sender"]): row for row in found["hearing"]}
@@ -226,6 +233,7 @@ def test_one_sniffer_tells_who_heard_whom_losses_retransmissions_and_hidden_term
     assert (bad["capture"], bad["what"], bad["rows"]) == ("walk", "epoch", 1)
 
 
+@pytest.mark.extended
 def test_the_command_on_captures_prints_and_writes(spark, tmp_path):
     path = walked(tmp_path, 1)
     done = here("frames", path, "--out", "out", cwd=tmp_path)
@@ -239,6 +247,7 @@ def test_the_command_on_captures_prints_and_writes(spark, tmp_path):
     assert here("frames", path, "--out", "out", cwd=tmp_path).returncode == 2
 
 
+@pytest.mark.extended
 def test_several_runs_and_captures_have_a_folder_of_tables_each(spark, ingested, tmp_path):
     run, path = ingested[0].path, walked(tmp_path)
     done = here("frames", run, path, "--out", "out", cwd=tmp_path)
@@ -254,6 +263,7 @@ def test_several_runs_and_captures_have_a_folder_of_tables_each(spark, ingested,
     assert done.returncode == 2 and "have the same name" in done.stderr and not (tmp_path / "new").exists()
 
 
+@pytest.mark.extended
 def test_a_merge_of_several_captures_is_told(spark, tmp_path):
     """mergecap, or cat, makes one capture of two sniffers': what both heard stands there twice."""
 
@@ -275,6 +285,7 @@ def test_a_merge_of_several_captures_is_told(spark, tmp_path):
     assert [note.partition(" although")[0] for note in found[2]] == ["merged repeats 30 of its 30 datagrams"]
 
 
+@pytest.mark.extended
 def test_a_number_that_begins_with_0_is_the_name_of_a_sniffer(spark, tmp_path):
     """Of a run 3.pcap is host 3's; what host 3 sent is a reception for 03.pcap."""
     asked = Asked(("03", "3"), (store._host("03"), store._host("3")), True, (6e6, 24e6), 0)
@@ -289,6 +300,7 @@ def test_a_number_that_begins_with_0_is_the_name_of_a_sniffer(spark, tmp_path):
     assert [row["receiver"] for row in found.hearing.to_pylist()] == ["03"]
 
 
+@pytest.mark.extended
 def test_a_sniffer_beside_the_captures_of_hosts(spark, copy, tmp_path):
     """Its name is no host's: it counts as a receiver, and no host's records are compared with it."""
     shutil.copy(walked(tmp_path), copy / "captures" / "walk.pcap")
@@ -308,6 +320,7 @@ def of_hosts(spark, captures: dict[int, bytes], folder: Path) -> Walk:
     return walk(job.told(spark, pieces, asked, None), asked)
 
 
+@pytest.mark.extended
 def test_only_captures_of_the_whole_channel_tell_which_datagrams_were_missed(spark, tmp_path):
     """Radio 2 of the world hwsim hands up what is for 2 or for all; radio 3 here hands up everything."""
     event = made.message("EVENT", source=0, epoch=1, sequence=7, published=1.0, hop_count=0, attributes={}, payload=b"")
@@ -336,6 +349,7 @@ def test_only_captures_of_the_whole_channel_tell_which_datagrams_were_missed(spa
     assert {row["receiver"]: row["datagrams_missed"] for row in found.hearing.to_pylist()} == {"2": None, "3": 1}
 
 
+@pytest.mark.extended
 def test_a_short_beacon_behind_a_long_one_numbers_on_modulo_16(spark, tmp_path):
     beacons = [
         made.hello(0, 1, sequence=1000),
@@ -347,6 +361,7 @@ def test_a_short_beacon_behind_a_long_one_numbers_on_modulo_16(spark, tmp_path):
     assert (row["beacons"], row["beacons_missed"], row["loss"]) == (3, 3, 0.5)
 
 
+@pytest.mark.extended
 def test_a_capture_named_as_a_node_is_not_taken_for_it(spark, tmp_path):
     path = walked(tmp_path).rename(tmp_path / "1.pcap")
     heard = {(row["receiver"], row["sender"]): row for row in rows(spark, [path], tmp_path / "out")["hearing"]}
@@ -428,6 +443,7 @@ def test_what_a_capture_heard_is_printed_before_what_nodes_said():
     assert show.ordered("hearing", hearing)["receiver"].to_pylist() == ["walk", "2", "10"]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("command", ["analyse", "ingest", "frames"])
 def test_every_command_names_another_version(spark, copy, capsys, command):
     manifest = copy / "manifest.json"

@@ -9,6 +9,8 @@ import pytest
 from roamcast.analysis import analyse
 from tests.analysis.rundirs import Log
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.fixture(scope="module")
 def troubled(tmp_path_factory, spark):

@@ -97,6 +97,7 @@ def test_hops_and_deliveries_are_those_of_the_records(whole):
         assert all(arrive == -1 or arrive >= depart for depart, _, _, arrive in hops(event))
 
 
+@pytest.mark.extended
 def test_a_hop_arrives_when_the_far_host_first_tells_of_it(study, tmp_path):
     log = Log(3, 60.0)
     log.up(0, 1, 2)
@@ -113,6 +114,7 @@ def test_a_hop_arrives_when_the_far_host_first_tells_of_it(study, tmp_path):
     assert data["events"][0][4] == [105, 2] and hops(data["events"][1]) == [(0, 0, 1, -1)]
 
 
+@pytest.mark.extended
 def test_a_delivery_ends_only_the_hop_that_brought_the_event(study, tmp_path):
     log = Log(3, 60.0)
     log.up(0, 1, 2)

@@ -55,6 +55,7 @@ def test_in_version_5_a_unicast_and_its_copy_are_two_transmissions_and_no_merge(
     assert list(walk.doubled(found, ASKED)) == [("a", 2, 0)] and tables.channels["again"].to_pylist() == [0]
 
 
+@pytest.mark.extended
 def test_frames_and_records_of_a_keyed_simulation_agree(tmp_path):
     (tmp_path / "a.toml").write_text(
         "[run]\nduration = 6\nwarm_up = 1\ndeadline = 1\ngrace = 0\n[hosts]\ncount = 3\n[mobility]\nmodel = 'static'\n"

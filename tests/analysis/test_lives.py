@@ -41,6 +41,7 @@ def publish(log: Log, node: int, times: range) -> None:
         log.publish(node, float(t), f"{node}.100.{number}", {"kind": "walk"}, "local-1")
 
 
+@pytest.mark.extended
 def test_what_the_file_of_a_host_that_lived_on_does_not_hold_is_said(spark, tmp_path):
     log = network(3, 40.0, 5, deadline=5.0)
     path = log.write(tmp_path / "run")
@@ -53,6 +54,7 @@ def test_what_the_file_of_a_host_that_lived_on_does_not_hold_is_said(spark, tmp_
     )
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("tree", "cut"), [("maodv", 20.0), ("none", 20.0), ("maodv", 0.5)])
 def test_what_the_file_of_the_world_does_not_hold_is_said(spark, tmp_path, tree, cut):
     log = network(3, 40.0, 5, deadline=5.0)
@@ -100,6 +102,7 @@ def served(log: Log, until: int) -> Log:
     return log
 
 
+@pytest.mark.extended
 def test_a_run_that_was_killed_owes_nothing_behind_the_last_record_of_a_host(spark, tmp_path):
     log = served(Log(2, 90.0, deadline=5.0), 20)
     log.manifest = {"outcome": "running", "ended": 0.0}
@@ -108,12 +111,14 @@ def test_a_run_that_was_killed_owes_nothing_behind_the_last_record_of_a_host(spa
     assert summary["node_down"] == 21 and any("host 1's records end at 19.0 s" in note for note in summary.notes)
 
 
+@pytest.mark.extended
 def test_in_a_run_that_ended_in_order_a_silent_host_is_owed_its_events(spark, tmp_path):
     summary = analyse(write(served(Log(2, 60.0, deadline=5.0), 20), tmp_path / "run"))
     assert (summary["expected"], summary["delivered"], summary["node_down"]) == (40, 19, 0)
     assert not any("without an end" in note for note in summary.notes)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("world", "node", "up"),
     [
@@ -141,6 +146,7 @@ def test_of_starts_and_stops_at_one_instant_the_last_counts(tmp_path, world, nod
     assert found.lives[found.lives["node"] == 1][["up", "down"]].to_numpy().tolist() == [[20.0, 60.0 if up else 20.0]]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("how", "down", "stopped", "up", "lives"),
     [
@@ -182,6 +188,7 @@ def test_events_whose_records_gave_way_to_later_ones_break_no_safety(tmp_path, r
     assert any(note.startswith("2 publications are not on record") for note in found.notes)
 
 
+@pytest.mark.extended_after(2)
 @pytest.mark.parametrize(("times", "across"), [((10.1, 21.0), 1), ((10.1, 11.0), 0), ((10.1, 21.0, 22.0), 1)])
 def test_an_event_that_two_lives_deliver_counts_as_twice_and_a_note_says_why(tmp_path, times, across):
     log = Log(2, 60.0)
@@ -211,6 +218,7 @@ def test_a_tree_link_does_not_outlive_the_lives_of_its_ends():
     assert found[["up", "down"]].to_numpy().tolist() == [[5.0, 10.0]]
 
 
+@pytest.mark.extended
 def test_a_host_that_its_wall_clock_puts_beside_all_others_is_named(spark, tmp_path):
     log = field(3, 1000.0)
     del log.manifest["left_out"]  # collected by an older version, which took every clock
@@ -258,6 +266,7 @@ def test_what_the_collection_says_is_said(tmp_path):
     assert "node 2, life 100 is left out: x" in run.notes and list(run.hosts) == [0, 1, 5] and run.silent == (5,)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("interval", [1.0, 30.0])
 def test_seldom_reports_do_not_hide_a_life_that_was_cut_off(spark, tmp_path, interval):
     log = power_cut(None, "")

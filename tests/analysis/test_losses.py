@@ -88,6 +88,7 @@ def reasons(log: Log, path: Path) -> dict[str, str]:
     return dict(zip(pairs["event"], pairs["reason"], strict=True))
 
 
+@pytest.mark.extended
 def test_a_host_that_recovered_an_event_for_itself_is_not_blamed_for_keeping_it(tmp_path):
     log, links = chain()
     log.publish(0, 20.0, "0.1.1", {})
@@ -98,6 +99,7 @@ def test_a_host_that_recovered_an_event_for_itself_is_not_blamed_for_keeping_it(
     assert reasons(log, tmp_path / "run") == {"0.1.1": "overflow"}
 
 
+@pytest.mark.extended
 def test_an_event_that_still_waits_for_a_link_at_the_end_met_no_stale_route(tmp_path):
     log, links = chain()
     for number in (1, 2, 3):
@@ -118,6 +120,7 @@ def sent(log: Log, links: list[str], number: int, t: float, passed: float | None
         log.deliver(2, passed, name, 2, t)
 
 
+@pytest.mark.extended
 def test_an_event_behind_older_ones_that_stop_before_its_deadline_may_never_have_arrived(tmp_path):
     log, links = chain()
     sent(log, links, 1, 26.0, passed=29.9)
@@ -125,6 +128,7 @@ def test_an_event_behind_older_ones_that_stop_before_its_deadline_may_never_have
     assert reasons(log, tmp_path / "run")["0.1.2"] == "unknown"
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "closed, other, reason",
     [
@@ -143,6 +147,7 @@ def test_an_event_may_find_the_next_link_closed(tmp_path, closed, other, reason)
     assert reasons(log, tmp_path / "run")["0.1.2"] == reason
 
 
+@pytest.mark.extended
 def test_a_next_link_that_closed_before_the_event_was_queued_broke(tmp_path):
     log, links = chain()
     log.publish(0, 20.0, "0.1.1", {})
@@ -151,6 +156,7 @@ def test_a_next_link_that_closed_before_the_event_was_queued_broke(tmp_path):
     assert reasons(log, tmp_path / "run") == {"0.1.1": "link_broke"}
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("fault, reason", [("radio", "link_broke"), ("host", "node_down")])
 def test_a_run_may_end_before_a_channel_gives_up(tmp_path, fault, reason):
     log, links = chain()
@@ -163,6 +169,7 @@ def test_a_run_may_end_before_a_channel_gives_up(tmp_path, fault, reason):
     assert reasons(log, tmp_path / "run") == {"0.1.1": reason}
 
 
+@pytest.mark.extended
 def test_a_sender_that_crashes_takes_no_event_with_it_that_had_arrived(tmp_path):
     log, links = chain()
     sent(log, links, 1, 20.0)
@@ -173,6 +180,7 @@ def test_a_sender_that_crashes_takes_no_event_with_it_that_had_arrived(tmp_path)
     assert (found["0.1.1"], found["0.1.3"]) == ("stale_route", "node_down")
 
 
+@pytest.mark.extended
 def test_a_large_event_is_never_sent_only_once(tmp_path):
     log, links = chain()
     log.scenario["node"]["retransmission"] = False
@@ -182,6 +190,7 @@ def test_a_large_event_is_never_sent_only_once(tmp_path):
     assert reasons(log, tmp_path / "run") == {"0.1.1": "radio", "0.1.2": "stale_route"}
 
 
+@pytest.mark.extended
 def test_an_event_that_a_roaming_publisher_did_not_get_to_its_broker_met_no_stale_route(tmp_path):
     """Host 3 is with broker 0 until 21 s, then with 1."""
     log, links = chain(4)
@@ -195,12 +204,14 @@ def test_an_event_that_a_roaming_publisher_did_not_get_to_its_broker_met_no_stal
     assert reasons(log, tmp_path / "run") == {"3.1.1": "stale_route", "3.1.2": "handoff", "3.1.3": "handoff"}
 
 
+@pytest.mark.extended
 def test_a_loss_at_the_publishers_own_host_is_not_blamed_on_the_tree(tmp_path):
     log, _ = chain()
     log.publish(2, 20.0, "2.1.1", {})
     assert reasons(log, tmp_path / "run") == {"2.1.1": "unknown"}
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("detour", "broken", "crashed"), [(True, "link_broke", "node_down"), (False, "apart", "partitioned")]
 )
@@ -227,6 +238,7 @@ def test_what_was_delivered_has_no_reason(outcomes):
     assert outcomes["in_time"].sum() == 4 and outcomes[outcomes["in_time"]]["reason"].isna().all()
 
 
+@pytest.mark.extended
 def test_every_word_of_the_node_for_a_drop_has_its_reason():
     calls = [
         call

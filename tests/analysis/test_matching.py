@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 import random
 
+import pytest
+
 from roamcast.analysis.constraints import Filters, matches
 from roamcast.node import filters
 from roamcast.node.filters import Constraint, Filter
@@ -52,6 +54,7 @@ def as_json(value):
     return json.loads(json.dumps(value))
 
 
+@pytest.mark.extended
 def test_records_match_what_the_node_matches():
     rng = random.Random(5)
     made = {

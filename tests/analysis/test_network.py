@@ -11,6 +11,8 @@ from roamcast.analysis import analyse
 from tests.analysis.rundirs import network
 from tests.analysis.test_bound import earliest
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.fixture(scope="module", params=[3])
 def seen(request, tmp_path_factory, spark):

@@ -66,6 +66,7 @@ def notes_in(file: Path) -> str:
         return "".join(row["notes"] for row in csv.DictReader(opened))
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "more, said",
     [
@@ -97,6 +98,7 @@ def test_a_measured_run_says_what_it_violates_and_what_it_does_not_check():
         assert said in text
 
 
+@pytest.mark.extended
 def test_measure_and_batch_print_and_keep_these_notes(tmp_path):
     keys = {"run.duration": 20, "run.warm_up": 5, "hosts.count": 2, "mobility.area": [9, 9], "workload.kinds": 0}
     (tmp_path / "a.toml").write_text("".join(f"{key} = {value}\n" for key, value in keys.items()))
@@ -135,6 +137,7 @@ def test_compare_keeps_the_levels_of_stored_notes(tmp_path):
     assert "harmless" in done.stdout and "serious" not in done.stdout
 
 
+@pytest.mark.extended
 def test_ingest_and_frames_say_what_they_left_out(path, tmp_path):
     with (path / "nodes" / "1.jsonl").open("a") as file:
         file.write("rubbish\n")

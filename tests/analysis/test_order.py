@@ -53,6 +53,7 @@ def by_definition(asked: str, steps: list[Step]) -> dict[tuple[float, str], set[
     return found
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("asked", ["fifo", "causal"])
 def test_every_violation_is_named_and_no_other(asked):
     total = 0
@@ -102,6 +103,7 @@ def answer_before_question(tmp_path, order):
     return whole, summary.table(), report.write(whole, summary).read_text()
 
 
+@pytest.mark.extended
 def test_a_violation_reaches_the_verdict_the_report_and_a_table(tmp_path):
     whole, table, page = answer_before_question(tmp_path, "causal")
     named = "event 0.1.1 at client app of host 2, t = 5.000 s, came after 1.1.1"
@@ -110,12 +112,14 @@ def test_a_violation_reaches_the_verdict_the_report_and_a_table(tmp_path):
     assert rows.to_numpy().tolist() == [[5.0, 2, "app", "0.1.1", "1.1.1", "causal", False]]
 
 
+@pytest.mark.extended
 def test_the_same_run_keeps_the_order_of_each_publisher(tmp_path):
     whole, table, page = answer_before_question(tmp_path, "fifo")
     assert (whole.numbers["order_checked"], whole.numbers["misordered"]) == (5, 0)
     assert "order (node.order) holds" in table and "FIFO-publisher order, and it holds" in page
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("order", ["none", "total"])
 def test_no_verdict_without_a_check(tmp_path, order):
     whole, table, page = answer_before_question(tmp_path, order)

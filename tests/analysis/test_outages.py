@@ -75,6 +75,7 @@ def test_other_ends_of_links_are_no_outages():
     assert study([("a", 0, 2, 1.0, END)], TRIANGLE).empty  # both last to the end
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("seed", range(6))
 def test_random_cases_against_looking_at_every_instant(seed):
     rng = random.Random(seed)

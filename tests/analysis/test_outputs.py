@@ -91,6 +91,7 @@ def test_the_analysis_writes_through_no_link_in_a_run_directory(tmp_path, name):
     )
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "words", [("dissect", "--out"), ("analyse", "run", "--out"), ("compare", "run", "run", "--out")]
 )
@@ -113,6 +114,7 @@ def test_the_manifest_is_written_through_no_link(tmp_path):
     assert (tmp_path / "victim").read_text() == "mine"
 
 
+@pytest.mark.extended
 def test_half_a_surrogate_pair_in_a_manifest_leaves_a_whole_report(spark, tmp_path):
     log = network(3, 15.0, 4, deadline=5.0)
     log.manifest |= {
@@ -126,6 +128,7 @@ def test_half_a_surrogate_pair_in_a_manifest_leaves_a_whole_report(spark, tmp_pa
     assert (path / "report.html").read_text().rstrip().endswith("</html>")
 
 
+@pytest.mark.extended
 def test_an_analysis_that_fails_leaves_the_tables_of_the_last_one(spark, tmp_path):
     path = network(3, 15.0, 4, deadline=5.0).write(tmp_path / "run")
     analyse(path)
@@ -191,6 +194,7 @@ def as_installed(folder: Path) -> list[str]:
     return [sys.executable, str(script)]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("way", ["launcher", "pip"])
 def test_no_file_of_a_run_directory_runs(tmp_path, way):
     """`analyse` and `compare`, whose Spark starts further Pythons, in the run directory itself."""
@@ -214,6 +218,7 @@ def test_no_file_of_a_run_directory_runs(tmp_path, way):
     assert not marker.exists(), marker.read_text()
 
 
+@pytest.mark.extended
 def test_no_file_of_the_folder_of_a_sweep_runs(tmp_path):
     """A sweep that is started in the folder of its results."""
     folder = tmp_path / "results"

@@ -34,18 +34,21 @@ def without(host: int, log: Log, folder, **own):
     return folder
 
 
+@pytest.mark.extended
 def test_a_host_without_a_node_is_in_no_tree(spark, tmp_path):
     summary = analyse(without(3, chain(4), tmp_path / "run", node=False))
     assert (summary["tree_share"], summary["ratio"]) == (1, 1)
     assert any("hosts that run no node (h3)" in note for note in summary.notes)
 
 
+@pytest.mark.extended
 def test_a_host_without_a_node_carries_no_event(spark, tmp_path):
     summary = analyse(without(1, chain(3, linked=False), tmp_path / "run", node=False))
     assert (summary["expected"], summary["bound"]) == (1, 0)
     assert stored(read(tmp_path / "run")).bystanders == {1}
 
 
+@pytest.mark.extended
 def test_a_relay_without_records_misroutes_nothing_and_hides_the_tree(spark, tmp_path):
     summary = analyse(without(1, chain(3), tmp_path / "run", interface="eth1"))
     assert summary["misrouted_share"] == 0 and math.isnan(summary["tree_share"])
@@ -67,6 +70,7 @@ def test_what_a_host_without_records_is(tmp_path, own, linked, attached, kind):
     assert {name: hosts for name, hosts in found._asdict().items() if hosts} == {kind: {1}}
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("empty", [False, True])
 def test_the_broker_of_a_client_without_records_may_have_wanted_an_event(spark, tmp_path, empty):
     log = chain(4)

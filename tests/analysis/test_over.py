@@ -59,6 +59,7 @@ def runs(spark, tmp_path_factory):
     return paths
 
 
+@pytest.mark.extended
 def test_classes_are_those_of_the_movement_the_radio_and_the_tree(runs):
     run = read(runs[0])
     distance = over.numbers(run, "distance")
@@ -98,6 +99,7 @@ def test_classes_are_those_of_the_movement_the_radio_and_the_tree(runs):
     ]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("name", list(over.DIMENSIONS))
 def test_classes_add_up_to_the_whole_run(runs, name):
     for path in runs:
@@ -106,6 +108,7 @@ def test_classes_add_up_to_the_whole_run(runs, name):
             assert sum(of[key] for of in parts.values()) == whole[key]
 
 
+@pytest.mark.extended
 def test_the_figure_has_means_and_intervals_over_seeds(runs, tmp_path):
     done = here("plot", *runs, "--over", "speed", "--out", ".", cwd=tmp_path)
     assert done.returncode == 0 and "3 seeds each, bars are 95 % intervals over seeds" in done.stdout, done.stderr
@@ -122,6 +125,7 @@ def test_the_figure_has_means_and_intervals_over_seeds(runs, tmp_path):
     assert {file.suffix for file in tmp_path.glob("figure-*")} == {".svg", ".pdf", ".png", ".csv"}
 
 
+@pytest.mark.extended
 def test_settings_make_a_line_each(runs, spark, tmp_path):
     other = [chain(seed, tmp_path / f"t{seed}") for seed in (1, 2)]
     for path in other:
@@ -134,6 +138,7 @@ def test_settings_make_a_line_each(runs, spark, tmp_path):
     assert chart.ticks[:3] == ("1", "2", "3") and chart.missing == ["5", "6", "7", "8 and more"]
 
 
+@pytest.mark.extended
 def test_a_note_names_what_differs_besides_the_labels(runs, spark, tmp_path):
     other = chain(1, tmp_path / "other")
     text = (other / "scenario.toml").read_text()
@@ -147,6 +152,7 @@ def test_a_note_names_what_differs_besides_the_labels(runs, spark, tmp_path):
     ]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("words", "told"),
     [
@@ -166,12 +172,14 @@ def test_what_cannot_be_drawn_is_refused(runs, tmp_path, words, told):
     assert not list(tmp_path.iterdir())
 
 
+@pytest.mark.extended
 def test_a_missing_output_folder_is_created(runs, tmp_path):
     done = here("plot", *runs[:2], "--over", "time", "--out", "paper/figures", cwd=tmp_path)
     assert done.returncode == 0, done.stderr
     assert (tmp_path / "paper/figures/figure-ratio-over-time.svg").is_file()
 
 
+@pytest.mark.extended
 def test_a_field_run_has_no_distance_and_says_so(runs, tmp_path):
     world = (runs[0] / "world.jsonl").read_bytes()
     try:
@@ -182,6 +190,7 @@ def test_a_field_run_has_no_distance_and_says_so(runs, tmp_path):
         (runs[0] / "world.jsonl").write_bytes(world)
 
 
+@pytest.mark.extended
 def test_a_host_that_moves_only_by_jumps_has_no_known_speed(runs, tmp_path):
     """As in EMANE's logs and Mininet-WiFi's replays, where each position holds until the next."""
     path = shutil.copytree(runs[0], tmp_path / "run")

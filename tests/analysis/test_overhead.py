@@ -73,6 +73,7 @@ def test_misrouted_events_cost_the_same_whatever_carried_them(carrier):
     assert overhead.cost(sent.assign(cost=overhead.normalized(sent, 2)), treeless=False) == 4
 
 
+@pytest.mark.extended
 def test_the_cost_of_a_run(spark, tmp_path):
     log = Log(3, 30.0, deadline=5.0, world="hwsim")
     log.up(0, 1, 2)

@@ -49,6 +49,7 @@ LIST = {
 }
 
 
+@pytest.mark.extended
 def test_a_process_may_exit_right_after_it_has_read_a_table(tmp_path):
     table.write(tmp_path, made(GRID))
     code = "import pathlib, sys, analysis.table as t; sys.setswitchinterval(9); t.read(pathlib.Path(sys.argv[1]))"
@@ -87,6 +88,7 @@ def test_a_table_comes_back_and_documents_its_columns(tmp_path):
     assert (tmp_path / "runs.parquet").read_bytes() == before
 
 
+@pytest.mark.extended
 def test_rows_that_somebody_took_out_of_the_csv_count_and_it_is_said(tmp_path, capsys):
     """Nobody reads runs.csv but people: its Parquet twin is the table."""
     table.write(tmp_path, made(GRID))
@@ -170,6 +172,7 @@ def test_differences_are_paired_seed_by_seed():
     assert found.lines["timed"][1] == (2, wanted.mean, wanted.low, wanted.high, 4)
 
 
+@pytest.mark.extended_after(4)
 @pytest.mark.parametrize(
     "options, said",
     [
@@ -193,6 +196,7 @@ def test_what_cannot_be_drawn_is_one_sentence(tmp_path, capsys, options, said):
     assert capsys.readouterr().err.startswith(f"roamcast: {said}") and sorted(tmp_path.iterdir()) == before
 
 
+@pytest.mark.extended
 def test_figures_are_files_of_three_kinds_and_the_same_each_time(tmp_path, capsys):
     table.write(tmp_path, made(GRID))
     names = [tmp_path / f"figure-ratio.{end}" for end in ("svg", "pdf", "png", "csv")]
@@ -222,6 +226,7 @@ def test_where_there_is_no_study_or_a_broken_one_it_says_so(tmp_path, capsys):
         plot.chart(made({f"s{at}": {"node.a": str(at % 9), "mobility.pace": at // 9} for at in range(18)}), "ratio")
 
 
+@pytest.mark.extended
 def test_what_is_not_drawn_is_said(tmp_path, capsys):
     given = made(LIST, 3)
     rows = [row._replace(numbers={}, failed="died") if row.setting == "flood" else row for row in given.rows]

@@ -98,6 +98,7 @@ def test_what_json_allows_is_a_record():
     ] * len(lines)
 
 
+@pytest.mark.extended
 def test_wherever_a_file_is_cut_its_lines_are_the_same(tmp_path, monkeypatch):
     """With empty lines, line ends of other systems, a torn last line, bytes that are no text, and blocks of any
     size."""
@@ -152,6 +153,7 @@ def test_a_line_that_does_not_end_is_no_record_and_takes_no_memory(tmp_path, mon
     assert told[told["kind"].eq("neighbor_up")]["n"].sum() == 2 and told[told["kind"].isna()]["n"].sum() == 2
 
 
+@pytest.mark.extended
 def test_many_tasks_find_what_one_finds(study, tmp_path, monkeypatch):
     log = network(6, 40.0, 11, radius=200.0, side=350.0, kinds=3, loss=0.1, crash=True, deadline=5.0)
     one = study(log.write(tmp_path / "one"))
@@ -184,6 +186,7 @@ def _logs(tmp_path, times):
     return np.cumsum([len(line.format(t)) for t in times]).tolist()
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("times", "back", "holes"),
     [

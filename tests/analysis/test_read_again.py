@@ -89,6 +89,7 @@ def test_a_run_whose_files_cannot_be_checked_says_so(two, files):
     assert runs.file_notes(replace(run, manifest=run.manifest | {"files": files})) == [runs.UNCHECKED]
 
 
+@pytest.mark.extended
 def test_an_edited_summary_and_tables_that_nothing_vouches_for_are_stale(two, tmp_path):
     run = runs.read(analysed(shutil.copytree(two[0], tmp_path / "run")))
     summary = sides._summary(run, ())
@@ -115,11 +116,13 @@ def test_a_capture_may_be_packed_but_not_lost(two, tmp_path):
     assert note.startswith("files were removed") and note.endswith(": captures/2.pcap")
 
 
+@pytest.mark.extended
 def test_frames_say_that_captures_were_cut_and_claim_no_agreement(spark, tmp_path):
     text = "\n".join(show.texts(spark, runs.read(chain(tmp_path / "run", capture_most=5000)), [], None))
     assert "reached run.capture_most" in text and "Frames against records" not in text
 
 
+@pytest.mark.extended
 def test_a_capture_without_a_frame_disagrees_with_the_records(spark, two, tmp_path):
     path = shutil.copytree(two[0], tmp_path / "run")
     os.truncate(path / "captures" / "2.pcap", capture.HEAD)
@@ -127,6 +130,7 @@ def test_a_capture_without_a_frame_disagrees_with_the_records(spark, two, tmp_pa
     assert set(tables["disagreements"]["node"].to_pylist()) == {2}
 
 
+@pytest.mark.extended
 def test_a_summary_is_stale_when_only_the_tables_followed_other_records(two, tmp_path):
     path = analysed(shutil.copytree(two[0], tmp_path / "run"))
     assert sides._summary(runs.read(path), ()) is not None
@@ -137,6 +141,7 @@ def test_a_summary_is_stale_when_only_the_tables_followed_other_records(two, tmp
     assert sides._summary(run, ()) is None
 
 
+@pytest.mark.extended
 def test_a_figure_of_a_killed_run_knows_its_reconfigurations_and_says_what_the_analysis_said(tmp_path):
     path = test_over.chain(1, tmp_path / "run")
     (path / "manifest.json").write_text(json.dumps({"outcome": "killed"}))
@@ -145,6 +150,7 @@ def test_a_figure_of_a_killed_run_knows_its_reconfigurations_and_says_what_the_a
     assert any("the run was killed" in note for note in chart.notes)
 
 
+@pytest.mark.extended
 def test_a_figure_says_that_its_scenario_was_edited_or_its_runs_are_of_two_versions(tmp_path):
     paths = [analysed(test_over.chain(seed, tmp_path / str(seed))) for seed in (1, 2)]
     scenario, manifest = paths[0] / "scenario.toml", paths[1] / "manifest.json"
@@ -154,6 +160,7 @@ def test_a_figure_says_that_its_scenario_was_edited_or_its_runs_are_of_two_versi
     assert f"{paths[0]} has changed since its analysis" in notes and "different versions" in notes
 
 
+@pytest.mark.extended
 def test_the_figure_of_a_study_tells_of_unsafe_runs_and_notes(tmp_path):
     rows = [
         table.Row("a", {}, 1, {"ratio": 0.5, "twice": 3.0}),
@@ -241,6 +248,7 @@ def test_an_interrupt_leaves_nothing_although_tasks_go_on_writing(tmp_path, monk
     assert os.listdir(run.path) == before and not late
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("name", ["outcomes", "radio_links", "tree_links"])
 def test_a_table_of_another_run_makes_the_analysis_stale(two, tmp_path, name):
     path = analysed(shutil.copytree(two[0], tmp_path / "run"))
@@ -274,6 +282,7 @@ def test_the_table_of_a_study_is_held_against_itself(tmp_path, change):
         assert table.read(tmp_path).edited
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("damage", ["another run's", "a bit", "a copy beside it"])
 def test_ingested_tables_that_were_swapped_or_damaged_are_not_used_again(two, tmp_path, damage):
     path, other = (analysed(shutil.copytree(one, tmp_path / str(k))) for k, one in enumerate(two))

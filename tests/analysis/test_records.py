@@ -51,6 +51,7 @@ def battered(tmp_path_factory):
     return path, analyse(path)
 
 
+@pytest.mark.extended
 def test_what_can_be_read_is_read(battered):
     path, summary = battered
     assert (summary["expected"], summary["delivered"], summary["ratio"]) == (1, 1, 1.0)
@@ -68,6 +69,7 @@ def test_what_cannot_is_told(battered):
     assert "ended after 30 s of 50 s" in notes
 
 
+@pytest.mark.extended
 def test_fields_that_are_not_those_of_their_kind_are_counted(spark, tmp_path):
     log = Log(2, 20.0)
     log.up(0, 1)
@@ -99,6 +101,7 @@ def test_fields_that_are_not_those_of_their_kind_are_counted(spark, tmp_path):
     assert found.malformed == {"0.jsonl": 2}  # a field that stands twice, two objects in one line
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "line",
     [
@@ -199,6 +202,7 @@ def test_summary_and_report_are_written(battered):
     assert "delivery ratio" in summary.table() and "100.0 %" in summary.table()
 
 
+@pytest.mark.extended
 def test_a_run_without_a_record(spark, tmp_path):
     path = Log(2, 20.0).write(tmp_path / "run")
     summary = analyse(path)
@@ -207,6 +211,7 @@ def test_a_run_without_a_record(spark, tmp_path):
     assert (path / "report.html").is_file()
 
 
+@pytest.mark.extended
 def test_a_run_that_was_killed_ends_with_its_last_record(spark, tmp_path):
     log = Log(2, 90.0, deadline=5.0)
     log.manifest = {"outcome": "running", "ended": 0.0}

@@ -242,6 +242,7 @@ def matching(records, kind: str) -> set:
     return found
 
 
+@pytest.mark.extended
 def test_every_pair_is_what_the_page_says(told):
     records, window, pairs = told
     count, end = Recount(records), CHURN["run"]["duration"]

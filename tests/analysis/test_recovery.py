@@ -58,6 +58,7 @@ def test_no_giver_is_left_out():
     assert len(recovery.by_giver(frame([(1, 0, giver, 1, 0.5) for giver in range(30)]))) == 30
 
 
+@pytest.mark.extended
 def test_recovered_deliveries_count_as_others_do_and_a_link_that_sends_once_may_have_lost_it(spark, tmp_path):
     from roamcast.analysis import analyse
 

@@ -21,6 +21,8 @@ from selenium.webdriver.common.keys import Keys
 from roamcast.analysis import analyse
 from tests.analysis.rundirs import network
 
+pytestmark = pytest.mark.extended
+
 FLAGS = [
     "--headless=new",
     "--no-sandbox",

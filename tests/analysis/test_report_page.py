@@ -24,6 +24,7 @@ def data(text: str) -> dict:
     return json.loads(re.search(r'id="run-data">(.*?)</script>', text, re.S)[1])
 
 
+@pytest.mark.extended
 def test_a_field_run_has_no_map_no_bound_and_no_partitions(study, tmp_path):
     log = network(6, 60.0, 4, radius=200.0, side=400.0, kinds=3, loss=0.1, deadline=5.0, world="field")
     log.movement, log.lines[-1] = None, []
@@ -50,6 +51,7 @@ def test_a_field_run_has_no_map_no_bound_and_no_partitions(study, tmp_path):
     assert found["losses"] and all(loss[8] is None or loss[8][-1] == loss[2] for loss in found["losses"])
 
 
+@pytest.mark.extended
 def test_a_run_whose_trace_is_gone_says_so_in_the_place_of_the_map(study, tmp_path):
     log = network(3, 30.0, 4, deadline=5.0)
     log.movement = None
@@ -59,6 +61,7 @@ def test_a_run_whose_trace_is_gone_says_so_in_the_place_of_the_map(study, tmp_pa
     assert "There is no map, because the movement cannot be read" in page(study(tmp_path / "run"))
 
 
+@pytest.mark.extended
 def test_a_run_without_a_tree_tells_of_none(study, tmp_path):
     log = network(4, 40.0, 4, kinds=2, loss=0.2, deadline=5.0)
     log.scenario["node"] |= {"tree": "none", "strategy": "flood"}
@@ -67,6 +70,7 @@ def test_a_run_without_a_tree_tells_of_none(study, tmp_path):
     assert all(loss[8] is None for loss in data(text)["losses"]) and data(text)["losses"]
 
 
+@pytest.mark.extended
 def test_texts_from_the_air_end_no_script(study, tmp_path):
     log = Log(2, 60.0)
     log.up(0, 1)
@@ -107,6 +111,7 @@ def test_an_axis_ends_where_a_few_values_would_flatten_it(values, top):
     assert figures.ceiling(np.array(values, dtype=float)) == top
 
 
+@pytest.mark.extended
 def test_the_sentences_on_the_tree_say_what_was_counted(study, tmp_path):
     log = network(4, 40.0, 4, kinds=2, loss=0.2, deadline=5.0)
     log.scenario["node"] |= {"tree": "colored", "strategy": "colored"}
@@ -115,6 +120,7 @@ def test_the_sentences_on_the_tree_say_what_was_counted(study, tmp_path):
     assert re.search(r"\d+ links opened\.", text)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("world", ["field", "sim"])
 @pytest.mark.parametrize("node, reason", [({}, "unmerged"), ({"tree": "none", "strategy": "flood"}, "radio")])
 def test_losses_of_a_walk_may_mean_that_hosts_were_out_of_range(study, tmp_path, world, node, reason):

@@ -168,11 +168,13 @@ def test_what_came_to_a_client_was_not_misrouted(found):
     assert found.misrouted == {"sent": 10, "misrouted": 2}
 
 
+@pytest.mark.extended
 def test_the_report_has_a_section_of_moves_by_speed(found):
     page = write(found, Summary("title", [found.numbers])).read_text()
     assert "Roaming clients" in page and "<td>1.5 to 3</td><td>1</td>" in page and "250 ms" in page
 
 
+@pytest.mark.extended
 def test_nothing_is_said_where_no_client_roams(tmp_path, study):
     log = Log(2, 60.0)
     log.up(0, 1)

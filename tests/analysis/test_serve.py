@@ -236,6 +236,7 @@ def test_what_cannot_be_served_is_a_sentence(tmp_path, folder, capsys):
     )
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_the_command_serves_on_loopback_and_ends_with_ctrl_c(folder, number):
     process = start("serve", "runs", "--port", "0", cwd=folder.parent)

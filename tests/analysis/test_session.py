@@ -77,6 +77,7 @@ def test_a_master_that_is_not_there_is_a_sentence_at_once():
     assert "\n" not in str(caught.value)
 
 
+@pytest.mark.extended
 def test_a_machine_whose_name_has_no_address(tmp_path):
     """As after a change of its name alone: Java finds no address for it."""
     apart = ["unshare", "--uts"] if os.geteuid() == 0 else ["unshare", "--uts", "--user", "--map-root-user"]
@@ -99,6 +100,7 @@ def test_a_machine_whose_name_has_no_address(tmp_path):
     assert (done.returncode, done.stdout) == (0, "3\n"), done.stderr
 
 
+@pytest.mark.extended
 def test_a_worker_that_does_not_reach_the_files_is_a_sentence(spark):
     """Of a master that was asked for; where workers are on this machine, it is a fault of ours."""
     job = spark.parallelize(["/nowhere/run/nodes/0.jsonl"], 1)
@@ -115,6 +117,7 @@ def test_a_worker_that_does_not_reach_the_files_is_a_sentence(spark):
             job.foreach(of)
 
 
+@pytest.mark.extended
 def test_a_worker_without_the_code_is_a_sentence(spark):
     session()  # it changes the class of the errors that jobs raise
     with (
@@ -124,6 +127,7 @@ def test_a_worker_without_the_code_is_a_sentence(spark):
         spark.parallelize(["gone"], 1).foreach(__import__)
 
 
+@pytest.mark.extended
 def test_a_master_on_loopback_is_given_a_loopback_address_to_answer_to():
     environment = {name: value for name, value in os.environ.items() if not name.startswith("SPARK_LOCAL")}
     with socket.create_server(("127.0.0.2", 0)) as master:
@@ -142,6 +146,7 @@ def test_a_master_on_loopback_is_given_a_loopback_address_to_answer_to():
     assert b"localhost" in first or b"127.0.0.1" in first
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("terminal", "quiet"), [(True, False), (True, True), (False, False)])
 def test_a_terminal_shows_how_many_tasks_are_done(spark, capsys, monkeypatch, terminal, quiet):
     monkeypatch.setattr(sys.stderr, "isatty", lambda: terminal)

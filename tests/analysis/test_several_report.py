@@ -18,6 +18,8 @@ from roamcast.analysis.summary import show
 from roamcast.cli.main import main
 from tests.analysis.rundirs import network
 
+pytestmark = pytest.mark.extended
+
 
 def cells(page: str, table: str) -> list[list[str]]:
     """The body of a table, as text."""

@@ -8,6 +8,8 @@ from roamcast.analysis import analyse
 from roamcast.analysis.summary import show
 from tests.analysis.rundirs import network
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.fixture(scope="module")
 def both(tmp_path_factory, spark):

@@ -130,6 +130,7 @@ def test_a_datagram_over_ipv6_tells_its_sender_too(tmp_path):
     assert [row[:2] for row in heard(0, capture(tmp_path / "a", [frame, beacon(4)]), 0.0)] == [(0, 4), (0, 4)]
 
 
+@pytest.mark.extended
 def test_a_capture_of_strangers_alone_and_one_of_another_time_are_said(spark, tmp_path):
     log = Log(3, 30.0, deadline=5.0)
     log.manifest["epoch"] = 90.0
@@ -146,6 +147,7 @@ def test_a_capture_of_strangers_alone_and_one_of_another_time_are_said(spark, tm
     ]
 
 
+@pytest.mark.extended
 def test_a_run_with_and_without_signals(spark, tmp_path):
     log = Log(3, 30.0, deadline=5.0)
     log.up(0, 1, 2)

@@ -15,6 +15,7 @@ def notes(log: Log, tmp_path, word: str) -> list[str]:
     return [note for note in findings(Local(), runs.read(log.write(tmp_path / "run"))).notes if word in note]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("stays", "leaves", "ratio"), [(True, False, 25), (False, True, 75), (True, True, None)])
 def test_brief_subscriptions_get_a_note_if_they_would_change_the_ratio(tmp_path, stays, leaves, ratio):
     """`stays`, `leaves`: whether the event reaches the client that stays, and the three that leave."""
@@ -31,6 +32,7 @@ def test_brief_subscriptions_get_a_note_if_they_would_change_the_ratio(tmp_path,
     assert [note.rpartition(" be ")[2] for note in said] == ([f"{ratio}.0 %"] if ratio else [])
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("world", "lost", "noted"), [("field", 29.0, True), ("field", 20.0, False), ("sim", 29.0, False)]
 )
@@ -53,6 +55,7 @@ def test_an_order_that_cannot_be_violated_gets_a_note(asked, clients, noted):
     assert bool(check(asked, steps).notes()) == noted
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("delivered", "ratios"), [(15.0, []), (15.1, ["50.0 %"])])
 def test_a_client_that_left_and_came_back_is_served_only_by_the_deadline(tmp_path, delivered, ratios):
     log = Log(2, 30.0)

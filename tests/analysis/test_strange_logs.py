@@ -24,6 +24,7 @@ def sound(spark, tmp_path_factory):
     return log, numbers(analyse(log.write(tmp_path_factory.mktemp("sound") / "run")))
 
 
+@pytest.mark.extended
 def test_copies_and_strangers_beside_the_record_files_change_nothing(sound, tmp_path):
     log, wanted = sound
     path = log.write(tmp_path / "run")
@@ -48,6 +49,7 @@ def test_copies_and_strangers_beside_the_record_files_change_nothing(sound, tmp_
     assert all(name in told for name in [*strangers, "0.jsonl.gz"])
 
 
+@pytest.mark.extended
 def test_lines_of_another_node_are_counted_and_left_out(sound, tmp_path):
     log, wanted = sound
     path = log.write(tmp_path / "run")
@@ -65,6 +67,7 @@ def test_lines_of_another_node_are_counted_and_left_out(sound, tmp_path):
     assert all(part in told for part in ("1.jsonl of nodes 2", "world.jsonl of nodes 3", "0.jsonl of the world"))
 
 
+@pytest.mark.extended
 def test_what_a_log_contradicts_is_said(spark, tmp_path):
     log = Log(3, 40.0, deadline=5.0)
     log.up(0, 1, t=0.0)
@@ -111,6 +114,7 @@ def test_what_a_log_contradicts_is_said(spark, tmp_path):
         assert part in told, told
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("silent", [False, True])
 def test_publications_in_no_record_are_counted_and_said(spark, tmp_path, silent):
     """Numbers 4, 5, 9, 11 and 12 of host 0 left no record of their own; with `silent` its whole file is gone."""
@@ -136,6 +140,7 @@ def test_publications_in_no_record_are_counted_and_said(spark, tmp_path, silent)
     assert summary.numbers[0]["unpublished"] == (0 if silent else 1)  # where a file is gone, nobody can say that
 
 
+@pytest.mark.extended
 def test_a_run_without_any_missing_number_says_nothing_of_it(sound):
     assert sound[1]["unrecorded"] == 0
 
@@ -211,6 +216,7 @@ def test_of_a_part_of_a_run_directory_the_whole_is_named(tmp_path, monkeypatch, 
         read(".")
 
 
+@pytest.mark.extended
 def test_a_run_that_is_not_valid_says_so_wherever_its_numbers_stand(spark, tmp_path):
     log = network(3, 15.0, 4, deadline=5.0)
     log.manifest["fidelity"] = {"valid": False, "invalid_because": ["host h1 stalled for 9.97 s, over 1 s"]}
@@ -223,6 +229,7 @@ def test_a_run_that_is_not_valid_says_so_wherever_its_numbers_stand(spark, tmp_p
     assert read(log.write(tmp_path / "other")).invalid_because == ["its manifest says so and gives no reason"]
 
 
+@pytest.mark.extended
 def test_records_that_begin_behind_the_start_of_a_life_are_said(sound, tmp_path):
     """As a file of which somebody kept the end: the world says that the host was up."""
     log, _ = sound

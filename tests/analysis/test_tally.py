@@ -58,6 +58,7 @@ ROAM = WALK | {
 NARROW = {"run": {"duration": 30, "warm_up": 5, "deadline": 2, "capture": False, "window": [6, 29]}}
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "given",
     [
@@ -114,6 +115,7 @@ def test_latency_splits_into_the_wait_for_a_radio_path_and_the_rest():
     assert 0 < numbers["added_p95"] == pytest.approx(numbers["latency_p95"] - 3)
 
 
+@pytest.mark.extended
 def test_a_bound_is_kept_for_the_same_movement_only(monkeypatch):
     known, asked = Known(), []
     for name, changed in (("strawman", {}), ("timed", {}), ("timed", {"run.seed": 4})):

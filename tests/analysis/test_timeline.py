@@ -7,6 +7,7 @@ from unittest import mock
 
 import numpy as np
 import pandas as pd
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -49,6 +50,7 @@ def test_subscriptions_and_lives_may_overlap(frame, span):
     assert wishes.lived(0, *span) == ((own["up"] <= span[0]) & (span[1] <= own["down"])).any()
 
 
+@pytest.mark.extended
 def test_two_hosts_that_restart_thousands_of_times_take_little_memory():
     rounds, rows = 2000, []
     for k in range(rounds):

@@ -22,6 +22,7 @@ from tests.analysis.rundirs import Log
 from tests.analysis.test_roaming import DEVICE, moved
 
 
+@pytest.mark.extended
 def test_what_a_broker_keeps_for_a_client_that_is_away_is_not_misrouted(tmp_path):
     scenario = topologies.build(
         {
@@ -46,6 +47,7 @@ def test_what_a_broker_keeps_for_a_client_that_is_away_is_not_misrouted(tmp_path
     assert tally.numbers()["misrouted_share"] == 0.25
 
 
+@pytest.mark.extended
 def test_a_handoff_counts_for_its_move_after_the_client_has_left(tmp_path):
     log = Log(4, 60.0)
     log.scenario["workload"] = {"roam": [DEVICE]}
@@ -60,6 +62,7 @@ def test_a_handoff_counts_for_its_move_after_the_client_has_left(tmp_path):
     assert (moves["fetched"].tolist(), moves["duplicates"].tolist()) == ([0, 3, 0, 5], [0, 1, 0, 2])
 
 
+@pytest.mark.extended
 def test_the_first_event_after_a_move_is_another_hosts(tmp_path):
     log = Log(4, 60.0)
     log.scenario["workload"] = {"roam": [DEVICE]}
@@ -72,6 +75,7 @@ def test_the_first_event_after_a_move_is_another_hosts(tmp_path):
     assert findings(Local(), runs.read(log.write(tmp_path / "run"))).moves["first"].tolist() == [2.0]
 
 
+@pytest.mark.extended
 def test_the_duplicates_of_a_flood_are_unknown(tmp_path):
     log = Log(2, 60.0)
     log.scenario["node"] |= {"tree": "none", "strategy": "flood"}
@@ -79,6 +83,7 @@ def test_the_duplicates_of_a_flood_are_unknown(tmp_path):
     assert math.isnan(findings(Local(), runs.read(log.write(tmp_path / "run"))).numbers["duplicates"])
 
 
+@pytest.mark.extended
 def test_clients_side_by_side_are_no_hidden_terminals(tmp_path):
     scenario = {
         "run": {"duration": 5, "grace": 1, "deadline": 1},
@@ -94,6 +99,7 @@ def test_a_denial_is_a_control_message():
     assert "DENIED" in roaming.CONTROL and len(roaming.CONTROL) == 13
 
 
+@pytest.mark.extended_after(3)
 @pytest.mark.parametrize(
     ("told", "wanted"),
     [

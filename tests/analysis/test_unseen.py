@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from roamcast import topologies
 from roamcast.analysis import run as runs
 from roamcast.analysis.findings import findings
@@ -9,6 +11,8 @@ from roamcast.analysis.local import Local
 from roamcast.emulation import runner
 from tests.analysis.injections import ROW, burst, scenario
 from tests.analysis.rundirs import Log
+
+pytestmark = pytest.mark.extended
 
 
 def studied(tables, out):

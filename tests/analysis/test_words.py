@@ -82,6 +82,7 @@ def test_both_readers_name_an_unknown_word(kind, field):
     assert list(records.unknown_words(kind, table)) == [(said, 2)]
 
 
+@pytest.mark.extended
 def test_the_analysis_has_a_note_on_unknown_words(tmp_path):
     life = node_records(0, None, until=3)
     life.insert(-1, record(3, 0, "event_dropped", event="0.100.3", link="0-1.0000000a", reason="overflov"))

@@ -29,6 +29,7 @@ def run(*words: str, **streams: object) -> subprocess.CompletedProcess:
     )
 
 
+@pytest.mark.extended_after(3)
 @pytest.mark.parametrize(
     "words",
     [
@@ -106,6 +107,7 @@ def closed(*numbers: int):
     return lambda: [os.close(number) for number in numbers]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("numbers", [(1,), (2,), (0, 1, 2)], ids=str)
 def test_a_stream_that_was_closed_gets_nothing_and_another_stream_none_of_it(numbers, tmp_path):
     scenario = str(ROOT / "topologies" / "chain-5.toml")
@@ -125,6 +127,7 @@ def test_a_stream_that_was_closed_gets_nothing_and_another_stream_none_of_it(num
     assert wrong.returncode == 2 and wrong.stdout == "" and ("no such command" in wrong.stderr) == (2 not in numbers)
 
 
+@pytest.mark.extended
 def test_a_log_that_finds_no_room_ends_no_run(tmp_path):
     with open("/dev/full", "w") as full:
         done = run(

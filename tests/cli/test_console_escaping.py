@@ -29,6 +29,7 @@ def harmless(text: str) -> bool:
     return all(c.isprintable() or c == "\n" for c in text)
 
 
+@pytest.mark.extended
 def test_what_would_not_print_is_written_as_json_writes_it():
     assert escape(EVIL) == SHOWN and json.loads(f'"{SHOWN}"') == EVIL
     assert escape("plain, gr\u00fcn, \u65e5\u672c\nnext line") == "plain, gr\u00fcn, \u65e5\u672c\nnext line"
@@ -82,6 +83,7 @@ def test_a_capture(tmp_path):
     assert told.returncode == 0 and harmless(told.stdout) and told.stdout.count("\n") == 2
 
 
+@pytest.mark.extended
 def test_events_that_programs_send(tmp_path):
     """`pub` and `sub` at a node of this host, which has nobody to talk to but its programs."""
     node = start(

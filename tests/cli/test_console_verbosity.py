@@ -58,6 +58,7 @@ COMMANDS = {
 }
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("name", COMMANDS)
 def test_q_leaves_the_work_out_and_v_tells_its_stages(name, folder):
     words, progress, stages = COMMANDS[name]

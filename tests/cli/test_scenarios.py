@@ -112,6 +112,7 @@ def test_run_refuses_those_of_single_hosts_too(scenario):
     assert told.returncode == 2 and "host 2" in told.stderr and "hosts 0" not in told.stderr
 
 
+@pytest.mark.extended
 def test_run_starts_them_with_it(scenario):
     from roamcast.emulation.worlds.netns.world import BACKEND
 

@@ -48,6 +48,7 @@ def start(tmp_path: Path, *words: str, first: Path | None = None) -> subprocess.
     )
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("name", ["SIGINT", "SIGTERM"])
 @pytest.mark.parametrize(
     "outcome",
@@ -67,6 +68,7 @@ def test_while_libraries_are_loaded(tmp_path, name, outcome):
     assert not (tmp_path / "runs").exists()
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_during_the_analysis_after_a_run(tmp_path, number):
     """The run is whole, and it is said where it lies; Spark ends with its program."""
@@ -89,6 +91,7 @@ def test_during_the_analysis_after_a_run(tmp_path, number):
         time.sleep(0.05)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("words", [("ingest", "run"), ("frames", "run", "--out", "out")])
 def test_while_tasks_read_frames(tmp_path, words):
     """The command waits for Java then, and Py4J has a traceback for it. Nothing half written stays."""
@@ -128,6 +131,7 @@ def children(pid: int) -> list[int]:
     return found
 
 
+@pytest.mark.extended
 def test_two_runs_into_one_directory_at_once(tmp_path):
     processes = [start(tmp_path, "run", "two.toml", "--no-analysis", "--out", "run") for _ in range(3)]
     ended = [(*process.communicate(timeout=600), process.returncode) for process in processes]
@@ -205,6 +209,7 @@ def ends(name: str, where: str) -> tuple[int, str]:
     return ended.returncode, ended.stderr
 
 
+@pytest.mark.extended_after(6)
 @pytest.mark.parametrize("name", ["SIGINT", "SIGTERM"])
 @pytest.mark.parametrize(
     "where", ["in_a_finalizer", "in_a_bare_except", "as_a_failed_optional_import", "while_pandas_loads", "twice"]

@@ -27,6 +27,7 @@ def scripts() -> dict[str, str]:
     }
 
 
+@pytest.mark.extended
 @pytest.mark.needs("ruby")
 def test_it_is_ruby():
     done = subprocess.run(["ruby", "-wc", FILE], capture_output=True, text=True)
@@ -56,6 +57,7 @@ load ARGV[0]
 """
 
 
+@pytest.mark.extended
 @pytest.mark.needs("ruby")
 def test_it_sets_up_both_providers():
     done = subprocess.run(["ruby", "-e", RECORDER, FILE], capture_output=True, text=True)

@@ -10,6 +10,8 @@ from roamcast.node import schema
 from roamcast.node.host.journal_replay import replay
 from tests.support import runs
 
+pytestmark = pytest.mark.extended
+
 
 @pytest.fixture(scope="module")
 def run(tmp_path_factory):

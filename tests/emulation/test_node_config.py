@@ -138,6 +138,7 @@ def sound(
     )
 
 
+@pytest.mark.extended
 def test_every_combination_is_judged_as_the_design_has_it():
     """The other keys are covered in pairs; their product would take hours."""
     parts = "tree", "reconcile", "strategy", "forwarding", "recovery", "advertisements"
@@ -148,6 +149,7 @@ def test_every_combination_is_judged_as_the_design_has_it():
             assert (not any(NodeConfig(**chosen | more).mismatches())) == sound(**chosen | more), chosen | more
 
 
+@pytest.mark.extended_after(13)
 @pytest.mark.parametrize(("one", "other"), list(combinations(CHOICES, 2)))
 def test_every_pair_is_judged_alike_by_both_files_and_the_node(one, other, tmp_path):
     for pair in product(CHOICES[one], CHOICES[other]):
@@ -160,6 +162,7 @@ def test_every_pair_is_judged_alike_by_both_files_and_the_node(one, other, tmp_p
                 Broker(1, 1, NodeConfig(**table), None)
 
 
+@pytest.mark.extended
 def test_what_a_mismatch_names_would_do():
     """Each choice that a finding offers mends it."""
     offered = 0

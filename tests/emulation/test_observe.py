@@ -23,6 +23,7 @@ def scenario(**node):
     return topologies.build({key: dict(value) for key, value in GIVEN.items()} | {"node": node})
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("watched", [False, True])
 def test_the_records_are_those_of_a_run_directory(tmp_path, watched):
     """Also under the eyes of who looks for the involved: to be watched changes nothing."""
@@ -42,6 +43,7 @@ def line(hosts: int, gap: float = 100.0):
     return [[gap * host, 0.0] for host in range(hosts)]
 
 
+@pytest.mark.extended
 def test_brokers_involved_in_a_permanent_link_loss():
     """A line of six, each wanting what nobody else wants, is cut in the middle: with strawman all unsubscribe."""
     tables = {

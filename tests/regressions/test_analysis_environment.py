@@ -6,11 +6,15 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from roamcast.analysis import analyse, compare
 from roamcast.analysis.summary import Summary
 from tests.analysis.rundirs import network
 from tests.support.command import ENVIRONMENT, ROOT
 from tests.support.mounts import own_mounts
+
+pytestmark = pytest.mark.extended
 
 PARK = (ROOT / "topologies" / "park-12.toml").read_text()
 

@@ -19,6 +19,7 @@ from tests.node.support.field_hosts import PATIENCE, as_root, environment, hosts
 __all__ = ["hosts", "node", "nodes", "three"]  # fixtures
 
 
+@pytest.mark.extended
 def test_case_14_a_slow_reader_learns_how_many_events_it_missed(node):
     journal = node.records.with_suffix(".journal")
     node.start("--journal", str(journal))

@@ -34,6 +34,7 @@ def records(path: Path) -> dict[str, bytes]:
     return {name: content for name, content in runs.contents(path).items() if name.endswith(".jsonl")}
 
 
+@pytest.mark.extended
 def test_a_run_over_the_contacts_of_a_movement_is_the_run_over_the_movement(tmp_path):
     walk = mobility.random_waypoint(7, (350, 350), (10, 20), (0, 1), 30, 1)
     first, *others = walk.trajectories
@@ -88,6 +89,7 @@ def test_notes_are_about_contacts_and_not_about_movement(tmp_path):
     assert (warning.code, warning.key) == ("ineffective-fault", "faults[1]")
 
 
+@pytest.mark.extended
 class TestInNamespaces:
     pytestmark = test_world.pytestmark
 

@@ -66,6 +66,7 @@ def slow(*values):
     return pytest.param(*values, marks=pytest.mark.slow)
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize(
     "node",
     [
@@ -87,6 +88,7 @@ def test_self_stabilizing_routing_heals_within_its_bound(tmp_path, node):
     assert numbers["lost_corrupted"] == numbers["expected"] - numbers["delivered"] > 0
 
 
+@pytest.mark.extended
 def test_the_wrapper_with_advertisements_is_held_to_equation_3_11(tmp_path):
     """An advertisement comes and goes after the tables have healed, which is not the fault's doing."""
     publish = [{"hosts": [1], "at": 14, "event": {"x": 9, "z": 1}}]
@@ -97,12 +99,14 @@ def test_the_wrapper_with_advertisements_is_held_to_equation_3_11(tmp_path):
     assert found.numbers["lost_corrupted"] == found.numbers["expected"] - found.numbers["delivered"] > 0
 
 
+@pytest.mark.extended
 def test_damage_to_the_advertisement_table_alone_is_seen(tmp_path):
     found = studied(chain(ADVERTISED, [corrupt(what=["clients"], hosts=[0])]), tmp_path)
     assert {one["advertised"] for one in runs.of_kind(found.run.path, "table_changed") if one["injected"]} == {True}
     assert verdicts(found) == [NEVER]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("node, verdict", [(WRAPPED, HEALED), ({}, NEVER), slow(LEASED, HEALED)])
 def test_the_entries_of_a_roaming_device_are_judged(tmp_path, node, verdict):
     """The device changes a subscription twice while attached, and once more where its broker cannot hear it."""
@@ -133,6 +137,7 @@ def test_the_same_routing_heals_in_both_worlds(tmp_path, world, node, roam):
     assert len(after) > 20 and after["in_time"].all() and found.numbers["twice"] == 0
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("node", [{}, {"strategy": "hierarchical"}])
 def test_the_times_agree_with_the_digests_repairs_and_with_the_last_loss(tmp_path, node):
     found = studied(chain(node, [corrupt()]), tmp_path)
@@ -143,6 +148,7 @@ def test_the_times_agree_with_the_digests_repairs_and_with_the_last_loss(tmp_pat
     assert math.isnan(found.numbers["heal_bound"])
 
 
+@pytest.mark.extended
 def test_without_a_cure_the_summary_and_the_report_say_never_healed(tmp_path):
     found = studied(chain({"digest": False}, [corrupt()]), tmp_path)
     summary = Summary("chain", [found.numbers], found.notes)
@@ -151,6 +157,7 @@ def test_without_a_cure_the_summary_and_the_report_say_never_healed(tmp_path):
     assert "<td>never healed</td>" in report.write(found, summary).read_text()
 
 
+@pytest.mark.extended
 def test_a_broken_promise_and_missing_records_are_reported(tmp_path):
     path = runner.run(chain(LEASED, [corrupt()]), tmp_path / "run")
     claimed = path / "scenario.toml"
@@ -161,16 +168,19 @@ def test_a_broken_promise_and_missing_records_are_reported(tmp_path):
     assert episode.verdict == UNJUDGED and "hosts 1 were not recorded" in episode.says
 
 
+@pytest.mark.extended
 def test_healing_that_is_cut_short_cannot_be_judged(tmp_path):
     found = studied(chain(LEASED, [corrupt(), corrupt(at=9.5)], duration=11), tmp_path)
     assert verdicts(found) == [UNJUDGED, UNJUDGED]
     assert "the next fault struck" in found.episodes[0].says and "the run ended" in found.episodes[1].says
 
 
+@pytest.mark.extended
 def test_a_fault_just_before_the_end_is_not_called_never_healed(tmp_path):
     assert verdicts(studied(chain({}, [corrupt()], duration=8.01), tmp_path)) == [UNJUDGED]
 
 
+@pytest.mark.extended
 def test_damage_that_ends_with_its_host_is_not_credited_to_the_strategy_in_silence(tmp_path):
     faults = [corrupt(hosts=[0]), {"at": 10, "host": 0, "action": "crash"}]
     assert "went down" in studied(chain({"digest": False}, faults), tmp_path).episodes[0].says
@@ -185,6 +195,7 @@ def test_a_damaged_injection_in_a_journal_is_refused(tmp_path):
             list(journal_replay.replay(path))
 
 
+@pytest.mark.extended
 def test_messages_are_corrupted_only_while_the_fault_lasts(tmp_path):
     late = [{"hosts": [2], "filter": f"z = {n}", "at": 11.1 + n / 5} for n in range(10)]
     faults = [corrupt(what=["messages"]), corrupt(what=["messages"], at=11, hosts=[1]), corrupt(chance=1e-9)]
@@ -193,6 +204,7 @@ def test_messages_are_corrupted_only_while_the_fault_lasts(tmp_path):
     assert any(note.startswith("faults[2] corrupted no host") for note in found.notes)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("node, host", [({}, 2), ({"strategy": "hierarchical"}, 0), (ADVERTISED, 0)])
 def test_an_ordinary_change_is_not_blamed_on_the_fault(tmp_path, node, host):
     found = studied(chain(node, [corrupt(), {"at": 11, "host": host, "action": "crash"}], duration=24), tmp_path)
@@ -200,6 +212,7 @@ def test_an_ordinary_change_is_not_blamed_on_the_fault(tmp_path, node, host):
     assert "went down" not in found.episodes[0].says
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("world", ["sim", pytest.param("netns", marks=NETNS_MARKS)])
 def test_a_restart_brings_back_the_old_table_and_the_journal_replays_it(tmp_path, world):
     faults = [*RESTART, corrupt(at=20, what=EVERYTHING)]
@@ -276,6 +289,7 @@ def test_no_corruption_crashes_a_node_while_everything_changes(tmp_path, node):
     assert {one["what"] for one in runs.of_kind(path, "corrupted") if one["changes"]} >= set(what)
 
 
+@pytest.mark.extended
 def test_a_restart_without_effect_says_why(tmp_path):
     alone = [{"at": 9.2, "link": [1, other], "action": "cut"} for other in (0, 2)]
     [one] = studied(chain(LEASED, [*RESTART, *alone], GONE), tmp_path).episodes

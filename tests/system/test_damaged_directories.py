@@ -58,6 +58,7 @@ def write_table(*rows):
     table.write(Path(), table.Table([], [table.Row(label, {}, 1, {"ratio": ratio}) for label, ratio in rows]))
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("name", "words"), [("delivered", "analyse run"), ("frames", "frames run"), ("traffic", "compare run other")]
 )
@@ -69,23 +70,27 @@ def test_a_table_that_lost_a_part_is_written_again(run, cli, name, words):
     assert part.exists()
 
 
+@pytest.mark.extended
 def test_an_analysis_keeps_a_file_among_its_tables(run, cli):
     (run / "tables" / "mine.csv").touch()
     cli(0, "analyse run")
     assert (run / "tables" / "mine.csv").exists()
 
 
+@pytest.mark.extended
 def test_an_analysis_notes_another_version(run, cli):
     change(run / "manifest.json", roamcast="9.0")
     assert "version 9.0" in cli(0, "analyse run")
 
 
+@pytest.mark.extended
 def test_a_damaged_summary_is_written_again(run, cli):
     shutil.copytree(run, "other")
     change(run / "summary.json", notes=5)
     assert "analysing it first" in cli(0, "compare run other")
 
 
+@pytest.mark.extended
 def test_one_damaged_run_does_not_break_a_list(run, cli):
     change(run / "summary.json", numbers={"ratio": 10**400})
     assert serve.listed(run.parent)[0][0].ratio == "–"
@@ -93,6 +98,7 @@ def test_one_damaged_run_does_not_break_a_list(run, cli):
     cli(0, "runs --folder .")
 
 
+@pytest.mark.extended
 def test_a_figure_of_runs_notes_what_it_does_not_show(run, cli):
     change(run / "manifest.json", fidelity={"valid": False, "invalid_because": ["late"]})
     (run / "nodes" / "0.jsonl").touch()
@@ -100,17 +106,20 @@ def test_a_figure_of_runs_notes_what_it_does_not_show(run, cli):
     assert "not valid: late" in text and "has changed" in text and "1 of 2 runs" in text
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("out", ["run/manifest.json", "runs.csv"])
 def test_no_output_replaces_a_file_of_a_run_or_study(run, cli, out):
     write_table(("a", 1), ("b", 1))
     assert "belongs to" in cli(2, f"compare . --out {out}")
 
 
+@pytest.mark.extended
 def test_a_run_under_two_names_is_one_to_keep(run, cli):
     cli(0, f"runs remove run {run} --keep 1 --yes")
     assert run.exists()
 
 
+@pytest.mark.extended
 def test_a_run_inside_another_is_not_removed_with_it(analysed, run, cli):
     inner = shutil.copytree(analysed, run / "inner")
     assert "contains another run" in cli(2, "runs remove run --yes") and inner.exists()
@@ -151,6 +160,7 @@ def test_a_table_that_cannot_be_drawn_is_refused(cli, row, why):
     assert why in cli(2, "plot .")
 
 
+@pytest.mark.extended
 def test_a_figure_is_written_in_all_formats_or_none(cli):
     write_table(("a", 1))
     Path("figure-ratio.png").mkdir()
@@ -163,6 +173,7 @@ def test_a_name_that_is_too_long_is_one_sentence(cli, command):
     assert cli(2, f"{command} {'x' * 300}").count("\n") == 1
 
 
+@pytest.mark.extended
 def test_outcomes_with_a_part_too_many_or_too_few_are_not_drawn(run, cli):
     outcomes = run / "tables" / "outcomes.parquet"
     shutil.copy(outcomes / "part-0.parquet", outcomes / "part-1.parquet")

@@ -98,6 +98,7 @@ def talk(a: Device, b: Device, least: float, most: float = 120.0) -> None:
                     pass
 
 
+@pytest.mark.extended
 @pytest.mark.needs("ip", "nsenter")
 @pytest.mark.real_time
 @as_root

@@ -36,6 +36,7 @@ def test_in_the_simulator(tmp_path):
     assert sorted((node, t) for kind, node, t in records if kind == "published") == [(0, 0), (1, 2), (2, 1)]
 
 
+@pytest.mark.extended
 @pytest.mark.real_time
 @needs_netns
 def test_in_real_time(tmp_path):
@@ -44,6 +45,7 @@ def test_in_real_time(tmp_path):
     assert published.keys() == {0, 1, 2} and published[1] >= 2 and published[2] >= 1.5
 
 
+@pytest.mark.extended
 @pytest.mark.real_time
 @needs_netns
 def test_a_restart_in_an_instant_repeats_no_event_and_loses_no_freeze(tmp_path):
@@ -54,6 +56,7 @@ def test_a_restart_in_an_instant_repeats_no_event_and_loses_no_freeze(tmp_path):
     assert [one["event"] for one in runs.of_kind(run, "published") if one["node"] == 1] == ["1.2.1", "1.2.2"]
 
 
+@pytest.mark.extended
 @pytest.mark.real_time
 @needs_netns
 def test_faults_reach_what_a_command_has_started(tmp_path):

@@ -35,6 +35,7 @@ def trace(lives: dict[int, list[float]], contacts: dict[tuple[int, int], list[fl
     return "\n".join([*lines, ""])
 
 
+@pytest.mark.extended_after(27)
 @pytest.mark.parametrize("seed", range(30))
 def test_the_records_of_hosts_and_links_follow_the_scenario(tmp_path, seed):
     draw, pairs = random.Random(seed), list(combinations(HOSTS, 2))

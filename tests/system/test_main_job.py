@@ -10,6 +10,8 @@ import sys
 import time
 from pathlib import Path
 
+import pytest
+
 from tests.support.runs import LIBRARY, ROOT
 
 
@@ -38,6 +40,7 @@ def test_a_run_ends_with_its_table_and_its_report(tmp_path):
     assert json.loads((tmp_path / "run" / "summary.json").read_text())["correct"] is True
 
 
+@pytest.mark.extended
 def test_after_ctrl_c_what_was_recorded_is_analysed(tmp_path):
     (tmp_path / "long.toml").write_text(
         (LIBRARY / "chain-5.toml").read_text().replace("duration = 60", "duration = 36000")

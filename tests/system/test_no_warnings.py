@@ -17,6 +17,7 @@ SHIPPED = [
 CASES = [ROOT / "tests" / "data" / "cases" / f"{name}.toml" for name in ("away", "base", "big", "ferry", "walk")]
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("path", [*SHIPPED, *CASES], ids=lambda path: path.stem)
 def test_run_and_analysis_give_no_warning(tmp_path, path):
     result = here("run", path, "--no-analysis", "--no-capture", "-q", "--out", "run", cwd=tmp_path)

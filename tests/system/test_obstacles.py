@@ -169,6 +169,7 @@ def test_a_contact_trace_is_refused(example):
     assert "contact trace" in topologies.load(example).obstacles.problem(contacts)
 
 
+@pytest.mark.extended
 class TestInNamespaces:
     pytestmark = test_world.pytestmark
 

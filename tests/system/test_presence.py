@@ -84,6 +84,7 @@ def test_gps_tracks_with_elevations_come_and_go_in_the_run_its_repetition_and_it
     assert playback._ways(findings(Local(), analysed.read(path)))[1:] == ([None, [[500, 1500]], []], "")
 
 
+@pytest.mark.extended
 class TestInNamespaces:
     pytestmark = test_world.pytestmark
 

@@ -133,6 +133,7 @@ def test_a_run_repeats_byte_for_byte_whatever_the_hash_seed(tmp_path):
     assert one["world.jsonl"] != other["world.jsonl"]
 
 
+@pytest.mark.extended
 def test_a_run_repeats_from_its_own_directory(tmp_path, park):
     again = run(park / "scenario.toml", tmp_path / "again")
     assert contents(again) == contents(park)
@@ -146,6 +147,7 @@ def test_a_node_replays_from_its_journal(park):
         )
 
 
+@pytest.mark.extended
 def test_two_protocols_meet_the_same_channel_and_the_same_workload(tmp_path):
     """With shadowing, which is chance of its own: links come and go at the same instants, whatever is sent."""
     path = scenario_file(

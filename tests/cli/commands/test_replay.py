@@ -19,6 +19,7 @@ def test_a_time_that_never_comes_is_refused(tmp_path, until):
     )
 
 
+@pytest.mark.extended
 def test_a_journaled_run_replays_and_its_captures_are_shown(tmp_path):
     (tmp_path / "walk.toml").write_text(
         PARK.replace("duration = 120", "duration = 40") + '\n[[faults]]\nat = 20\naction = "start"\nhost = 4\n'

@@ -26,6 +26,7 @@ def test_what_the_command_line_offers_is_what_the_simulator_knows():
         assert list(choices) == sorted(known, key=choices.index) and len(choices) == len(known)
 
 
+@pytest.mark.extended
 def test_the_command_line_of_one_run_and_of_a_batch(tmp_path):
     done = here(
         "reproduce", "overlay", "protocol=informed", "dispatchers=12", "available=12", "patterns=2", cwd=tmp_path
@@ -74,6 +75,7 @@ def test_what_one_run_is_given_is_used_or_refused(tmp_path, given, said):
     assert done.returncode == 2 and done.stderr.startswith(f"roamcast: {said}"), done.stderr
 
 
+@pytest.mark.extended
 def test_a_storm_is_told_in_a_line(tmp_path, monkeypatch, capsys):
     from roamcast.cli.main import main
 
@@ -82,6 +84,7 @@ def test_a_storm_is_told_in_a_line(tmp_path, monkeypatch, capsys):
     assert "more than 200 actions" in (said := capsys.readouterr().err) and "use a shorter duration" in said
 
 
+@pytest.mark.extended
 def test_without_reconfigurations_nothing_is_told_by_them(tmp_path):
     small = ("dispatchers=12", "available=12", "patterns=2", "publish=1")
     calm = here("reproduce", "overlay", *small, "rate=0", cwd=tmp_path).stdout

@@ -63,6 +63,7 @@ def test_a_scenario_that_is_not_there(tmp_path):
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.extended
 def test_a_run_goes_where_it_says_and_tells_how_far_it_is(tmp_path):
     (tmp_path / "walk.toml").write_text(PARK)
     shown = roamcast("run", "walk.toml", "--seed", 5, "--no-analysis", cwd=tmp_path)
@@ -76,6 +77,7 @@ def test_a_run_goes_where_it_says_and_tells_how_far_it_is(tmp_path):
     assert again.returncode == 2 and "exists already" in again.stderr
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_ctrl_c_keeps_what_was_recorded(tmp_path, number):
     (tmp_path / "long.toml").write_text(PARK.replace("duration = 120", "duration = 36000"))
@@ -110,6 +112,7 @@ def small_disk(tmp_path):
     subprocess.run(["umount", place], check=True)
 
 
+@pytest.mark.extended
 def test_a_full_disk_ends_the_run_and_keeps_what_was_written(tmp_path, small_disk):
     (tmp_path / "walk.toml").write_text(PARK)
     shown = roamcast("run", "walk.toml", "--out", small_disk / "run", cwd=tmp_path)
@@ -126,6 +129,7 @@ def test_a_full_disk_ends_the_run_and_keeps_what_was_written(tmp_path, small_dis
             list(pcap.read(file))
 
 
+@pytest.mark.extended
 @pytest.mark.usefixtures("no_bytecode")
 def test_the_file_size_limit_ends_the_run_in_the_same_way(tmp_path):
     import resource
@@ -144,6 +148,7 @@ def test_the_file_size_limit_ends_the_run_in_the_same_way(tmp_path):
     assert json.loads((tmp_path / "run" / "manifest.json").read_text())["outcome"] == "disk_full"
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("limit", [1_000, 20_000])
 @pytest.mark.usefixtures("no_bytecode")
 def test_no_room_for_the_run_directory_leaves_nothing(tmp_path, limit):
@@ -196,6 +201,7 @@ def test_measure_prints_a_brief_table_and_writes_nothing(tmp_path):
     assert not list(tmp_path.iterdir())
 
 
+@pytest.mark.extended
 @pytest.mark.usefixtures("spark")
 @pytest.mark.parametrize("options", [[], ["--measure"], ["--seeds", "1-2"]], ids=str)
 def test_the_output_fits_a_screen_and_has_each_warning_once(tmp_path, options):

@@ -13,6 +13,7 @@ def generate(folder, words):
     return here(*f"trace generate {words} --hosts 5 --duration 40 --set x=300 --set y=200".split(), cwd=folder)
 
 
+@pytest.mark.extended_after(7)
 @pytest.mark.parametrize("model", MODELS)
 def test_the_trace_is_the_movement_of_a_scenario_with_that_seed(tmp_path, model):
     assert generate(tmp_path, f"{model} t.movements.gz --seed 9").returncode == 0

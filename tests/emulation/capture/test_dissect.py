@@ -255,6 +255,7 @@ def test_scapy_leaves_what_it_cannot_read(payload):
 # ---- Wireshark -------------------------------------------------------------------------------------
 
 
+@pytest.mark.extended
 @pytest.mark.needs("tshark")
 @pytest.mark.parametrize("mac", [None, MAC_CONTEXT])
 def test_tshark_shows_messages_and_fields(capture, mac):
@@ -282,6 +283,7 @@ def test_tshark_shows_messages_and_fields(capture, mac):
     assert any(line.startswith("tag: ") for line in shown) == bool(mac)
 
 
+@pytest.mark.extended
 @pytest.mark.needs("tshark")
 def test_tshark_filters_by_fields(capture):
     files = capture(wire.encode(ME, 1, [HELLO]), wire.encode(ME, 2, [wire.Data((), EVENT)]), wire.encode(ME, 3, [ACK]))
@@ -299,6 +301,7 @@ def test_tshark_filters_by_fields(capture):
         assert tshark(files, "-Y", expression, "-T", "fields", "-e", "roamcast.counter").strip() == counters, expression
 
 
+@pytest.mark.extended
 @pytest.mark.needs("tshark")
 def test_tshark_reads_every_message_of_the_schema(capture):
     datagrams = every_message()
@@ -312,6 +315,7 @@ def test_tshark_reads_every_message_of_the_schema(capture):
                 assert f'"roamcast.{table.name.lower()}.{field.name}"' in text
 
 
+@pytest.mark.extended
 @pytest.mark.needs("tshark")
 def test_tshark_marks_the_malformed_and_leaves_the_foreign(capture):
     valid = wire.encode(ME, 1, MESSAGES)
@@ -362,6 +366,7 @@ def test_scapy_shows_no_text_that_a_terminal_would_obey(capture):
     assert all(c.isprintable() or c == "\n" for c in shown) and r"\u001b[31m\u009b2J\u202e" in shown
 
 
+@pytest.mark.extended
 @pytest.mark.needs("tshark")
 @pytest.mark.parametrize(
     "how", [(), ("-V",), ("-T", "fields", "-e", "roamcast.event.attributes", "-e", "roamcast.sub.filters")]
@@ -404,6 +409,7 @@ def test_an_error_that_quotes_a_datagram_does_not_pass_for_it(tmp_path):
     assert "ICMP" in line_of(tmp_path, 1, bytes(error))
 
 
+@pytest.mark.extended
 @pytest.mark.needs("tshark")
 def test_tshark_finds_events_that_are_handed_over_and_rounds_no_number(capture):
     handed = wire.Data((), wire.Handed(1, 2, "events", 3, True, (wire.Late(1, EVENT),), b"", (1, 2)))

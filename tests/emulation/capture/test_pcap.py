@@ -65,6 +65,7 @@ def test_checksums_are_those_that_scapy_computes(datagram, sender, destination):
     assert bytes(frame[UDP].payload)[: len(datagram)] == datagram
 
 
+@pytest.mark.extended
 @pytest.mark.needs("tshark")
 def test_tshark_finds_nothing_wrong(captured):
     shown = subprocess.run(

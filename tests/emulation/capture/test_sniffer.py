@@ -82,6 +82,7 @@ def follow(sniffer: Sniffer, steps: Iterator[None]) -> None:
     sniffer.run(lambda: next(steps, "end") is None)
 
 
+@pytest.mark.extended
 @pytest.mark.needs("ip")
 @pytest.mark.parametrize("how", ["away", "down, then away", "away between two turns"])
 def test_an_interface_may_go_down_and_away_and_return(tmp_path, how):
@@ -108,6 +109,7 @@ def test_an_interface_may_go_down_and_away_and_return(tmp_path, how):
     assert elsewhere(job) == ""
 
 
+@pytest.mark.extended
 @pytest.mark.needs("ip")
 @pytest.mark.parametrize("turns", [0, 1])
 def test_frames_of_another_kind_end_the_capture(tmp_path, turns):
@@ -140,6 +142,7 @@ def test_an_unusable_interface_is_refused(tmp_path):
         pass
 
 
+@pytest.mark.extended
 @pytest.mark.needs("ip")
 def test_the_command(tmp_path):
     def command(*words: str) -> subprocess.CompletedProcess:

@@ -79,6 +79,7 @@ def test_damaged_lines_and_torn_ends_are_left_out_and_reported(tmp_path):
     assert "no event counts" in manifest["notes"][-1]
 
 
+@pytest.mark.extended_after(3)
 @pytest.mark.parametrize(
     "spoiled",
     [
@@ -119,6 +120,7 @@ def test_an_invalid_record_is_left_out_and_changes_no_time(tmp_path, spoiled):
     assert sum("left out" in note for note in result.notes) == 1
 
 
+@pytest.mark.extended_after(4)
 @pytest.mark.parametrize("event", ["1.100.20", "1.100.4294967295", "4294967295.4294967295.1"])
 @pytest.mark.parametrize("claimed", [-1.7e308, -1e7, 3000.0, 1e7, 1.7e308])
 def test_the_time_that_a_forged_event_claims_changes_no_time(tmp_path, event, claimed):
@@ -143,6 +145,7 @@ def test_every_number_that_a_program_may_publish_is_kept(tmp_path):
     assert result.skipped_lines == 0 and set(told) == set(values)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "raw",
     [
@@ -163,6 +166,7 @@ def test_an_unparsable_line_is_left_out_and_changes_no_time(tmp_path, raw):
         assert written(tmp_path / f"b-{place}") == written(tmp_path / "a") and result.skipped_lines == 1
 
 
+@pytest.mark.extended_after(6)
 @pytest.mark.parametrize("t", [-5000.0, 7200.0, 1e7])
 @pytest.mark.parametrize("place", [0, 1, 40, -1])
 def test_one_time_that_is_wrong_makes_no_incarnation_longer(tmp_path, place, t):
@@ -233,6 +237,7 @@ def test_a_subfolder_that_was_given_too_is_not_called_unread(tmp_path):
     assert not collect([cards, write(cards / "more", n1=node_records(1, 0))], tmp_path / "run", NodeConfig()).notes
 
 
+@pytest.mark.extended
 @pytest.mark.usefixtures("no_bytecode")
 def test_a_full_disk_leaves_no_directory(tmp_path):
     cards = write(tmp_path / "in", n0=node_records(0, 1)[:-1], n1=node_records(1, 0))
@@ -288,6 +293,7 @@ def two_days() -> tuple[list[dict], list[dict]]:
     return days(0, 1), days(1, 0)
 
 
+@pytest.mark.extended
 def test_one_of_several_walks_can_be_selected(tmp_path):
     zero, one = two_days()
     cards = write(tmp_path / "in", n0=zero, n1=one)
@@ -307,6 +313,7 @@ def test_one_of_several_walks_can_be_selected(tmp_path):
     assert done.returncode == 0 and "75.0 s; 2023-11-15 22:13:20 to 22:14:35 UTC" in done.stdout.splitlines()[0]
 
 
+@pytest.mark.extended
 def test_undated_walks_come_last_and_can_be_taken(tmp_path):
     zero, one = ([r for r in day if r["kind"] != "clock" or r["wall"] > WALK + 1] for day in two_days())
     cards = write(tmp_path / "in", n0=zero, n1=one)

@@ -13,6 +13,7 @@ from roamcast.node import schema
 from tests.support.field_logs import WALK, delivery, node_records, notes, record, with_records, write
 
 
+@pytest.mark.extended_after(3)
 @pytest.mark.parametrize("first", [1, 1000], ids=["true ids", "made-up ids"])
 @pytest.mark.parametrize("ahead", [5.0, 500.0, 1e7])
 def test_forged_events_that_outnumber_the_true_ones_move_no_clock(tmp_path, first, ahead):
@@ -77,6 +78,7 @@ def test_every_kind_that_names_an_event_is_tried():
     assert naming == {*TIMED, "delivered", "falsely_delivered", *own}
 
 
+@pytest.mark.extended_after(6)
 @pytest.mark.parametrize("claimed", [3.0, 40.0])
 @pytest.mark.parametrize("kind", TIMED)
 def test_a_record_is_of_the_event_whose_time_it_states(tmp_path, kind, claimed):
@@ -86,6 +88,7 @@ def test_a_record_is_of_the_event_whose_time_it_states(tmp_path, kind, claimed):
     assert (f"({kind} 1)" in output) == (claimed != 40.0)
 
 
+@pytest.mark.extended_after(7)
 @pytest.mark.parametrize("at", [40.5, 41.5], ids=["just before", "later"])
 @pytest.mark.parametrize("claimed", [3.0, 40.0])
 @pytest.mark.parametrize("kind", [kind for kind in NAMING if kind != "event_rejected"])
@@ -110,6 +113,7 @@ def with_delivery(t: float, event: str, published: float) -> list[dict]:
     return sorted([*(r for r in node_records(0, 1) if r.get("event") != "1.100.40"), one], key=lambda r: r["t"])
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("t", "claimed", "forged"), [(20.5, 20.5, 1), (42.5, 3.0, 1), (42.5, 40.0, 0)])
 def test_an_event_with_the_id_of_another_is_reported_and_does_not_pass_for_it(tmp_path, t, claimed, forged):
     output = notes(tmp_path, n0=with_delivery(t, "1.100.40", claimed), n1=node_records(1, 0))
@@ -118,6 +122,7 @@ def test_an_event_with_the_id_of_another_is_reported_and_does_not_pass_for_it(tm
     assert numbers["unpublished"] == numbers["expected"] - numbers["delivered"] == forged
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("event", "missing", "doubted"), [("1.100.63", 3, False), ("1.100.4000000000", 1, True), ("1.7.5000", 1, True)]
 )
@@ -147,6 +152,7 @@ def on_the_way(folder, claimed) -> tuple[str, list[dict], Findings]:
     return output, kept, findings(Local(), runs.read(folder / "run"))
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("claimed", "forged"), [(3.0, True), (1e300, True), (40.0, False), (None, False)])
 def test_the_way_of_a_forged_event_is_not_that_of_the_real_one(tmp_path, claimed, forged):
     output, kept, result = on_the_way(tmp_path, claimed)

@@ -30,6 +30,7 @@ def test_all_missing_segments_are_reported(tmp_path):
     assert "segments of 0.jsonl are missing (.2 to .4)" in notes(tmp_path, n0=life)
 
 
+@pytest.mark.extended
 def test_captures_count_from_the_very_start_and_the_nodes_version_is_reported(tmp_path):
     notes(tmp_path, n0=node_records(0, None, wall=WALK + 0.9, until=3))
     run = runs.read(tmp_path / "run")
@@ -42,6 +43,7 @@ def test_an_incarnation_that_only_an_event_places_is_reported_and_has_no_bound(t
     assert [clock["wrong"] for clock in runs.read(tmp_path / "run").manifest["clocks"]] == [0, None]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("reason", ["authenticated", "unauthenticated", "key", "forged", "version", "copy", "unproven"])
 def test_the_analysis_names_nodes_that_could_not_read_each_other(tmp_path, reason):
     life = reporting(0, range(1, 30))
@@ -57,6 +59,7 @@ def set_up(node: int, **values) -> list[dict]:
     return [life[0], record(0, node, "settings", shared=told), *life[1:]]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("first", "second", "output"),
     [
@@ -96,6 +99,7 @@ def with_neighbor(life: list[dict], other: int, epoch: int = 100) -> list[dict]:
     return sorted([*life, *met], key=lambda r: r["t"])
 
 
+@pytest.mark.extended
 def test_a_device_that_others_heard_and_whose_card_is_not_here_is_reported(tmp_path):
     output = "heard by nodes 0, 1, but its records of that time are missing; add its log"
     both = {
@@ -108,6 +112,7 @@ def test_a_device_that_others_heard_and_whose_card_is_not_here_is_reported(tmp_p
     assert not notes_with_config(tmp_path / "c", **both, n2=with_neighbor(with_traffic(node_records(2, None)), 0))
 
 
+@pytest.mark.extended
 def test_a_device_that_was_heard_on_another_walk_alone_is_not_missed(tmp_path):
     def days(node: int, other: int) -> list[dict]:
         return with_neighbor(node_records(node, other), 2) + node_records(
@@ -168,6 +173,7 @@ def test_a_copy_that_is_dated_does_not_make_billions_of_missing_segments(tmp_pat
     assert "(.2 to .202405011029)" in "".join(collect([cards], tmp_path / "run", NodeConfig()).notes)
 
 
+@pytest.mark.extended_after(2)
 @pytest.mark.parametrize(
     ("kind", "fields"),
     [

@@ -53,6 +53,7 @@ def checksum_failures(path: Path) -> list[object]:
     return [one for life in scan(path, 0).incarnations for one in life.checksum_failures]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("budget", [None, 200_000, 60_000])
 @pytest.mark.parametrize("crash", [False, True])
 def test_checksums_of_intact_logs_match(tmp_path, budget, crash):
@@ -74,6 +75,7 @@ DAMAGE = {
 }
 
 
+@pytest.mark.extended_after(4)
 @pytest.mark.parametrize("damage", DAMAGE)
 def test_damage_to_any_line_is_found(tmp_path, damage):
     path = tmp_path / "0.jsonl"
@@ -171,6 +173,7 @@ def test_collect_leaves_copies_out_and_counts_them(tmp_path, lines):
     assert any("left out: duplicate" in note for note in result.notes) == bool(copies)
 
 
+@pytest.mark.extended_after(2)
 @pytest.mark.parametrize("tasks", [1, 5])
 @pytest.mark.parametrize("lines", COPIED.values(), ids=COPIED)
 def test_the_analysis_leaves_copies_out_and_counts_them(tmp_path, monkeypatch, lines, tasks):
@@ -186,6 +189,7 @@ def test_a_copy_is_found_if_a_task_ends_between_the_two(tmp_path, monkeypatch, t
     assert result.copied == {"0.jsonl": 1} and tables == {"traffic": [1]}
 
 
+@pytest.mark.extended
 def test_two_deliveries_in_one_instant_both_count_and_are_reported(tmp_path, monkeypatch):
     lines = with_records(LIFE, delivery(4.2, "1.100.4", 4), LIFE[TRAFFIC])
     result, tables = ingested(tmp_path / "in", lines, 1, monkeypatch)

@@ -64,6 +64,7 @@ def test_a_build_without_space_or_network_leaves_nothing(refused, monkeypatch, s
     assert fragment in refused("guest", "build") and not any(cache.root().glob("*"))
 
 
+@pytest.mark.extended
 @x86
 @pytest.mark.needs("make")
 def test_a_failed_build_names_its_error_and_the_next_one_continues(refused, monkeypatch):
@@ -165,6 +166,7 @@ def test_a_folder_that_cannot_hold_the_sockets_is_refused(tmp_path):
         run.run(directory)
 
 
+@pytest.mark.extended
 @x86
 @pytest.mark.needs("make")
 def test_a_build_accepts_a_tarball_of_the_tested_series_only(refused, monkeypatch):

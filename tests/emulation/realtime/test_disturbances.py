@@ -27,6 +27,7 @@ from tests.support.netns import (
 pytestmark = NETNS_MARKS
 
 
+@pytest.mark.extended
 @pytest.mark.needs("ip")
 def test_a_host_whose_node_is_deaf_makes_the_run_not_valid(tmp_path):
     ours = runs.run(
@@ -56,6 +57,7 @@ with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as end:
 """
 
 
+@pytest.mark.extended
 @pytest.mark.needs("ip")
 def test_what_hosts_do_is_not_taken_for_lateness_and_one_hides_no_other(tmp_path):
     """Frames of a protocol that no kernel knows, and an interface that goes down again and again with frames on their
@@ -97,6 +99,7 @@ def node_of(out: Path, host: int) -> int:
 STRICT = LIMITS.replace("stall = 60", "stall = 1.5")
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("goes_on", [True, False])
 def test_a_node_that_stalls_is_named(tmp_path, goes_on):
     out = tmp_path / "run"
@@ -113,6 +116,7 @@ def test_a_node_that_stalls_is_named(tmp_path, goes_on):
     assert runs.manifest(out)["fidelity"]["latest_node"] == 4
 
 
+@pytest.mark.extended
 def test_what_the_scenario_freezes_may_stand_still(tmp_path):
     faults = "".join(
         f'[[faults]]\nat = {at}\nhost = {host}\naction = "{action}"\n'
@@ -122,6 +126,7 @@ def test_what_the_scenario_freezes_may_stand_still(tmp_path):
     assert not [reason for reason in fidelity["invalid_because"] if "host 4" in reason or "host 5" in reason]
 
 
+@pytest.mark.extended
 def test_a_supervisor_or_a_command_that_stalls_is_named(tmp_path):
     out = tmp_path / "run"
     with running(
@@ -139,6 +144,7 @@ def test_a_supervisor_or_a_command_that_stalls_is_named(tmp_path):
     assert "host 0's command was stopped externally (SIGSTOP) from " in stderr and "host 1" not in stderr
 
 
+@pytest.mark.extended
 def test_captures_end_at_their_cap_and_the_run_goes_on(tmp_path):
     out = tmp_path / "run"
     with running(clique(tmp_path, {}, duration=4), out, "--capture-most", "2000") as process:

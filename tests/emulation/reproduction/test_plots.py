@@ -11,6 +11,7 @@ from roamcast.emulation.reproduction.papers.mobile import MOBILE
 from roamcast.emulation.reproduction.points import Point, Tables
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("evaluation", [DYNAMIC_TOPOLOGY, EPIDEMIC, MOBILE], ids=lambda one: one.name)
 def test_the_legend_covers_nothing_and_no_word_is_cut_off(evaluation):
     """One panel for each label of the axis, that of the longest title, and each with all its curves."""

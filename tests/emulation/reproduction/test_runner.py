@@ -38,6 +38,7 @@ def found_page(out: Path) -> str:
     return re.sub(r"\s+", " ", (out / "reproduction.html").read_text())
 
 
+@pytest.mark.extended
 def test_a_sweep_is_resumed_and_damage_is_redone(tmp_path):
     first = reproduce(SMALL_ONE, tmp_path, (14,), seeds=2)
     assert (first.done, first.damaged, first.tables.runs, first.tables.wrong) == (8, 0, 8, 0)
@@ -83,6 +84,7 @@ def test_a_sweep_is_resumed_and_damage_is_redone(tmp_path):
     assert (tmp_path / "figure-14b.png").stat().st_size > 5000
 
 
+@pytest.mark.extended
 def test_a_run_that_fails_is_one_missing_point(tmp_path):
     bad = (TINY[0]._replace(series=(*TINY[0].series, Series("path", {"protocol": "path", "degree": 2}))), TINY[1])
     evaluation = dataclasses.replace(DYNAMIC_TOPOLOGY, panels=bad)
@@ -95,6 +97,7 @@ def test_a_run_that_fails_is_one_missing_point(tmp_path):
     assert reproduce(evaluation, tmp_path, (14,), seeds=1).retried == 2
 
 
+@pytest.mark.extended
 def test_where_results_cannot_be_written_the_sweep_ends_with_a_line(tmp_path, monkeypatch):
     """As on a full disk: no run is to blame, none is marked as failed, and the next ones are not tried."""
     (tmp_path / "results").mkdir()
@@ -137,6 +140,7 @@ def slow():
     )
 
 
+@pytest.mark.extended
 def test_an_interrupted_sweep_keeps_what_is_done(tmp_path):
     out = tmp_path / "out"
     program = f"""

@@ -83,6 +83,7 @@ def test_a_result_is_not_written_through_a_link(tmp_path):
     assert (tmp_path / "victim").read_text() == "mine" and len(list(tmp_path.iterdir())) == 2
 
 
+@pytest.mark.extended
 def test_a_batch_hands_the_notes_on_scenarios_on(tmp_path):
     given = {"run.duration": 20, "run.warm_up": 5, "run.deadline": 2, "hosts.count": 2, "mobility.area": [100, 100]}
     lines = [
@@ -118,6 +119,7 @@ def test_each_run_of_a_batch_says_what_was_wrong_with_it(tmp_path):
         assert said in store.read(tmp_path / "out" / f"{at}.json")["failed"]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("command", ["reproduce overlay", "run"])
 def test_files_and_folders_that_will_not_do_are_one_line(tmp_path, command):
     (tmp_path / "file").write_bytes(b"\xff\xfe")

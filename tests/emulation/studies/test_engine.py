@@ -62,6 +62,7 @@ def forever(given: dict) -> dict:
         return {}
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("at_once", [1, 3])
 def test_a_run_that_takes_its_process_with_it_is_one_failed_run(at_once):
     """The others go on in other processes."""
@@ -93,6 +94,7 @@ def descendants(pid: int | str) -> list[str]:
     return own + [one for child in own for one in descendants(child)]
 
 
+@pytest.mark.extended
 def test_the_processes_of_a_sweep_end_behind_their_caller(tmp_path):
     """However it ends: nothing is left that works for nobody."""
     program = (

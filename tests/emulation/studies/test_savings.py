@@ -28,6 +28,7 @@ def scenario(changes):
     return topologies.build(tables_of(FORK | changes))
 
 
+@pytest.mark.extended_after(2)
 @pytest.mark.parametrize(
     "node",
     [{}, {"strategy": "hierarchical"}, {"strategy": "leased"}, {"strategy": "leased", "hierarchical": True}],

@@ -10,6 +10,7 @@ from tests.support.command import here
 from tests.support.study import BASE
 
 
+@pytest.mark.extended
 def test_several_seeds_have_a_run_directory_each_as_if_run_alone(tmp_path):
     (tmp_path / "below.toml").write_text(BASE + "until = 15")
     (tmp_path / "base.toml").write_text('base = "below.toml"\nrun.duration = 21')

@@ -13,6 +13,7 @@ from tests.support.study import STUDY, write_study
 SWEEP = "sweep", "mine.toml"
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("words", [("reproduce", "self-stabilizing", "--figure", "3.10"), SWEEP], ids=lambda w: w[0])
 def test_no_output_is_written_or_quoted_through_a_link(tmp_path, words):
     write_study(tmp_path, STUDY.replace("1-2", "1-1"))

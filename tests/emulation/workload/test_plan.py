@@ -50,6 +50,7 @@ def test_the_generator_serves_some_hosts_for_a_while_with_more_attributes():
 PUBLISH = "[[workload.publish]]\nevent = {{ a = {} }}\n{}\n"
 
 
+@pytest.mark.extended_after(5)
 @pytest.mark.parametrize(
     "keys",
     [

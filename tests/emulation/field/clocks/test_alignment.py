@@ -108,6 +108,7 @@ def test_hosts_that_meet_and_part_agree_as_well_as_they_say_while_they_are_in_to
             assert abs(apart) <= clocks[a].error + clocks[b].error < 0.015
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("seeds", [range(40), pytest.param(range(40, 1000), marks=pytest.mark.slow)])
 def test_no_delay_is_further_off_than_its_two_clocks_say(seeds):
     bounds = []

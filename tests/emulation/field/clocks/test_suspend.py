@@ -173,6 +173,7 @@ def test_a_clock_that_is_set_in_company_or_after_booting_is_no_sleep(tmp_path, a
     assert result.duration == pytest.approx(600, abs=0.01)
 
 
+@pytest.mark.extended
 def test_every_incarnation_has_its_clock_in_the_manifest(tmp_path):
     """The analysis takes a node's worst life, so one that is missing would flatter its bound."""
     lives = [

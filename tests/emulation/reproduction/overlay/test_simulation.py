@@ -51,6 +51,7 @@ def test_a_balanced_tree_is_as_flat_as_it_can_be():
     assert [list(depth.values()).count(level) for level in range(4)] == [1, 4, 12, 36]
 
 
+@pytest.mark.extended
 @settings(max_examples=examples(40))
 @given(
     seed=st.integers(0, 10**6),
@@ -90,6 +91,7 @@ def test_all_protocols_and_timers_see_the_same_script():
     assert first != write(Parameters(seed=8))
 
 
+@pytest.mark.extended
 def test_a_tenth_of_the_dispatchers_gets_an_event():
     result = overlay.run(Parameters(publish=10.0, rate=0, duration=4, first=3, last=3))
     span = slice(20, 40)  # all have subscribed
@@ -155,6 +157,7 @@ def test_an_event_meets_the_same_losses_whatever_else_is_drawn():
     assert {salt for salt in salts if loses(salt, 3, 0.2)} < often  # a better link loses no other events
 
 
+@pytest.mark.extended
 def test_lossy_links_deliver_what_the_distances_say():
     """Nobody repeats an event: over d links of error rate 0.1 it comes with probability 0.9 ** d."""
     due = made = said = 0
@@ -184,6 +187,7 @@ def test_a_storm_is_ended(monkeypatch):
         overlay.run(Parameters(**SMALL))
 
 
+@pytest.mark.extended_after(2)
 @pytest.mark.parametrize("protocol", ["strawman", "timed", "notified", "informed", "path"])
 @pytest.mark.parametrize("rate", [3.0, 60.0])
 def test_tables_are_right_at_the_end_and_delivery_is_whole(protocol, rate):
@@ -206,12 +210,14 @@ def test_a_wrong_table_is_seen():
     assert done.wrong() >= 1
 
 
+@pytest.mark.extended
 def test_the_same_run_gives_the_same_result():
     parameters = Parameters(protocol="informed", publish=5.0, **SMALL)
     first, second = (overlay.run(parameters) for _ in range(2))
     assert {**first, "cpu": 0} == {**second, "cpu": 0}
 
 
+@pytest.mark.extended
 def test_the_order_of_the_protocols_on_table_one():
     """Figure 14: the deferred save much, informed and path more."""
     costs = {}
@@ -226,6 +232,7 @@ def test_the_order_of_the_protocols_on_table_one():
     assert costs["path"] < costs["timed"]
 
 
+@pytest.mark.extended
 def test_event_forwarding_reaches_all_and_tells_nobody_of_subscriptions():
     result = overlay.run(Parameters(strategy="event", publish=1.0, rate=0, duration=4, first=3, last=3, **SMALL))
     assert result["sent"] == {}
@@ -258,6 +265,7 @@ LOSSY = {
 }
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("algorithm", RECOVERIES)
 def test_recovery_brings_back_what_lossy_links_lost_and_nothing_else(algorithm):
     alone, result = (overlay.run(Parameters.of(LOSSY | {"recovery": name})) for name in ("none", algorithm))
@@ -273,6 +281,7 @@ def test_recovery_brings_back_what_lossy_links_lost_and_nothing_else(algorithm):
     assert alone["recovery"] == {} and sum(alone["recovered"]) == 0 and alone["late"] == []
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("algorithm", RECOVERIES)
 def test_recovery_follows_links_that_break(algorithm):
     given = LOSSY | {"loss": 0.0, "rate": 8.0, "protocol": "timed"}
@@ -283,6 +292,7 @@ def test_recovery_follows_links_that_break(algorithm):
     assert sum(result["recovered"]) > 0 and result["wrong"] == 0
 
 
+@pytest.mark.extended
 def test_where_nothing_is_lost_pull_is_quiet_and_push_is_not():
     said = {name: overlay.run(Parameters.of(LOSSY | {"loss": 0.0, "recovery": name})) for name in RECOVERIES}
     for name, result in said.items():

@@ -101,6 +101,7 @@ COMBINATIONS = [
 ]
 
 
+@pytest.mark.extended
 @settings(max_examples=examples(60))
 @given(
     how=st.sampled_from(COMBINATIONS),
@@ -134,6 +135,7 @@ def test_however_the_figures_are_read_tables_are_right_at_the_end(how, seed, rat
     assert Run(parameters, script).result(0.0)["wrong"] == 0
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("protocol, reading", COMBINATIONS[:9])
 @pytest.mark.parametrize("replacement", ["seeker", "end_any"])
 def test_once_all_has_settled_every_event_is_delivered(protocol, reading, replacement):
@@ -145,6 +147,7 @@ def test_once_all_has_settled_every_event_is_delivered(protocol, reading, replac
     assert sum(result["made"]) < sum(result["due"]) and result["wrong"] == 0
 
 
+@pytest.mark.extended
 @given(seed=st.integers(0, 10**6), rate=st.sampled_from([3, 60, 300]), core=st.sampled_from([1.0, 0.5]))
 @settings(max_examples=examples(15))
 def test_strawman_sends_the_same_with_memory_and_without(seed, rate, core):
@@ -160,6 +163,7 @@ def test_strawman_sends_the_same_with_memory_and_without(seed, rate, core):
     )
 
 
+@pytest.mark.extended
 @settings(max_examples=examples(40))
 @given(
     seed=st.integers(0, 10**6), rule=st.sampled_from(["any_two", "end_any"]), rate=st.sampled_from([3, 40, 150, 400])
@@ -206,6 +210,7 @@ def test_random_trees_are_trees_of_the_degree_and_numbered_from_a_root(count, de
     assert far == sorted(far)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("grow, stars", [(labelled, 4 / 16), (kruskal, 4 / 5 / 3), (scattered, 1 / 3)])
 def test_each_generator_has_its_own_chance_of_a_star(grow, stars):
     """Of the 16 trees of four numbered dispatchers 4 are stars; the others' chances are those of their last steps."""
@@ -214,6 +219,7 @@ def test_each_generator_has_its_own_chance_of_a_star(grow, stars):
     assert found[3] / 6000 == pytest.approx(stars, abs=0.025)  # 4 standard deviations
 
 
+@pytest.mark.extended
 def test_the_limit_of_the_degree_leaves_the_other_labelled_trees_equally_likely():
     chance = random.Random(2)
     found = Counter(max(map(len, Graph(5, 3, labelled(5, 3, chance)).near)) for _ in range(4000))

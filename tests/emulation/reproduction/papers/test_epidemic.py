@@ -167,6 +167,7 @@ def test_lossy_links_are_held_against_what_is_computed():
     assert verdict("(1 - e) ^ distance", found).verdict == "differs"
 
 
+@pytest.mark.extended
 def test_from_the_runs_of_both_simulators_to_the_page(tmp_path):
     small = figures.BASE | {"dispatchers": 12, "available": 6}
     names = figures.curves(names=("none", "push"))
@@ -221,6 +222,7 @@ def test_a_figure_that_is_none_is_told_with_those_there_are(tmp_path):
     assert not (tmp_path / "out").exists()
 
 
+@pytest.mark.extended
 def test_one_run_tells_what_came_back_and_what_it_cost(tmp_path):
     done = here(
         "reproduce",

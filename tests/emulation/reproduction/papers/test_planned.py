@@ -47,6 +47,7 @@ def test_the_strawman_fails_every_check_but_that_of_the_tables():
     assert min(total(found, "lost", "duplicates", "misordered", "outside")) > 0 == total(found, "wrong")[0]
 
 
+@pytest.mark.extended_after(1)
 @pytest.mark.parametrize(("kept", "judged"), [("none", "fifo"), ("fifo", "causal")])
 def test_a_weaker_order_is_caught(kept, judged):
     lost, misordered = total(exchanges(kept, count=12, judged=judged), "lost", "misordered")
@@ -187,6 +188,7 @@ def test_the_figures_share_their_runs_and_all_get_the_choice_of_events():
     assert sorted(one["events"] for one in runs) == ["all"] * 3 + ["none"] * 3
 
 
+@pytest.mark.extended
 def test_real_runs_become_points_and_verdicts(tmp_path):
     small, common = small_evaluation(), {"events": "all"}
     panels = small.panels_of(("4.15", "4.16"))

@@ -92,6 +92,7 @@ def test_results_as_in_the_thesis_agree_except_with_its_misprint(ideal):
     assert [one.says for one in found] == ["CI makes about twice as many as lMST (as printed)"], found
 
 
+@pytest.mark.extended
 def test_every_verdict_can_fail(tmp_path):
     unfailing = {claim[:2] for claim in EVALUATION.claims}
     for made in (with_the_roles_turned, with_the_settings_reversed, with_heuristics_that_only_cost):

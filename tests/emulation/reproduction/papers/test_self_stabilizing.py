@@ -49,6 +49,7 @@ def differing(points):
     return {one.says: one.measured for one in verdicts.judge(EVALUATION.claims, points) if one.verdict != "agrees"}
 
 
+@pytest.mark.extended
 def test_the_leased_strategy_sends_what_the_analysis_predicts():
     _, found = measured(Parameters(100_000, lifetime=200, refresh=60, classes=30, events=100, seed=1))
     tree = CompleteTree(100_000, rate=1, lifetime=200, refresh=60)
@@ -58,6 +59,7 @@ def test_the_leased_strategy_sends_what_the_analysis_predicts():
     assert found["wrong"] == 0
 
 
+@pytest.mark.extended
 def test_only_short_lived_entries_need_fewer_renewals_than_3_26():
     hierarchy, lasting = measured(SMALL._replace(lifetime=1e12, classes=10))
     entries = sum(len(one.routing.table.filters_of(link)) for one in hierarchy.brokers for link in one.neighbors)
@@ -124,6 +126,7 @@ def test_points_are_drawn_with_their_intervals():
     assert axes.containers[-1][2][0].get_segments()[0][:, 1] == approx([0.9 * 11_600, 1.1 * 11_600])
 
 
+@pytest.mark.extended
 def test_a_figure_of_the_analysis_needs_no_runs(tmp_path):
     done = here("reproduce", "self-stabilizing", "--figure", "3.10", "--out", "out", cwd=tmp_path)
     assert done.returncode == 0 and done.stdout.startswith("0 runs")

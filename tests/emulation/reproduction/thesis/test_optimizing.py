@@ -102,6 +102,7 @@ def test_alpha_divides_twenty_between_the_costs(alpha):
     assert [costs.processing.max(), costs.links.max()] == approx([20 * alpha, 20 * (1 - alpha)], rel=0.1)
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("locality", [0, 0.5, 1])
 def test_subscribers_are_placed_by_load_and_by_distance(locality):
     workload, draw = Workload(SMALL._replace(brokers=3, subscribers=1, locality=locality)), np.random.default_rng(1)
@@ -147,6 +148,7 @@ class WithTheNodesCaches(Experiment):
         return [OPTIMIZERS[ctx.endpoint.config.optimize](ctx) for ctx in arounds]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "settings",
     [Settings(), Settings(cache=100), Settings(cache=300, history=1000), Settings("mit", ttl=5, cache=256)],
@@ -190,6 +192,7 @@ def forwarded(scenario, settings, monkeypatch):
     return sums, real
 
 
+@pytest.mark.extended
 def test_on_a_settled_tree_the_meter_equals_real_forwarding(monkeypatch):
     monkeypatch.setattr(jobs, "ABRUPT", (500, 900))
     sums, real = forwarded(SMALL._replace(reassigned=False, change="abrupt"), Settings("mst"), monkeypatch)
@@ -198,6 +201,7 @@ def test_on_a_settled_tree_the_meter_equals_real_forwarding(monkeypatch):
     assert sums["bound"][-1] < sums["forwarding"][-1] != sums["static forwarding"][-1]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("heuristic", ["ci", "associativity"])
 def test_while_the_tree_and_the_jobs_change_the_meter_stays_close_to_real_forwarding(heuristic, monkeypatch):
     sums, real = forwarded(SMALL._replace(jobs=6), Settings(heuristic), monkeypatch)

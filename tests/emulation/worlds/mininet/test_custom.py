@@ -53,6 +53,7 @@ def test_what_does_not_go_with_a_script_is_refused(scenario, key, value, fragmen
         topologies.load(scenario, {key: value})
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("links", ["intact", "text files"])
 def test_attach_finds_its_driver_and_launcher_with_only_the_standard_library(tmp_path, links):
     checkout = copy_checkout(tmp_path)

@@ -67,7 +67,11 @@ def _skip_reason() -> str:
     return "needs Mininet-WiFi, root and mac80211_hwsim" if radio.missing() or network.missing() else ""
 
 
-pytestmark = [pytest.mark.skipif(bool(_skip_reason()), reason=_skip_reason() or "it can"), pytest.mark.real_time]
+pytestmark = [
+    pytest.mark.extended,
+    pytest.mark.skipif(bool(_skip_reason()), reason=_skip_reason() or "it can"),
+    pytest.mark.real_time,
+]
 
 
 def radios() -> list[str]:

@@ -171,6 +171,7 @@ def until(condition) -> None:
         time.sleep(0.02)
 
 
+@pytest.mark.extended
 def test_a_real_device_is_a_host_among_others(tmp_path):
     (tmp_path / "node.toml").write_text("[node]\nhello_interval = 0.2\nleader_interval = 0.5\n")
     scenario = runs.scenario_file(tmp_path, SCENARIO.format(port=PORT, duration=9))
@@ -202,6 +203,7 @@ def test_a_real_device_is_a_host_among_others(tmp_path):
     assert {frame[6:12] for frame in at_port} == {bytes.fromhex(address.replace(":", "")), addresses.mac(1)}
 
 
+@pytest.mark.extended
 def test_a_port_that_goes_down_is_reported_and_the_run_goes_on(tmp_path):
     scenario = runs.scenario_file(tmp_path, SCENARIO.format(port=PORT, duration=5))
     with device():
@@ -220,6 +222,7 @@ def test_a_port_that_goes_down_is_reported_and_the_run_goes_on(tmp_path):
     assert runs.manifest(ours)["outcome"] == "complete"
 
 
+@pytest.mark.extended
 def test_an_interface_that_is_not_there_is_one_sentence(tmp_path):
     scenario = runs.scenario_file(tmp_path, SCENARIO.format(port="rc-nothing", duration=3))
     done = subprocess.run(

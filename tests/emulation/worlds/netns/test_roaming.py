@@ -115,6 +115,7 @@ def check(came: list[str], *owed: list[str]) -> None:
         assert len(events) > 10 and [event for event in came if event in set(events)] == events
 
 
+@pytest.mark.extended
 def test_the_host_that_roams_loses_nothing(walk):
     directory, _ = walk
     assert len({r["broker"] for r in runs.of_kind(directory, "moved_in") if r["node"] == 4}) >= 2
@@ -130,6 +131,7 @@ def test_the_host_that_roams_loses_nothing(walk):
         check([r["event"] for r in runs.of_kind(directory, "delivered") if r["node"] == host], owed(directory, 4))
 
 
+@pytest.mark.extended
 def test_a_program_with_a_device_of_its_own_loses_nothing(walk, program):
     directory, _ = walk
     came, records, began = program

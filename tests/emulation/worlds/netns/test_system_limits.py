@@ -83,6 +83,7 @@ def refused(done: subprocess.CompletedProcess, tmp_path: Path) -> str:
     return sentence.removeprefix("roamcast: ")
 
 
+@pytest.mark.extended
 @user_namespaces
 def test_an_ordinary_user_needs_user_namespaces_only(tmp_path):
     done = run(tmp_path, preexec_fn=ordinary({}))
@@ -91,6 +92,7 @@ def test_an_ordinary_user_needs_user_namespaces_only(tmp_path):
     assert {record["node"] for record in runs.of_kind(tmp_path / "run", "neighbor_up")} == {0, 1, 2}
 
 
+@pytest.mark.extended
 @user_namespaces
 def test_no_user_namespaces(tmp_path):
     sentence = refused(run(tmp_path, preexec_fn=ordinary({"max_user_namespaces": 0})), tmp_path)
@@ -100,6 +102,7 @@ def test_no_user_namespaces(tmp_path):
     )
 
 
+@pytest.mark.extended
 @user_namespaces
 def test_root_without_its_rights(tmp_path):
     """As in a container."""
@@ -116,18 +119,21 @@ def test_root_without_its_rights(tmp_path):
     )
 
 
+@pytest.mark.extended
 @user_namespaces
 def test_no_tun_device(tmp_path):
     sentence = refused(run(tmp_path, before=covered("/dev/net")), tmp_path)
     assert sentence == "/dev/net/tun does not exist; load it as root (modprobe tun), or use --world sim"
 
 
+@pytest.mark.extended
 @user_namespaces
 def test_proc_is_not_mounted(tmp_path):
     sentence = refused(run(tmp_path, before=covered("/proc")), tmp_path)
     assert sentence == "/proc is not mounted; mount it (mount -t proc proc /proc), or use --world sim"
 
 
+@pytest.mark.extended
 @user_namespaces
 def test_more_hosts_than_open_files(tmp_path):
     def few() -> None:
@@ -141,6 +147,7 @@ def test_more_hosts_than_open_files(tmp_path):
     )
 
 
+@pytest.mark.extended
 @user_namespaces
 def test_more_hosts_than_network_namespaces(tmp_path):
     sentence = refused(run(tmp_path, preexec_fn=ordinary({"max_net_namespaces": 0})), tmp_path)
@@ -153,6 +160,7 @@ def test_more_hosts_than_network_namespaces(tmp_path):
     assert "Traceback" not in done.stderr and runs.manifest(tmp_path / "run")["outcome"] == "failed"
 
 
+@pytest.mark.extended
 def test_more_hosts_than_processes():
     """By a process that is nobody, for whom the limit of processes holds."""
     if os.geteuid() != 0:
@@ -174,6 +182,7 @@ def test_more_hosts_than_processes():
     os.waitpid(child, 0)
 
 
+@pytest.mark.extended
 def test_a_command_that_cannot_be_started_or_dies_at_once(tmp_path):
     broken = tmp_path / "broken"
     broken.write_text("neither a program nor a script\n")
@@ -209,6 +218,7 @@ def test_a_command_that_cannot_be_started_or_dies_at_once(tmp_path):
     assert {record["node"] for record in runs.of_kind(tmp_path / "run", "neighbor_up")} == {0, 1, 2}
 
 
+@pytest.mark.extended
 @user_namespaces
 def test_a_disk_that_fills(tmp_path):
     """On a small file system; what was recorded is copied off it and analysed."""

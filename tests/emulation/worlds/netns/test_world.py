@@ -113,6 +113,7 @@ def test_a_run_leaves_what_the_simulator_leaves(tmp_path):
     ]
 
 
+@pytest.mark.extended
 def test_captures_hold_whole_frames_and_the_mediums_decisions(tmp_path):
     ours = runs.run(runs.scenario_file(tmp_path, CHAIN + "[radio]\nloss = 0.2\n"), tmp_path / "run")
     seen = [[frame for _, frame in pcap.read(ours / "captures" / f"{host}.pcap")] for host in range(3)]
@@ -134,6 +135,7 @@ def test_captures_hold_whole_frames_and_the_mediums_decisions(tmp_path):
         assert sum(frame[6:12] == addresses.mac(host) for frame in frames) - sent in (0, 1)  # one on the air
 
 
+@pytest.mark.extended
 def test_faults_strike_at_their_times_and_records_survive_a_crash(tmp_path):
     text = (
         CHAIN.replace("duration = 5", "duration = 6")
@@ -189,6 +191,7 @@ def test_faults_strike_at_their_times_and_records_survive_a_crash(tmp_path):
     assert cut == [("radio_down", 0, 1), ("radio_down", 1, 0), ("radio_up", 0, 1), ("radio_up", 1, 0)]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("victim", ["caller", "supervisor", "medium"])
 def test_a_kill_leaves_nothing(tmp_path, victim):
     out = tmp_path / "run"
@@ -219,6 +222,7 @@ def test_a_kill_leaves_nothing(tmp_path, victim):
     assert len(runs.of_kind(out, "node_started")) == 3
 
 
+@pytest.mark.extended
 def test_two_runs_side_by_side_and_ctrl_c(tmp_path):
     scenario = runs.scenario_file(tmp_path, CHAIN.replace("duration = 5", "duration = 300"))
     with running(scenario, tmp_path / "a") as first, running(scenario, tmp_path / "b") as second:
@@ -238,6 +242,7 @@ def test_two_runs_side_by_side_and_ctrl_c(tmp_path):
         assert gone(processes)
 
 
+@pytest.mark.extended
 def test_a_host_killed_from_outside_is_reported(tmp_path):
     out = tmp_path / "run"
     with running(runs.scenario_file(tmp_path, CHAIN), out, "--watch") as process:
@@ -254,6 +259,7 @@ def test_a_host_killed_from_outside_is_reported(tmp_path):
     assert not runs.manifest(out)["fidelity"]["valid"]
 
 
+@pytest.mark.extended
 @pytest.mark.needs("ip")
 def test_exec_pub_and_sub_reach_a_host(tmp_path):
     out, heard = tmp_path / "run", tmp_path / "heard"
@@ -332,6 +338,7 @@ with socket.socket(socket.AF_INET6, socket.SOCK_DGRAM) as end:
 """
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("neighbors", ["frames", "permanent"])
 def test_addresses_are_resolved_on_the_air_or_known_from_the_start(tmp_path, neighbors):
     """Both kinds of addresses, between two hosts in range: our node's unicasts by IPv4, a program's by IPv6."""
@@ -354,6 +361,7 @@ def test_addresses_are_resolved_on_the_air_or_known_from_the_start(tmp_path, nei
     assert any(frame[12:14] == b"\x08\x00" and not frame[0] & 1 for frame in frames)  # a unicast by IPv4
 
 
+@pytest.mark.extended
 def test_other_programs_beside_and_instead_of_the_node(tmp_path):
     say = "echo I am $ROAMCAST_HOST at $ROAMCAST_ADDRESS; test -S ${ROAMCAST_CONTROL:-none} || echo no node; "
     text = (
@@ -377,6 +385,7 @@ def test_other_programs_beside_and_instead_of_the_node(tmp_path):
     assert not (tmp_path / "none").exists()
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "places, told",
     [
@@ -395,6 +404,7 @@ def test_the_self_check_names_a_pair(tmp_path, monkeypatch, places, told):
     assert runs.manifest(tmp_path / "run")["outcome"] == "failed"
 
 
+@pytest.mark.extended
 def test_an_overloaded_run_says_so(tmp_path):
     """The medium is kept from running for a while, as by a machine that has too much to do."""
     out = tmp_path / "run"
@@ -412,6 +422,7 @@ def test_an_overloaded_run_says_so(tmp_path):
     assert not fidelity["valid"] and 0.3 < fidelity["medium"]["p99"] <= fidelity["medium"]["worst"]
 
 
+@pytest.mark.extended
 @pytest.mark.usefixtures("no_bytecode")
 def test_a_full_disk_ends_the_run_and_keeps_what_was_written(tmp_path):
     scenario = runs.scenario_file(tmp_path, CHAIN.replace("duration = 5", "duration = 60"))
@@ -432,6 +443,7 @@ def test_a_full_disk_ends_the_run_and_keeps_what_was_written(tmp_path):
     assert len(runs.of_kind(out, "node_started")) == 3
 
 
+@pytest.mark.extended
 @pytest.mark.needs("ip", "babeld")
 def test_an_unmodified_routing_daemon_over_the_moving_radio(tmp_path):
     """babeld from Debian on a row of hosts whose last one walks up to the first."""
@@ -484,6 +496,7 @@ def test_an_unmodified_routing_daemon_over_the_moving_radio(tmp_path):
     assert not runs.of_kind(out, "node_started") and runs.of_kind(out, "host_up")
 
 
+@pytest.mark.extended
 @pytest.mark.needs("iperf3")
 def test_the_radios_rate_bounds_what_a_program_gets(tmp_path):
     """TCP by iperf3 from Debian. The bound: a segment, the gap before it and the MAC's acknowledgement, no back-off."""
@@ -521,6 +534,7 @@ def test_the_radios_rate_bounds_what_a_program_gets(tmp_path):
     assert bound / 50 < flow["end"]["sum_received"]["bits_per_second"] < bound < radio.data_rate
 
 
+@pytest.mark.extended
 def test_bad_input_is_a_sentence(tmp_path, monkeypatch):
     scenario = runs.scenario_file(tmp_path, CHAIN)
     monkeypatch.setattr(kernel, "TUN", "/dev/net/no-tun")
