@@ -59,7 +59,7 @@ NOUNS = {
     "node.environment",
     "node.event",
     "node.filters",
-    "node.filters.candidates",
+    "node.filters.cover_index",
     "node.capacity",
     "node.util.workqueue",
     "node.filters.merging",

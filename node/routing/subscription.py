@@ -249,7 +249,6 @@ class SubscriptionForwarding(PropagatingStrategy):
         return links
 
     # ---- local clients
-
     def refresh(self, subscriptions: Iterable[tuple[str, Filter]]) -> None:
         for client, plain in subscriptions:
             self.add_entry(client, self._owners.subscription(client, plain) if self._owners else plain)
@@ -404,7 +403,7 @@ class SubscriptionForwarding(PropagatingStrategy):
         return self.overrides.is_deferred(key)
 
     def is_held(self, link: LinkId, key: FilterHash) -> bool:
-        """Whether a reconciler holds the filter back. Only EVERYTHING includes the filters of local clients."""
+        """Whether a reconciler holds the filter back. Only ALL_FILTERS includes the filters of local clients."""
         held = self.overrides.held.get(link, ())
         return key in held and (held is ALL_FILTERS or not self.table.is_local(key))
 

@@ -37,7 +37,7 @@ FOLDERS = {
     "reconcile": "node/reconcile/",
     "routing": "node/routing/",
     "leases": (
-        *(f"node/routing/{name}.py" for name in ("leased", "leases", "renewals", "summary")),
+        "node/stabilizing/",
         "node/schema/stabilization.py",
         "node/util/timers.py",
         "node/broker.py",
@@ -45,7 +45,6 @@ FOLDERS = {
     "advertisements": (
         "node/routing/advertisements.py",
         "node/routing/announcer.py",
-        "node/routing/advertisements.py",
         "node/local_clients.py",
         "node/filters/covering.py",
     ),
@@ -60,7 +59,7 @@ FOLDERS = {
     "exchange": "node/exchange/",
     "colored": (
         "node/overlay/colored/",
-        *(f"node/routing/{name}.py" for name in ("colored", "waiting")),
+        "node/stabilizing/colored.py",
     ),
     "trees": "node/overlay/maodv/",
     "roaming": "node/roaming/",
@@ -84,6 +83,8 @@ TESTS = {
         "tests/node/routing/test_duplicates.py",
         "tests/node/routing/test_new_links.py",
         "tests/node/routing/test_subscription.py",
+        "tests/node/routing/test_table.py",
+        "tests/node/routing/test_resync.py",
         "tests/node/routing/test_backfill.py",
         "tests/node/link/test_once.py",
         "tests/node/routing/test_strategies.py",
@@ -109,7 +110,7 @@ TESTS = {
         "tests/node/test_capacity.py",
         "tests/node/util/test_workqueue.py",
         "tests/node/routing/test_announcer.py",
-        "tests/node/filters/test_covering.py",
+        "tests/node/filters/test_cover_index.py",
         "tests/node/roaming/test_bad_input.py",
     ),
     "wrapper": ("tests/node/stabilizing/test_wrapper.py",),

@@ -16,7 +16,7 @@ _BY_FILE = {  # (what is wrong, the text, its replacement)
         ("3.7 and 3.9 as for variant 1", "general_bound(times).seconds", "2 * times.lease + times.crossing"),
         ("a chain is one hop shorter", "max(brokers - 1, 0)", "max(brokers - 2, 0)"),
     ],
-    "rhythm": [
+    "util/timers": [
         ("the clock is not modulo", "elapsed % 1", "elapsed"),
         ("a clock that is set runs twice", "self._timer.cancel()", "pass"),
     ],

@@ -16,7 +16,7 @@ FILES = {
     "reconcile": "node/reconcile/*.py",
     "routing": "node/routing/*.py",
     "advertisements": "node/**/advertis*.py",
-    "leases": "node/routing/lease*.py",
+    "leases": "node/stabilizing/lease*.py",
     "members": "node/routing/announcer.py",
     "wrapper": "node/stabilizing/wrapper.py",
     "forwardings": "node/filters/merging.py",

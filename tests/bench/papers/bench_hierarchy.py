@@ -25,8 +25,8 @@ SIZE, LIFETIME, REFRESH = 300_000, 600, 60
 SAMPLE = 0.01  # s of processor time
 PARTS = {  # the first match counts
     "matching and tables": ("node/filters/", "node/routing/table", "emulation/reproduction/overlay/events"),
-    "duplicate detection": ("node/routing/duplicates", "node/window"),
-    "leases": ("node/routing/lease", "node/routing/renewals", "node/routing/told"),
+    "duplicate detection": ("node/routing/duplicates", "node/util/containers"),
+    "leases": ("node/stabilizing/", "node/routing/announced"),
     "forwarding": ("node/",),
     "simulator": ("emulation/",),
 }

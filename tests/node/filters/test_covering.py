@@ -81,7 +81,8 @@ CASES = {
 }
 
 
-@pytest.mark.parametrize("case", CASES)
+@pytest.mark.extended_after(2)
+@pytest.mark.parametrize("case", list(reversed(CASES)))
 def test_covering_of_single_constraints_is_exact(case):
     domain, constraints = CASES[case]
     satisfied = {one: sum(1 << i for i, value in enumerate(domain) if one.test(value)) for one in constraints}
@@ -93,7 +94,8 @@ def test_covering_of_single_constraints_is_exact(case):
     assert wrong == []
 
 
-@pytest.mark.parametrize("case", CASES)
+@pytest.mark.extended_after(2)
+@pytest.mark.parametrize("case", list(reversed(CASES)))
 def test_contradiction_is_exact_for_two_constraints(case):
     domain, constraints = CASES[case]
     satisfied = {one: {value for value in map(key_of, domain) if one.test(value[1])} for one in constraints}
@@ -105,7 +107,8 @@ def test_contradiction_is_exact_for_two_constraints(case):
     assert wrong == []
 
 
-@pytest.mark.parametrize("case", CASES)
+@pytest.mark.extended_after(2)
+@pytest.mark.parametrize("case", list(reversed(CASES)))
 def test_overlap_of_single_constraints_is_exact(case):
     domain, constraints = CASES[case]
     satisfied = {Filter([one]): sum(1 << i for i, value in enumerate(domain) if one.test(value)) for one in constraints}

@@ -234,6 +234,7 @@ def test_a_block_keeps_bitmaps_only_for_few_hops():
     assert block._hops is None and index.match({"x": 2}) == {"a", 0, 1}
 
 
+@pytest.mark.extended
 def test_more_filters_than_a_block_holds():
     index = Index()
     for number in range(BLOCK_SIZE + 100):

@@ -258,4 +258,4 @@ def test_devices_are_refused():
     world.link(0, 1)
     world.run(6)
     reasons = {drop["reason"] for record in world.of_kind("traffic", 0) for drop in record["dropped"]}
-    assert "attach_advertisements" in reasons and not world.brokers[0].sessions.of
+    assert "attach_advertisements" in reasons and not world.brokers[0].sessions.by_device

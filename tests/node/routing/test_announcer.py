@@ -117,14 +117,16 @@ def restrict(monkeypatch, budget=None, **entries):
 @pytest.mark.parametrize("limit", [4, 4096])
 @pytest.mark.parametrize("ads", [False, True])
 @pytest.mark.parametrize("forwarding", ["identity", "covering", "merging"])
-def test_deferred_work_loses_no_event_and_ends_at_the_oracle(forwarding, ads, limit, monkeypatch):
-    for seed in range(12):
+@pytest.mark.parametrize("seeds", [(0, 9), pytest.param(range(12), marks=pytest.mark.extended)], ids=["few", "all"])
+def test_deferred_work_loses_no_event_and_ends_at_the_oracle(forwarding, ads, limit, seeds, monkeypatch):
+    for seed in seeds:
         restrict(monkeypatch, (15, 60, 300, None)[seed % 4], LINK_FILTERS=limit)
         monkeypatch.setattr(capacity, "PENDING_CHANGES", (2, 256, 256)[seed % 3])
         history(seed, forwarding, ads, limit, snapshots=seed >= 8)
 
 
 @pytest.mark.parametrize("reconcile", ["timed", "informed", "path"])
+@pytest.mark.extended_after(1)
 def test_reconcilers_end_at_the_oracle_with_a_small_budget(reconcile, monkeypatch):
     restrict(monkeypatch, 20)
     for seed in range(30):

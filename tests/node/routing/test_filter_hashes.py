@@ -68,6 +68,7 @@ def test_forged_filters_cannot_hide_a_forged_withdrawal_from_the_digest():
 
 
 @pytest.mark.parametrize("count", [2048, MAX_FILTERS_PER_LINK - 1])
+@pytest.mark.extended
 def test_the_hashes_of_a_full_link_cross_the_new_link_of_an_exchange(count, monkeypatch):
     """They do not fit one message."""
     world = ExchangeWorld(3, [(0, 1), (1, 2)], paces=(0.001,))

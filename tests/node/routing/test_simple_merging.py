@@ -82,6 +82,7 @@ def test_tables_equal_those_from_scratch(protocol, forwarding, count, monkeypatc
 
 @BOTH
 @PROTOCOLS
+@pytest.mark.extended_after(2)
 def test_no_event_is_lost_during_a_repair(protocol, forwarding):
     for seed in range(4):
         exchange(RECONCILERS[protocol], seed, forwarding, publish=True)

@@ -178,7 +178,7 @@ def test_subscribers_stay_reachable_at_every_step(protocol, forwarding, count):
 
 @pytest.mark.parametrize("forwarding", ["identity", "covering"])
 @pytest.mark.parametrize("protocol", RECONCILERS)
-@history_counts(3, 25, 500)
+@history_counts(1, 25, 500)
 def test_events_published_during_a_repair_arrive(protocol, forwarding, count):
     for seed in range(count):
         exchange(RECONCILERS[protocol], seed, forwarding, FLUSHES[seed % 3], publish=True)

@@ -374,6 +374,7 @@ class Ring(RadioWorld):
 
 
 @pytest.mark.parametrize("forwarding", ["identity", "merging"])
+@pytest.mark.extended_after(1)
 def test_exchanges_over_a_lossy_radio_lose_nothing(forwarding):
     world, outcomes = Ring(loss=0.05, order="fifo", forwarding=forwarding), []
     for broker in world.brokers.values():

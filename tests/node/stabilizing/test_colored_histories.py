@@ -73,18 +73,12 @@ def exchange(seed, order):
 
 
 @pytest.mark.parametrize("order", KEPT)
-def test_exchanges_lose_nothing_double_nothing_and_keep_the_order(order):
-    results = [exchange(seed, order) for seed in range(14)]
-    assert sum(one["exchanges"] for one in results) > 20
-    if order == "none":  # so the histories can show a violation
+@history_counts(3, 14, 334)
+def test_exchanges_keep_exactly_once_delivery_and_order(order, count):
+    results = [exchange(seed, order) for seed in range(count)]
+    assert sum(one["exchanges"] for one in results) >= 1.5 * count
+    if order == "none" and count > 3:  # so the histories can show a violation
         assert sum(one["fifo"] for one in results)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("order", KEPT)
-def test_exchanges_in_a_long_sweep(order):
-    results = [exchange(seed, order) for seed in range(1000, 1334)]
-    print({key: sum(one[key] for one in results) for key in ("exchanges", "deliveries", "fifo", "causal")})
 
 
 def test_the_state_stays_legal_throughout_exchanges():

@@ -33,6 +33,7 @@ def publish_everywhere(world):
 
 
 @pytest.mark.parametrize(("forwarding", "variant"), ALGORITHMS)
+@pytest.mark.extended_after(3)
 def test_brokers_heal_after_damage_and_a_new_link(forwarding, variant):
     world, got = row(forwarding=forwarding, variant=variant, loss=0.02)
     world.link(0, 3)
