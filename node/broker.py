@@ -22,7 +22,15 @@ from roamcast.node.exchange.interceptor import Interceptor
 from roamcast.node.exchange.make_before_break import MakeBeforeBreak
 from roamcast.node.faults import Injection, Injector
 from roamcast.node.filters import Filter
-from roamcast.node.interfaces import Digest, HopHandlers, LinkHandlers, RoutedHandlers, SessionRouter, TreeStatus
+from roamcast.node.interfaces import (
+    Digest,
+    HopHandlers,
+    LinkHandlers,
+    Recovery,
+    RoutedHandlers,
+    SessionRouter,
+    TreeStatus,
+)
 from roamcast.node.link.channels import ChannelManager
 from roamcast.node.link.endpoint import Decode, Endpoint
 from roamcast.node.link.neighbors import Neighbors
@@ -37,7 +45,6 @@ from roamcast.node.overlay import Tree
 from roamcast.node.overlay.maodv.tree import Maodv
 from roamcast.node.reconcile import Reconciler, Routing
 from roamcast.node.reconcile.strawman import Strawman
-from roamcast.node.recovery import Recovery
 from roamcast.node.roaming.sessions import Sessions
 from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.routing.duplicates import SeenEvents
@@ -78,7 +85,7 @@ class Broker:
         signing: SigningKeys | None = None,
         work_budget: int | None = None,
     ) -> None:
-        for conflict in config.mismatches():
+        for conflict in config.conflicts():
             raise ValueError("{}: found {}; {}".format(*conflict))
         self.config = config
         self.env = env
@@ -105,7 +112,7 @@ class Broker:
         self.exchange = self._create_exchange(interceptor)
         self.reconciler = self._create_reconciler()
         self.optimizer = self._create_optimizer()
-        self.fading = self._create_make_before_break()
+        self.make_before_break = self._create_make_before_break()
 
         # Clients
         router: SessionRouter = self.routing if self.optimizer is None else Tap(self.routing, self.optimizer)
@@ -165,7 +172,7 @@ class Broker:
         """Merge the components' handler tables. Each component defines only the tables that it needs."""
         components: list[object] = [self.neighbors, self.links, self.relay, self.source_router, self.settings_check]
         components += [self.routing, self.tree, self.reconciler, self.sessions]
-        components += [self.recovery, self.optimizer, self.fading]
+        components += [self.recovery, self.optimizer, self.make_before_break]
 
         def merged(table: str) -> dict[type[wire.Message], Any]:
             return dict(entry for component in components for entry in getattr(component, table, {}).items())
@@ -202,7 +209,7 @@ class Broker:
     # ---- inputs from the world -------------------------------------------------------------------------------------
     def start(self) -> None:
         """Start all components. Call this once."""
-        optional = self.recovery, self.optimizer, self.fading
+        optional = self.recovery, self.optimizer, self.make_before_break
         for component in (self.endpoint, self.routing, self.neighbors, self.tree, self.endpoint.traffic, *optional):
             if component is not None:
                 component.start()
@@ -321,7 +328,7 @@ class Broker:
         if self.config.digest:
             self.routing.digests_received(peer.node, hello.digests)
 
-    def linked(self) -> list[NodeId]:
+    def tree_neighbors(self) -> list[NodeId]:
         return [link.other_end(self.local.node) for link in self.routing.links]
 
     def tree_status(self) -> TreeStatus:
@@ -416,7 +423,7 @@ class Broker:
             return session.deliver(untagged(event), published_at)
         if client not in self.clients:  # a corrupt table entry can outlive its client
             return False
-        if published_at is not None and not self.clients.wanted_at(client, event.attributes, published_at):
+        if published_at is not None and not self.clients.was_subscribed(client, event.attributes, published_at):
             return False
         self.clients.deliver(client, untagged(event), recovered=published_at is not None)
         return True

@@ -23,7 +23,7 @@ class NodeConfig(Keys):
                 return iter([(name, kind.__name__, key.python.__name__)])
         return config.value_errors(asdict(self))
 
-    def mismatches(self) -> Iterator[Finding]:
+    def conflicts(self) -> Iterator[Finding]:
         """Yield (key, found, expected) for each conflict between choices, and for a lease that is too short."""
         values = asdict(self)
         yield from config.conflicts(values)

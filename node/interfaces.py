@@ -224,6 +224,36 @@ class Delivery(Protocol):
         """
 
 
+class Recovery(Protocol):
+    """An algorithm of recovery/. The routing shows it each event and each change of the table."""
+
+    link_handlers: LinkHandlers
+    routed_handlers: RoutedHandlers
+
+    def start(self) -> None:
+        """Start the gossip rounds."""
+
+    def process_event(
+        self, event: AnyEvent, in_link: LinkId | None, clients: list[str], published_at: float | None = None
+    ) -> tuple[AnyEvent, list[str]]:
+        """Cache a new event, and return the event to forward and those of its `clients` that still need it.
+
+        `in_link` is None for a local publication. `published_at` (s) is given only for late events.
+        """
+
+    def link_subscribed(self, link: LinkId, key: bytes) -> None:
+        """Note a new table entry for a tree link."""
+
+    def link_unsubscribed(self, pattern: Filter) -> None:
+        """Note that a tree link's entry was removed. Other entries for the pattern may remain."""
+
+    def client_subscribed(self, key: bytes) -> None:
+        """Note a new table entry for a local client."""
+
+    def client_unsubscribed(self, key: bytes) -> None:
+        """Note that the pattern has lost its last local subscriber."""
+
+
 class RecoveryDelivery(Protocol):
     """Local clients and sessions, as recovery sees them."""
 
@@ -248,7 +278,7 @@ class NeighborListener(Protocol):
     def hello_received(self, peer: Peer, hello: wire.Hello) -> None:
         """A beacon arrived from a two-way neighbor."""
 
-    def linked(self) -> list[NodeId]:
+    def tree_neighbors(self) -> list[NodeId]:
         """Return the tree neighbors, oldest link first."""
 
     def tree_status(self) -> TreeStatus: ...

@@ -205,7 +205,7 @@ class LocalClients:
         self._routing.publish(event if self._signer is None else self._signer.sign(event))
         return event_id
 
-    def wanted_at(self, client: str, attributes: Attributes, published_at: float) -> bool:
+    def was_subscribed(self, client: str, attributes: Attributes, published_at: float) -> bool:
         """Return whether a matching subscription of the client existed at `published_at` (s)."""
         return any(cast(float, since) <= published_at for since in self._time_index[client].match(attributes))
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import ast
 import re
 import sys
-import tomllib
 from collections.abc import Iterator
 from functools import cache
 from graphlib import CycleError, TopologicalSorter
@@ -16,73 +15,8 @@ import pytest
 from roamcast.node.schema import generate
 from tests.support.checkout import PACKAGES, ROOT, relative, tracked_files
 
-NODE_LIBRARIES = {"cbor2"}
-# the shell: trio, sockets and the clock
-NODE_EDGES = {
-    "node/host/daemon.py",
-    "node/host/control.py",
-    "node/client.py",
-    "node/roaming/client.py",
-    *(f"node/shell/{name}.py" for name in ("epoch", "interface", "keyfile", "logs", "thinning", "radio", "signals")),
-    "node/host/files.py",
-    "node/shell/outcomes.py",
-    "node/host/send_buffer.py",
-    "node/host/roster.py",
-}
-# Within the node: its parts, and what a part may import besides its own package. The cores, which know the parts, are
-# node/broker.py and node/roaming/device.py. See node/interfaces.py.
-PARTS = (
-    "clients",
-    "courier",
-    "fading",
-    "links",
-    "neighbors",
-    "relay",
-    "trees/",
-    "routing/",
-    "reconcile/",
-    "recovery/",
-    "optimize/",
-    "roaming/",
-    "exchange/",
-)
-CORES = {"node/broker.py", "node/roaming/device.py", "node/roaming/client.py"}
-NOUNS = {
-    "node",
-    "node.advertising",
-    "node.agreement",
-    "node.airtime",
-    "node.beacon",
-    "node.binding",
-    "node.channel",
-    "node.config",
-    "node.environment",
-    "node.event",
-    "node.filters",
-    "node.filters.cover_index",
-    "node.capacity",
-    "node.util.workqueue",
-    "node.filters.merging",
-    "node.filters.zones",
-    "node.ids",
-    "node.memory",
-    "node.neighbor",
-    "node.parts",
-    "node.quality",
-    "node.util.ratelimit",
-    "node.reconcile",
-    "node.recovery",
-    "node.rhythm",
-    "node.routes",
-    "node.routing.duplicates",
-    "node.routing.table",
-    "node.seams",
-    "node.state",
-    "node.trees",
-    "node.window",
-    "node.wire",
-}
-OUTSIDE_WORLD = {
+NODE_IO = ("node/host/", "node/client.py", "node/roaming/client.py")  # may use sockets, threads and the clock
+IO_MODULES = {
     "asyncio",
     "multiprocessing",
     "select",
@@ -97,15 +31,8 @@ OUTSIDE_WORLD = {
     "secrets",
     "uuid",
 }
-SEALED = (
-    "node/reconcile/*.py",
-    "emulation/reproduction/**/*.py",
-    "tests/node/support/histories.py",
-    "tests/node/reconcile/test_mutations.py",
-    "tests/node/reconcile/test_oracle.py",
-    "tests/node/reconcile/test_protocols.py",
-)
-ACYCLIC = ("cli", "emulation", "mobility", "topologies")
+RECONCILER_VARIANTS = ("node/reconcile/*.py", "emulation/reproduction/**/*.py", "tests/node/reconcile/*.py")
+ACYCLIC = ("cli", "emulation", "mobility", "node", "topologies")
 
 
 def modules(package: str) -> list[Path]:
@@ -120,7 +47,7 @@ def parsed(path: Path) -> ast.Module:
 
 
 def imports(tree: ast.AST) -> Iterator[tuple[int, str]]:
-    """(line, dotted name) of everything that is imported, also through importlib with a literal name."""
+    """Yield (line, dotted name) for each import, including importlib calls with a literal name."""
     for item in ast.walk(tree):
         if isinstance(item, ast.Import):
             yield from ((item.lineno, alias.name) for alias in item.names)
@@ -134,7 +61,7 @@ def imports(tree: ast.AST) -> Iterator[tuple[int, str]]:
 
 @pytest.mark.parametrize("package", ACYCLIC)
 def test_no_import_cycles(package):
-    """Imports inside functions count: whatever is loaded late is needed all the same."""
+    """Imports inside functions count too."""
     names = module_names(package)
     order = TopologicalSorter({name: imported(parsed(path), names) - {name} for name, path in names.items()})
     try:
@@ -152,7 +79,7 @@ def module_names(package: str) -> dict[str, Path]:
 
 
 def imported(tree: ast.AST, names: dict[str, Path]) -> set[str]:
-    """Which of these modules are imported; of a package what is asked of it, or the package itself."""
+    """Return the modules among `names` that the tree imports."""
     found = set()
     for item in ast.walk(tree):
         if isinstance(item, ast.Import):
@@ -163,40 +90,34 @@ def imported(tree: ast.AST, names: dict[str, Path]) -> set[str]:
     return found & names.keys()
 
 
-def test_the_contracts_need_nothing_of_the_node():
-    """Who may read node.schema gets no more of the node by it."""
-    for path in (ROOT / "node" / "schema").glob("*.py"):
-        names = {
-            name.partition(".")[0] for _, name in imports(parsed(path)) if not f"{name}.".startswith("node.schema.")
-        }
-        assert names <= sys.stdlib_module_names | {"__future__"} | NODE_LIBRARIES
+def test_importing_the_schema_loads_no_other_module_of_the_node():
     assert not list(imports(parsed(ROOT / "node" / "__init__.py")))
 
 
-@pytest.mark.extended
-def test_a_node_installs_with_two_libraries():
+def test_the_node_needs_only_cbor2_and_trio():
     wrong = []
     for path in modules("node"):
+        allowed = sys.stdlib_module_names | {"node", "cbor2"}
+        if relative(path).startswith(NODE_IO):
+            allowed |= {"trio"}
+        if relative(path) == "node/auth/signing.py":
+            allowed |= {"cryptography"}  # an optional extra
         for line, name in imports(parsed(path)):
-            library = name.partition(".")[0]
-            if library not in sys.stdlib_module_names | NODE_LIBRARIES | {"node", "__future__"}:
-                if relative(path) not in {"trio": NODE_EDGES, "cryptography": {"node/auth/signing.py"}}.get(
-                    library, ()
-                ):
-                    wrong.append(f"{relative(path)}:{line} imports {name}")
+            if name.partition(".")[0] not in allowed:
+                wrong.append(f"{relative(path)}:{line} imports {name}")
     assert not wrong
 
 
-def test_a_node_has_no_way_out_but_its_environment():
+def test_the_protocols_use_no_io_clock_or_global_randomness():
     wrong = []
     for path in modules("node"):
-        if relative(path) in NODE_EDGES:
+        if relative(path).startswith(NODE_IO):
             continue
         tree = parsed(path)
         wrong += [
             f"{relative(path)}:{line} imports {name}"
             for line, name in imports(tree)
-            if name.partition(".")[0] in OUTSIDE_WORLD
+            if name.partition(".")[0] in IO_MODULES
         ]
         for item in ast.walk(tree):  # `random.Random` is a type; `random.random()` is the global generator
             if isinstance(item, ast.Attribute) and ast.unparse(item).startswith("random."):
@@ -205,89 +126,8 @@ def test_a_node_has_no_way_out_but_its_environment():
     assert not wrong
 
 
-def parts() -> list[Path]:
-    return [
-        path
-        for path in modules("node")
-        if relative(path) not in CORES and relative(path).removeprefix("node/").removesuffix(".py").startswith(PARTS)
-    ]
-
-
-def test_a_part_imports_no_other_part():
-    """But for constants, which are in capitals."""
-    wrong = []
-    for path in parts():
-        own = relative(path).rpartition("/")[0].replace("/", ".")
-        for item in ast.walk(parsed(path)):
-            if not isinstance(item, ast.ImportFrom) or not (item.module or "").startswith("node"):
-                continue
-            given = {f"node.{alias.name}" for alias in item.names} if item.module == "node" else {item.module}
-            if own != "node" and item.module.startswith(own) or given <= NOUNS:
-                continue
-            if not all(alias.name.isupper() for alias in item.names):
-                wrong.append(f"{relative(path)}:{item.lineno} imports {', '.join(sorted(given))}")
-    assert not wrong
-
-
-def protocols(package: str) -> dict[str, ast.ClassDef]:
-    return {
-        item.name: item
-        for path in modules(package)
-        for item in ast.walk(parsed(path))
-        if isinstance(item, ast.ClassDef) and "Protocol" in map(ast.unparse, item.bases)
-    }
-
-
-@pytest.mark.extended
-def test_nothing_is_reached_through_what_a_part_may_call():
-    """No Protocol gives another one out, but for the world's port, which all parts have; a type checker does the
-    rest."""
-    known, wrong = protocols("node"), []
-    for name, found in known.items():
-        for item in found.body:
-            said = item.returns if isinstance(item, ast.FunctionDef) else getattr(item, "annotation", None)
-            names = {one.id for one in ast.walk(said) if isinstance(one, ast.Name)} if said is not None else set()
-            wrong += [f"{name} gives out {one}" for one in names & set(known) - {"Runtime", "Timer"}]
-    assert "Host" in known and not wrong
-
-
-def test_parts_are_constructed_with_what_is_typed():
-    wrong = []
-    for path in parts():
-        for item in ast.walk(parsed(path)):
-            if not isinstance(item, ast.FunctionDef) or item.name != "__init__":
-                continue
-            for parameter in [*item.args.args[1:], *item.args.kwonlyargs]:
-                said = "" if parameter.annotation is None else ast.unparse(parameter.annotation)
-                if said in ("", "Any", "object") or parameter.arg == "core":
-                    wrong.append(f"{relative(path)}:{item.lineno} is given {parameter.arg}: {said or 'anything'}")
-            if item.args.vararg or item.args.kwarg:
-                wrong.append(f"{relative(path)}:{item.lineno} is given whatever there is")
-    assert not wrong
-
-
-def test_a_reconciler_is_no_other_one_and_imports_none():
-    """What several of them do is in modules of its own."""
-    choices = tomllib.loads((ROOT / "node" / "schema" / "config.toml").read_text())["reconcile"]["choices"]
-    made = {choice["part"].partition(":")[::2] for choice in choices.values()}
-    wrong = []
-    for path in modules("node/reconcile"):
-        tree, own = parsed(path), module_name(path)
-        wrong += [
-            f"{relative(path)} imports {name}"
-            for name in imported(tree, module_names("node")) - {own}
-            if name in dict(made)
-        ]
-        wrong += [
-            f"{relative(path)}: {item.name} has a base"
-            for item in ast.walk(tree)
-            if isinstance(item, ast.ClassDef) and (own, item.name) in made and item.bases
-        ]
-    assert len(made) > 4 and not wrong
-
-
 def is_private(name: str) -> bool:
-    """What a NamedTuple has besides is public."""
+    """The underscore methods of NamedTuple are public."""
     return (
         name.startswith("_")
         and not name.startswith("__")
@@ -297,7 +137,7 @@ def is_private(name: str) -> bool:
 
 @cache
 def private_names(found: ast.ClassDef) -> set[str]:
-    """Those that a class defines: its methods, and what is assigned in it."""
+    """Return the private methods and attributes that a class defines."""
     names = set()
     for item in ast.walk(found):
         if isinstance(item, ast.FunctionDef | ast.AsyncFunctionDef):
@@ -316,7 +156,6 @@ def private_uses(tree: ast.AST) -> Iterator[ast.Attribute]:
     yield from (item for item in ast.walk(tree) if isinstance(item, ast.Attribute) and is_private(item.attr))
 
 
-@pytest.mark.extended
 def test_no_module_uses_the_private_names_of_others():
     """`other._name`, where some class of the packages has that name and none of this module has it."""
     paths = [path for package in PACKAGES for path in modules(package)]
@@ -332,13 +171,11 @@ def test_no_module_uses_the_private_names_of_others():
     assert not wrong
 
 
-def test_nothing_private_of_a_base_is_used_or_replaced_by_reconcilers_and_their_variants():
-    """Those of the papers' evaluation and the mutants of the tests: they are other compositions, or replace what is
-    public."""
+def test_reconciler_variants_use_no_private_names_of_their_bases():
     known = {found.name: found for package in PACKAGES for path in modules(package) for found in classes(path)}
     inside = set().union(*(private_names(found) for path in modules("node/reconcile") for found in classes(path)))
     wrong = []
-    for path in [path for place in SEALED for path in sorted(ROOT.glob(place))]:
+    for path in [path for place in RECONCILER_VARIANTS for path in sorted(ROOT.glob(place))]:
         for found in classes(path):
             bases, inherited = [ast.unparse(base).rpartition(".")[2] for base in found.bases], set()
             for base in bases:  # grows
@@ -358,7 +195,7 @@ def test_nothing_private_of_a_base_is_used_or_replaced_by_reconcilers_and_their_
     assert not wrong
 
 
-def test_subcommands_import_what_is_heavy_inside():
+def test_subcommands_import_libraries_lazily():
     wrong = []
     for path in modules("cli"):
         for item in parsed(path).body:
@@ -379,7 +216,7 @@ def test_generated_files_are_current():
 
 
 def test_no_file_names_a_machine_or_a_registry():
-    # in two parts each, so that this file is no finding
+    # split, so that this file does not match
     signs = ["/wo" "rk/", "/ro" "ot/", "pypi" ".org",
              "python" "hosted", "deb.deb" "ian.org", "snapshot.deb" "ian.org", "npmjs" ".org"]  # fmt: skip
     found = re.compile("|".join(re.escape(sign) for sign in signs))

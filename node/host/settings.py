@@ -217,6 +217,6 @@ def _config(path: Path, table: Mapping[str, Any], section: str = "node") -> Node
     config = NodeConfig(**values)
     for name, found, advice in config.errors():
         raise SettingsError(f"{path}: {section}.{name}: found {found}; it takes {advice}")
-    for name, found, advice in config.mismatches():
+    for name, found, advice in config.conflicts():
         raise SettingsError(f"{path}: {section}.{name}: found {found}; {advice}")
     return config

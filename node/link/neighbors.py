@@ -279,7 +279,7 @@ class Neighbors:
         """Return the time by which a beacon must arrive. A tree link also shows that the peer is a broker."""
         deadline = entry.beacon_at + max(MAX_KEEPALIVE_INTERVALS * self._config.hello_interval, entry.timeout)
         expired = self._env.now() + 1e-9 >= deadline
-        return math.inf if expired and entry.peer.node in self._listener.linked() else deadline
+        return math.inf if expired and entry.peer.node in self._listener.tree_neighbors() else deadline
 
     def _on_silence_timer(self, entry: Neighbor) -> None:
         silence = self._env.now() - entry.heard_at + 1e-9

@@ -23,6 +23,7 @@ from typing import Generic, NamedTuple, Protocol, TypeVar
 
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import Channels, LinkHandlers, LocalNode, RoutedHandlers, SourceRouting
+from roamcast.node.routing.overrides import AllFilters
 from roamcast.node.routing.table import FilterHash, SubscriptionTable
 from roamcast.node.types import LinkId, NodeId
 
@@ -38,17 +39,6 @@ class Replacement(NamedTuple):
 
     lost: LinkId
     path: Path | None
-
-
-class AllFilters:
-    """A set that contains every filter, including future ones."""
-
-    def __contains__(self, key: FilterHash) -> bool:
-        return True
-
-
-ALL_FILTERS = AllFilters()
-REMOTE_FILTERS = AllFilters()  # the routing exempts the filters of local clients from every set but ALL_FILTERS
 
 
 class LinkRouting(Protocol):

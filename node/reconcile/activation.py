@@ -17,8 +17,9 @@ from typing import NamedTuple
 from roamcast.node import reconcile, wire
 from roamcast.node.environment import Timer
 from roamcast.node.interfaces import RoutedHandlers
-from roamcast.node.reconcile import ALL_FILTERS, MAX_RECONFIGURATIONS, AllFilters, Context, Path, Replacement, Routing
+from roamcast.node.reconcile import MAX_RECONFIGURATIONS, Context, Path, Replacement, Routing
 from roamcast.node.reconcile.flush import Flush
+from roamcast.node.routing.overrides import ALL_FILTERS, AllFilters
 from roamcast.node.routing.table import MAX_FILTERS_PER_LINK, FilterHash
 from roamcast.node.types import LinkId
 from roamcast.node.util.containers import BoundedDict

@@ -250,8 +250,8 @@ class Device:
     def link_heard(self, link: LinkId) -> None:
         """Ignore early data, which the broker retransmits."""
 
-    def wanted_at(self, client: str, attributes: Attributes, published_at: float) -> bool:
-        return self.clients.wanted_at(client, attributes, published_at)
+    def was_subscribed(self, client: str, attributes: Attributes, published_at: float) -> bool:
+        return self.clients.was_subscribed(client, attributes, published_at)
 
     def deliver(self, client: str, event: wire.Event, recovered: bool = False) -> None:
         self.clients.deliver(client, event, recovered)

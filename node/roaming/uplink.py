@@ -25,7 +25,7 @@ RETRY_BEACONS = 10  # beacon intervals between requests for denied filters
 
 
 class Delivery(Protocol):
-    def wanted_at(self, client: str, attributes: Attributes, published_at: float) -> bool: ...
+    def was_subscribed(self, client: str, attributes: Attributes, published_at: float) -> bool: ...
     def deliver(self, client: str, event: wire.Event, recovered: bool = False) -> None: ...
     def denied(self, keys: Iterable[bytes]) -> None: ...
 
@@ -157,7 +157,7 @@ class Uplink:
         if not self._seen.add_if_new(*event[:4], published_at):
             return False
         for client in self._table.match(event.attributes)[1]:
-            if published_at is None or self._delivery.wanted_at(client, event.attributes, published_at):
+            if published_at is None or self._delivery.was_subscribed(client, event.attributes, published_at):
                 self._delivery.deliver(client, event, late)
         return True
 

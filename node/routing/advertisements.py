@@ -15,9 +15,9 @@ from dataclasses import replace
 from roamcast.node import wire
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import PUBLISHERS, Digest
-from roamcast.node.reconcile import AllFilters
 from roamcast.node.routing.channel_adapter import ChannelAdapter
 from roamcast.node.routing.damage import Damage, Entries
+from roamcast.node.routing.overrides import AllFilters
 from roamcast.node.routing.resync import MAX_DIGESTS
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from roamcast.node.filters import Filter
-from roamcast.node.reconcile import AllFilters
 from roamcast.node.routing.announced import WILDCARD
+from roamcast.node.routing.overrides import AllFilters
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import FilterHash

@@ -13,9 +13,19 @@ from collections.abc import Iterable, Mapping
 
 from roamcast.node.capacity import FilterQuota
 from roamcast.node.filters import Filter
-from roamcast.node.reconcile import AllFilters
 from roamcast.node.routing.table import FilterHash
 from roamcast.node.types import LinkId
+
+
+class AllFilters:
+    """A set that contains every filter, including future ones."""
+
+    def __contains__(self, key: FilterHash) -> bool:
+        return True
+
+
+ALL_FILTERS = AllFilters()
+REMOTE_FILTERS = AllFilters()  # the routing exempts the filters of local clients from every set but ALL_FILTERS
 
 
 class Overrides:

@@ -19,14 +19,14 @@ from roamcast.node.interfaces import (
     HopHandlers,
     LinkHandlers,
     Neighborhood,
+    Recovery,
     TreeView,
 )
-from roamcast.node.reconcile import AllFilters
-from roamcast.node.recovery import Recovery
 from roamcast.node.routing.announced import AnnouncedFilters
 from roamcast.node.routing.backfill import RecentEvents
 from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.duplicates import SeenEvents
+from roamcast.node.routing.overrides import AllFilters
 from roamcast.node.routing.table import FilterHash, Hop, SubscriptionTable
 from roamcast.node.types import LinkId, NodeId
 from roamcast.node.wire.events import AnyEvent, age_of, id_of, record_fields

@@ -19,12 +19,11 @@ from roamcast.node.environment import Timer
 from roamcast.node.filters import Filter
 from roamcast.node.filters.cover_index import CoverIndex
 from roamcast.node.interfaces import Digest
-from roamcast.node.reconcile import ALL_FILTERS, AllFilters
 from roamcast.node.routing import barrier
 from roamcast.node.routing.announced import WILDCARD, AnnouncedFilters, send_changes
 from roamcast.node.routing.announcer import Announcer
 from roamcast.node.routing.merged import MergedFilters
-from roamcast.node.routing.overrides import Overrides
+from roamcast.node.routing.overrides import ALL_FILTERS, AllFilters, Overrides
 from roamcast.node.routing.propagation import PropagatingStrategy
 from roamcast.node.routing.resync import Resync
 from roamcast.node.routing.simple import OwnerAdapter, with_owners

@@ -12,11 +12,11 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from roamcast.node import wire
 from roamcast.node.filters import Filter
-from roamcast.node.reconcile import AllFilters
 from roamcast.node.routing.advertisements import AdvertisedForwarding
 from roamcast.node.routing.channel_adapter import ChannelAdapter
 from roamcast.node.routing.damage import Damage, Entries
 from roamcast.node.routing.hierarchical import HierarchicalForwarding
+from roamcast.node.routing.overrides import AllFilters
 from roamcast.node.routing.propagation import PropagatingStrategy
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding

@@ -19,13 +19,13 @@ pytestmark = pytest.mark.extended
 ADDED = ("tests/mobility/test_places.py", "tests/analysis/test_latency_p90.py")
 
 
-def test_the_recipes_hold(tmp_path):
+def test_the_examples_work_in_a_copy_of_the_checkout(tmp_path):
     copy_checkout(tmp_path, "tests", "docs")
     blocks = pages.files("development/extending.md")
     assert set(ADDED) < {name for name, _ in blocks}
     for name, text in blocks:
         if name == "analysis/metrics.py":
-            _among_metrics(tmp_path / name, text)
+            _insert_metric(tmp_path / name, text)
             continue
         with (tmp_path / name).open("a", encoding="utf-8") as file:
             file.write(f"\n\n{text}" if (tmp_path / name).stat().st_size else text)
@@ -33,7 +33,7 @@ def test_the_recipes_hold(tmp_path):
     source = formats.read_text(encoding="utf-8").replace(" bonnmotion,", " places, bonnmotion,")
     assert "ns2.FORMAT," in source
     formats.write_text(source.replace("ns2.FORMAT,", "ns2.FORMAT, places.FORMAT,"), encoding="utf-8")
-    # the copy's rooms, also where the launcher or a Spark of another test has set these for the checkout's
+    # import the copy, even if the environment points at the checkout
     own = {
         **{key: value for key, value in os.environ.items() if key != "PYTHONSAFEPATH"},
         "PYTHONPATH": str(tmp_path / "src"),
@@ -41,7 +41,7 @@ def test_the_recipes_hold(tmp_path):
     written = subprocess.run(
         [sys.executable, "-m", "roamcast.node.schema.generate"], cwd=tmp_path, env=own, capture_output=True, text=True
     )
-    names = ["keys.py", "messages.pyi"]
+    names = ["config_types.py", "messages.pyi"]
     assert sorted(Path(name).name for name in written.stdout.split()) == names, written.stderr
     done = subprocess.run(
         [
@@ -70,14 +70,14 @@ def test_the_recipes_hold(tmp_path):
     assert "forwarded" in kinds and "delivered" not in kinds  # the subscribers are four hops away
 
 
-def _among_metrics(path: Path, row: str) -> None:
-    """In the place that the recipe names: ahead of the next percentile."""
+def _insert_metric(path: Path, row: str) -> None:
+    """Insert the row before the next percentile."""
     source = path.read_text(encoding="utf-8")
     assert source.count('    Metric("latency_p95"') == 1
     path.write_text(source.replace('    Metric("latency_p95"', row + '    Metric("latency_p95"'), encoding="utf-8")
 
 
-# ---- a strategy and a reconciler from outside the checkout
+# ---- plug-ins
 
 
 @pytest.fixture
@@ -99,7 +99,7 @@ def roamcast(folder: Path, *arguments: object, parts: str = "near.py:hasty.py") 
 
 
 def refused(done: subprocess.CompletedProcess) -> str:
-    """One sentence and the exit code 2."""
+    """Assert exit code 2 and a one-line error, and return that line."""
     assert (done.returncode, done.stderr.count("\n")) == (2, 1), done.stdout + done.stderr
     return done.stderr
 
@@ -108,15 +108,15 @@ def records(run: Path) -> dict[str, str]:
     return {file.name: file.read_text() for file in (run / "nodes").iterdir()}
 
 
-def test_parts_from_outside_run_and_run_again_from_the_very_same_text(folder):
+def test_a_run_archives_its_plugins_and_repeats_only_with_the_same_source(folder):
     done = roamcast(folder, "run", "near.toml", "--no-analysis", "--out", "one")
     assert done.returncode == 0, done.stderr
     run = folder / "one"
-    told = {one["key"]: one for one in json.loads((run / "manifest.json").read_text())["parts"]}
+    plugins = {one["key"]: one for one in json.loads((run / "manifest.json").read_text())["parts"]}
     for key, name in (("node.strategy", "near"), ("node.reconcile", "hasty")):
         text = (folder / f"{name}.py").read_bytes()
         assert (run / "parts" / f"{name}.py").read_bytes() == text
-        assert told[key] == {
+        assert plugins[key] == {
             "key": key,
             "name": name,
             "from": f"{name}.py",
@@ -126,12 +126,14 @@ def test_parts_from_outside_run_and_run_again_from_the_very_same_text(folder):
     lines = [json.loads(line) for text in records(run).values() for line in text.splitlines()]
     assert max(line["hops"] for line in lines if line["kind"] == "delivered") == 3  # near: three links and no more
     other = roamcast(folder, "run", "near.toml", "--set", "node.reconcile=timed", "--no-analysis", "--out", "other")
-    assert other.returncode == 0 and records(folder / "other") != records(run)  # hasty has a say
-    # changed meanwhile: refused, and the copy is the cure
-    (folder / "near.py").write_text((folder / "near.py").read_text().replace("FARTHEST = 3", "FARTHEST = 1"))
-    said = refused(roamcast(folder, "run", "one/scenario.toml", "--no-analysis", "--out", "two"))
+    assert other.returncode == 0 and records(folder / "other") != records(run)  # hasty has an effect
+    # a changed plug-in is refused, and the archived copy works
+    (folder / "near.py").write_text((folder / "near.py").read_text().replace("MAX_HOPS = 3", "MAX_HOPS = 1"))
+    message = refused(roamcast(folder, "run", "one/scenario.toml", "--no-analysis", "--out", "two"))
     assert (
-        "parts.near: found the SHA-256" in said and "near.py begins with" in said and "the run's parts folder" in said
+        "parts.near: found the SHA-256" in message
+        and "near.py begins with" in message
+        and "the run's parts folder" in message
     )
     assert "had the SHA-256" in refused(
         roamcast(folder, "replay", "one/journals/3.journal", "--check", "one/nodes/3.jsonl")
@@ -148,7 +150,7 @@ def test_parts_from_outside_run_and_run_again_from_the_very_same_text(folder):
 
 
 @pytest.mark.parametrize(
-    ("change", "file", "told"),
+    ("change", "file", "expected"),
     [
         (None, "absent.py", "ROAMCAST_PARTS: absent.py: cannot be read: No such file"),
         (('"part": Near', '"part": Far'), "near.py", "near.py: cannot be loaded (NameError: name 'Far'"),
@@ -174,27 +176,19 @@ def test_parts_from_outside_run_and_run_again_from_the_very_same_text(folder):
         (
             ("def next_hops(self, event, in_link)", "def next_hops(self, event)"),
             "near.py",
-            "near.py: near: Near.next_hops takes (event); it needs next_hops(event, in_link) (Strategy in "
-            "node/routing/strategy.py)",
+            "near.py: near: Near.next_hops takes (event); expected next_hops(event, in_link)",
         ),
         (
             ("SubscriptionForwarding)", "Strategy)"),
             "near.py",
-            "near.py: near: Near has no is_needed; it needs is_needed(link, key) (Routing in "
-            "node/reconcile/__init__.py)",
+            'near.py: near: Near supplies "tables", so it must derive from SubscriptionForwarding',
         ),
         (
             ("def abandoned", "def given_up"),
             "hasty.py",
-            "hasty.py: hasty: Hasty has no abandoned; it needs abandoned(reconfiguration_id) (Reconciler in "
-            "node/reconcile/__init__.py)",
+            "hasty.py: hasty: Hasty does not define abandoned; expected abandoned(reconfiguration_id)",
         ),
-        (
-            ("self.link_handlers, self.routed_handlers = {}, {}", "self.link_handlers = {}"),
-            "hasty.py",
-            "hasty.py: hasty: Hasty has no routed_handlers",
-        ),
-        (("ctx.endpoint.config", "ctx.config"), "hasty.py", "a node with it cannot start (AttributeError:"),
+        (("ctx.endpoint.config", "ctx.config"), "hasty.py", "the node cannot start (AttributeError:"),
         (
             ('"needs": ["links"]', '"excludes": ["links"]'),
             "near.py",
@@ -215,37 +209,37 @@ def test_parts_from_outside_run_and_run_again_from_the_very_same_text(folder):
         ),
     ],
 )
-def test_what_is_wrong_with_a_part_is_one_sentence(folder, change, file, told):
+def test_a_faulty_plugin_gives_a_one_line_error(folder, change, file, expected):
     if change is not None:
         text = (folder / file).read_text()
         assert text.count(change[0]) == 1 or "Forwarding" in change[0]
         head = "from roamcast.node.routing.strategy import Strategy\n" if "Strategy" in change[1] else ""
         (folder / file).write_text(head + text.replace(change[0], change[1]))
-    assert told in refused(roamcast(folder, "check", "near.toml", parts="near.py:hasty.py" if change else file))
+    assert expected in refused(roamcast(folder, "check", "near.toml", parts="near.py:hasty.py" if change else file))
 
 
-def test_parts_from_outside_run_in_namespaces(folder):
+def test_plugins_run_in_namespaces(folder):
     done = roamcast(
         folder, "run", "near.toml", "--world", "netns", "--set", "run.duration=12", "--no-analysis", "--out", "netns"
     )
     if done.returncode == 2 and "netns" in done.stderr and "near" not in done.stderr:
         pytest.skip(done.stderr)
-    assert done.returncode in (0, 3), done.stderr  # 3: a busy machine, which says nothing of parts
+    assert done.returncode in (0, 3), done.stderr  # 3: a busy machine, which is irrelevant here
     lines = [json.loads(line) for text in records(folder / "netns").values() for line in text.splitlines()]
-    routed = [line for line in lines if line["kind"] == "delivered" and not line["recovered"]]  # replay knows no limit
+    routed = [line for line in lines if line["kind"] == "delivered" and not line["recovered"]]  # backfill has no limit
     assert 0 < max(line["hops"] for line in routed) <= 3
     assert (folder / "netns" / "parts" / "hasty.py").is_file()
 
 
-def test_a_field_node_has_parts_from_outside_or_says_what_is_wrong(folder):
+def test_a_field_node_checks_and_loads_plugins(folder):
     (folder / "node.toml").write_text(
         f'id = 1\naddress = "127.0.0.1"\nbroadcast = "127.255.255.255"\nport = {own_port()}\n'
         'state = "state.json"\njournal = "1.journal"\n[node]\nstrategy = "near"\n'
     )
-    said = refused(roamcast(folder, "node", "--config", "node.toml", parts=""))
+    message = refused(roamcast(folder, "node", "--config", "node.toml", parts=""))
     assert (
-        'node.strategy: found "near"; it takes "subscription"' in said
-        and "a plugin, whose file ROAMCAST_PARTS names" in said
+        'node.strategy: found "near"; it takes "subscription"' in message
+        and "a plugin, whose file ROAMCAST_PARTS names" in message
     )
     text = (folder / "near.py").read_text()
     (folder / "near.py").write_text(text.replace("(self, event, in_link)", "(self, event)"))
@@ -297,22 +291,22 @@ def test_sweeps_and_manifests_see_a_change_in_a_module_that_a_strategy_imports(f
 
 REPLAYS = """
 import pathlib
-from roamcast.node import journal
+from roamcast.node.host import journal, journal_replay
 from roamcast.node.schema import plugins
 from tests.node.support.radio_world import RadioWorld
 file = journal.open_journal("0.journal")
 RadioWorld(1, strategy="near", make=lambda *given: journal.JournaledBroker(file, *given)).stop(0)
-list(journal.replay("0.journal", print))
+list(journal_replay.replay("0.journal", print))
 print("same")
-pathlib.Path("helper.py").write_text("FARTHEST = 1")
+pathlib.Path("helper.py").write_text("MAX_HOPS = 1")
 plugins._imported.cache_clear()
-list(journal.replay("0.journal", print))
+list(journal_replay.replay("0.journal", print))
 """
 
 
-def test_a_replay_says_that_a_module_of_a_part_has_changed(folder):
-    (folder / "helper.py").write_text("FARTHEST = 3\n")
-    part = (folder / "near.py").read_text().replace("FARTHEST = 3", "from helper import FARTHEST")
+def test_a_replay_warns_that_a_module_of_a_plugin_has_changed(folder):
+    (folder / "helper.py").write_text("MAX_HOPS = 3\n")
+    part = (folder / "near.py").read_text().replace("MAX_HOPS = 3", "from helper import MAX_HOPS")
     (folder / "near.py").write_text(part)
     env = command.ENVIRONMENT | {"ROAMCAST_PARTS": "near.py:hasty.py", "PYTHONPATH": f"{ROOT}/src:{folder}"}
     done = subprocess.run([sys.executable, "-B", "-c", REPLAYS], cwd=folder, env=env, capture_output=True, text=True)

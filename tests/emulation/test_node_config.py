@@ -144,9 +144,9 @@ def test_every_combination_is_judged_as_the_design_has_it():
     parts = "tree", "reconcile", "strategy", "forwarding", "recovery", "advertisements"
     for names in product(*(CHOICES[key] for key in parts)):
         chosen = dict(zip(parts, names), diameter=4)
-        assert (not any(NodeConfig(**chosen).mismatches())) == sound(**chosen), chosen
+        assert (not any(NodeConfig(**chosen).conflicts())) == sound(**chosen), chosen
         for more in ({"make_before_break": "on"}, {"optimize": "ci"}) if sound(**chosen) else ():
-            assert (not any(NodeConfig(**chosen | more).mismatches())) == sound(**chosen | more), chosen | more
+            assert (not any(NodeConfig(**chosen | more).conflicts())) == sound(**chosen | more), chosen | more
 
 
 @pytest.mark.extended_after(13)

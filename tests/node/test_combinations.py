@@ -31,7 +31,7 @@ def combinations():
     for values in product(*CHOICES.values()):
         chosen = {key: value for key, value in zip(CHOICES, values) if value != config.defaults()[key]}
         settings = NodeConfig(**chosen)
-        if any(settings.mismatches()) or any(
+        if any(settings.conflicts()) or any(
             chosen.keys() & set(keys) for keys, _ in config.unused_keys(asdict(settings))
         ):
             continue

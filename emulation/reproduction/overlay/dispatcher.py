@@ -20,10 +20,9 @@ from roamcast.emulation.reproduction.overlay.parameters import Parameters
 from roamcast.node import reconcile, recovery, wire
 from roamcast.node.broker import RECONCILERS, RECOVERIES, STRATEGIES
 from roamcast.node.config import NodeConfig
-from roamcast.node.interfaces import LinkHandlers, RoutedHandlers, TreeStatus
+from roamcast.node.interfaces import LinkHandlers, Recovery, RoutedHandlers, TreeStatus
 from roamcast.node.reconcile import Reconciler, Routing
 from roamcast.node.reconcile.strawman import Strawman
-from roamcast.node.recovery import Recovery
 from roamcast.node.routing.duplicates import SeenEvents
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
@@ -92,7 +91,7 @@ class OutOfBand:
 
 
 class Dispatcher:
-    """Both the station and the channels of its parts (`node.seams`)."""
+    """Serves as the endpoint and the channels of its components (`node.interfaces`)."""
 
     def __init__(
         self,

@@ -18,8 +18,9 @@ from collections.abc import Iterable, Sequence
 from roamcast.node import reconcile, wire
 from roamcast.node.filters import Filter
 from roamcast.node.interfaces import Channels
-from roamcast.node.reconcile import AllFilters, Routing
+from roamcast.node.reconcile import Routing
 from roamcast.node.reconcile.informed import Informed
+from roamcast.node.routing.overrides import AllFilters
 from roamcast.node.routing.strategy import Context
 from roamcast.node.routing.subscription import SubscriptionForwarding
 from roamcast.node.routing.table import FilterHash, Hop

@@ -161,7 +161,7 @@ class Overlay:
     """All brokers start at time 0 and build their tree by joining."""
 
     def __init__(self, brokers: int, config: NodeConfig, seed: int) -> None:
-        for wrong in config.mismatches():
+        for wrong in config.conflicts():
             raise ValueError("{}: found {}; {}".format(*wrong))
         self.config, self.seed, self.clock = config, seed, Clock()
         self.draw = keyed_random.stream(seed, "colors")

@@ -65,7 +65,7 @@ def _client(number: int) -> str:
 
 
 class Broker:
-    """A strategy and all its surroundings (`node.seams`): port, station, channels, tree and clients."""
+    """A strategy and its context (`node.interfaces`): environment, endpoint, channels, tree and clients."""
 
     alive = True
 

@@ -77,7 +77,7 @@ class _Forgetful(SeenEvents):
 
 
 class Broker:
-    """The core: port, station, channels and notices of its parts (`node.seams`), wired as in node/broker.py.
+    """The environment, endpoint, channels and listener of its components, wired as in node/broker.py.
 
     A further part adds its messages to `handlers`.
     """

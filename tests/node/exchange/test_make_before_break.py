@@ -269,7 +269,9 @@ def test_unsolicited_take_spare_is_dropped():
 def test_scout_replies_are_rate_limited():
     world = chain(3, (0, 2))
     for request in range(200):
-        world.brokers[0].fading.hop_handlers[wire.Scout](Peer(2, 1), wire.Scout(request, (2, 1, 0), 0, 0, 255))
+        world.brokers[0].make_before_break.hop_handlers[wire.Scout](
+            Peer(2, 1), wire.Scout(request, (2, 1, 0), 0, 0, 255)
+        )
     world.run(1)
     assert (
         world.dropped(2)["late"] == LIMITS["scout_replies"].total.burst
@@ -279,7 +281,7 @@ def test_scout_replies_are_rate_limited():
 
 def test_spares_are_validated_and_bounded():
     world = chain(3)
-    fading, (_, link) = world.brokers[2].fading, world.edges()
+    fading, (_, link) = world.brokers[2].make_before_break, world.edges()
     fading.routed_handlers[wire.Fading]((1, 2), wire.Fading(link.link_token, 255))
     for cycle in (2, 0, 9), (2, 1, 1, 9), (2, 1, 8), *[(2, 1, 9)] * (MAX_SPARES + 1):
         fading.routed_handlers[wire.Spare]((9, 2), wire.Spare(fading._request, cycle, 0, 0))

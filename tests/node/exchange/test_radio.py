@@ -56,8 +56,8 @@ def test_retransmissions_and_digests_disturb_neither_the_order_nor_the_tables(fo
     ids=str,
 )
 def test_incompatible_settings_are_refused(other):
-    assert not list(NodeConfig(**other).mismatches())
-    (found,) = NodeConfig(make_before_break="on", **other).mismatches()
+    assert not list(NodeConfig(**other).conflicts())
+    (found,) = NodeConfig(make_before_break="on", **other).conflicts()
     assert next(iter(other)) in " ".join(found)
 
 

@@ -6,12 +6,12 @@ import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 
 from roamcast.node import wire
-from roamcast.node.reconcile import ALL_FILTERS, AllFilters
 from roamcast.node.reconcile.informed import Informed
 from roamcast.node.reconcile.notified import Notified
 from roamcast.node.reconcile.path import ReconfigurationPath
 from roamcast.node.reconcile.strawman import Strawman
 from roamcast.node.reconcile.timed import Timed
+from roamcast.node.routing.overrides import ALL_FILTERS, AllFilters
 from tests.node.support import histories
 
 MUTANTS = {}

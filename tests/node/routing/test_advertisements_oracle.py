@@ -20,7 +20,7 @@ def check(forwarding, count, events):
     reconcilers = [
         made
         for name, made in RECONCILERS.items()
-        if not list(NodeConfig(advertisements="on", forwarding=forwarding, reconcile=name).mismatches())
+        if not list(NodeConfig(advertisements="on", forwarding=forwarding, reconcile=name).conflicts())
     ]
     run = partial(histories.run, forwarding=forwarding, events=events, make=AdvertisedHistory)
 

@@ -13,8 +13,8 @@ import pytest
 
 from roamcast.node import capacity, wire
 from roamcast.node.filters import Filter, covers, overlaps, parse
-from roamcast.node.reconcile import ALL_FILTERS
 from roamcast.node.routing.advertisements import AdvertisedForwarding
+from roamcast.node.routing.overrides import ALL_FILTERS
 from roamcast.node.types import LinkId
 from tests.node.support.tree_world import TICK, TreeWorld
 from tests.support.examples import history_counts

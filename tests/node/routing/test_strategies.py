@@ -244,16 +244,16 @@ def test_flooding_has_a_rate_limit_only_if_one_is_set(config, rebroadcast):
     ],
 )
 def test_incompatible_components_are_rejected(config, key):
-    assert next(NodeConfig(**config).mismatches())[0] == key
+    assert next(NodeConfig(**config).conflicts())[0] == key
     with pytest.raises(ValueError, match=key):
         RadioWorld(1, **config)
 
 
 def test_compatible_components_are_accepted():
     for reconcile in RECONCILERS:
-        assert not list(NodeConfig(reconcile=reconcile).mismatches())
+        assert not list(NodeConfig(reconcile=reconcile).conflicts())
     # the default is one of them: who chooses a strategy need not choose a protocol
     for reconcile in ("strawman", "timed"):
-        assert not list(NodeConfig(strategy="flood", tree="none", reconcile=reconcile).mismatches())
+        assert not list(NodeConfig(strategy="flood", tree="none", reconcile=reconcile).conflicts())
         for strategy in ("event", "hierarchical"):
             assert type(RadioWorld(1, strategy=strategy, reconcile=reconcile).brokers[0].reconciler) is Strawman

@@ -40,7 +40,7 @@ def choices():
     for name in ("tree", "reconcile", "strategy", "forwarding", "recovery", "optimize", "make_before_break"):
         for choice in config.keys()[name].choices:
             tried = (beside | {name: choice} for beside in BESIDE)
-            chosen = next(one for one in tried if not any(NodeConfig(**LEASES | one).mismatches()))
+            chosen = next(one for one in tried if not any(NodeConfig(**LEASES | one).conflicts()))
             found[NodeConfig(**chosen)] = chosen
     return list(found.values())
 

@@ -73,7 +73,7 @@ def random_settings(seed: int, keyed: bool) -> dict[str, Any]:
     chosen: dict[str, Any] = {"secret": SECRET} if keyed else {"signatures": False}
     for name, value in random.Random(seed).sample(setting_choices(), 14):
         for more in ({name: value}, *({name: value, "strategy": other} for other in ("colored", "flood", "leased"))):
-            if not chosen.keys() & more.keys() and not any(NodeConfig(**TIMERS | chosen | more).mismatches()):
+            if not chosen.keys() & more.keys() and not any(NodeConfig(**TIMERS | chosen | more).conflicts()):
                 chosen |= more
                 break
     return {name: value for name, value in chosen.items() if value != config.keys()[name].default}

@@ -48,7 +48,7 @@ def test_random_settings_cover_every_choice():
 def valid_pairs():
     """Yield all valid pairs of settings. The pair that is not marked as slow once crashed."""
     for pair in map(dict, combinations(NON_DEFAULT, 2)):
-        if len(pair) == 2 and not any(NodeConfig(**fuzzer.TIMERS | pair).mismatches()):
+        if len(pair) == 2 and not any(NodeConfig(**fuzzer.TIMERS | pair).conflicts()):
             regression = pair == {"forwarding": "simple", "optimize": "associativity"}
             yield pytest.param(pair, id=str(pair), marks=() if regression else pytest.mark.slow)
 

@@ -332,7 +332,7 @@ def test_invalid_settings_are_rejected(node, others, message):
 
 
 def test_the_colored_tree_is_not_suggested_for_other_strategies():
-    ((_, _, remedy),) = NodeConfig(tree="none").mismatches()
+    ((_, _, remedy),) = NodeConfig(tree="none").conflicts()
     assert "colored" not in remedy
 
 

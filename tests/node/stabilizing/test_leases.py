@@ -64,13 +64,13 @@ def test_the_equations_give_what_was_computed_by_hand():
 def test_table_3_1(refresh, lease, stated):
     times = Timing(lease, refresh, 8, 0.025, 0.025)
     assert stabilization.leased_bound(times, "identity").seconds == pytest.approx(stated)
-    assert not list(NodeConfig(strategy="leased", **times._asdict()).mismatches())
+    assert not list(NodeConfig(strategy="leased", **times._asdict()).conflicts())
 
 
 def test_a_short_lease_is_refused_with_the_least_that_would_do():
     def remedies(lease, **more):
         config = NodeConfig(strategy="leased", **TIMES._replace(lease=lease)._asdict(), **more)
-        return [remedy for _, _, remedy in config.mismatches()]
+        return [remedy for _, _, remedy in config.conflicts()]
 
     assert remedies(36) == remedies(30) == ["use at least 36.001"]
     assert remedies(36.001) == remedies(30, forwarding="flooding") == []

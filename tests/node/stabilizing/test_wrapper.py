@@ -50,13 +50,13 @@ def arrives(world, node):
 def test_the_bound_and_the_least_lease(advertisements, bound, least):
     values = config.defaults() | {"strategy": "wrapped", "advertisements": advertisements, "diameter": 4}
     assert stabilization.bound(values, 5) == bound
-    ((key, found, remedy),) = NodeConfig(**values | {"lease": least}).mismatches()
+    ((key, found, remedy),) = NodeConfig(**values | {"lease": least}).conflicts()
     assert (key, remedy) == ("lease", f"use at least {least}.001") and "before a table is rebuilt" in found
-    assert not list(NodeConfig(**values | {"lease": least + MS}).mismatches())
+    assert not list(NodeConfig(**values | {"lease": least + MS}).conflicts())
 
 
 def test_hierarchical_routing_with_advertisements_is_refused():
-    ((key, _, _),) = NodeConfig(strategy="wrapped", hierarchical=True, advertisements="on").mismatches()
+    ((key, _, _),) = NodeConfig(strategy="wrapped", hierarchical=True, advertisements="on").conflicts()
     assert key == "hierarchical"
 
 

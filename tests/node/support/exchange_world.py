@@ -98,7 +98,7 @@ class Core:
         self.world.drops[reason] += 1
 
     def deliver(self, client, event, published_at=None):
-        if published_at is None or self.clients.wanted_at(client, event.attributes, published_at):
+        if published_at is None or self.clients.was_subscribed(client, event.attributes, published_at):
             self.clients.deliver(client, event, recovered=published_at is not None)
 
     def deliver_recovered(self, event, published_at):

@@ -158,7 +158,7 @@ class Host:
     def two_way(self) -> dict[NodeId, Peer]:
         return self.neighbors.two_way
 
-    def linked(self) -> list[NodeId]:
+    def tree_neighbors(self) -> list[NodeId]:
         return [peer for peer, _ in self.links._by_token]
 
     def tree_status(self) -> TreeStatus:

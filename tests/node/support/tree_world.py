@@ -124,7 +124,7 @@ class Core:
     def deliver(self, client, event, published_at=None):
         if published_at is None:
             self.clients.deliver(client, event)
-        elif self.clients.wanted_at(client, event.attributes, published_at):
+        elif self.clients.was_subscribed(client, event.attributes, published_at):
             self.clients.deliver(client, event, recovered=True)
 
     # notices of the tree
