@@ -76,6 +76,7 @@ def test_on_the_scripted_tree_each_group_ends_up_connected_and_no_event_is_lost(
 
 
 @pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.extended
 def test_over_radio_similar_neighbors_link_up_and_no_event_is_lost(seed):
     rng = random.Random(seed)
     world = RadioWorld(BROKERS, seed, **SETTINGS)

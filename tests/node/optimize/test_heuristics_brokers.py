@@ -140,6 +140,7 @@ class DenseLine(RadioWorld):
 
 @pytest.mark.parametrize("heuristic", HEURISTICS)
 @pytest.mark.parametrize("seed", seeds(1, 30))
+@pytest.mark.extended_after(1)
 def test_the_maodv_tree_stays_a_tree_and_delivers_every_event_once(heuristic, seed):
     world = DenseLine(heuristic, seed, lossy={(1, 2), (4, 5)} if heuristic == "mst" else ())
     world.load(15)
@@ -152,6 +153,7 @@ def test_the_maodv_tree_stays_a_tree_and_delivers_every_event_once(heuristic, se
 
 @pytest.mark.parametrize("heuristic", ["ci", "mit"])
 @pytest.mark.parametrize("seed", seeds(1, 30))
+@pytest.mark.extended
 def test_the_maodv_tree_has_no_cycle_while_links_break_and_recovers_afterwards(heuristic, seed):
     world = DenseLine(heuristic, seed, loss=0.05)
     for _ in range(10):
@@ -164,6 +166,7 @@ def test_the_maodv_tree_has_no_cycle_while_links_break_and_recovers_afterwards(h
     assert world.of_kind("optimize_agreed")
 
 
+@pytest.mark.extended
 def test_mst_leaves_flawless_links_alone():
     world = DenseLine("mst", 1)
     world.run(10)
@@ -171,6 +174,7 @@ def test_mst_leaves_flawless_links_alone():
 
 
 @pytest.mark.parametrize(("make_before_break", "linked"), [("off", True), ("on", False)])
+@pytest.mark.extended
 def test_no_link_is_made_that_make_before_break_would_remove_again(make_before_break, linked):
     world = DenseLine("ci", 1, make_before_break=make_before_break)
     world.signal = lambda a, b: -60 if abs(a - b) == 1 else round(world.config.weak_signal) - 1

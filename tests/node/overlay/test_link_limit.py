@@ -22,6 +22,7 @@ def with_neighbors(world: RadioWorld, node: int, names: range = NEIGHBORS) -> In
 
 
 @pytest.mark.parametrize("seed", range(4))
+@pytest.mark.extended_after(1)
 def test_a_cell_with_more_hosts_than_links_becomes_one_tree(seed):
     world = RadioWorld(14, seed, max_links=3)
     for ends in combinations(world.brokers, 2):
