@@ -38,7 +38,7 @@ def samples() -> dict[str, wire.Message]:
             sequence=9,
             interval=1000,
             heard=heard,
-            hearing=10,
+            heard_count=10,
             leader=3,
             depth=4,
             seeking=False,

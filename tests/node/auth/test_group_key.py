@@ -104,6 +104,7 @@ def forge(
 # ---- replays ---------------------------------------------------------------------------------------
 @pytest.mark.parametrize("origin", [None, ELSEWHERE], ids=["original address", "another address"])
 @pytest.mark.parametrize("when", ["at once", "after restarts", "after 600 s", "on the next day"])
+@pytest.mark.extended_after(4)
 def test_replayed_datagrams_are_rejected(when, origin):
     world = KeyedWorld()
     assert world.delivers()
@@ -124,6 +125,7 @@ def test_replayed_datagrams_are_rejected(when, origin):
     assert world.delivers()
 
 
+@pytest.mark.extended
 def test_replayed_beacons_do_not_revive_a_neighbor():
     """Its beacons list us, and they are all new to a node that has forgotten it."""
     world = KeyedWorld()
@@ -341,6 +343,7 @@ def test_verification_is_renewed_on_beacons_without_a_gap():
 
 
 @pytest.mark.parametrize("more", [{"loss": 0.3}, {"hello_interval": 4.0}, {"hello_interval": 40.0}], ids=str)
+@pytest.mark.extended_after(1)
 def test_verification_survives_loss_and_slow_beacons(more):
     world, interval = KeyedWorld(**more), more.get("hello_interval", 0.5)
     world.run(10 * interval)
@@ -514,6 +517,7 @@ def test_keys_rotate_without_loss():
     assert not forge(world, world.sim.brokers[1].local, 10**6, wire.Reset(1)) and world.drops() - before == {"key": 1}
 
 
+@pytest.mark.extended
 def test_nonces_after_a_change_of_key_depend_on_the_new_key():
     """A former member knows the old key, and can work out a node's random stream from the numbers on the air."""
 

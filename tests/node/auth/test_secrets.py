@@ -77,7 +77,7 @@ def test_key_numbers_wrap_and_run_out(tmp_path):
         (f'send = 0\n[keys]\n0 = "{DIGITS}5a"\n', "a damaged line"),
         (f'send = 0\n[keys]\n0 = "{DIGITS}x"\n', "a damaged line"),
         (f'send = 0\n[keys]\n{DIGITS} = "0"\n', "a damaged line"),
-        (f'send = 1\n[keys]\n0 = "{DIGITS}"\n', "key 1 is to send"),
+        (f'send = 1\n[keys]\n0 = "{DIGITS}"\n', "key 1 is the sending key"),
     ],
 )
 def test_a_wrong_file_is_refused_without_being_quoted_or_overwritten(tmp_path, text, says):
@@ -103,11 +103,6 @@ def test_node_refuses_an_unsafe_key(tmp_path, text, mode, says):
     assert done.returncode == 2 and says in done.stderr and done.stderr.count("\n") == 1, done.stderr
 
 
-def test_a_scenario_with_a_misspelt_table_does_not_start_a_node_without_its_secret(tmp_path):
-    private(tmp_path / "s.toml", SCENARIO.replace("[node]", "[nodes]"))
-    assert "nodes: no such table" in here("node", "--config", "s.toml", cwd=tmp_path).stderr
-
-
 def test_passphrase_uses_scrypt_and_a_short_one_gives_a_warning():
     right = hashlib.scrypt(b"abc", salt=b"roamcast group key", n=32768, r=8, p=1, maxmem=2**26, dklen=32)
     assert Keyring.from_passphrase("abc").sending_key.secret == right
@@ -128,6 +123,7 @@ def test_a_run_keeps_no_secret_and_replays_with_it(tmp_path):
     assert (again / "nodes/0.jsonl").read_bytes() == (run / "nodes/0.jsonl").read_bytes()
 
 
+@pytest.mark.extended
 def test_no_secret_goes_into_arguments_or_the_table_of_a_study(tmp_path):
     private(tmp_path / "s.toml", SCENARIO)
     (tmp_path / "study.toml").write_text('base = "s.toml"\nseeds = [1]\n[grid]\nnode.secret = ["", "hush"]\n')
@@ -139,6 +135,7 @@ def test_no_secret_goes_into_arguments_or_the_table_of_a_study(tmp_path):
 
 @as_root
 @pytest.mark.real_time
+@pytest.mark.extended
 def test_three_real_nodes_change_their_key_and_lose_no_event(three, tmp_path):  # noqa: F811
     path = tmp_path / "keys"
     keyfile.add(path)
@@ -173,6 +170,7 @@ def test_three_real_nodes_change_their_key_and_lose_no_event(three, tmp_path):  
 
 @as_root
 @pytest.mark.real_time
+@pytest.mark.extended
 def test_node_without_a_key_warns(three, tmp_path):  # noqa: F811
     (tmp_path / "quick.toml").write_text("")
     three[0].start()

@@ -180,8 +180,8 @@ def test_altered_unsigned_fields_do_not_suppress_an_event(config, send, on):
 
 
 def test_bad_signatures_are_counted_and_their_records_rate_limited(monkeypatch):
-    group, checks, holds = Group(), [], signing.holds
-    monkeypatch.setattr(signing, "holds", lambda *given: checks.append(given) or holds(*given))
+    group, checks, verify = Group(), [], signing.verify
+    monkeypatch.setattr(signing, "verify", lambda *given: checks.append(given) or verify(*given))
     junk, began = group.forged(group.next_event(payload=b"false")), group.time
     for number in range(400):
         group.send(junk._replace(sequence=number))

@@ -63,6 +63,7 @@ def test_a_link_that_vanishes_is_noticed_in_about_three_intervals():
     assert max(delays) < 3.4
 
 
+@pytest.mark.extended
 def test_thirty_percent_loss_does_not_flap():
     """Six links for an hour, each way losing 30 % for itself; three misses in a row would make 800 flaps."""
     for seed in range(6):
@@ -74,6 +75,7 @@ def test_thirty_percent_loss_does_not_flap():
 
 
 @pytest.mark.parametrize("loss", [0.02, 0.1, 0.3])
+@pytest.mark.extended
 def test_flap_rate(loss):
     """Count false timeouts and failed probes in 100 hours of beacons."""
     draw, missed, silent, unanswered = random.Random(1), 0, 0, 0
@@ -177,6 +179,7 @@ def test_a_link_that_becomes_one_way_goes_down_at_both_ends():
     assert b.changes[-1][0] < 107.0
 
 
+@pytest.mark.extended
 def test_partial_lists_keep_all_neighbors_up():
     air = Air()
     cell = hosts(air, *range(68))
@@ -338,6 +341,7 @@ def test_replay_window_matches_a_set(counters):
 
 @settings(deadline=None, max_examples=examples(30))
 @given(st.integers(0, 10**6))
+@pytest.mark.extended
 def test_unknown_senders_neither_displace_neighbors_nor_grow_the_table(seed):
     air = Air(seed)
     a, b = hosts(air, 1, 2)

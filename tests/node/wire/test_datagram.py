@@ -357,7 +357,7 @@ def test_canonical_encoding_is_accepted():
         ([wire.Reset(-1)], "RESET.link_token"),
         ([wire.Reset(None)], "RESET.link_token"),
         ([HELLO._replace(heard=((1, 1),) * 65)], "HELLO.heard is not an array of at most 64 items"),
-        ([HELLO._replace(heard=((1, 0),))], "HELLO.heard holds no integer from 1"),
+        ([HELLO._replace(heard=((1, 0),))], "HELLO.heard is not an integer from 1"),
         ([HELLO._replace(heard=((1, 1, 1),))], "HELLO.heard is not an array of 2 items"),
         ([HELLO._replace(heard=5)], "HELLO.heard"),
         ([HELLO._replace(seeking=1)], "HELLO.seeking is not a bool"),

@@ -60,6 +60,7 @@ def survives(intruder: Intruder, link: LinkId, alive: Callable[[], object], twic
 
 
 @pytest.mark.parametrize("config", CONFIGS, ids=lambda config: " ".join(map(str, config.values())) or "default")
+@pytest.mark.extended
 def test_no_message_in_any_envelope_stops_a_broker(config):
     """FOR_TABLE with a MOVE_IN did, whatever the settings: its `filters` is a number."""
     intruder = Intruder(RadioWorld(1, **config), 0)

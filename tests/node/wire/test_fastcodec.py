@@ -56,6 +56,7 @@ def test_messages_for_fragments(message):
     both_paths(wire.encode_message, message)
 
 
+@pytest.mark.extended
 def test_every_byte_changed_to_every_value():
     valid = [
         wire.encode(LOCAL, 1, [wire.Data(((18, 99, 1),), EVENT), wire.Ack(18, 99, 5, 2**64 - 1)]),

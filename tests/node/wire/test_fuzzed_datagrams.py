@@ -9,6 +9,7 @@ import time
 import tracemalloc
 
 import cbor2
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -159,6 +160,7 @@ def test_cut_at_every_byte():
         assert not any(survives(valid + bytes([byte])) for byte in range(256))
 
 
+@pytest.mark.extended
 def test_every_byte_changed_to_every_value():
     """All datagrams that differ from a valid one in one byte; most are refused, none does harm."""
     taken = 0
@@ -213,6 +215,7 @@ def cost(action) -> float:
     return min(ratios)
 
 
+@pytest.mark.extended
 def test_hostile_datagrams_cost_little_time_and_memory():
     datagrams = hostile()
     random.Random(1).shuffle(datagrams)
@@ -233,6 +236,7 @@ def test_hostile_datagrams_cost_little_time_and_memory():
     assert cost(all_of_them) / len(datagrams) < 1000  # typical is 10; this fails for what is not in proportion
 
 
+@pytest.mark.extended
 def test_hostile_messages_of_full_length_cost_little_time():
     values = [f"{i:02}" + "x" * 60 for i in range(16)]
     sub = [
