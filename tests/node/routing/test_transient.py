@@ -206,7 +206,7 @@ def withdraws_needed_filters(ctx):
 def holds_back_needed_filters(ctx):
     """Informed, but P contains all filters of the lost link."""
     one = RECONCILERS["informed"](ctx)
-    one.old_end.only = lambda reconfiguration_id: [
+    one.old_end.exclusive_filters = lambda reconfiguration_id: [
         subscription.hash for subscription in ctx.routing.deferred_filters(reconfiguration_id)
     ]
     return one
