@@ -275,7 +275,7 @@ def test_tshark_shows_messages_and_fields(capture, mac):
         "b = 0x01",
         "é = 9007199254740992",
         "payload: 7061796c6f6164",
-        "beyond: 0xffffffffffffffff",
+        "sack: 0xffffffffffffffff",
         "*",
         'kind = "temp" and x in [1, 0x00, true] and z exists',
     ):
@@ -412,7 +412,7 @@ def test_an_error_that_quotes_a_datagram_does_not_pass_for_it(tmp_path):
 @pytest.mark.extended
 @pytest.mark.needs("tshark")
 def test_tshark_finds_events_that_are_handed_over_and_rounds_no_number(capture):
-    handed = wire.Data((), wire.Handed(1, 2, "events", 3, True, (wire.Late(1, EVENT),), b"", (1, 2)))
+    handed = wire.Data((), wire.Handed(1, 2, "events", 3, True, (wire.Late(1, EVENT),), (1, 2)))
     attach = wire.Attach(1, 1, bytes(16), ((1, 2, 2**53 + 1),), ())
     files = capture(wire.encode(ME, 1, [handed, attach, wire.Data((), wire.Owned((), SUB))]))
     shown = tshark(files, "-Y", "roamcast.event.sequence == 9", "-O", "roamcast")

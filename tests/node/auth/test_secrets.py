@@ -180,5 +180,5 @@ def test_node_without_a_key_warns(three, tmp_path):  # noqa: F811
 def test_a_key_file_is_not_read_in_part(tmp_path):
     keyfile.add(file := tmp_path / "keys")
     file.write_text(f'{file.read_text()}#{"-" * keyfile.MAX_BYTES}\n1 = "{"ab" * 32}"\n')
-    with pytest.raises(keyfile.KeyFileError, match="more than 64 KiB"):
+    with pytest.raises(keyfile.KeyFileError, match="at most 1 MiB"):
         keyfile.read(file)
