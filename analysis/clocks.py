@@ -23,7 +23,7 @@ def notes(path: Path, manifest: dict[str, Any]) -> list[str]:
     placed = [c for c in clocks if type(c.get("node")) is int]
     late = _nodes(c for c in placed if c.get("by") == "one way")
     loose = _nodes(c for c in placed if c.get("by") != "one way" and c.get("wrong") is None)
-    said = []
+    said: list[str] = []
     if len(clocks) > 1 and all(clock.get("by") in ("reference", "machine") for clock in clocks):
         said.append(Info("all nodes ran on one machine and share its clock"))
     elif len(wrong) > 1:

@@ -27,7 +27,7 @@ class Outsiders(NamedTuple):
         def named(hosts: frozenset[int]) -> str:
             return some([run.hosts.get(host, host) for host in sorted(hosts)])
 
-        notes = []
+        notes: list[str] = []
         if self.bystanders:
             notes.append(
                 Info(

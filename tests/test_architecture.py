@@ -156,6 +156,7 @@ def private_uses(tree: ast.AST) -> Iterator[ast.Attribute]:
     yield from (item for item in ast.walk(tree) if isinstance(item, ast.Attribute) and is_private(item.attr))
 
 
+@pytest.mark.extended
 def test_no_module_uses_the_private_names_of_others():
     """`other._name`, where some class of the packages has that name and none of this module has it."""
     paths = [path for package in PACKAGES for path in modules(package)]

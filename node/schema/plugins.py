@@ -23,6 +23,7 @@ PluginKind = tuple[str, str, str]  # entry point group, environment variable, mo
 PARTS: PluginKind = ("roamcast.parts", "ROAMCAST_PARTS", "PARTS")
 _loading: set[PluginKind] = set()
 _OWN_PACKAGES = ("roamcast", "node", "mobility", "topologies", "emulation", "analysis", "cli")
+_IMPORT_CYCLE = "imports a module that itself loads the plugins, such as the broker; see docs/how-to/plugins.md"
 _LIBRARIES = tuple(
     Path(folder).resolve()
     for folder in (sysconfig.get_path("stdlib"), *site.getsitepackages(), site.getusersitepackages())
@@ -60,10 +61,7 @@ class Plugin(NamedTuple):
 def discover(kind: PluginKind) -> tuple[Plugin, ...]:
     """Return all plugins of a kind. Raises PluginError."""
     if kind in _loading:
-        raise PluginError(
-            f"{kind[1]}: a file imports a module that is itself built from the parts, such as the broker; import "
-            "only the modules listed in docs/how-to/plugins.md"
-        )
+        raise PluginError(f"{kind[1]}: a file {_IMPORT_CYCLE}")
     _loading.add(kind)
     try:
         return load(kind, os.environ.get(kind[1], ""))
@@ -108,6 +106,8 @@ def _load_file(file: Path, variable: str, attribute: str) -> Plugin:
     try:
         spec.loader.exec_module(module)
     except Exception as error:
+        if "partially initialized module 'roamcast." in str(error):
+            raise PluginError(f"{variable}: {file} {_IMPORT_CYCLE}") from None
         raise PluginError(
             f"{variable}: {file}: cannot be loaded ({type(error).__name__}: {error}); correct it"
         ) from None

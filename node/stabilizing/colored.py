@@ -35,14 +35,14 @@ class OrderingQueue:
 
     def __init__(self, host: LocalNode, seconds: float) -> None:
         self._limiter, self._max_bytes = host.limiter, host.config.channel_queue
-        self._actions: list[Callable[[], None]] = []
+        self._queued_sends: list[Callable[[], None]] = []
         self._bytes = 0
         self.released = False
         host.env.call_later(seconds, self.release)
 
     def add(self, size: int, send: Callable[[], None]) -> None:
         """Call `send` for an event of `size` bytes when the wait is over."""
-        self._actions.append(send)
+        self._queued_sends.append(send)
         self._bytes += size
         if self.released:
             self.release()
@@ -52,7 +52,7 @@ class OrderingQueue:
 
     def release(self) -> None:
         """End the wait, and send the events in order."""
-        actions, self._actions, self.released = self._actions, [], True
+        actions, self._queued_sends, self.released = self._queued_sends, [], True
         for send in actions:
             send()
 

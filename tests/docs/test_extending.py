@@ -205,7 +205,7 @@ def test_a_run_archives_its_plugins_and_repeats_only_with_the_same_source(folder
                 "from roamcast.node.broker import Broker\nfrom roamcast.node.routing.subscription",
             ),
             "near.py",
-            "imports a module that is itself built from the parts",
+            "imports a module that itself loads the plugins",
         ),
     ],
 )
@@ -257,7 +257,8 @@ def test_a_field_node_checks_and_loads_plugins(folder):
     process.terminate()
     assert process.wait(30) == 0, process.stderr.read()
     header = json.loads((folder / "1.journal").read_text().splitlines()[0])
-    assert header["parts"] == {"strategy": {"name": "near", "sha256": hashlib.sha256(text.encode()).hexdigest()}}
+    digest = hashlib.sha256(text.encode()).hexdigest()
+    assert header["parts"] == {"strategy": {"name": "near", "sha256": digest, "code": digest}}
     done = roamcast(folder, "replay", "1.journal")
     assert done.returncode == 0 and "node_started" in done.stdout
 
@@ -281,7 +282,7 @@ def test_sweeps_and_manifests_see_a_change_in_a_module_that_a_strategy_imports(f
     """In a process of its own, because a process finds the node's parts only once."""
     (folder / "helper.py").touch()
     (folder / "near.py").write_text((folder / "near.py").read_text() + "import helper\n")
-    env = command.ENVIRONMENT | {"ROAMCAST_PARTS": "near.py:hasty.py", "PYTHONPATH": f"{ROOT}/src:{folder}"}
+    env = command.ENVIRONMENT | {"ROAMCAST_PARTS": "near.py:hasty.py", "PYTHONPATH": f"{ROOT}/src:{ROOT}:{folder}"}
     done = subprocess.run([sys.executable, "-c", SWEEP_KEY], cwd=folder, env=env, capture_output=True, text=True)
     assert len(set(done.stdout.split())) == 2, done.stderr
     manifests = [json.loads((folder / number / "manifest.json").read_text()) for number in "12"]
@@ -308,6 +309,6 @@ def test_a_replay_warns_that_a_module_of_a_plugin_has_changed(folder):
     (folder / "helper.py").write_text("MAX_HOPS = 3\n")
     part = (folder / "near.py").read_text().replace("MAX_HOPS = 3", "from helper import MAX_HOPS")
     (folder / "near.py").write_text(part)
-    env = command.ENVIRONMENT | {"ROAMCAST_PARTS": "near.py:hasty.py", "PYTHONPATH": f"{ROOT}/src:{folder}"}
+    env = command.ENVIRONMENT | {"ROAMCAST_PARTS": "near.py:hasty.py", "PYTHONPATH": f"{ROOT}/src:{ROOT}:{folder}"}
     done = subprocess.run([sys.executable, "-B", "-c", REPLAYS], cwd=folder, env=env, capture_output=True, text=True)
     assert done.stdout.count("strategy 'near' had other modules") == 1 and done.stdout.startswith("same\n"), done.stderr

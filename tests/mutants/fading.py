@@ -38,7 +38,7 @@ MUTANTS = listed(
             ("any signal is believed", "if signal not in VALID_SIGNALS:", "if False:"),
             ("lost beacons are ignored", "self._beacon_loss(node) / WEAK_LOSS", "0"),
             ("retries are ignored", "retries / WEAK_RETRIES", "0"),
-            ("one retry is a warning", "trend.weight + FEW_MESSAGES", "trend.weight + 1e-9"),
+            ("one retry is a warning", "trend.weight + PRIOR_SUCCESSES", "trend.weight + 1e-9"),
         ],
         "exchange/make_before_break": [
             ("no hysteresis", "self.quality.value + HYSTERESIS", "self.quality.value"),

@@ -31,7 +31,7 @@ FILES = {
     "trees": "node/overlay/maodv/*.py",
     "roaming": "node/roaming/*.py",
     "recovery": "node/recovery/*.py",
-    "channel": "node/[cl][hi]n*s.py",
+    "channel": "node/link/channels.py",
 }
 FLIPPED: dict[type[ast.cmpop], type[ast.cmpop]] = {
     ast.Lt: ast.LtE,

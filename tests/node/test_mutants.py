@@ -22,6 +22,7 @@ def test_each_mutant_applies_and_compiles(group):
 
 
 def test_each_group_has_tests_and_all_of_them_exist():
+    assert all(any(ROOT.glob(pattern)) for pattern in FILES.values())
     assert set(TESTS) == set(FILES) == set(groups())
     assert not [name for group in TESTS for name in files_of(group) if not (ROOT / name).exists()]
 
@@ -44,6 +45,7 @@ def test_a_group_without_mutants_is_named(capsys):
     assert "no mutants of cellar; there are those of reconcile" in capsys.readouterr().err
 
 
+@pytest.mark.extended
 def test_the_time_limit_counts_cpu_time_only(tmp_path):
     shutil.copytree(ROOT / "tests/mutants", tmp_path / "tests/mutants")
     for name, body in (("spins", "while True:\n        pass"), ("waits", "__import__('time').sleep(5.5)")):

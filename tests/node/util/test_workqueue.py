@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import time
 from collections import defaultdict, deque
 from functools import partial
@@ -136,8 +137,10 @@ class ComputingWorld(RadioWorld):
     ],
     ids=lambda config: next(iter(config.values())),
 )
-def test_the_largest_documented_workload_causes_no_link_timeout(config):
+def test_the_largest_documented_workload_causes_no_link_timeout(config, request):
     """A broker with all the filters that its programs may have joins a tree, receives an event, and leaves."""
+    gc.freeze()  # or a full collection charges the nodes for the objects of earlier tests
+    request.addfinalizer(gc.unfreeze)
     world, received = ComputingWorld(3, **config), []
     subscriber, publisher, count = world.brokers[2], world.brokers[0], capacity.CLIENT_FILTERS.entries
     for number in range(count):
